@@ -1,6 +1,6 @@
 import type { HeldLock } from '@lockd/client';
 import { expect, test } from 'vitest';
-import { connected, outcome } from './support/setup.ts';
+import { connected, outcome, soon } from './support/setup.ts';
 
 /** Leads until it is told that somebody else does. */
 const untilTold = (term: HeldLock): Promise<void> =>
@@ -72,4 +72,32 @@ test('a candidacy ends with the loss of another lock, where it was given the sig
   cluster.take('invoice:7', 'stolen');
   await world.advance(3000);
   expect(running).toEqual({ state: 'rejected', error: other.signal.reason });
+});
+
+test('a loop of candidacies ends with LOCKD_CLOSED after close()', async () => {
+  const { world, client } = await connected();
+  let runs = 0;
+  const stand = async (): Promise<void> => {
+    for (; runs < 100; runs++) await client.election('cron').run(untilTold);
+  };
+  const loop = outcome(stand());
+  await world.settle();
+  void client.close();
+  await world.advance(100);
+  expect([runs, loop.error]).toMatchObject([1, { code: 'LOCKD_CLOSED', outcome: 'not-applied' }]);
+});
+
+test('a loop that retries after close() lets the event loop run', async () => {
+  const { world, client } = await connected();
+  await soon(world, client.close());
+  const loop = { hasTurned: false, runs: 0 };
+  setImmediate(() => {
+    loop.hasTurned = true;
+  });
+  for (; !loop.hasTurned && loop.runs < 100; loop.runs++)
+    await client
+      .election('cron')
+      .run(untilTold)
+      .catch(() => {});
+  expect(loop.runs).toBe(1);
 });

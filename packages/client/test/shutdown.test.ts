@@ -30,7 +30,7 @@ const CALLS: readonly [string, string, (client: LockClient, body: (lock: HeldLoc
   ];
 
 describe('close()', () => {
-  test.each(CALLS)('%s: the lock is kept until the running body has returned', async (_call, name, call) => {
+  test.each(CALLS)('%s: the lock is kept until the running body has returned', async (kind, name, call) => {
     const { world, cluster, client } = await connected();
     const job = work();
     const running = outcome(call(client, job.body));
@@ -44,7 +44,8 @@ describe('close()', () => {
     ]);
     job.finish();
     await world.advance(100);
-    expect([running.state, cluster.holder(name), closing.state]).toEqual(['fulfilled', undefined, 'fulfilled']);
+    expect(running.state).toBe(kind === 'once' ? 'rejected' : 'fulfilled');
+    expect([cluster.holder(name), closing.state]).toEqual([undefined, 'fulfilled']);
     expect(cluster.sessions.size).toBe(0);
   });
 
@@ -247,6 +248,147 @@ describe('close({ drain })', () => {
   });
 });
 
+describe('close({ force: true })', () => {
+  test.each(CALLS)('%s: the lock is lost at once, and then released', async (_kind, name, call) => {
+    const reported: unknown[] = [];
+    const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
+    const job = work();
+    void call(client, job.body);
+    await world.settle();
+    const closing = outcome(client.close({ force: true }));
+    expect([job.lock?.signal.aborted, job.lock?.held === true]).toEqual([true, false]);
+    expect(cluster.holder(name)).toBeDefined();
+    await world.settle();
+    expect([closing.state, cluster.holder(name), cluster.sessions.size]).toEqual(['fulfilled', undefined, 0]);
+    job.finish();
+    await world.settle();
+    expect([reported, cluster.table.counters().completions]).toEqual([[], 0]);
+  });
+
+  test('ends an earlier close() that waits for a Web Lock, whose request rejects', async () => {
+    const { world, cluster, client } = await connected();
+    const request = outcome(client.locks.request('a', () => new Promise(() => {})));
+    await world.settle();
+    const first = outcome(client.close());
+    await world.advance(4999);
+    await soon(world, client.close({ force: true }));
+    expect([first.state, cluster.holder('web-locks:a')]).toEqual(['fulfilled', undefined]);
+    expect(request.error).toMatchObject({ name: 'AbortError', cause: { reason: 'client-closed' } });
+  });
+
+  test('with `drain`, takes effect when the drain is over', async () => {
+    const { world, cluster, client } = await connected();
+    const job = work();
+    void client.withLock('a', job.body);
+    await world.settle();
+    const closing = outcome(client.close({ drain: '20s', force: true }));
+    await world.advance(19_999);
+    expect(job.lock?.held).toBe(true);
+    await world.advance(1);
+    expect([job.lock?.held, cluster.holder('a'), closing.state]).toEqual([false, undefined, 'fulfilled']);
+  });
+
+  test('within a body, resolves after the release', async () => {
+    const { world, cluster, client } = await connected();
+    let holder: unknown = 'not checked';
+    void client.withLock('a', async () => {
+      await client.close({ force: true });
+      holder = cluster.holder('a');
+    });
+    await world.settle();
+    expect(holder).toBeUndefined();
+  });
+});
+
+describe('a job that runs at close()', () => {
+  type Body = (lock: HeldLock) => Promise<unknown>;
+  /** Runs `job` as the body of a `once`. `step` is the work, which ends after close(). */
+  type Shape = (
+    client: LockClient,
+    once: (job: Body) => Promise<unknown>,
+    step: () => Promise<unknown>,
+  ) => Promise<unknown>;
+
+  async function closeDuring(shape: Shape, trackHolding: boolean): Promise<{ error: unknown; completions: number }> {
+    const { world, cluster, client } = await connected({ trackHolding });
+    const step = work();
+    let result: ReturnType<typeof outcome> | undefined;
+    const once = (job: Body): Promise<unknown> => {
+      const running = client.once('job', { key: 'monday' }, job);
+      result = outcome(running);
+      return running;
+    };
+    outcome(shape(client, once, () => step.body(undefined as never)));
+    await world.settle();
+    void client.close();
+    await world.advance(1000);
+    step.finish();
+    await world.advance(100);
+    expect(cluster.sessions.size).toBe(0);
+    return { error: result?.error, completions: cluster.table.counters().completions };
+  }
+
+  const INTERRUPTED: Readonly<Record<string, Shape>> = {
+    'its own signal': (_, once, step) => once(({ signal }) => step().then(() => signal.aborted)),
+    'its own signal, after the abort': (_, once, step) => once((lock) => step().then(() => lock.signal.aborted)),
+    'the signal of a nested body': (client, once, step) =>
+      once(() => client.withLock('inner', ({ signal }) => step().then(() => signal.aborted))),
+    'the signal of a nested Web Lock': (client, once, step) =>
+      once(() => client.locks.request('inner', ({ signal }) => step().then(() => signal.aborted))),
+    'the signal of a nested acquire, before many more locks': (client, once, step) =>
+      once(async () => {
+        const lock = await client.acquire('inner');
+        await step();
+        if (lock.signal.aborted) await lock.release();
+        for (let count = 0; count < 200; count++) await client.withLock('next', () => {});
+      }),
+    'a signal that the enclosing body has read': (client, once, step) =>
+      client.withLock('outer', ({ signal }) => once(() => step().then(() => signal.aborted))),
+    'the signal of an earlier acquire': async (client, once, step) => {
+      const lock = await client.acquire('outer');
+      return once(() => step().then(() => lock.signal.aborted));
+    },
+  };
+  const UNDISTURBED: Readonly<Record<string, Shape>> = {
+    'no signal': (client, once, step) => client.withLock('outer', () => once(() => client.withLock('inner', step))),
+    'the signal of a lock that it released before': (client, once, step) =>
+      once(() => client.withLock('inner', (lock) => lock.signal.aborted).then(step)),
+  };
+
+  describe.each([true, false])('trackHolding: %s', (trackHolding) => {
+    test.each(Object.entries(INTERRUPTED))('is not recorded if it uses %s', async (_what, shape) => {
+      expect(await closeDuring(shape, trackHolding)).toMatchObject({
+        error: { code: 'LOCKD_LOST', reason: 'client-closed', lockName: 'job' },
+        completions: 0,
+      });
+    });
+
+    test.each(Object.entries(UNDISTURBED))('is recorded if it uses %s', async (_what, shape) => {
+      expect(await closeDuring(shape, trackHolding)).toEqual({ error: undefined, completions: 1 });
+    });
+  });
+
+  test('is recorded if only unrelated work uses its signal', async () => {
+    const shape: Shape = (client, once, step) =>
+      Promise.all([once(step), client.withLock('other', ({ signal }) => step().then(() => signal.aborted))]);
+    expect(await closeDuring(shape, true)).toEqual({ error: undefined, completions: 1 });
+  });
+
+  test('is recorded if it uses its signal and returns within the drain', async () => {
+    const { world, client } = await connected();
+    const step = work();
+    const running = outcome(
+      client.cronJob('job', { key: 'monday' }, (lock) => step.body(lock).then(() => lock.signal.aborted)),
+    );
+    await world.settle();
+    void client.close({ drain: '20s' });
+    await world.advance(19_000);
+    step.finish();
+    await world.advance(100);
+    expect(running.value).toEqual({ ran: true, value: false });
+  });
+});
+
 /** vitest fails a run in which a rejection was not handled. */
 test('what nobody awaits does not end the process when its application closes the client or aborts its own signal', async () => {
   const { world, cluster, client } = await connected();
@@ -265,6 +407,7 @@ test('what nobody awaits does not end the process when its application closes th
   void client.election('busy').run(() => {});
   void client.election('cron').run(untilTold);
   void client.withLock('a', untilTold);
+  void client.cronJob('job', { key: 'monday' }, (lock) => untilTold(lock).catch(() => {}));
   void client.locks.request('busy', () => {});
   void client.inspect('busy', { signal: AbortSignal.abort() });
   await world.settle();
@@ -272,6 +415,7 @@ test('what nobody awaits does not end the process when its application closes th
   await world.settle();
   void client.close();
   void client.acquire('late');
+  void client.election('late').run(() => {});
   void client.withLock('late', () => {});
   await world.advance(2000);
   await new Promise((resolve) => setTimeout(resolve));

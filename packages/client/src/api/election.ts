@@ -1,6 +1,7 @@
-import { invalid, LockdError } from '../errors/errors.ts';
+import { closedError, invalid, LockdError } from '../errors/errors.ts';
 import { warnOnce } from '../errors/warnings.ts';
 import { type HolderInfo, LIMITS } from '../protocol/index.ts';
+import { realClock } from '../time/clock.ts';
 import type { Timetable } from '../time/timetable.ts';
 import type { CallOptions } from './bounded-call.ts';
 import type { LockBody } from './held-lock.ts';
@@ -47,14 +48,20 @@ export class Election {
    * another client may lead then, with a larger `term.token`. After such a loss this client becomes a candidate again.
    *
    * Resolves with what `lead` returns while the client still leads, which ends the term. Resolves with undefined if the
-   * client is closed. Rejects with errors of `lead`, with the signal's reason, and with errors that no further attempt
-   * can mend. If `lead` throws a LockdError that is `retryable`, or the loss of a lock, this client becomes a candidate
-   * again instead.
+   * client is closed meanwhile. Rejects with LOCKD_CLOSED if it is called after `close()`, with errors of `lead`, with the
+   * signal's reason, and with errors that no further attempt can mend. If `lead` throws a LockdError that is `retryable`,
+   * or the loss of a lock, this client becomes a candidate again instead.
    */
   async run<Value>(lead: LockBody<Value>, options: CandidateOptions = {}): Promise<Value> {
     if (typeof lead !== 'function') throw invalid('election(name).run(lead, options?) needs a function to run');
     if ((options as AcquireLockOptions | null)?.wait !== undefined)
       warnOnce('`wait` does not end a candidacy: give `run` a `signal`, like AbortSignal.timeout(5000)');
+    if (this.#parts.isClosing()) {
+      // A loop that catches the error and retries must not starve timers and sockets. This takes a turn of the real
+      // event loop, because endless turns of a virtual clock would keep its time from moving.
+      await new Promise<void>((resolve) => realClock.endOfTurn(resolve));
+      throw closedError('not-applied');
+    }
     for (;;) {
       try {
         return await this.#parts.lead({ ...options, wait: LIMITS.maxDurationMs }, lead);

@@ -118,6 +118,7 @@ export class HeldLock implements AsyncDisposable {
   /** Aborts with a `LockLost` when the lock is lost; not on release. Made on first use. */
   get signal(): AbortSignal {
     this.#hold.isSignalGiven = true;
+    this.#hold.host.onSignalRead(this.#hold);
     return this.#hold.signal;
   }
 

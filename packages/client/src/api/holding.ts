@@ -120,6 +120,7 @@ export class HoldingContext {
     return {
       now: () => clock.now(),
       after: (delayMs, callback, keepsAlive) => this.outsideOf(() => clock.after(delayMs, callback, keepsAlive)),
+      afterStandstill: (callback) => this.outsideOf(() => clock.afterStandstill?.(callback)) ?? (() => {}),
       endOfTurn(callback) {
         if (storage?.getStore() === undefined) clock.endOfTurn(callback);
         else storage.run(undefined, () => clock.endOfTurn(callback));

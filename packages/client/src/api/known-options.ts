@@ -4,6 +4,7 @@ import { CALL_OPTIONS } from './bounded-call.ts';
 import type { ConnectOptions } from './connect-options.ts';
 import { checkNames, type Kind, type Kinds } from './option-names.ts';
 import type { AcquireLockOptions, OnceOptions } from './options.ts';
+import type { CloseOptions } from './shutdown.ts';
 
 type Call = 'connect' | 'acquire' | 'once' | 'cronJob' | 'list' | 'close' | 'semaphore' | 'latch' | 'latch.wait';
 
@@ -22,6 +23,7 @@ const ACQUIRE: Kinds<AcquireLockOptions> = {
   steal: 'flag or duration',
 };
 const ONCE: Kinds<OnceOptions> = { key: 'any', keep: 'any', ...ACQUIRE };
+const CLOSE: Kinds<CloseOptions> = { drain: 'any', force: 'flag' };
 const CONNECT: Kinds<ConnectOptions> = {
   endpoints: 'any',
   clusterId: 'any',
@@ -54,7 +56,7 @@ const KNOWN: Readonly<Record<Call, Readonly<Record<string, Kind>>>> = {
   once: ONCE,
   cronJob: ONCE,
   list: { limit: 'any', after: 'any', ...CALL_OPTIONS },
-  close: { drain: 'any' },
+  close: CLOSE,
   semaphore: { limit: 'any' },
   latch: { count: 'any', keep: 'any' },
   'latch.wait': { wait: 'any', signal: 'any' },

@@ -17,7 +17,7 @@ import { type AcquireLockOptions, type OnceOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { LOCK, TRY, type TryResult } from './results.ts';
 import { checkLimit, Semaphore } from './semaphore.ts';
-import { Shutdown } from './shutdown.ts';
+import { type CloseOptions, Shutdown } from './shutdown.ts';
 import { WebLocks } from './web-locks.ts';
 import { Works } from './works.ts';
 
@@ -57,6 +57,7 @@ export class LockClient implements AsyncDisposable {
     this.#core = core;
     this.#names = new Names(core.prefix);
     this.#works = new Works(holding, core.patience);
+    core.onSignalRead = (hold) => this.#works.showToJobs(hold);
     this.#shutdown = new Shutdown(core, this.#works, settings.releaseTimeoutMs);
     this.#acquiring = new Acquiring({
       core,
@@ -225,7 +226,8 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Runs `body` under the lock unless it has been completed for this key. A crash before completion lets another one run it; one
-   * after does not. When `body` throws, nothing is recorded.
+   * after does not. Nothing is recorded if `body` throws, or if it uses the `signal` of a lock and `close()` aborts that signal before
+   * `body` returns. The call then rejects with a `LockLost`.
    */
   async once<Value>(name: string, options: OnceOptions, body: LockBody<Value>): Promise<OnceResult<Value>> {
     if (typeof options === 'function')
@@ -242,8 +244,7 @@ export class LockClient implements AsyncDisposable {
     if (lock === undefined) return { ran: false };
     // When the service has recorded the work, it counts as done, even if the lock is lost right after that.
     const value = await this.#works.within(lock, async () => {
-      const result = await body(lock);
-      lock.assertHeld();
+      const result = await this.#works.job(lock, body);
       try {
         await this.#core.operate((session, seq, acked) => ['complete', session, seq, acked, lock.handle, key, keepMs]);
       } catch (error) {
@@ -356,17 +357,18 @@ export class LockClient implements AsyncDisposable {
   /**
    * Aborts the signals of all locks, releases each lock when the body under it has returned, and locks from a bare `acquire` at once. Then
    * it ends the session and the connection. Resolves within `releaseTimeout` and never rejects: what still runs by then keeps its lock until
-   * the TTL of the session is over. `drain` lets work go on for so long first; only leaders are asked to stop at once.
+   * the TTL of the session is over. `drain` lets work go on for so long first; only leaders are asked to stop at once. `force` does not
+   * wait for bodies.
    *
    * From the call on, waits end and new calls reject with LOCKD_CLOSED, except those that running bodies make. A later call can only
    * shorten the time. Within a body it does not wait for that body.
    */
-  close(options: { readonly drain?: Duration | undefined } | undefined): Promise<void>;
+  close(options: CloseOptions | undefined): Promise<void>;
   close(): Promise<void>;
-  async close(options?: { readonly drain?: Duration | undefined }): Promise<void> {
+  async close(options?: CloseOptions): Promise<void> {
     checkOptions('close', options, this.#core.isStrict);
     const drain = options?.drain;
-    await this.#shutdown.close(drain === undefined ? 0 : checkDuration(drain, '`drain`', 0));
+    await this.#shutdown.close(drain === undefined ? 0 : checkDuration(drain, '`drain`', 0), options?.force === true);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

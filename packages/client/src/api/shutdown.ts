@@ -1,10 +1,21 @@
 import type { ClientCore } from '../core/client-core.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { closedError, LockdError } from '../errors/errors.ts';
+import type { Duration } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Alarm } from '../time/deadline-heap.ts';
 import { HeldLock } from './held-lock.ts';
 import type { Works } from './works.ts';
+
+export interface CloseOptions {
+  /** How long running work may go on before its signals abort. @default 0 */
+  readonly drain?: Duration | undefined;
+  /**
+   * Do not wait for running bodies: mark all locks as lost and release them, at once or at the end of `drain`. Another client
+   * may then get a lock while its body still runs here. Has no effect once an earlier `close()` has resolved.
+   */
+  readonly force?: boolean | undefined;
+}
 
 /**
  * - `draining`: work goes on, and nothing new is begun from outside of it.
@@ -25,7 +36,11 @@ export class Shutdown {
   #stage: Stage = 'open';
   /** Ends the present stage at its time, whatever still runs. */
   #alarm: Alarm | undefined;
+  #cancelStandstill: (() => void) | undefined;
+  /** Closes the connection that was kept open for abandoned bodies. */
+  #disconnect: (() => void) | undefined;
   #stoppedAtMs = 0;
+  #isForced = false;
   /**
    * Whether `close` was called with `drain`. Locks without a body then count as work too, because only their holder
    * knows when that is done.
@@ -51,10 +66,12 @@ export class Shutdown {
   }
 
   /** Lets work go on for `drainMs`, then stops it and closes the client. A later call can only shorten the time. */
-  close(drainMs: number): Promise<void> {
+  close(drainMs: number, isForced: boolean): Promise<void> {
     const enclosing = this.#works.enclosing();
     const now = this.#core.timetable.now();
+    this.#isForced ||= isForced;
     if (this.#stage === 'open') this.#begin();
+    if (this.#stage === 'stopping' && isForced) this.#stop(now);
     if (this.#stage === 'draining') {
       this.#isDrained = drainMs > 0;
       if (drainMs > 0) this.#endStageIn(drainMs, now, (later) => this.#stop(later));
@@ -62,7 +79,7 @@ export class Shutdown {
       this.#look();
     }
     // A body that waited for itself, or for another one that waits here too, would wait for ever.
-    return enclosing.length === 0
+    return enclosing.length === 0 || this.#stage === 'closing'
       ? this.#done.promise
       : Promise.race([this.#done.promise, this.#works.othersReturned(enclosing)]);
   }
@@ -80,24 +97,29 @@ export class Shutdown {
     const { timetable } = this.#core;
     if (this.#alarm !== undefined) {
       if (this.#alarm.dueMs <= now.monotonicMs + ms) return;
-      timetable.waits.remove(this.#alarm);
+      this.#endStage();
     }
     this.#alarm = timetable.alarmIn(ms, now, action);
+    this.#cancelStandstill = this.#core.afterStandstill(() => action(timetable.now()));
   }
 
   #endStage(): void {
     if (this.#alarm !== undefined) this.#core.timetable.waits.remove(this.#alarm);
     this.#alarm = undefined;
+    this.#cancelStandstill?.();
+    this.#cancelStandstill = undefined;
   }
 
   #stop(now: Instant): void {
     this.#endStage();
     this.#stage = 'stopping';
     this.#stoppedAtMs = now.monotonicMs;
-    if (!this.#hasWork(now)) {
+    if (this.#isForced || !this.#hasWork(now)) {
       this.#finish(now);
       return;
     }
+    // Before the signals abort: a listener may call `close()` or release the last lock, which ends this stage.
+    this.#endStageIn(this.#releaseTimeoutMs, now, () => this.#abandon());
     const roots = new Set(this.#works.running.map((lock) => HeldLock.holdOf(lock).root));
     for (const hold of [...this.#core.holds(now)]) {
       if (this.#isDrained || hold.spec.isInside || roots.has(hold.root)) hold.askToStop();
@@ -106,7 +128,6 @@ export class Shutdown {
         hold.discard();
       }
     }
-    this.#endStageIn(this.#releaseTimeoutMs, now, () => this.#abandon());
   }
 
   #hasWork(now: Instant): boolean {
@@ -117,6 +138,7 @@ export class Shutdown {
    * Called when work or a lock has ended. If it was the last that the present stage waits for, the next stage begins.
    */
   #look(): void {
+    if (this.#works.size === 0) this.#disconnect?.();
     if (this.#stage !== 'draining' && this.#stage !== 'stopping') return;
     const now = this.#core.timetable.now();
     if (this.#hasWork(now)) return;
@@ -142,7 +164,12 @@ export class Shutdown {
     const names = held.slice(0, MAX_NAMES_SHOWN).map((hold) => JSON.stringify(hold.spec.name));
     const others = held.length > names.length ? ` and ${held.length - names.length} others` : '';
     const message = `work under ${names.join(', ')}${others} has not ended within ${this.#releaseTimeoutMs} ms after close() had aborted its signals: the locks stay until the TTL of the session is over`;
-    this.#core.leave(new LockdError('LOCKD_CLOSED', message, { retryable: false, outcome: 'unknown' }));
+    const bodies = new Set(this.#works.running.map((lock) => HeldLock.holdOf(lock)));
+    const disconnect = this.#core.leave(
+      new LockdError('LOCKD_CLOSED', message, { retryable: false, outcome: 'unknown' }),
+    );
+    // Nothing shows when the work under a drained lock without a body ends.
+    if (!this.#isDrained || held.every((hold) => bodies.has(hold))) this.#disconnect = disconnect;
     this.#done.resolve();
   }
 }

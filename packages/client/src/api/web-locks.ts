@@ -259,14 +259,11 @@ function problemOf(clusterName: string, { mode, ifAvailable, steal, signal }: Co
 /** Settles as `action` does, after the release, or with an AbortError as soon as the lock is lost. */
 async function whileHeld<Value>(lock: HeldLock, action: () => Value): Promise<Awaited<Value>> {
   // Do not use the getter of the lock: that would count as telling its holder.
-  const { signal } = HeldLock.holdOf(lock);
+  const hold = HeldLock.holdOf(lock);
+  const { signal } = hold;
   if (signal.aborted && !lock.held) throw abortError(signal.reason as LockLost);
   const lost = new Promise<never>((_, reject) => {
-    const onAbort = (): void => {
-      // Where the client is closing it is held until the callback has returned.
-      if (!lock.held) reject(abortError(signal.reason as LockLost));
-    };
-    signal.addEventListener('abort', onAbort, { once: true });
+    hold.onLost = () => reject(abortError(signal.reason as LockLost));
   });
   const done = async (): Promise<Awaited<Value>> => {
     const value = await action();

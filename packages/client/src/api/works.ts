@@ -1,8 +1,10 @@
 import { Deferred } from '../errors/deferred.ts';
 import { LockLost } from '../errors/errors.ts';
 import type { ReleasePatience } from '../requests/release-patience.ts';
+import type { SignalSource } from '../requests/request-host.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
+import { JobSignals } from './job-signals.ts';
 
 /** Names of the errors with which the platform, and widely used libraries, answer an aborted signal. */
 const ABORTED: ReadonlySet<string> = new Set(['AbortError', 'CanceledError']);
@@ -13,6 +15,9 @@ interface Watcher {
   readonly deferred: Deferred<void>;
 }
 
+/** The running bodies of `once`, by their locks. Shared by all clients, because a job may use locks of several. */
+const jobs = new WeakMap<HeldLock, JobSignals>();
+
 /** The bodies that run under locks of one client, each known by its lock. */
 export class Works {
   /** Called when a body has returned and its lock is released. */
@@ -20,6 +25,7 @@ export class Works {
   readonly #holding: HoldingContext;
   readonly #patience: ReleasePatience;
   readonly #running = new Set<HeldLock>();
+  readonly #jobs = new Set<HeldLock>();
   readonly #leading = new Set<HeldLock>();
   #watchers: readonly Watcher[] = [];
 
@@ -71,6 +77,7 @@ export class Works {
     // It may be over already: the client was closed in the moment of the grant.
     const loss = HeldLock.holdOf(lock).loss();
     if (loss !== undefined) throw loss;
+    this.showToJobs(HeldLock.holdOf(lock));
     this.#running.add(lock);
     try {
       return await this.#holding.run(lock, action, isTold);
@@ -94,6 +101,35 @@ export class Works {
     }
     await HeldLock.dispose(lock);
     return value;
+  }
+
+  /**
+   * Runs the body of a `once`, as work under `lock`. Rejects with a `LockLost` if the lock was lost, or if the body may
+   * have returned early because `close()` aborted a signal.
+   */
+  async job<Value>(lock: HeldLock, body: LockBody<Value>): Promise<Value> {
+    const signals = new JobSignals(HeldLock.holdOf(lock));
+    // The body may use a signal that an enclosing body has read for it.
+    for (const outer of this.#holding.isKnown ? this.#holding.enclosing() : this.#running)
+      signals.add(HeldLock.holdOf(outer));
+    jobs.set(lock, signals);
+    this.#jobs.add(lock);
+    try {
+      const value = await body(lock);
+      lock.assertHeld();
+      const { interruption } = signals;
+      if (interruption !== undefined) throw interruption;
+      return value;
+    } finally {
+      jobs.delete(lock);
+      this.#jobs.delete(lock);
+    }
+  }
+
+  /** Notes that the jobs which make the present call use `hold`. If the runtime cannot tell, all running jobs do. */
+  showToJobs(hold: SignalSource): void {
+    if (this.#holding.isKnown && this.#holding.isEmpty) return;
+    for (const lock of this.#holding.isKnown ? this.#holding.enclosing() : this.#jobs) jobs.get(lock)?.add(hold);
   }
 
   /** Called when the body has returned, and its lock is released. */

@@ -47,6 +47,8 @@ export class Link implements ConnectionHandler {
   readonly #owner: LinkOwner;
   readonly #connection: Connection;
   #codec: Codec | undefined;
+  /** Whether the transport has reported the end of the connection. */
+  #hasEnded = false;
 
   constructor(transport: Transport, endpoint: string, owner: LinkOwner, nowMs: number) {
     this.endpoint = endpoint;
@@ -86,6 +88,20 @@ export class Link implements ConnectionHandler {
     this.send([['goodbye']]);
     this.isClosed = true;
     this.#connection.close();
+  }
+
+  /**
+   * Stops using the connection but leaves it open, without keeping the process alive. The owner hears nothing more.
+   * Returns a function that closes it.
+   */
+  park(): () => void {
+    const codec = this.#codec;
+    this.isClosed = true;
+    this.#connection.unref?.();
+    return () => {
+      if (codec !== undefined && !this.#hasEnded) this.#connection.send(codec.encode([['goodbye']]));
+      this.#connection.close();
+    };
   }
 
   /** Gives the connection up; the owner hears of it at once. */
@@ -136,6 +152,7 @@ export class Link implements ConnectionHandler {
   }
 
   onClose(reason: string): void {
+    this.#hasEnded = true;
     if (this.isClosed) return;
     this.isClosed = true;
     this.#owner.onLinkClosed(this, reason);

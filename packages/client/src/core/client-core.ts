@@ -83,6 +83,7 @@ export class ClientCore implements RequestHost {
   readonly #census: EndpointCensus | undefined;
   /** Called when locks may have been released. */
   onProgress: () => void = () => {};
+  onSignalRead: RequestHost['onSignalRead'] = () => {};
   /** Messages that belong to the connection. They are sent before the sessions' operations. */
   readonly #control: ClientMessage[] = [];
   #nextId = 1;
@@ -250,11 +251,28 @@ export class ClientCore implements RequestHost {
       if (request instanceof LockRequest && request.hold?.isHeld(now) === true) yield request.hold;
   }
 
-  /** Closes the connection and leaves the session to its TTL. `why` goes to `onReleaseError`. */
-  leave(why: LockdError): void {
+  /**
+   * Stops renewing and leaves the session to its TTL. `why` goes to `onReleaseError`. If closing the connection would
+   * release the locks (`onDisconnect: 'release'`), it stays open for the TTL, or until the returned function is called.
+   */
+  leave(why: LockdError): () => void {
+    const isBound = this.#options.openOptions?.releaseOnDisconnect === true;
+    let closeLink = isBound ? this.connector.link?.park() : undefined;
+    const disconnect = (): void => {
+      cancelTimer?.();
+      closeLink?.();
+      closeLink = undefined;
+    };
+    const cancelTimer = closeLink && this.#clock.after(this.session.ttlMs, disconnect, false);
     this.patience.report(why);
     this.#queries.failAll(closedError('not-applied'));
     this.#stop(true);
+    return disconnect;
+  }
+
+  /** See `Clock.afterStandstill`. */
+  afterStandstill(callback: () => void): (() => void) | undefined {
+    return this.#clock.afterStandstill?.(callback);
   }
 
   /** Releases everything, ends the session and closes the connection. Takes at most `timeoutMs`; never rejects. */

@@ -1,5 +1,5 @@
 import dns from 'node:dns';
-import type { LookupFunction } from 'node:net';
+import type { LookupFunction, Socket } from 'node:net';
 import WebSocket, { type ClientOptions } from 'ws';
 import type { Connection, ConnectionHandler } from '../connection/transport.ts';
 import type { TlsOptions } from '../connection/websocket-transport.ts';
@@ -54,6 +54,10 @@ export function openSocket(
   }
   let reason = 'the connection was closed';
   let isOpened = false;
+  let stream: Socket | undefined;
+  socket.on('upgrade', (response) => {
+    stream = response.socket;
+  });
   socket.on('open', () => {
     isOpened = true;
     handler.onOpen(socket.protocol);
@@ -74,6 +78,7 @@ export function openSocket(
       if (socket.readyState === WebSocket.CONNECTING) socket.terminate();
       else socket.close();
     },
+    unref: () => void stream?.unref(),
   };
 }
 

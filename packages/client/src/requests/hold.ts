@@ -11,7 +11,7 @@ import { Discard, Release } from './give-back.ts';
 import type { GrantDeadline } from './grant-deadline.ts';
 import { Downgrade, Extension, Upgrade } from './hold-operations.ts';
 import { ListenedSignal } from './listened-signal.ts';
-import type { RequestHost } from './request-host.ts';
+import type { RequestHost, SignalSource } from './request-host.ts';
 import type { RequestSpec } from './request-spec.ts';
 import { watchEnd, watchHold } from './watching.ts';
 
@@ -33,7 +33,7 @@ type State = 'granted' | 'held' | 'over';
  * A granted lock: how long it can be relied on, its signals, its loss and its release. Whether it is held is computed when
  * asked. In a heap it stands for the deadline of the grant.
  */
-export class Hold implements Deadline {
+export class Hold implements Deadline, SignalSource {
   dueMs = 0;
   heapIndex = -1;
 
@@ -51,6 +51,8 @@ export class Hold implements Deadline {
   isReleased = false;
   /** Whether the holder was given the signal, which tells of a loss. */
   isSignalGiven = false;
+  /** Called when the lock is lost. The signal does not always tell: `close()` aborts it while the lock is still held. */
+  onLost: (() => void) | undefined;
 
   #state: State = 'granted';
   /** That of a re-entry holds for the re-entry alone, and only this client knows it. */
@@ -295,6 +297,7 @@ export class Hold implements Deadline {
       this.#tellWatchers(reason);
       if (reason === 'session-expired') this.#lostTurnedAway = this.host.connector.turnedAway;
       this.#abort(reason);
+      this.onLost?.();
     }
     for (const sharer of this.#sharers ?? []) sharer.lose(reason);
     this.root.#sharers?.delete(this);
@@ -387,6 +390,15 @@ export class Hold implements Deadline {
     if (this.#state !== 'held' || this.isReleased) return;
     this.#isAskedToStop = true;
     this.#abort('client-closed');
+  }
+
+  get isInterrupted(): boolean {
+    return this.isSignalGiven && (this.#isAskedToStop || this.#lossReason === 'client-closed');
+  }
+
+  /** The error for work under this lock that `close()` has interrupted. */
+  closedLoss(): LockLost {
+    return this.#lostError('client-closed', 'applied');
   }
 
   /** Aborts when somebody asks for the lock. */

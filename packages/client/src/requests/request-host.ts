@@ -5,6 +5,14 @@ import type { Timetable } from '../time/timetable.ts';
 import type { Obstacles } from './obstacles.ts';
 import type { ReleasePatience } from './release-patience.ts';
 
+/** A lock as the source of a `signal`. */
+export interface SignalSource {
+  /** Whether the lock is lost or released. */
+  readonly isOver: boolean;
+  /** Whether the program has read the signal, and `close()` has aborted it. */
+  readonly isInterrupted: boolean;
+}
+
 /** The parts of a client that its requests and locks work with. */
 export interface RequestHost {
   readonly timetable: Timetable;
@@ -19,6 +27,8 @@ export interface RequestHost {
   readonly isOnRealTime: boolean;
   /** Text in front of each name in the cluster. */
   readonly prefix: string;
+  /** Called whenever the program reads the `signal` of a lock. */
+  onSignalRead(source: SignalSource): void;
   /** Sends everything that was submitted at the end of this turn. */
   flushSoon(): void;
   /** Sends a read. Rejects if it has no answer in time. */

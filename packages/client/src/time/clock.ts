@@ -14,6 +14,11 @@ export interface Clock {
   after(delayMs: number, callback: () => void, keepsAlive: boolean): () => void;
   /** Calls `callback` once this turn's sockets have been read and its microtasks have run. */
   endOfTurn(callback: () => void): void;
+  /**
+   * Only for a clock that moves on request, like that of `lockd/testing`. Calls `callback` once if nobody moves the clock any
+   * more, so that `close()` does not wait for a timeout that never comes. Returns a function that cancels it.
+   */
+  afterStandstill?(callback: () => void): () => void;
 }
 
 /** Text of a wall clock's time, to the second, like `2026-01-02T03:04:05Z`. Undefined if there is no such time. */

@@ -231,3 +231,17 @@ describe('over real WebSockets', () => {
     await client.close();
   });
 });
+
+test("a connection that stays open for an abandoned body (`onDisconnect: 'release'`) lets the process exit", async () => {
+  const { endpoint, received } = await listen();
+  const program = `
+    import { connect } from '@lockd/client';
+    const client = await connect({ endpoints: ['${endpoint}'], onDisconnect: 'release', sessionTtl: '1h', releaseTimeout: 1 });
+    await new Promise((started) => client.withLock('a', () => new Promise(started)));
+    await client.close();
+  `;
+  const cwd = new URL('../..', import.meta.url);
+  const child = spawn(process.execPath, ['--input-type=module', '-e', program], { cwd, timeout: 25_000 });
+  expect(await once(child, 'exit')).toEqual([0, null]);
+  expect(received.map(([type]) => type)).not.toContain('goodbye');
+});

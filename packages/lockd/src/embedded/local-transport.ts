@@ -57,5 +57,6 @@ function openPort(end: PortSocketEnd, handler: ConnectionHandler): Connection {
       socket.terminate();
     },
     close: () => socket.close(),
+    unref: () => end.port.unref(),
   };
 }

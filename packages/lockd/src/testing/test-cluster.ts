@@ -2,6 +2,7 @@ import { type ConnectOptions, connect, type Duration, type LockClient, LockdErro
 import { DURATION_UNITS, durationMs, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
 import { realClock } from '../clock.ts';
+import { afterStandstill } from './clock.ts';
 import { ClusterNode } from './cluster-node.ts';
 import { Internet, type Party } from './internet.ts';
 import { ClientClock, clientRandom, simulatedTransport } from './sdk-parts.ts';
@@ -88,7 +89,9 @@ export class TestCluster {
       ...options,
       endpoints: ENDPOINTS,
       transport: simulatedTransport(this.#internet, this.#application, [SUBPROTOCOL_MSGPACK]),
-      clock: new ClientClock(this.#time, this.#application.process),
+      clock: Object.assign(new ClientClock(this.#time, this.#application.process), {
+        afterStandstill: (callback: () => void) => afterStandstill(() => this.#time.nowUs, callback),
+      }),
       random: clientRandom(Chance.of(this.#seed, `client ${this.#connects}`)),
     });
     this.#clients.push(client);

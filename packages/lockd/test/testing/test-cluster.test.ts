@@ -222,6 +222,38 @@ describe("the cluster's time", () => {
   });
 });
 
+describe('close() of a client whose body ignores its signal', () => {
+  test('resolves without moving the time, also under fake timers, and the lock stays until the TTL', async () => {
+    vi.useFakeTimers();
+    const cluster = await start();
+    const [mine, theirs] = [await cluster.connect({ onReleaseError: () => {} }), await cluster.connect()];
+    const hasMoved = vi.fn<() => void>();
+    void cluster.sleep(1).then(hasMoved);
+    void mine.withLock('report', () => new Promise(() => {}));
+    await cluster.advance(0);
+    await mine.close();
+    expect([hasMoved.mock.calls, await theirs.tryLock('report')]).toEqual([[], undefined]);
+    await cluster.advance('18s');
+    expect(await theirs.tryLock('report')).toBeDefined();
+  });
+
+  test.each([
+    ['until the body returns', 8000, 8000, 8000],
+    ['until the TTL is over', 60_000, 15_000, 20_000],
+  ])("keeps the lock of `onDisconnect: 'release'` %s", async (_until, bodyMs, heldMs, freeAtMs) => {
+    const cluster = await start();
+    const mine = await cluster.connect({ onDisconnect: 'release', onReleaseError: () => {} });
+    const theirs = await cluster.connect();
+    void mine.withLock('report', () => cluster.sleep(bodyMs));
+    await cluster.advance(0);
+    void mine.close();
+    await cluster.advance(heldMs - 1);
+    expect(await theirs.tryLock('report')).toBeUndefined();
+    await cluster.advance(freeAtMs - heldMs + 1);
+    expect(await theirs.tryLock('report')).toBeDefined();
+  });
+});
+
 describe('a test that forgot to let time pass', () => {
   async function warningOf(wait: (cluster: TestCluster) => Promise<unknown>): Promise<string> {
     vi.useFakeTimers({ toFake: ['setTimeout'] });

@@ -1,0 +1,29 @@
+interface FakeTimers {
+  readonly clock?: { readonly _setInterval?: typeof setInterval; readonly _clearInterval?: typeof clearInterval };
+}
+
+// Tests may fake timers before or after this module is loaded. The fakes of Jest, Vitest and Sinon keep the originals here.
+const realSetInterval = (setInterval as FakeTimers).clock?._setInterval ?? setInterval;
+const realClearInterval = (clearInterval as FakeTimers).clock?._clearInterval ?? clearInterval;
+
+/** Several short checks make up the second, so that one stall of the process does not count as a standstill. */
+const CHECK_MS = 200;
+const CHECKS = 5;
+
+/**
+ * Calls `callback` once, after a real second in which `virtualNow` has not changed. Keeps the process alive until
+ * then. Returns a function that cancels it.
+ */
+export function afterStandstill(virtualNow: () => number, callback: () => void): () => void {
+  let last = virtualNow();
+  let unchanged = 0;
+  const timer = realSetInterval(() => {
+    const now = virtualNow();
+    unchanged = now === last ? unchanged + 1 : 0;
+    last = now;
+    if (unchanged < CHECKS) return;
+    realClearInterval(timer);
+    callback();
+  }, CHECK_MS);
+  return () => realClearInterval(timer);
+}
