@@ -387,6 +387,10 @@ export interface NodeStatus {
   /** The cluster level in force, and the highest that this node understands. */
   readonly level?: number | undefined;
   readonly latestLevel?: number | undefined;
+  /** Whether the node keeps up with a leader, its disk works, and it is not stopping. Absent before 0.3.0, as is `peers`. */
+  readonly isReady?: boolean | undefined;
+  /** Names of the members to which this node has a peer connection. */
+  readonly peers?: readonly string[] | undefined;
   /** As in the welcome. Absent if this cluster succeeds none. */
   readonly succession?: Succession | undefined;
 }
@@ -397,7 +401,7 @@ export interface NodeStatus {
  *
  * | `op` | `args` | does |
  * | --- | --- | --- |
- * | `member-list` | | gives `members` (each with `name`, `role`, `isLeader`, `reachable`, `peer`, `client`, `instance`, `progress`, `lag`), `leader`, `term`, `lastIndex`, `isChanging` |
+ * | `member-list` | | gives `members` (each with `name`, `role`, `isLeader`, `reachable`, `peer`, `client`, `instance`, `progress`, `lag`, and from 0.3.0 on `matchIndex` and `isStalled`), `leader`, `term`, `lastIndex`, `isChanging` |
  * | `member-add` | `name`, `peer`, `client`? | adds a learner, and records its address |
  * | `member-promote` | `name` | gives a learner a vote once it has all but 2,000 entries |
  * | `member-remove` | `name`, `force`? | removes a member |

@@ -7,6 +7,7 @@ import { EXIT } from './exit-codes.ts';
 import { note, say, sayJson, table } from './output.ts';
 import { clientUrl, type Settings, usage } from './settings.ts';
 
+/** A member in the answer to `member-list`. */
 interface Member {
   readonly name: string;
   readonly role: 'voter' | 'learner';
@@ -16,6 +17,9 @@ interface Member {
   readonly client: string | null;
   readonly progress: number;
   readonly lag: number;
+  /** Absent before 0.3.0, as is `isStalled`. */
+  readonly matchIndex?: number;
+  readonly isStalled?: boolean;
 }
 
 const POLL_MS = 200;
@@ -30,8 +34,8 @@ export async function listMembers(settings: Settings): Promise<number> {
     ...members.map((member) => [
       printable(member.name, 'name'),
       member.isLeader ? 'voter, leads' : member.role,
-      member.reachable ? 'connected' : 'not connected',
-      member.lag === 0 ? 'all' : `${percent(member.progress)}, ${member.lag} behind`,
+      member.isStalled === true ? 'stalled' : member.reachable ? 'connected' : 'not connected',
+      describeLog(member),
       shownAddress(member.peer),
       shownAddress(member.client),
     ]),
@@ -39,6 +43,11 @@ export async function listMembers(settings: Settings): Promise<number> {
   say(...table(rows));
   if (answer['isChanging'] === true) say('', 'A change of the members is under way.');
   return EXIT.ok;
+}
+
+function describeLog({ progress, lag, reachable }: Member): string {
+  // The leader knows nothing about the log of a member that has not answered it yet.
+  return lag === 0 ? 'all' : progress === 0 && !reachable ? 'unknown' : `${percent(progress)}, ${lag} behind`;
 }
 
 /** `lockd member add NAME --peer HOST:PORT` */

@@ -1,5 +1,6 @@
 import type { NodeCondition } from '@lockd/raft/node';
 import type { Logger } from '../log.ts';
+import { STALL_REMEDY } from './remedies.ts';
 
 /**
  * Logs the node's condition and the reason, each reason only once. Otherwise two peers that refuse this node in turn
@@ -24,5 +25,11 @@ export class ConditionLog {
     // This node still votes and acknowledges entries.
     else if (condition === 'disk-full') this.#log.error('takes no new locks', { condition, reason });
     else this.#log.error('does not take part', { condition, reason });
+  }
+
+  /** Logs that the disk has stalled, or works again. */
+  logDisk(isStalled: boolean): void {
+    if (isStalled) this.#log.error('the disk is stalled: a log write does not finish', { remedy: STALL_REMEDY });
+    else this.#log.info('the disk works again');
   }
 }

@@ -45,12 +45,12 @@ export class DiskHandover {
     const { role, isReady, transferringTo, configuration } = driver.status();
     if (driver.condition() !== 'disk-full' || role !== 'leader' || !isReady || transferringTo !== undefined) return;
     const nowMs = clock.nowMs();
-    const next = configuration.voters.find(
-      (voter) =>
-        voter !== self &&
-        nowMs - (driver.progressOf(voter)?.lastHeardMs ?? Number.NEGATIVE_INFINITY) < electionTimeoutMs &&
-        nowMs - (this.#offeredMs.get(voter) ?? Number.NEGATIVE_INFINITY) >= PAUSE_MS,
-    );
+    const next = configuration.voters.find((voter) => {
+      const progress = voter === self ? undefined : driver.progressOf(voter);
+      if (progress === undefined || progress.stalledMs >= electionTimeoutMs) return false;
+      const offeredMs = this.#offeredMs.get(voter) ?? Number.NEGATIVE_INFINITY;
+      return nowMs - progress.lastHeardMs < electionTimeoutMs && nowMs - offeredMs >= PAUSE_MS;
+    });
     if (next === undefined) {
       this.#lookAgain();
       return;

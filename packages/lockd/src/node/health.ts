@@ -1,13 +1,14 @@
 import type { Member, NodeStatus } from '@lockd/client/protocol';
 import type { NodeId, RaftStatus } from '@lockd/raft';
 import type { NodeCondition, OpenDriver } from '@lockd/raft/node';
+import { durationText } from '../duration-text.ts';
 import type { StatusSource } from '../gateway/queries.ts';
 import type { NodeVersion } from '../levels/node-version.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
 import type { ServiceConfiguration } from './node-parts.ts';
-import { damageRemedy, describeCopy, emptyRemedy, FOUNDING_REMEDY, movedRemedy } from './remedies.ts';
+import { damageRemedy, describeCopy, emptyRemedy, FOUNDING_REMEDY, movedRemedy, STALL_REMEDY } from './remedies.ts';
 
 export interface HealthDependencies {
   readonly configuration: ServiceConfiguration;
@@ -36,7 +37,7 @@ export class Health implements StatusSource {
   }
 
   status(members: readonly Member[]): NodeStatus {
-    const { configuration, driver, table, software, pid } = this.#dependencies;
+    const { configuration, driver, table, transport, software, pid } = this.#dependencies;
     const { role, term, leader, commitIndex, appliedIndex, lastIndex } = driver.status();
     const { sessions, held, waiting } = table.counters();
     const succession = driver.succession();
@@ -58,6 +59,8 @@ export class Health implements StatusSource {
       version: software.software,
       level: table.level,
       latestLevel: software.level,
+      isReady: this.whyNotReady() === undefined,
+      peers: members.map(({ name }) => name).filter((name) => transport.isConnected(name as NodeId)),
       ...(succession === undefined ? undefined : { succession }),
     };
   }
@@ -82,6 +85,7 @@ export class Health implements StatusSource {
     if (this.isStopping) return 'stopping';
     const { driver } = this.#dependencies;
     if (driver.condition() === 'joining') return `joining: ${driver.conditionReason() ?? ''}`;
+    if (driver.isDiskStalled) return this.#diskStall();
     const { role, isReady, leader, commitIndex, appliedIndex } = driver.status();
     if (role === 'leader' ? !isReady : leader === undefined) return 'no leader';
     const unapplied = commitIndex - appliedIndex;
@@ -109,6 +113,7 @@ export class Health implements StatusSource {
   /** Returns what is wrong with this node, and what to do about it. */
   #reason(): string | undefined {
     const { driver, transport, problem } = this.#dependencies;
+    if (driver.isDiskStalled) return `${this.#diskStall()}. ${STALL_REMEDY}`;
     const reason = driver.conditionReason();
     if (reason !== undefined) {
       const remedy = this.withRemedy(driver.condition(), reason);
@@ -119,6 +124,10 @@ export class Health implements StatusSource {
     const problems = [problem?.(), this.#wrongAddress(), ...transport.copies().map(describeCopy), ...this.#refusals()];
     const known = problems.filter((text) => text !== undefined);
     return known.length === 0 ? this.#isolation() : known.join('; ');
+  }
+
+  #diskStall(): string {
+    return `disk stalled: a log write has been pending for ${durationText(this.#dependencies.driver.pendingWriteMs)}`;
   }
 
   /** Without these links, the cluster may be unable to lose another node. */

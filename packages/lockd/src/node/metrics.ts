@@ -52,8 +52,8 @@ export function nodeMetrics(node: NodeParts): string {
     gauge('raft_is_leader', '1 while this node leads.', status.role === 'leader' ? 1 : 0),
     gauge(
       'raft_is_serving',
-      '1 while this node takes part, and has room on its disk.',
-      driver.condition() === 'serving' ? 1 : 0,
+      '1 while this node takes part, and its disk is neither full nor stalled.',
+      driver.condition() === 'serving' && !driver.isDiskStalled ? 1 : 0,
     ),
     gauge('raft_term', 'Current term.', status.term),
     gauge('raft_commit_index', 'Last committed entry this node knows of.', status.commitIndex),
@@ -82,6 +82,7 @@ export function nodeMetrics(node: NodeParts): string {
     counter('log_writes', 'Synced writes of the log.', driver.writeCounters.writes),
     counter('log_entries', 'Entries in those writes.', driver.writeCounters.entries),
     counter('log_entry_bytes', 'Bytes of those entries.', driver.writeCounters.entryBytes),
+    gauge('log_write_pending_seconds', 'Age of the log write in flight; 0 if none.', driver.pendingWriteMs / 1000),
     gauge('log_bytes', 'Size of the log on the disk.', driver.logBytes()),
     counter('snapshots_made', 'Snapshots this node made of its own state.', driver.snapshotCounters.made),
     counter('snapshots_restored', 'Snapshots read at the start or received.', driver.snapshotCounters.restored),

@@ -203,7 +203,7 @@ export async function openParts(
     deadlocks: new DeadlockWatch({ clock, driver, table }),
     diskHandover: new DiskHandover({ self, clock, electionTimeoutMs, driver }),
     conditionLog: new ConditionLog(log),
-    roleLog: new RoleLog(log),
+    roleLog: new RoleLog(log, () => driver.pendingWriteMs > electionTimeoutMs),
   };
 }
 

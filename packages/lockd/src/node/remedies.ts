@@ -1,16 +1,23 @@
 import type { SeenCopy } from '../peers/peer-links.ts';
 
+/** For a cluster without a leader. Every other remedy needs one. */
+export const QUORUM_LOSS_REMEDY =
+  'If a majority of the voters have lost their data for good, stop all nodes and begin a new cluster from a remaining data directory or a backup: lockd recover --help';
+
+/** For a node whose log write does not finish. */
+export const STALL_REMEDY = 'Check the disk, and stop no other node until lockd status --check succeeds';
+
 /**
  * What to do with a node whose data directory must not be used any more. The other nodes have all of its data only
  * while a majority serves. Without a majority, this directory may have the last copy.
  */
 export function damageRemedy(name: string, dataDir: string): string {
-  return `While lockd status shows a leader, and ${name} runs nowhere else: stop this node, move ${dataDir} away, start it again, and run: lockd member replace ${name}. Without a leader leave the directory where it is, and bring back the other nodes first`;
+  return `While lockd status shows a leader, and ${name} runs nowhere else: stop this node, move ${dataDir} away, start it again, and run: lockd member replace ${name}. Without a leader leave the directory where it is, and bring back the other nodes first. ${QUORUM_LOSS_REMEDY}`;
 }
 
 /** For a member that has started without its data. */
 export function emptyRemedy(name: string, dataDir: string): string {
-  return `${dataDir} was empty. If ${name} has its data elsewhere, perhaps on a disk that is not mounted, start it with them. If they are lost, run: lockd member replace ${name}`;
+  return `${dataDir} was empty. If ${name} has its data elsewhere, perhaps on a disk that is not mounted, start it with them. If they are lost and lockd status shows a leader, run: lockd member replace ${name}`;
 }
 
 /** For a node whose data directory was copied or moved, as long as no other node looks for it at its address. */

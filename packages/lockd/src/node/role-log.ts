@@ -6,10 +6,12 @@ type Office = Pick<RaftStatus, 'role' | 'term' | 'leader' | 'isReady' | 'transfe
 /** Logs this node's role and the leader, each change once, and why this node began or ceased to lead. */
 export class RoleLog {
   readonly #log: Logger;
+  readonly #isWriteOverdue: () => boolean;
   #last: Office | undefined;
 
-  constructor(log: Logger) {
+  constructor(log: Logger, isWriteOverdue: () => boolean = () => false) {
     this.#log = log;
+    this.#isWriteOverdue = isWriteOverdue;
   }
 
   say({ role, term, leader, isReady, transferringTo }: Office): void {
@@ -20,15 +22,18 @@ export class RoleLog {
       role,
       term,
       leader,
-      reason: last === undefined ? undefined : reasonOf(last, this.#last),
+      reason: last === undefined ? undefined : reasonOf(last, this.#last, this.#isWriteOverdue()),
     });
   }
 }
 
-function reasonOf(last: Office, now: Office): string | undefined {
+function reasonOf(last: Office, now: Office, isWriteOverdue: boolean): string | undefined {
   if (last.role === 'leader' && now.role !== 'leader') {
     if (last.transferringTo !== undefined) return `this node hands over to ${last.transferringTo}`;
-    return now.term > last.term ? 'another node campaigns' : 'no majority answers this node';
+    if (now.term > last.term) return 'another node campaigns';
+    return isWriteOverdue
+      ? 'a write to the disk of this node is overdue'
+      : 'no majority answers this node and stores its entries';
   }
   if (last.role !== 'follower' || last.leader === undefined) return undefined;
   if (now.role === 'pre-candidate') return `${last.leader} has not been heard in time`;

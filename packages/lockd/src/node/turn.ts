@@ -19,12 +19,13 @@ export function turn(node: NodeParts): void {
 
   // Raft steps, sends its messages, begins its write, and applies what is committed. The lock table tells the gateway's
   // sessions what their clients must hear.
-  const { conditions, areMembersChanged, status, confirmed } = driver.turn();
+  const { conditions, areMembersChanged, status, confirmed, isDiskStalled } = driver.turn();
 
   // Who the others are, and who leads. Leases and commands depend on it.
   if (areMembersChanged) node.addresses.refresh();
   for (const { condition, reason } of conditions) follow(node, condition, reason);
   if (status !== undefined) followLeader(node, status);
+  if (isDiskStalled !== undefined) node.conditionLog.logDisk(isDiskStalled);
 
   // Out to the clients: renewals and reads that a round of heartbeats has confirmed, and the answers of this turn.
   if (confirmed !== undefined) gateway.onReadsConfirmed(confirmed);

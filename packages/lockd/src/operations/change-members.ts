@@ -5,10 +5,11 @@ import {
   ASK_LEADER,
   type Cluster,
   isReachable,
+  isStalled,
   type Operation,
   type OperationArguments,
-  progressShare,
   refused,
+  replicationOf,
   roleOf,
   type Step,
 } from './operation.ts';
@@ -144,16 +145,14 @@ export class PromoteMember extends MemberChange {
     const role = roleOf(cluster.driver.status(), node);
     if (role === undefined) return unknownMember(cluster, node);
     if (role === 'voter') return this.done(true);
-    const progress = progressShare(cluster, node);
+    const { progress, lag } = replicationOf(cluster, node);
     if (cluster.driver.instanceOf(node) === undefined || !isReachable(cluster, node)) {
       return refused('not-connected', `${node} is not connected to the leader: start it, and promote it then`, {
         progress,
       });
     }
-    const { lastIndex } = cluster.driver.status();
-    const member = cluster.driver.progressOf(node);
-    const lag = lastIndex - (member?.matchIndex ?? 0);
-    if (member?.state !== 'replicate' || lag > OPERATION_LIMITS.promoteLagEntries) {
+    const isReplicating = cluster.driver.progressOf(node)?.state === 'replicate' && !isStalled(cluster, node);
+    if (!isReplicating || lag > OPERATION_LIMITS.promoteLagEntries) {
       return refused(
         'not-caught-up',
         `${node} has ${Math.floor(progress * 100)} % of the log and lacks ${lag} entries: wait until it has caught up (lockd member promote ${node} --wait)`,
@@ -197,7 +196,7 @@ export class RemoveMember extends MemberChange {
     if (remaining.length === 0) {
       return refused('last-voter', `${node} is the only voter: a cluster without one cannot decide anything`);
     }
-    const reachable = remaining.filter((voter) => isReachable(cluster, voter));
+    const reachable = remaining.filter((voter) => isReachable(cluster, voter) && !isStalled(cluster, voter));
     const isAtRisk = reachable.length * 2 <= remaining.length && !args.force;
     this.#checkedMs ??= cluster.clock.nowMs();
     // If the member to remove has just handed over leadership, this leader is new.
@@ -209,7 +208,7 @@ export class RemoveMember extends MemberChange {
       const missing = remaining.filter((voter) => !reachable.includes(voter));
       return refused(
         'quorum-at-risk',
-        `without ${node} only ${reachable.length} of ${remaining.length} voters would be there (${missing.join(', ')} cannot be reached), which is no majority: bring them back or remove them first (lockd member remove ${missing[0]}), or say --force`,
+        `without ${node} only ${reachable.length} of ${remaining.length} voters would be there (${missing.join(', ')} unreachable or stalled), which is no majority: bring them back or remove them first (lockd member remove ${missing[0]}), or say --force`,
         { missing },
       );
     }

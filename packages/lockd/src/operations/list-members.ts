@@ -1,6 +1,6 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
 import { membersOf } from '@lockd/raft';
-import { type Cluster, isReachable, progressShare, roleOf } from './operation.ts';
+import { type Cluster, isReachable, isStalled, replicationOf, roleOf } from './operation.ts';
 
 /** Lists all members, as the leader sees them. */
 export function listMembers(cluster: Cluster): AdminAnswer {
@@ -13,9 +13,10 @@ export function listMembers(cluster: Cluster): AdminAnswer {
     peer: cluster.addresses.peerAddressOf(name) ?? null,
     client: cluster.addresses.clientAddressOf(name) ?? null,
     instance: cluster.driver.instanceOf(name) ?? null,
-    /** `progress` is the member's share of the log, from 0 to 1. `lag` is the number of entries that it lacks. */
-    progress: progressShare(cluster, name),
-    lag: name === cluster.self ? 0 : status.lastIndex - (cluster.driver.progressOf(name)?.matchIndex ?? 0),
+    ...replicationOf(cluster, name),
+    /** Last entry that the leader knows to be on the member's disk. */
+    matchIndex: name === cluster.self ? status.stableIndex : (cluster.driver.progressOf(name)?.matchIndex ?? 0),
+    isStalled: isStalled(cluster, name),
   }));
   const isChanging = status.configuration.outgoing.length > 0 || !cluster.driver.isConfigurationConfirmed();
   return { ok: true, leader: cluster.self, term: status.term, lastIndex: status.lastIndex, isChanging, members };

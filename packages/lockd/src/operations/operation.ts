@@ -1,6 +1,6 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
 import type { NodeId, RaftStatus } from '@lockd/raft';
-import type { OpenDriver } from '@lockd/raft/node';
+import { type OpenDriver, STALL_REPORT_MS } from '@lockd/raft/node';
 import type { Clock } from '../clock.ts';
 import type { LevelKeeper } from '../levels/level-keeper.ts';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
@@ -77,9 +77,26 @@ export function isReachable(cluster: Cluster, node: NodeId): boolean {
   );
 }
 
-/** The member's share of the log, from 0 to 1. */
-export function progressShare(cluster: Cluster, node: NodeId): number {
-  if (node === cluster.self) return 1;
+/** Whether the member answers the leader but has stopped storing entries, as when its disk hangs. */
+export function isStalled(cluster: Cluster, node: NodeId): boolean {
+  const { electionTimeoutMs, clock, driver } = cluster;
+  const progress = driver.progressOf(node);
+  return (
+    progress !== undefined &&
+    progress.stalledMs >= Math.max(STALL_REPORT_MS, electionTimeoutMs) &&
+    clock.nowMs() - progress.lastHeardMs < 2 * electionTimeoutMs
+  );
+}
+
+/**
+ * Returns the member's share of the entries that the leader keeps (`progress`, from 0 to 1), and the number of entries
+ * that it lacks (`lag`). Both count from the leader's first entry, because a log may begin at an index of 16 digits.
+ */
+export function replicationOf(cluster: Cluster, node: NodeId): { readonly progress: number; readonly lag: number } {
   const { lastIndex } = cluster.driver.status();
-  return lastIndex === 0 ? 1 : (cluster.driver.progressOf(node)?.matchIndex ?? 0) / lastIndex;
+  const { matchIndex = 0, baseIndex = 0 } = cluster.driver.progressOf(node) ?? {};
+  if (node === cluster.self || matchIndex >= lastIndex) return { progress: 1, lag: 0 };
+  const kept = Math.max(1, lastIndex - baseIndex);
+  const lag = matchIndex === 0 ? kept : lastIndex - matchIndex;
+  return { progress: Math.max(0, 1 - lag / kept), lag };
 }

@@ -1,6 +1,15 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
-import { ASK_LEADER, type Cluster, isReachable, type Operation, refused, roleOf, type Step } from './operation.ts';
+import {
+  ASK_LEADER,
+  type Cluster,
+  isReachable,
+  isStalled,
+  type Operation,
+  refused,
+  roleOf,
+  type Step,
+} from './operation.ts';
 
 /** Hands leadership to one voter, or to the one with the longest log. */
 export class TransferLeader implements Operation {
@@ -52,6 +61,7 @@ export class TransferLeader implements Operation {
       if (role === 'learner')
         return refused('not-a-voter', `${to} is a learner: promote it first (lockd member promote ${to})`);
       if (!isReachable(cluster, to)) return refused('not-connected', `${to} is not connected to the leader`);
+      if (isStalled(cluster, to)) return refused('not-caught-up', `${to} stores no entries: see lockd status`);
     } else if (!status.configuration.voters.some((voter) => voter !== cluster.self && isReachable(cluster, voter))) {
       return refused('nobody-else', 'no other voter is there to lead');
     }

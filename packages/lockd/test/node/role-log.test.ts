@@ -12,7 +12,12 @@ test.each([
   ['the leader is silent', following, { role: 'pre-candidate', leader: undefined }, 'n1 has not been heard in time'],
   ['the leader hands over', following, { role: 'candidate', term: second, leader: undefined }, 'n1 hands over'],
   ['another leader is heard', following, { term: second, leader: n2 }, undefined],
-  ['nobody answers the leader', leading, { role: 'follower', leader: undefined }, 'no majority answers this node'],
+  [
+    'nobody answers the leader',
+    leading,
+    { role: 'follower', leader: undefined },
+    'no majority answers this node and stores its entries',
+  ],
   ['a new term begins', leading, { role: 'follower', term: second, leader: n2 }, 'another node campaigns'],
   [
     'the leader is told to hand over',

@@ -319,6 +319,27 @@ describe('on the leader', () => {
     const members = value?.['members'] as readonly { name: string }[];
     expect(members.find(({ name }) => name === 'n4')).toMatchObject({ role: 'learner', progress: 0.25, lag: 7500 });
   });
+
+  test('progress and lag count from the first entry, also if its index has 16 digits', () => {
+    const baseIndex = 1_798_168_695_488_611;
+    cluster.lastIndex = baseIndex + 2000;
+    cluster.progress.set(node('n2'), { matchIndex: baseIndex + 500, baseIndex } as MemberProgress);
+    cluster.progress.set(node('n3'), { matchIndex: 0, baseIndex } as MemberProgress);
+    expect(ask('member-list').value?.['members']).toMatchObject([
+      { progress: 1, lag: 0 },
+      { progress: 0.25, lag: 1500 },
+      { progress: 0, lag: 2000 },
+    ]);
+  });
+
+  test('a stalled voter is listed as such, is not made leader, and does not count for the quorum', () => {
+    cluster.progress.set(node('n2'), { ...cluster.progressOf(node('n2')), stalledMs: 2000 } as MemberProgress);
+    expect(ask('member-list').value?.['members']).toMatchObject(
+      [false, true, false].map((isStalled) => ({ isStalled })),
+    );
+    expect(ask('transfer-leader', { name: 'n2' }).value).toMatchObject({ ok: false, reason: 'not-caught-up' });
+    expect(ask('member-remove', { name: 'n3' }).value).toMatchObject({ reason: 'quorum-at-risk', missing: ['n2'] });
+  });
 });
 
 describe('elsewhere', () => {

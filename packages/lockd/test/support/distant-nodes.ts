@@ -1,9 +1,10 @@
 import { connect, type LockClient } from '@lockd/client';
 import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { LogStore } from '@lockd/raft/node';
-import { Chance, diskOf, newDisk, SimulatedProcess } from '@lockd/raft/testing';
+import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
+import { realClock } from '../../src/clock.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
-import { silentLogger } from '../../src/log.ts';
+import { createLogger } from '../../src/log.ts';
 import type { NodeService } from '../../src/node/node-service.ts';
 import { Internet, type Party } from '../../src/testing/internet.ts';
 import { ClientClock, clientRandom, simulatedTransport } from '../../src/testing/sdk-parts.ts';
@@ -15,6 +16,14 @@ const NAMES = ['n1', 'n2', 'n3'] as const;
 const SETTLED_MS = 10_000;
 const PATIENCE_MS = 60_000;
 
+interface DistantNode {
+  readonly party: Party;
+  readonly service: NodeService;
+  readonly disk: SimulatedDisk;
+  /** The node's log. */
+  readonly lines: string[];
+}
+
 /**
  * Three nodes and their clients, each in a place of its own. To get from one place to another takes a message one hop.
  * Besides timers, nothing else takes time. So the time of an operation, in hops, is the number of messages that had to
@@ -25,7 +34,7 @@ export class DistantNodes {
   readonly #seed: number;
   readonly #time: VirtualTime = new VirtualTime();
   readonly #internet: Internet;
-  readonly #nodes = new Map<string, { readonly party: Party; readonly service: NodeService }>();
+  readonly #nodes = new Map<string, DistantNode>();
   #clients = 0;
 
   private constructor(hopMs: number, seed: number) {
@@ -97,7 +106,7 @@ export class DistantNodes {
 
   /** Ends a node like `kill -9`. */
   kill(name: string): void {
-    const { party } = this.#node(name);
+    const { party } = this.node(name);
     this.#nodes.delete(name);
     party.process.die();
     this.#internet.ended(party.process, 'closed');
@@ -105,11 +114,11 @@ export class DistantNodes {
 
   /** Ends a node as SIGTERM does. */
   async stop(name: string): Promise<void> {
-    await this.#node(name).service.stop('SIGTERM');
+    await this.node(name).service.stop('SIGTERM');
     this.kill(name);
   }
 
-  #node(name: string): { readonly party: Party; readonly service: NodeService } {
+  node(name: string): DistantNode {
     const node = this.#nodes.get(name);
     if (node === undefined) throw new Error(`${name} does not run`);
     return node;
@@ -120,16 +129,18 @@ export class DistantNodes {
     const chance = Chance.of(this.#seed, name);
     const process = new SimulatedProcess(name, time, { originMs: 0, ratePpm: 0 });
     const party = { host: name, process, usesPromises: false };
-    const disk = diskOf(process, newDisk(time, chance.split('disk'), () => 0).mount(), time);
+    const disk = newDisk(time, chance.split('disk'), () => 0);
+    const lines: string[] = [];
+    const clock = { ...realClock, wallMs: () => process.clock.nowMs() };
     const open = async (): Promise<void> => {
       const service = await openNode(
         this.#internet,
         party,
         { initialCluster: addressesOf(NAMES), join: undefined },
         {
-          log: silentLogger,
+          log: createLogger({ level: 'info', format: 'human', write: (line) => lines.push(line), clock }),
           random: chance.below,
-          storage: new LogStore(disk, process.clock, {
+          storage: new LogStore(diskOf(process, disk.mount(), time), process.clock, {
             newInstanceId: () => `${name}-${chance.below(1_000_000_000)}`,
             latestFormat: LATEST_LEVEL,
           }),
@@ -139,7 +150,7 @@ export class DistantNodes {
           onFatal: (reason) => time.fail(new Error(`${name} has stopped: ${reason}`)),
         },
       );
-      this.#nodes.set(name, { party, service });
+      this.#nodes.set(name, { party, service, disk, lines });
       startNode(this.#internet, party, service);
     };
     process.arrive(() => {

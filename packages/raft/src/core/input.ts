@@ -10,6 +10,8 @@ export type Input =
   | { readonly type: 'receive'; readonly message: Message }
   /** The write with this number is durable. If it changed the hard state, the marker is durable too. */
   | { readonly type: 'persisted'; readonly write: number; readonly term: Term; readonly lastIndex: LogIndex }
+  /** The write with this number is taking too long. The node does not campaign until it is durable. */
+  | { readonly type: 'write-overdue'; readonly write: number }
   /** Everything up to here has been applied to the state machine. */
   | { readonly type: 'applied'; readonly lastIndex: LogIndex }
   /** Messages to this peer may be lost. The leader goes back to probing. */

@@ -127,13 +127,15 @@ export class NodeState {
   /**
    * Whether this node may try to become leader. It may not if its log has a committed configuration that is not applied
    * yet: it would count votes by a configuration that others may have left already. Nor may it if `isReplaced` is true
-   * for itself, because the voter in the configuration is then its predecessor.
+   * for itself, because the voter in the configuration is then its predecessor. Nor may it while a write is
+   * overdue: it could not store its own vote, and its new term would only depose a working leader.
    */
   get canCampaign(): boolean {
     return (
       (this.isVoter || this.isMissed) &&
       !this.isMute &&
       !this.lane.isInstalling &&
+      !this.lane.isOverdue &&
       !this.isReplaced(this.id) &&
       this.log.lastConfigurationIndex(this.#appliedIndex, this.#commitIndex) === undefined
     );

@@ -90,4 +90,11 @@ export interface MemberProgress {
   readonly lastHeardMs: number;
   /** Bytes of entries that were sent to the member and are not acknowledged yet. */
   readonly inflightBytes: number;
+  /**
+   * For how long the member has answered heartbeats without storing the entries that it lacks, in milliseconds. It
+   * grows while the member's disk hangs, and while the member installs a snapshot. Silence does not count.
+   */
+  readonly stalledMs: number;
+  /** Index directly before the leader's first entry. A member that matches less needs a snapshot. */
+  readonly baseIndex: LogIndex;
 }

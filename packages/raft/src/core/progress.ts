@@ -40,6 +40,8 @@ export class Progress {
   lastHeardMs: number;
   /** Time at which the member last had the whole log, or made progress towards it. */
   lastGainMs: number;
+  /** Time at which the member last answered with nothing left to store, or for the first time after silence. */
+  lastIdleMs: number;
   /**
    * In state `replicate`: time at which the member last acknowledged entries, or was last asked whether any were lost.
    */
@@ -50,8 +52,14 @@ export class Progress {
     this.next = next;
     this.lastHeardMs = nowMs;
     this.lastGainMs = nowMs;
+    this.lastIdleMs = nowMs;
     this.lastAskedMs = nowMs;
     this.window = new InflightWindow(maxMessages, maxBytes);
+  }
+
+  /** See `MemberProgress.stalledMs`. */
+  get stalledMs(): number {
+    return Math.max(0, this.lastHeardMs - Math.max(this.lastGainMs, this.lastIdleMs));
   }
 
   probe(): void {

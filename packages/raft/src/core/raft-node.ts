@@ -62,6 +62,9 @@ export class RaftNode {
         state.log.markStable(input.lastIndex, input.term);
         this.#written();
         return;
+      case 'write-overdue':
+        state.lane.markOverdue(input.write);
+        return;
       case 'applied':
         if (state.applied(input.lastIndex)) this.#leader?.configurationApplied();
         return;

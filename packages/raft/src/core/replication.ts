@@ -86,7 +86,7 @@ export class Replication {
     const { log, nowMs } = this.#state;
     const progress = this.#peers.get(message.from);
     if (progress === undefined) return false;
-    progress.lastHeardMs = nowMs;
+    this.#heardFrom(progress);
     if (!message.success) {
       // Skip whole terms that the follower cannot have, as the follower did for its hint (§5.3).
       const hint = log.lastPointWithin(message.hintIndex, message.hintTerm);
@@ -110,7 +110,7 @@ export class Replication {
     const { reads, nowMs, log, options } = this.#state;
     const progress = this.#peers.get(message.from);
     if (progress === undefined) return;
-    progress.lastHeardMs = nowMs;
+    this.#heardFrom(progress);
     if (message.round > progress.confirmedRound && message.round <= reads.newest)
       progress.confirmedRound = message.round;
     if (progress.state === 'probe') {
@@ -214,6 +214,13 @@ export class Replication {
     const snapshots = this.#snapshots;
     if (snapshots.length > 0) this.#snapshots = [];
     return snapshots;
+  }
+
+  #heardFrom(progress: Progress): void {
+    const { nowMs, log, options } = this.#state;
+    const wasSilent = nowMs - progress.lastHeardMs >= options.electionTimeoutMs;
+    if (wasSilent || progress.match >= log.lastIndex) progress.lastIdleMs = nowMs;
+    progress.lastHeardMs = nowMs;
   }
 
   #sendTo(to: NodeId, progress: Progress): void {

@@ -22,6 +22,7 @@ const NO_RUNS: readonly EntryRun[] = [];
 export class WriteLane {
   #lastWrite = 0;
   #durableWrite = 0;
+  #overdueWrite = 0;
   #isInFlight = false;
   #durableHardState: HardState;
   /** Hard state in the write that is out, if it has one. */
@@ -49,6 +50,15 @@ export class WriteLane {
 
   get isInstalling(): boolean {
     return this.#install !== undefined;
+  }
+
+  /** Whether the write in flight was marked as overdue. */
+  get isOverdue(): boolean {
+    return this.#overdueWrite > this.#durableWrite;
+  }
+
+  markOverdue(write: number): void {
+    if (write === this.#lastWrite) this.#overdueWrite = write;
   }
 
   hardStateChanged(): void {

@@ -32,6 +32,11 @@ export class Condition {
     this.#reporter.add({ conditions: [{ condition, reason }] });
   }
 
+  /** Updates the reason without a report, for a figure in it that keeps changing. */
+  updateReason(reason: string): void {
+    this.#reason = reason;
+  }
+
   /** Sets the condition to `stopped` without a report, because the caller itself stops the node. */
   close(): void {
     this.#current = 'stopped';

@@ -9,6 +9,9 @@ import type { MemberAddress } from '../members/registry.ts';
  */
 export type NodeCondition = 'serving' | 'joining' | 'damaged' | 'disk-full' | 'removed' | 'stopped';
 
+/** A disk is reported as stalled after this many milliseconds at the earliest. Busy disks pause for less. */
+export const STALL_REPORT_MS = 2000;
+
 /** Called in the driver's turn, after the turn's inputs were stepped. Must not throw; must not call back into `step`. */
 export interface DriverEvents {
   /** Reads and renewals up to `round` are confirmed, and the state machine has applied `index`. Only on a ready leader. */
@@ -79,6 +82,13 @@ export interface RaftDriver {
   isConfigurationConfirmed(): boolean;
   /** Schedules the work of this turn, for callers that changed something that `onTurnEnd` should see. */
   wake(): void;
+  /** Age of the log write in flight, in milliseconds. 0 if there is none. */
+  readonly pendingWriteMs: number;
+  /**
+   * Whether the log write in flight is older than `STALL_REPORT_MS` and than `diskStallMs`. A leader sees the same of
+   * other members in `progressOf`.
+   */
+  readonly isDiskStalled: boolean;
   readonly writeCounters: Readonly<WriteCounters>;
   readonly snapshotCounters: Readonly<SnapshotCounters>;
   /** Bytes of the log's records on the disk, without what the database needs for itself. */

@@ -51,7 +51,7 @@ export interface DriverOptions {
   readonly applyTurnMs?: number;
   /** Apply at most this many bytes between two looks at the clock. Default 64 KiB. */
   readonly applySliceBytes?: number;
-  /** A leader whose write has been out for longer abdicates. Milliseconds; default `electionTimeoutMs`. */
+  /** While a write takes longer, the node neither leads nor campaigns. Milliseconds; default `electionTimeoutMs`. */
   readonly diskStallMs?: number;
   /** How long `stop` waits for a disk that does not answer. Milliseconds; default 5,000. */
   readonly stopTimeoutMs?: number;

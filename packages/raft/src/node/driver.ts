@@ -249,6 +249,14 @@ class Driver implements ManualDriver {
     return this.#loop.node?.progressOf(node);
   }
 
+  get pendingWriteMs(): number {
+    return this.#loop.pendingWriteMs;
+  }
+
+  get isDiskStalled(): boolean {
+    return this.#loop.isDiskStalled;
+  }
+
   isConfigurationConfirmed(): boolean {
     return this.#loop.node?.isConfigurationConfirmed ?? false;
   }
@@ -322,15 +330,18 @@ class Driver implements ManualDriver {
   #look(nowMs: number): void {
     this.#probes.askAround(nowMs);
     this.#lifecycle.lookAtDoubt();
-    this.#loop.abdicateIfStalled(this.#options.diskStallMs, nowMs);
+    this.#loop.checkWrite(this.#options.diskStallMs, nowMs);
     this.#snapshots.tick(nowMs);
     this.#space.measure(nowMs);
   }
 
   #onSpaceMeasured(lack: string | undefined): void {
     const reason = lack ?? this.#intake.lack;
-    if (reason !== undefined && this.#condition.current === 'serving') this.#condition.set('disk-full', reason);
-    else if (reason === undefined && this.#condition.current === 'disk-full') this.#condition.set('serving', undefined);
+    const condition = this.#condition;
+    if (condition.current === 'disk-full') {
+      if (reason === undefined) condition.set('serving', undefined);
+      else condition.updateReason(reason);
+    } else if (reason !== undefined && condition.current === 'serving') condition.set('disk-full', reason);
   }
 
   #now(): number {

@@ -18,7 +18,7 @@ export {
 } from '../members/registry.ts';
 export { type Clock, realClock } from './clock.ts';
 export { openManualDriver } from './driver.ts';
-export type { DriverEvents, NodeCondition, RaftDriver } from './driver-api.ts';
+export { type DriverEvents, type NodeCondition, type RaftDriver, STALL_REPORT_MS } from './driver-api.ts';
 export { DRIVER_DEFAULTS } from './driver-defaults.ts';
 export type {
   DriverDependencies,

@@ -10,7 +10,7 @@ import type { SnapshotIntake } from '../snapshots/snapshot-intake.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
 import type { ApplyLoop } from './apply-loop.ts';
 import type { Condition } from './condition.ts';
-import type { WriteCounters } from './driver-api.ts';
+import { STALL_REPORT_MS, type WriteCounters } from './driver-api.ts';
 import type { ManualDriverDependencies } from './driver-options.ts';
 import type { Epoch } from './epoch.ts';
 import { TickTimer } from './tick-timer.ts';
@@ -37,6 +37,14 @@ export interface TurnLoopOptions {
   readonly onForgotten: (reason: string) => void;
   /** The node has found that what it holds as committed is not what its leader holds. Ends the node. */
   readonly onDiffering: (reason: string) => void;
+}
+
+/** The log write in flight. `checkWrite` advances its `state`. */
+interface PendingWrite {
+  readonly id: number;
+  readonly done: Promise<void>;
+  readonly sinceMs: number;
+  state: 'pending' | 'overdue' | 'stalled';
 }
 
 /**
@@ -67,8 +75,7 @@ export class TurnLoop {
   #node: RaftNode | undefined;
   #reported: RaftStatus;
   #inputs: Input[] = [];
-  /** The write that is under way, and when it began. `hasAbdicated` is true once it has taken too long. */
-  #write: { readonly done: Promise<void>; readonly sinceMs: number; hasAbdicated: boolean } | undefined;
+  #write: PendingWrite | undefined;
   #pendingReads: { readonly round: ReadRound; readonly index: LogIndex }[] = [];
   #onStatus: ((status: RaftStatus) => void) | undefined;
 
@@ -106,6 +113,14 @@ export class TurnLoop {
   /** Resolves when the write that is under way is done. Undefined if there is none. */
   get writing(): Promise<void> | undefined {
     return this.#write?.done;
+  }
+
+  get pendingWriteMs(): number {
+    return this.#write === undefined ? 0 : this.#dependencies.clock.nowMs() - this.#write.sinceMs;
+  }
+
+  get isDiskStalled(): boolean {
+    return this.#write?.state === 'stalled';
   }
 
   /** Status now. `reported` is the status at the end of the last turn. */
@@ -177,15 +192,25 @@ export class TurnLoop {
     this.#onStatus = undefined;
   }
 
-  /** A leader whose write has been out for longer abdicates: heartbeats must not outlive the ability to commit. */
-  abdicateIfStalled(diskStallMs: number, nowMs: number): void {
+  /**
+   * Acts on a write that has taken longer than `diskStallMs`. The node does not campaign, and a leader abdicates:
+   * heartbeats must not outlive the ability to commit. A write that stays overdue is reported as a stalled disk.
+   */
+  checkWrite(diskStallMs: number, nowMs: number): void {
     const write = this.#write;
-    if (write === undefined || write.hasAbdicated || nowMs - write.sinceMs <= diskStallMs) return;
+    if (write === undefined || nowMs - write.sinceMs <= diskStallMs) return;
+    if (write.state === 'pending') {
+      write.state = 'overdue';
+      this.input({ type: 'write-overdue', write: write.id });
+    } else if (write.state === 'overdue' && nowMs - write.sinceMs >= STALL_REPORT_MS) {
+      // Never at the first check: after a pause of the process, the write may be done and its callback not yet run.
+      write.state = 'stalled';
+      this.#reporter.add({ isDiskStalled: true });
+    }
     const { role, configuration } = this.status();
     // If there is no other voter, a new election would only cost time.
-    if (role !== 'leader' || configuration.voters.length + configuration.outgoing.length === 1) return;
-    write.hasAbdicated = true;
-    this.input({ type: 'abdicate' });
+    if (role === 'leader' && configuration.voters.length + configuration.outgoing.length > 1)
+      this.input({ type: 'abdicate' });
   }
 
   turn(): void {
@@ -274,6 +299,7 @@ export class TurnLoop {
     const done = this.#storage.persist(duty).then(
       () => {
         if (begun !== this.#epoch.current) return;
+        if (this.isDiskStalled) this.#reporter.add({ isDiskStalled: false });
         this.#write = undefined;
         this.input({ type: 'persisted', write, term, lastIndex });
       },
@@ -282,7 +308,7 @@ export class TurnLoop {
           this.#storageFailed(error instanceof Error ? error : new Error(String(error)));
       },
     );
-    this.#write = { done, sinceMs: nowMs, hasAbdicated: false };
+    this.#write = { id: write, done, sinceMs: nowMs, state: 'pending' };
   }
 
   #confirmReads(status: RaftStatus): void {

@@ -15,6 +15,8 @@ export interface TurnReport {
   readonly status: RaftStatus | undefined;
   /** Reads and renewals up to this round are confirmed, and what they must see is applied. Only on a ready leader. */
   readonly confirmed: ReadRound | undefined;
+  /** Set if `isDiskStalled` of the driver has changed. */
+  readonly isDiskStalled?: boolean;
 }
 
 const NOTHING: TurnReport = { conditions: [], areMembersChanged: false, status: undefined, confirmed: undefined };

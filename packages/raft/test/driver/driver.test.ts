@@ -182,6 +182,15 @@ describe('the disk', () => {
     expect(new Set(cluster.nodes.map(({ machine }) => machine.texts.join())).size).toBe(1);
   });
 
+  test('the reason for disk-full follows the free space', async () => {
+    const { clock, disk, node } = await alone({ minFreeBytes: 128 * 2 ** 20 });
+    for (const mib of [79, 3]) {
+      disk.freeBytes = mib * 2 ** 20;
+      await clock.advance(1100);
+      expect(node.driver.conditionReason()).toMatch(new RegExp(`^${mib} MiB are left`));
+    }
+  });
+
   test('a leader that is the only voter stays in office while its disk stalls', async () => {
     const { clock, disk, node } = await alone();
     disk.holdSyncs();

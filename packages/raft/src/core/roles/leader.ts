@@ -201,8 +201,9 @@ export class Leader implements RoleBehaviour {
   progressOf(peer: NodeId): MemberProgress | undefined {
     const progress = this.#replication.get(peer);
     if (progress === undefined) return undefined;
-    const { match: matchIndex, state, lastHeardMs, window } = progress;
-    return { matchIndex, state, lastHeardMs, inflightBytes: window.bytes };
+    const { match: matchIndex, state, lastHeardMs, stalledMs, window } = progress;
+    const { baseIndex } = this.#state.log;
+    return { matchIndex, state, lastHeardMs, inflightBytes: window.bytes, stalledMs, baseIndex };
   }
 
   /** Called before any other entry is appended, so that proposals get the indexes that they were promised. */

@@ -1,0 +1,58 @@
+import type { NodeId } from '@lockd/raft';
+import { expect, test } from 'vitest';
+import { DistantNodes } from '../support/distant-nodes.ts';
+
+/** Starts three nodes, hangs the disk of the leader or of a follower, and makes the cluster write. */
+async function stalled(role: 'leader' | 'follower') {
+  const nodes = await DistantNodes.start(1);
+  const client = await nodes.connect();
+  const name = ['n1', 'n2', 'n3'].find((each) => (each === nodes.leader) === (role === 'leader')) as NodeId;
+  const node = nodes.node(name);
+  node.lines.length = 0;
+  node.disk.holdSyncs();
+  const lock = await nodes.result(client.acquire('payroll'));
+  const stalledMs = () => nodes.node(nodes.leader as string).service.driver.progressOf(name)?.stalledMs;
+  return { nodes, name, lock, stalledMs, ...node };
+}
+
+test.each(['leader', 'follower'] as const)('a hung disk of the %s is reported until it works again', async (role) => {
+  const { nodes, service, disk, lines, lock, stalledMs } = await stalled(role);
+  await nodes.pass(1500);
+  expect(lines.join('')).not.toContain('stalled');
+  await nodes.pass(8500);
+  expect(service.status()).toMatchObject({
+    isReady: false,
+    reason: expect.stringMatching(/^disk stalled: .* 1[01] s/),
+  });
+  expect([service.whyNotReady(), service.whyNotLive()]).toEqual([expect.stringMatching(/^disk stalled/), undefined]);
+  expect(service.metrics()).toMatch(/^lockd_raft_is_serving 0$[^]*^lockd_log_write_pending_seconds 10\b/m);
+  expect(lines.filter((line) => line.includes('the disk is stalled'))).toHaveLength(1);
+  expect(lines.join('').includes('a write to the disk of this node is overdue')).toBe(role === 'leader');
+  expect(stalledMs()).toBeGreaterThan(8000);
+  expect(lock.held).toBe(true);
+
+  disk.releaseSyncs();
+  await nodes.pass(1000);
+  expect(service.status()).toMatchObject({ isReady: true, reason: null });
+  expect(service.metrics()).toMatch(/^lockd_raft_is_serving 1$/m);
+  expect(lines.join('')).toContain('the disk works again');
+  expect(stalledMs()).toBe(0);
+});
+
+test('a node with a hung disk does not campaign until the write finishes', async () => {
+  const { nodes, name, service, disk, lines } = await stalled('follower');
+  await nodes.pass(1000);
+  for (const other of ['n1', 'n2', 'n3']) if (other !== name) nodes.kill(other);
+  await nodes.pass(10_000);
+  expect(lines.join('')).not.toContain('candidate');
+  disk.releaseSyncs();
+  await nodes.pass(2000);
+  expect(service.status().role).toBe('candidate');
+});
+
+test('a member that is down does not count as stalled', async () => {
+  const { nodes, name, stalledMs } = await stalled('follower');
+  nodes.kill(name);
+  await nodes.pass(10_000);
+  expect(stalledMs()).toBeLessThan(200);
+});
