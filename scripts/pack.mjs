@@ -3,11 +3,12 @@ import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './lib/root.mjs';
 import { build, install } from './lib/setup.mjs';
-import { packInto } from './package/archive.mjs';
 
 const folder = join(root, 'dist');
 const code = (await install()) || (await build());
 if (code !== 0) process.exit(code);
+// In a fresh clone, the bundler that this module imports exists only after the installation.
+const { packInto } = await import('./package/archive.mjs');
 rmSync(folder, { recursive: true, force: true });
 process.exitCode = await packInto(folder);
 if (process.exitCode === 0)
