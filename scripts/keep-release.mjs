@@ -8,6 +8,9 @@ import { keepData } from './lib/keep-data.mjs';
 import { root } from './lib/root.mjs';
 import { run } from './lib/run.mjs';
 
+/** Parts of a package that the tests do not need. They take the LevelDB binaries from this repository. */
+const UNUSED = ['src', 'docs', 'bench', 'examples', 'dist/prebuilds', 'dist/cjs', 'dist/types', 'dist/types-cjs'];
+
 const [commit] = process.argv.slice(2);
 if (commit === undefined || !/^[0-9a-f]{7,40}$/.test(commit)) {
   process.stderr.write('usage: node scripts/keep-release.mjs COMMIT (7 to 40 hexadecimal digits)\n');
@@ -22,13 +25,14 @@ const target = join(root, 'jepsen-style-tests', 'releases', archive);
 const data = join(root, 'packages/lockd/test/levels/data', archive);
 try {
   await must('git', ['worktree', 'add', '--detach', checkout, commit]);
+  await must('npm', ['run', 'setup'], { cwd: checkout });
   await must('npm', ['run', 'pack'], { cwd: checkout });
   for (const packed of readdirSync(join(checkout, 'dist')).filter((file) => file.endsWith('.tgz'))) {
     const name = packed.replace(/-\d.*$/, '').replace(/^lockd-/, '@lockd/');
     const place = join(kept, 'node_modules', name);
     mkdirSync(place, { recursive: true });
     await must('tar', ['-xzf', join(checkout, 'dist', packed), '-C', place, '--strip-components=1']);
-    rmSync(join(place, 'src'), { recursive: true, force: true });
+    for (const unused of UNUSED) rmSync(join(place, unused), { recursive: true, force: true });
     for (const file of readdirSync(place, { recursive: true })) if (file.endsWith('.map')) rmSync(join(place, file));
   }
   await must('tar', ['-czf', target, '-C', kept, 'node_modules']);

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
+import { LATEST_LEVEL } from 'lockd/service';
 import { afterAll, afterEach, describe, expect, test, vi } from 'vitest';
 import { waitFor } from '../../src/clock.ts';
 import { askAdmin } from '../../src/cluster/admin.ts';
@@ -14,7 +15,11 @@ import { withRealCluster } from '../support/real-cluster.ts';
 import { Release } from '../support/release.ts';
 
 const first = new Release('39031fa');
-afterAll(() => first.remove());
+const second = new Release('2201029');
+afterAll(() => {
+  first.remove();
+  second.remove();
+});
 afterEach(() => vi.unstubAllEnvs());
 
 /** A time before the first release, in microseconds. */
@@ -42,16 +47,16 @@ async function finishUpgrade(cluster: Cluster): Promise<void> {
     const said = await askAdmin(url as string, 'finish-upgrade');
     return said?.ok === true ? said : undefined;
   }, 20_000);
-  expect(answer?.['level']).toBeGreaterThan(1);
+  expect(answer?.['level']).toBe(LATEST_LEVEL);
 }
 
-/** The whole cluster goes down, and is started with the first release by mistake: it must refuse the data, and change nothing. */
-async function endRefused(cluster: Cluster): Promise<void> {
+/** The whole cluster goes down, and is started with an earlier release by mistake: it must refuse the data, and change nothing. */
+async function endRefused(cluster: Cluster, release: Release): Promise<void> {
   const nodes = [...cluster.nodes.values()];
   await Promise.all(nodes.map((node) => node.terminate()));
   for (const node of nodes) {
     const before = contentOf(node.spec.dataDir);
-    node.bin = first.bin;
+    node.bin = release.bin;
     await expect(node.start()).rejects.toThrow('Start the version that wrote the directory, or a later one');
     expect(contentOf(node.spec.dataDir)).toEqual(before);
     node.bin = LOCKD_BIN;
@@ -76,11 +81,14 @@ function contentOf(dataDir: string): Record<string, string> {
   return Object.fromEntries(paths.map((path) => [path, createHash('sha1').update(readFileSync(path)).digest('hex')]));
 }
 
-describe('real processes: the first release', () => {
+describe.each([
+  ['0.1.0', first],
+  ['0.2.0', second],
+])('real processes: release %s', (_version, release) => {
   test('is upgraded node by node under load of both SDKs, and back, and forward past the raised level: no lock is lost', async () => {
     await withRealCluster(
       async ({ cluster, endpoints }) => {
-        const released = await first.client();
+        const released = await release.client();
         const loads = [
           await LockLoad.start(endpoints, LOAD),
           await LockLoad.start(endpoints, { ...LOAD, connect: released.connect }),
@@ -98,10 +106,10 @@ describe('real processes: the first release', () => {
           for (const keeper of keepers) expect(await keeper.problems()).toEqual([]);
         };
         await goesOn();
-        for (const bin of [LOCKD_BIN, first.bin, LOCKD_BIN]) await roll(cluster, bin, goesOn);
+        for (const bin of [LOCKD_BIN, release.bin, LOCKD_BIN]) await roll(cluster, bin, goesOn);
         await finishUpgrade(cluster);
         await goesOn();
-        await endRefused(cluster);
+        await endRefused(cluster, release);
         await goesOn();
         for (const load of loads) {
           await load.stop();
@@ -112,10 +120,12 @@ describe('real processes: the first release', () => {
           expect(last).toBeGreaterThan(largest);
         }
       },
-      { bin: first.bin },
+      { bin: release.bin },
     );
   }, 240_000);
+});
 
+describe('real processes: the first release', () => {
   test('runs a cluster that began its tokens at the time, as long as that can go back', async () => {
     vi.stubEnv('LOCKD_CLUSTER_LEVEL', '1');
     await withRealCluster(async ({ cluster, endpoints }) => {

@@ -16,6 +16,8 @@ import type * as Client from '@lockd/client';
 
 const PACKAGES = fileURLToPath(new URL('../../../packages', import.meta.url));
 const KEPT = fileURLToPath(new URL('../../releases', import.meta.url));
+const LEVEL = realpathSync(join(PACKAGES, 'raft/node_modules/level'));
+const PREBUILDS = join(LEVEL, '../classic-level/prebuilds');
 const PUBLISHED = { raft: '@lockd/raft', client: '@lockd/client', lockd: 'lockd' } as const;
 
 /** A released version, unpacked into a temporary folder. `scripts/keep-release.mjs` makes the archives. */
@@ -56,6 +58,7 @@ export class Release {
     const text = readFileSync(manifest, 'utf8');
     // Tests resolve packages from their sources, which a kept release lacks.
     writeFileSync(manifest, text.replaceAll('"lockd-source"', '"without-source"'));
+    symlinkSync(PREBUILDS, join(modules, name, 'dist/prebuilds'));
     const { dependencies = {} } = JSON.parse(text) as { readonly dependencies?: Readonly<Record<string, string>> };
     for (const dependency of Object.keys(dependencies)) {
       const target = join(modules, dependency);

@@ -140,7 +140,7 @@ export class ServiceNode extends Member {
         },
         tuning: {
           // The earlier version can only begin at 1.
-          firstIndex: this.#level < LATEST_LEVEL ? undefined : this.#around.founding.firstIndexOf(this.id),
+          firstIndex: this.#level < 2 ? undefined : this.#around.founding.firstIndexOf(this.id),
           minFreeBytes: 1_000,
           // Simulated time does not pass within a turn. With one chunk a turn the state changes while the snapshot
           // reads it.

@@ -5,13 +5,14 @@ import type { ServiceNode } from './service-node.ts';
 
 /**
  * Which version each node runs. In a run with an upgrade, each start of a node may bring the earlier or the later
- * version, until the upgrade is finished. The earlier version is a node that understands only the first cluster level.
+ * version, until the upgrade is finished. The earlier version is a node that understands only a lower cluster level.
  */
 export class Versions {
   readonly #world: World;
   readonly #chance: Chance;
   /** When the last nodes get the later version. */
   readonly #finishedUs: number;
+  readonly #earlierLevel: number;
   #isFinished: boolean;
   readonly #starts = new Map<NodeId, Chance>();
   /** Nodes whose earlier version has refused the data of the later one. */
@@ -22,6 +23,7 @@ export class Versions {
     this.#chance = chance;
     this.#isFinished = !isUpgrade;
     this.#finishedUs = chance.between(5, 45) * 1_000_000;
+    this.#earlierLevel = chance.split('earlier level').between(FIRST_LEVEL, LATEST_LEVEL - 1);
   }
 
   /** Starts the upgrade. At its end the operator restarts the remaining nodes with the later version, one by one. */
@@ -42,7 +44,7 @@ export class Versions {
     const chance = this.#starts.get(node) ?? this.#chance.split(node);
     this.#starts.set(node, chance);
     const isEarlier = !this.#isFinished && chance.oneIn(2) && !this.#cannotGoBack.has(node);
-    return isEarlier ? FIRST_LEVEL : LATEST_LEVEL;
+    return isEarlier ? this.#earlierLevel : LATEST_LEVEL;
   }
 
   /** The earlier version has refused the node's data. */

@@ -7,12 +7,13 @@
  * | 1 | first release | |
  * | 2 | 0.2 | the level in snapshots and in the state's hash; `compareState`; reservations that keep their age |
  * | | | a grant leaves reservations only once its owner has confirmed it |
+ * | 3 | 0.3 | the longest session TTL ever granted |
  *
  * The level is also the data format of the log (`ENTRY_KIND.format` in @lockd/raft). A directory is marked with it before the first byte is
  * written that lower levels cannot read.
  */
 export const FIRST_LEVEL = 1;
-export const LATEST_LEVEL = 2;
+export const LATEST_LEVEL = 3;
 
 /** Thrown for data that only a later version of lockd can read. The data is fine, and this program must not touch it. */
 export class LaterLevel extends Error {

@@ -100,7 +100,11 @@ export class LockTable {
   /** Raises the cluster level, which decides what commands mean. It never falls. */
   raiseLevel(level: number, index: number, term: number): void {
     this.skip(index, term);
-    this.#state.level = Math.max(this.#state.level, level);
+    const state = this.#state;
+    if (state.level < 3 && level >= 3) {
+      for (const { ttlMs } of state.sessions.values()) state.longestTtlMs = Math.max(state.longestTtlMs, ttlMs);
+    }
+    state.level = Math.max(state.level, level);
   }
 
   get level(): number {

@@ -57,7 +57,7 @@ const RECORD_SHAPES: readonly (string | undefined)[] = [
   'sii?i?S',
   'si',
   'is',
-  'iiii?i?i',
+  'iiii?i?i?i',
   'i',
   '',
 ];
@@ -207,6 +207,7 @@ export function workRecord(place: number, item: WorkItem): StateRecord {
 /** The counters with which a restored table continues. */
 export function globalsRecord(state: TableState): StateRecord {
   const counters = [state.index, state.term, state.grantCount, state.endedNonces.watermark];
+  if (state.longestTtlMs > 0) return [RECORD.globals, ...counters, state.minutes, state.steps, state.longestTtlMs];
   if (state.steps > 0) return [RECORD.globals, ...counters, state.minutes, state.steps];
   return withMinutes([RECORD.globals, ...counters], state.minutes);
 }

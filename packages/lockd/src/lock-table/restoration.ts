@@ -47,6 +47,7 @@ export class Restoration {
       case RECORD.globals:
         [, state.index, state.term, state.grantCount, this.#watermark, state.minutes = 0, state.steps = 0] =
           record as number[] as [number, number, number, number, number, number?, number?];
+        state.longestTtlMs = (record[7] as number | undefined) ?? 0;
         this.#hasGlobals = true;
         return;
       case RECORD.session:

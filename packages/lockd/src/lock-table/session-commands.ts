@@ -41,6 +41,7 @@ export function open(state: TableState, command: OpenCommand): void {
   state.sessions.set(index, session);
   state.byNonce.set(nonce, session);
   state.liveSessionCount++;
+  if (state.level >= 3) state.longestTtlMs = Math.max(state.longestTtlMs, ttlMs);
   sink.sessionOpened(index, nonce, ttlMs);
 }
 

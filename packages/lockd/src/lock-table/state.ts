@@ -113,6 +113,8 @@ export class TableState {
   steps = 0;
   /** From cluster level 2 on. */
   times: TimeNotes = new TimeNotes();
+  /** Longest session TTL ever granted. It decides how long a recovery pauses. From cluster level 3 on. */
+  longestTtlMs = 0;
   /** Counts sessions that are alive. The next two count handles. */
   liveSessionCount = 0;
   heldCount = 0;

@@ -1,12 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import type { StatusRow } from '../../src/cli/status.ts';
 import { describeUpgrade } from '../../src/cli/upgrade-state.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
 import { VERSION } from '../../src/version.ts';
 
 const SILENT = { reachable: false, version: null, level: null, latestLevel: null };
 const FIRST_RELEASE = { reachable: true, version: null, level: null, latestLevel: null };
-const LATER = { reachable: true, version: '0.2.0', level: 1, latestLevel: 2 };
-const FINISHED = { ...LATER, level: 2 };
+const LATER = { reachable: true, version: VERSION, level: 1, latestLevel: LATEST_LEVEL };
+const FINISHED = { ...LATER, level: LATEST_LEVEL };
 
 const described = (...nodes: Partial<StatusRow>[]): string | undefined =>
   describeUpgrade(nodes.map((node, position) => ({ name: `n${position + 1}`, ...node }) as StatusRow));
