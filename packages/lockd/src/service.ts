@@ -2,12 +2,13 @@
  * `lockd/service`: a node without listeners and data directory, for callers that bring their own network, disk and time. It also exports the simulator's
  * network.
  */
-export { writeBackup } from './backup/backup-file.ts';
+export { type BackupHeader, writeBackup } from './backup/backup-file.ts';
 export { BackupService } from './backup/backup-service.ts';
 export { firstIndex, firstIndexAt } from './backup/first-index.ts';
 export { beginCluster, type NewCluster, recoveredCluster } from './backup/new-cluster.ts';
 export { pauseAfter } from './backup/pause.ts';
 export { type RecoverySource, readDisk, readSource } from './backup/recovery-source.ts';
+export { backupWithoutSecrets } from './backup/secrets.ts';
 export { type FrameSocket, SOCKET_OPEN } from './frame-socket.ts';
 export { GATEWAY_LIMITS } from './gateway/limits.ts';
 export { type Command, decodeCommand, MODE, OP } from './lock-table/command.ts';

@@ -26,7 +26,7 @@ export class BackupFileError extends Error {
 }
 
 /**
- * A backup is one line, `lockd backup FORMAT HASH JSON`, and then a snapshot as nodes keep it. JSON is a `BackupHeader`, and
+ * A backup is one line, `lockd backup FORMAT HASH JSON`, and then a node's snapshot (see secrets.ts). JSON is a `BackupHeader`, and
  * HASH is the hash of that JSON.
  */
 const FIRST_LINE = /^lockd backup (\d+) ([0-9a-f]{40}) (\{.*\})$/;
@@ -47,6 +47,14 @@ export async function* backupOf(
 ): AsyncGenerator<Uint8Array, void, void> {
   const json = JSON.stringify(header);
   yield Buffer.from(`lockd backup ${FORMAT} ${hashOf(json)} ${json}\n`);
+  yield* verified(header, chunks);
+}
+
+/** Passes on the chunks of a snapshot. Throws a {@link BackupFileError} at the end if they do not have the hash in `header`. */
+export async function* verified(
+  header: BackupHeader,
+  chunks: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, void, void> {
   const hash = new ContentHash();
   for await (const chunk of chunks) {
     hash.update(chunk);
@@ -56,22 +64,18 @@ export async function* backupOf(
 }
 
 /**
- * Writes a backup to a file beside `path`, checks it, and renames it to `path` when it is whole and durable. An earlier file at `path` stays
- * until then, and so does a symbolic link. `chunks` is the content in order. Rejects with a {@link BackupFileError} if the content does not
- * match the header or `path` is no file, and with errors of the file system.
+ * Writes a backup to a file beside `path`, and renames it to `path` when it is whole and durable. An earlier file at `path` stays
+ * until then, and so does a symbolic link. `parts` is the whole backup in order. Rejects with a {@link BackupFileError} if `path` is not a
+ * file, with errors of `parts`, and with errors of the file system.
  */
-export async function writeBackup(
-  path: string,
-  header: BackupHeader,
-  chunks: AsyncIterable<Uint8Array>,
-): Promise<void> {
+export async function writeBackup(path: string, parts: AsyncIterable<Uint8Array>): Promise<void> {
   const target = await fileAt(path);
   // Two commands may write the same backup at once.
   const partial = `${target}.${randomUUID()}.partial`;
   const file = await open(partial, 'wx', PRIVATE_FILE);
   try {
     try {
-      for await (const part of backupOf(header, chunks)) await file.writeFile(part);
+      for await (const part of parts) await file.writeFile(part);
       await file.sync();
     } finally {
       await file.close();

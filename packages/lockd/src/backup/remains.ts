@@ -1,91 +1,88 @@
-import { FLAG } from '../lock-table/lock-request.ts';
-import { LockTable } from '../lock-table/lock-table.ts';
-import { RECORD, type RequestRecord, type StateRecord } from '../lock-table/records.ts';
+import { FLAG, LockRequest, partsOf, RequestExtra } from '../lock-table/lock-request.ts';
+import { LockTable, type TableCounters } from '../lock-table/lock-table.ts';
 import {
-  BLOCK_HEADER_BYTES,
-  crc32,
-  decodeBlock,
-  encodeBlock,
-  SNAPSHOT_NAME,
-  TRAILER,
-} from '../lock-table/snapshot-format.ts';
-
-/** Records in one block. Each has a few KiB at most. */
-const BLOCK_RECORDS = 500;
+  completionRecord,
+  globalsRecord,
+  levelRecord,
+  limitRecord,
+  requestRecord,
+  type StateRecord,
+} from '../lock-table/records.ts';
+import { NOBODY } from '../lock-table/session.ts';
+import type { TableState } from '../lock-table/state.ts';
+import { restMs } from '../lock-table/steps.ts';
 
 /**
- * What a new cluster takes over from the lock table of a lost one, as of `index` and `term`: records of finished `once` work, and
- * names that are reserved. Nobody holds or waits for anything, because locks that were released since would be held for ever, and
- * locks that were granted since would be granted again. A lock that reserves its name after its end (`minHold`, `lockDelay`) counts as
- * lost by its holder.
+ * Returns the table with which a recovered cluster starts at `index` and `term`. It has the `once` records, latches and reservations
+ * of `table`, but no sessions, holders or waiters: locks released after the backup would be held for ever. A held lock counts as
+ * lost by its holder, so its `minHold` and `lockDelay` become reservations. Every reservation restarts with its full duration.
  */
 export function remainsOf(table: LockTable, index: number, term: number): LockTable {
-  const kept: StateRecord[] = [];
-  const limits = new Map<string, StateRecord>();
-  const reserved = new Set<string>();
-  for (const record of recordsOf(table)) {
-    switch (record[0]) {
-      case RECORD.level:
-      case RECORD.completion:
-        kept.push(record);
-        break;
-      case RECORD.globals: {
-        const [kind, , , grantCount, , ...minutes] = record;
-        // Nonces of ended sessions are dropped, so no `open` is older than one of them.
-        kept.push([kind, index, term, grantCount, 0, ...minutes]);
-        break;
-      }
-      case RECORD.limit:
-        limits.set(record[1] as string, record);
-        break;
-      case RECORD.request:
-        for (const reservation of reservationsOf(record)) {
-          kept.push(reservation);
-          reserved.add(reservation[3] as string);
-        }
-        break;
-      default:
-    }
-  }
-  // A limit means nothing on a name on which nothing stands.
-  for (const [name, record] of limits) if (reserved.has(name)) kept.push(record);
-  return tableOf(kept, table.level);
+  return table.derive((state) => remainingRecords(state, index, term));
 }
 
-function* recordsOf(table: LockTable): Generator<StateRecord, void, void> {
-  const reader = table.beginSnapshot();
-  for (let block = reader.next(); block !== undefined; block = reader.next()) {
-    const payload = block.subarray(BLOCK_HEADER_BYTES);
-    for (const record of decodeBlock(payload, crc32(payload))) {
-      if (record[0] !== SNAPSHOT_NAME && record[0] !== TRAILER) yield record;
-    }
+function* remainingRecords(state: TableState, index: number, term: number): Generator<StateRecord, void, void> {
+  const [kind, , , grantCount, , ...counters] = globalsRecord(state);
+  // The nonces of ended sessions are dropped, so their watermark is 0.
+  yield [kind, index, term, grantCount, 0, ...counters];
+  yield levelRecord(state.level);
+  for (const completion of state.completions.values()) yield completionRecord(completion);
+  const limited = new Set<string>();
+  for (const holder of holdersOf(state)) {
+    const reservation = reservationOf(state, holder);
+    if (reservation === undefined) continue;
+    yield requestRecord(reservation);
+    const { name, crowd } = holder.record;
+    if (crowd === undefined || crowd.limit === 0 || limited.has(name)) continue;
+    limited.add(name);
+    yield limitRecord(name, crowd);
   }
 }
 
-function tableOf(records: readonly StateRecord[], level: number): LockTable {
-  const table = new LockTable();
-  const writer = table.beginRestore();
-  writer.write(encodeBlock([[SNAPSHOT_NAME, level]]));
-  for (let from = 0; from < records.length; from += BLOCK_RECORDS)
-    writer.write(encodeBlock(records.slice(from, from + BLOCK_RECORDS)));
-  writer.write(encodeBlock([[TRAILER, records.length]]));
+/** Yields every grant and reservation once for each of its names. Re-entries are part of the hold that they share. */
+function* holdersOf(state: TableState): Generator<LockRequest, void, void> {
+  for (const session of state.sessions.values()) {
+    for (const request of session.requests.values()) {
+      if (request.isGranted && request.hold === request) yield* partsOf(request);
+    }
+  }
+  for (const orphan of state.orphans) yield* partsOf(orphan);
+  for (const request of state.reserved.values()) if (request.isGhost) yield request;
+}
+
+/**
+ * Returns the reservation that remains of a grant or reservation, or undefined. An unconfirmed grant leaves one too, because its
+ * owner may have confirmed it after the backup.
+ */
+function reservationOf(state: TableState, holder: LockRequest): LockRequest | undefined {
+  const { extra, flags } = holder;
+  if (extra === undefined) return undefined;
+  const hasDelayEnded = holder.isGhost && (flags & FLAG.delayPending) === 0;
+  // As in `endHold`, the `minHold` of a re-entry is served as a delay.
+  const innerMinHoldMs = restMs(state, extra.innerMinHoldMs, extra.innerStep) > 0 ? extra.innerMinHoldMs : 0;
+  const delayMs = hasDelayEnded ? 0 : Math.max(extra.lockDelayMs, innerMinHoldMs);
+  const pending = (flags & FLAG.minHoldPending) | (delayMs > 0 ? FLAG.delayPending : 0);
+  if (pending === 0) return undefined;
+  const { slot, moreSlots, count, limit, askedAt, minHoldMs } = extra;
+  const remains = Object.assign(new RequestExtra(), { slot, moreSlots, count, limit, askedAt, minHoldMs });
+  remains.lockDelayMs = delayMs;
+  remains.grantedStep = state.steps;
+  remains.countedStep = state.steps;
+  const ghostFlags = holder.mode | FLAG.granted | FLAG.ghost | pending;
+  const reservation = new LockRequest(NOBODY, holder.handle, holder.name, ghostFlags, holder.order, 0, remains, 0);
+  reservation.token = holder.token;
+  return reservation;
+}
+
+/**
+ * Recovers `table` in memory: builds the state of the new cluster, encodes it as `recover` does, and restores it as the first node
+ * does. Returns the counters of the result. Throws if any of these steps would fail.
+ */
+export function rehearseRecovery(table: LockTable): TableCounters {
+  const snapshot = remainsOf(table, table.index + 1, 1).beginSnapshot();
+  const started = new LockTable();
+  const writer = started.beginRestore();
+  for (let block = snapshot.next(); block !== undefined; block = snapshot.next()) writer.write(block);
   writer.finish();
-  return table;
-}
-
-/** Returns the reservations that a request leaves when its owner is gone. The fields are those of `requestRecord`. */
-function reservationsOf(record: StateRecord): readonly StateRecord[] {
-  const [kind, , handle, name, flags, token, order] = record as RequestRecord;
-  if ((flags & FLAG.ghost) !== 0) return [record];
-  if ((flags & FLAG.granted) === 0 || (flags & FLAG.reentry) !== 0) return [];
-  const [minHoldMs = 0, lockDelayMs = 0, slot = 0] = record.slice(12, 15) as number[];
-  const parts = (record[19] ?? [[name, order, flags]]) as readonly (readonly [string, number, number])[];
-  return parts.flatMap(([partName, partOrder, partFlags]) => {
-    const pending = (partFlags & FLAG.minHoldPending) | (lockDelayMs > 0 ? FLAG.delayPending : 0);
-    if (pending === 0) return [];
-    const left = (partFlags & FLAG.mode) | FLAG.granted | FLAG.ghost | pending;
-    return [
-      [kind, 0, handle, partName, left, token, partOrder, 0, 0, 0, 0, 0, minHoldMs, lockDelayMs, slot, '', [], [], 0],
-    ];
-  });
+  return started.counters();
 }

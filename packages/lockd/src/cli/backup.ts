@@ -1,7 +1,12 @@
 import { type AdminAnswer, withoutSecrets } from '@lockd/client/protocol';
-import { BackupFileError, type BackupHeader, backupOf, writeBackup } from '../backup/backup-file.ts';
+import { BackupFileError, type BackupHeader, writeBackup } from '../backup/backup-file.ts';
+import { pauseAfter } from '../backup/pause.ts';
 import { readSource } from '../backup/recovery-source.ts';
+import { rehearseRecovery } from '../backup/remains.ts';
+import { backupWithoutSecrets } from '../backup/secrets.ts';
 import { isoTime, realClock } from '../clock.ts';
+import { durationText } from '../duration-text.ts';
+import type { LockTable } from '../lock-table/lock-table.ts';
 import { newPathProblem } from '../new-path.ts';
 import { shellWord } from '../shell-word.ts';
 import { accessOf } from './access.ts';
@@ -20,7 +25,7 @@ const INTERRUPTIONS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** Number of times that the command asks for a snapshot. Even that of the largest lock table is made by then. */
 const SNAPSHOT_TRIES = 60;
 
-/** `lockd backup FILE`: writes what the cluster has now. With --inspect it says what is in a file. */
+/** `lockd backup FILE`: writes what the cluster has now. With --inspect it describes a file, and checks that it can be recovered. */
 export async function backup(path: string | undefined, settings: Settings): Promise<number> {
   if (path === undefined || path === '') throw usage('say where the backup goes, as in: lockd backup locks.backup');
   if (settings.flag('inspect')) return inspectBackup(path, settings);
@@ -66,7 +71,9 @@ async function download(connection: AdminConnection, path: string, settings: Set
   // The leader knows what has been acknowledged; the node that is asked may be behind.
   const { lastIndex } = await asked('member-list', {});
   const opened = await openWhenReady(connection, { ...statementOf(settings), atLeast: lastIndex });
-  const header = headerIn(opened);
+  const snapshot = headerIn(opened);
+  const { byteLength } = snapshot;
+  let header = snapshot;
   const { id } = opened;
   let interruption: NodeJS.Signals | undefined;
   // Closing the connection ends the download, and then the unfinished file is removed.
@@ -75,24 +82,31 @@ async function download(connection: AdminConnection, path: string, settings: Set
     connection.close();
   };
   let saidMs = realClock.nowMs();
+  let downloadedBytes = 0;
   async function* content(): AsyncGenerator<Uint8Array, void, void> {
-    for (let offset = 0; offset < header.byteLength; ) {
+    for (let offset = 0; offset < byteLength; ) {
       const answer = await asked('backup-read', { id, offset });
       const chunk = Buffer.from(String(answer['content']), 'base64');
       if (chunk.length === 0) throw new Error('the backup ended early');
       yield chunk;
       offset += chunk.length;
+      downloadedBytes += chunk.length;
       if (realClock.nowMs() - saidMs < PROGRESS_MS) continue;
       saidMs = realClock.nowMs();
-      if (settings.isJson) sayJson({ event: 'progress', bytes: offset, byteLength: header.byteLength });
-      else note(`${sizeOf(offset)} of ${sizeOf(header.byteLength)}`);
+      // The snapshot is downloaded twice.
+      const bytes = Math.floor(downloadedBytes / 2);
+      if (settings.isJson) sayJson({ event: 'progress', bytes, byteLength });
+      else note(`${sizeOf(bytes)} of ${sizeOf(byteLength)}`);
     }
   }
+  const parts = backupWithoutSecrets(snapshot, content, (written) => {
+    header = written;
+  });
   for (const signal of INTERRUPTIONS) process.once(signal, interrupt);
   const isStdout = path === STDOUT;
   const remains = isStdout ? 'What was written is no whole backup' : 'What was there before is unchanged';
   try {
-    await (isStdout ? writeToStdout(backupOf(header, content())) : writeBackup(path, header, content()));
+    await (isStdout ? writeToStdout(parts) : writeBackup(path, parts));
   } catch (error) {
     if (interruption !== undefined) throw new CommandFailure(`interrupted. ${remains}`, exitCodeFor(interruption));
     const { code, message } = error as NodeJS.ErrnoException;
@@ -140,6 +154,8 @@ async function inspectBackup(path: string, settings: Settings): Promise<number> 
   const { sessions, held, waiting, completions } = table.counters();
   if (header === undefined)
     throw usage(`${path} is a directory: lockd verify --data-dir ${shellWord(path)} says what is in it`);
+  const reservations = recoverableReservations(path, table);
+  const pauseMs = pauseAfter(table);
   if (settings.isJson) {
     sayJson({
       ...header,
@@ -148,6 +164,8 @@ async function inspectBackup(path: string, settings: Settings): Promise<number> 
       held,
       waiting,
       completions,
+      reservations,
+      pauseMs,
       members: [...clientAddresses.keys()],
     });
     return EXIT.ok;
@@ -157,8 +175,18 @@ async function inspectBackup(path: string, settings: Settings): Promise<number> 
     `  cluster ${header.clusterId ?? '(not known)'} at level ${table.level}, up to entry ${header.index} of term ${header.term}`,
     `  then ${sessions} sessions, ${held} locks held, ${waiting} requests waiting`,
     `  ${completions} records of finished \`once\` work`,
+    `It can be recovered, with ${reservations} reservations and after a pause of ${durationText(pauseMs)}.`,
   );
   return EXIT.ok;
+}
+
+function recoverableReservations(path: string, table: LockTable): number {
+  try {
+    return rehearseRecovery(table).reservations;
+  } catch (error) {
+    const message = `${path} is whole, but cannot be recovered: ${(error as Error).message}. Make a new backup`;
+    throw new CommandFailure(message, EXIT.dataDirectory);
+  }
 }
 
 function sizeOf(bytes: number): string {

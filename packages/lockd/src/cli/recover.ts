@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { StorageError } from '@lockd/raft/node';
 import { firstIndex } from '../backup/first-index.ts';
 import { makeNewCluster, recoveredCluster } from '../backup/new-cluster.ts';
-import { pauseAfter } from '../backup/pause.ts';
+import { pauseAfter, pauseAssumptions, pauseCoverage } from '../backup/pause.ts';
 import { type RecoverySource, readSource } from '../backup/recovery-source.ts';
 import { isoTime, pause, realClock } from '../clock.ts';
 import { ConfigurationError, parseInitialCluster } from '../config.ts';
@@ -124,8 +124,10 @@ async function refuseLiving({ clientAddresses }: RecoverySource, access: Access)
 function sayLosses(path: string, source: RecoverySource, pauseMs: number, settings: Settings): void {
   const { header, index, table } = source;
   const { sessions, held, waiting, completions } = table.counters();
+  const coverage = pauseCoverage(table, pauseMs);
   if (settings.isJson) {
-    sayJson({ event: 'losses', clusterId: source.clusterId, index, sessions, held, waiting, completions, pauseMs });
+    const { clusterId } = source;
+    sayJson({ event: 'losses', clusterId, index, sessions, held, waiting, completions, pauseMs, ...coverage });
     return;
   }
   const when = header === undefined ? '' : `, made at ${isoTime(header.madeMs)}`;
@@ -134,6 +136,7 @@ function sayLosses(path: string, source: RecoverySource, pauseMs: number, settin
     `Lost: all sessions (${sessions} are known), all locks (${held} held) and all waiting requests (${waiting}).`,
     `Kept: ${completions} records of finished \`once\` work, and names that are reserved.`,
     ...(header === undefined ? [] : ['Work of `once` that was finished after the backup will run again.']),
+    ...pauseAssumptions(coverage),
   );
   if (pauseMs > 0)
     say(

@@ -29,6 +29,7 @@ import {
   unreserve,
   upgrade,
 } from './operations.ts';
+import type { StateRecord } from './records.ts';
 import { Restoration } from './restoration.ts';
 import type { Session } from './session.ts';
 import { admit, attach, detach, endSession, expireSession, liveSession, open } from './session-commands.ts';
@@ -47,6 +48,8 @@ export interface TableCounters {
   readonly held: number;
   readonly waiting: number;
   readonly completions: number;
+  /** Pending `minHold` and `lockDelay` reservations, one for each grant and name. */
+  readonly reservations: number;
   readonly staleOperations: number;
   readonly refusedEnds: number;
   readonly unreadableCommands: number;
@@ -363,6 +366,21 @@ export class LockTable {
     });
   }
 
+  /** Returns a new table that consists of the records that `select` yields. `select` must not change the state. Throws if the records fit no state. */
+  derive(select: (state: TableState) => Iterable<StateRecord>): LockTable {
+    const { limits } = this.#state;
+    const restoration = new Restoration(limits);
+    for (const record of select(this.#state)) restoration.add(record);
+    const table = new LockTable(limits);
+    table.#state = restoration.finish();
+    return table;
+  }
+
+  /** Longest session TTL that the cluster ever granted. 0 below cluster level 3. */
+  get longestTtlMs(): number {
+    return this.#state.longestTtlMs;
+  }
+
   counters(): TableCounters {
     const state = this.#state;
     return {
@@ -371,6 +389,7 @@ export class LockTable {
       held: state.heldCount,
       waiting: state.waitingCount,
       completions: state.completions.size,
+      reservations: state.reserved.size,
       staleOperations: state.staleOperations,
       refusedEnds: state.refusedEnds,
       unreadableCommands: state.unreadableCommands,

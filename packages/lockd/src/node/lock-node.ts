@@ -107,7 +107,7 @@ export class LockNode {
       storage: levelStorage(logDirectory(configuration.dataDir), clock, { latestFormat: LATEST_LEVEL }),
       dialPeer: (address) => dialPeer(address, peerTls?.current),
       newClusterId: randomUUID,
-      tuning: { firstIndex: () => firstIndexAt(clock.wallMs()) },
+      tuning: { firstIndex: () => bootstrapIndex(clock, log) },
       firstIndexMin: FIRST_INDEX_MIN,
       clientTokens,
       problem: () => peerTls?.problem(clock.wallMs()) ?? clientTls?.problem(clock.wallMs()),
@@ -358,4 +358,11 @@ function startError(error: unknown, configuration: NodeConfiguration): Error {
     return new NodeStartError('data-directory', `${dataDir}: ${(error as Error).message}`, error);
   }
   return error instanceof Error ? error : new Error(String(error));
+}
+
+/** Chooses the first index of a new cluster, and logs what a bootstrap assumes. Unlike `recover`, it does not pause. */
+function bootstrapIndex(clock: Clock, log: Logger): ReturnType<typeof firstIndexAt> {
+  const first = firstIndexAt(clock.wallMs());
+  if ('index' in first) log.info('bootstraps a new cluster, assuming that no client holds a lock from an earlier one');
+  return first;
 }

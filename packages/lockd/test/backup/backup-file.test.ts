@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ContentHash } from '@lockd/raft/node';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type BackupHeader, openBackup, writeBackup } from '../../src/backup/backup-file.ts';
+import { type BackupHeader, backupOf, openBackup, writeBackup } from '../../src/backup/backup-file.ts';
 
 const CONTENT = Buffer.from('what a node knows '.repeat(1000));
 
@@ -34,12 +34,15 @@ function headerOf(content: Uint8Array): BackupHeader {
   return { ...about, byteLength: content.length, contentHash: hash.value() };
 }
 
+const write = (path: string, header: BackupHeader, chunks: AsyncIterable<Uint8Array>): Promise<void> =>
+  writeBackup(path, backupOf(header, chunks));
+
 async function* inPieces(content: Uint8Array): AsyncGenerator<Uint8Array, void, void> {
   for (let from = 0; from < content.length; from += 1000) yield content.subarray(from, from + 1000);
 }
 
 test('a backup is read as it was written, and only its owner may read it', async () => {
-  await writeBackup(file, headerOf(CONTENT), inPieces(CONTENT));
+  await write(file, headerOf(CONTENT), inPieces(CONTENT));
   const { header, snapshot } = await openBackup(file);
   expect(header).toEqual(headerOf(CONTENT));
   expect(Buffer.from(await snapshot.read(0, CONTENT.length + 5)).equals(CONTENT)).toBe(true);
@@ -51,7 +54,7 @@ test('a backup is read as it was written, and only its owner may read it', async
 test('content that ends early or is another one leaves the earlier backup as it was', async () => {
   writeFileSync(file, 'the last one');
   for (const content of [CONTENT.subarray(5), Buffer.concat([CONTENT, CONTENT])])
-    await expect(writeBackup(file, headerOf(CONTENT), inPieces(content))).rejects.toThrow('not what it has');
+    await expect(write(file, headerOf(CONTENT), inPieces(content))).rejects.toThrow('not what it has');
   expect(readFileSync(file, 'utf8')).toBe('the last one');
   expect(readdirSync(directory)).toEqual(['backup']);
 });
@@ -61,11 +64,11 @@ test('two commands that write the same backup at once leave a whole one', async 
   let isOtherDone = false;
   async function* afterTheOther(): AsyncGenerator<Uint8Array, void, void> {
     yield CONTENT.subarray(0, 1000);
-    await writeBackup(file, headerOf(others), inPieces(others));
+    await write(file, headerOf(others), inPieces(others));
     isOtherDone = true;
     yield CONTENT.subarray(1000);
   }
-  await writeBackup(file, headerOf(CONTENT), afterTheOther());
+  await write(file, headerOf(CONTENT), afterTheOther());
   expect(isOtherDone).toBe(true);
   const { header, snapshot } = await openBackup(file);
   await snapshot.close();
@@ -80,7 +83,7 @@ test('a symbolic link stays one, and the backup goes where it leads', async () =
   symlinkSync('locks', join(disk, 'newest'));
   // The first time there is no file yet.
   for (const content of [CONTENT, Buffer.from('later')]) {
-    await writeBackup(file, headerOf(content), inPieces(content));
+    await write(file, headerOf(content), inPieces(content));
     expect(statSync(join(disk, 'locks')).size).toBeGreaterThan(content.length);
   }
   expect(lstatSync(file).isSymbolicLink()).toBe(true);
@@ -91,19 +94,19 @@ test('a symbolic link stays one, and the backup goes where it leads', async () =
 });
 
 test.skipIf(process.platform === 'win32')('a directory, or what is no file, stays what it is', async () => {
-  await expect(writeBackup(directory, headerOf(CONTENT), inPieces(CONTENT))).rejects.toThrow('it is a directory');
+  await expect(write(directory, headerOf(CONTENT), inPieces(CONTENT))).rejects.toThrow('it is a directory');
   const nowhere = join(directory, 'absent', 'backup');
-  await expect(writeBackup(nowhere, headerOf(CONTENT), inPieces(CONTENT))).rejects.toThrow(/no directory .*absent$/);
+  await expect(write(nowhere, headerOf(CONTENT), inPieces(CONTENT))).rejects.toThrow(/no directory .*absent$/);
   const server = createServer().listen(file);
   await once(server, 'listening');
-  await expect(writeBackup(file, headerOf(CONTENT), inPieces(CONTENT))).rejects.toThrow('it is a device or pipe');
+  await expect(write(file, headerOf(CONTENT), inPieces(CONTENT))).rejects.toThrow('it is a device or pipe');
   expect(statSync(file).isSocket()).toBe(true);
   server.close();
 });
 
 test('every changed byte, every cut and every foreign file is refused in words', async () => {
   const small = Buffer.from('small');
-  await writeBackup(file, headerOf(small), inPieces(small));
+  await write(file, headerOf(small), inPieces(small));
   const whole = readFileSync(file);
   for (let at = 0; at < whole.length; at++) {
     const changed = Buffer.from(whole);

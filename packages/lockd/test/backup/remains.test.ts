@@ -1,12 +1,9 @@
-import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { remainsOf } from '../../src/backup/remains.ts';
-import { encodeCommand, OP } from '../../src/lock-table/command.ts';
-import { LockTable } from '../../src/lock-table/lock-table.ts';
-import { SILENT_SINK } from '../../src/lock-table/state.ts';
+import { OP } from '../../src/lock-table/command.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { Bench } from '../lock-table/bench-client.ts';
-import { LeaderBooks } from '../lock-table/leader-books.ts';
-import { script } from '../lock-table/scripts.ts';
 
 const FIRST = 1_800_000_000_000_000;
 
@@ -18,8 +15,18 @@ function deadlinesOf(table: LockTable): string[] {
   return found.sort();
 }
 
-test('no session, holder or waiter remains; reservations and records of `once` do', () => {
-  const bench = new Bench();
+/** Returns the duration that a new leader gives each reservation, by name. */
+function reservedMs(table: LockTable): Record<string, number> {
+  const found: Record<string, number> = {};
+  const steps = table.deadlines((kind, _session, _handle, name, lengthMs) => {
+    if (kind === 'reserve') found[name] = Math.max(found[name] ?? 0, lengthMs);
+  });
+  while (steps.next().done !== true);
+  return found;
+}
+
+test.each([1, 2, LATEST_LEVEL])('level %i: only reservations and records of `once` remain', (level) => {
+  const bench = new Bench(undefined, level);
   const [holder, other] = [bench.open('holder'), bench.open('other')];
   holder.acquire('plain');
   other.acquire('plain');
@@ -49,28 +56,40 @@ test('no session, holder or waiter remains; reservations and records of `once` d
   expect(newcomer.acquire('nightly', 0, { onceKey: 'monday' }).ok).toEqual({ done: true });
 });
 
-test('whatever was done to a table, what remains of it is a valid one without holders', () => {
-  fc.assert(
-    fc.property(script(60), (steps) => {
-      const books = new LeaderBooks(new LockTable());
-      const writer = books.writer();
-      for (const step of steps) {
-        const command = writer.next(step);
-        if (command === undefined) continue;
-        books.table.applyEntry(encodeCommand(command), writer.index, writer.term, books.sink);
-        books.note(books.sink.take());
-      }
-      const before = books.table.counters();
-      const remains = remainsOf(books.table, FIRST, 9);
-      const { sessions, held, waiting, completions } = remains.counters();
-      expect({ sessions, held, waiting, completions }).toEqual({
-        ...{ sessions: 0, held: 0, waiting: 0 },
-        completions: before.completions,
-      });
-      // A second recovery changes nothing, and the table goes on.
-      expect(remainsOf(remains, FIRST, 9).describe()).toEqual(remains.describe());
-      remains.applyEntry(encodeCommand([OP.open, 'nonce', 15_000, FIRST, 0, []]), FIRST + 1, 9, SILENT_SINK);
-    }),
-    { numRuns: 200 },
-  );
+describe.each([2, LATEST_LEVEL])('at level %i', (level) => {
+  test('reservations restart with their full duration, however many steps the cluster has counted', () => {
+    const bench = new Bench(undefined, level);
+    const countSteps = (count: number): void => {
+      for (let step = 0; step < count; step++) bench.apply([OP.countStep]);
+    };
+    countSteps(50);
+    const holder = bench.open('holder');
+    holder.acquire('minHold', 0, { minHoldMs: 60_000 });
+    holder.acquire('shared', 0, { mode: 'shared', lockDelayMs: 20_000 });
+    holder.acquire('unconfirmed', 0, { lockDelayMs: 30_000, confirms: true });
+    holder.release(holder.acquire('released', 0, { minHoldMs: 40_000 }).handle);
+    const outer = holder.acquire('re-entered', 0);
+    holder.acquire('re-entered', 0, { reenter: [outer.handle], minHoldMs: 50_000 });
+    holder.release(outer.handle);
+    countSteps(10);
+
+    expect(reservedMs(remainsOf(bench.table, FIRST, 9))).toEqual({
+      minHold: 60_000,
+      shared: 20_000,
+      unconfirmed: 30_000,
+      released: 40_000,
+      're-entered': 50_000,
+    });
+  });
+
+  test('several permits of one acquire keep all their slots and their limit', () => {
+    const bench = new Bench(undefined, level);
+    bench.open('holder').acquire('pool', 0, { permits: 4, count: 3, lockDelayMs: 5000 });
+
+    const next = new Bench();
+    Object.assign(next, { table: remainsOf(bench.table, FIRST, 9), index: FIRST, term: 9 });
+    const newcomer = next.open('newcomer');
+    expect(newcomer.acquire('pool', 0, { permits: 10 }).detail).toMatchObject({ slot: 4 });
+    expect(newcomer.acquire('pool', 0, { permits: 10 })).toMatchObject({ refused: 'LOCKD_BUSY' });
+  });
 });

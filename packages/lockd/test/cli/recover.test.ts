@@ -73,7 +73,7 @@ describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
     expect(code).toBe(0);
     expect(JSON.parse(stdout)).toMatchObject({ sessions: 1, held: 1, completions: 1, members: ['n1'], node: 'n1' });
     expect((await lockd('backup', '--inspect', at('backup'))).stdout).toMatch(
-      /^Whole: .*\n.* at level .*\n.*1 locks held/,
+      /^Whole: .*\n.* at level .*\n.*1 locks held.*\n.*\nIt can be recovered/,
     );
   });
 
@@ -154,9 +154,10 @@ describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
       ['n1', 'second'],
       ['second', 'third'],
     ] as const) {
-      const { code, stderr } = await recover(at(source), at(target));
+      const { code, stdout, stderr } = await recover(at(source), at(target));
       expect(stderr).toBe('');
       expect(code).toBe(0);
+      expect(stdout).toMatch(/Assumption: .*\nWarning: .*TTL of 15 s/);
       expect(existsSync(at(source))).toBe(true);
       node = await start(target);
       const client = await connect({ endpoints: [node.clientUrl] });

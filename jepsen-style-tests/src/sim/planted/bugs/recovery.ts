@@ -23,7 +23,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         module: 'lockd/dist/backup/pause',
-        find: 'return Math.max(PAUSE_MIN_MS, withGrace(longestTtlMs));',
+        find: 'return Math.max(PAUSE_MIN_MS, everMs, withGrace(longestOpenTtlMs(table)));',
         replace: 'return 0;',
       },
     ],
@@ -32,7 +32,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
   {
     name: 'recovered-without-finished-work',
     what: 'a recovered cluster forgets which work of `once` is finished',
-    edits: [{ module: 'lockd/dist/backup/remains', find: 'case RECORD.completion:', replace: '' }],
+    edits: [{ module: 'lockd/dist/backup/remains', find: 'yield completionRecord(completion);', replace: ';' }],
     shownBy: { world: 'service', seed: 16, faults },
   },
   {

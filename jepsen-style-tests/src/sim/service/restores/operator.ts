@@ -5,7 +5,9 @@ import { isVoter, membersOf } from '@lockd/raft';
 import { LogStore, StorageError } from '@lockd/raft/node';
 import { type Chance, diskOf, SimulatedProcess, type World } from '@lockd/raft/testing';
 import {
+  type BackupHeader,
   BackupService,
+  backupWithoutSecrets,
   beginCluster,
   firstIndex,
   type NewCluster,
@@ -198,7 +200,7 @@ export class Operator {
     };
     const opened = await ask('backup-open', { atLeast });
     if (opened?.ok !== true) return false;
-    const header = opened as unknown as Parameters<typeof writeBackup>[1] & { readonly id: number };
+    const header = opened as unknown as BackupHeader & { readonly id: number };
     const chunks: Uint8Array[] = [];
     for (let offset = 0; offset < header.byteLength; ) {
       const answer = await ask('backup-read', { id: header.id, offset });
@@ -208,7 +210,10 @@ export class Operator {
       offset += chunk.length;
     }
     backups.stop();
-    await writeBackup(this.#backup, header, inOrder(chunks));
+    await writeBackup(
+      this.#backup,
+      backupWithoutSecrets(header, () => inOrder(chunks)),
+    );
     return true;
   }
 

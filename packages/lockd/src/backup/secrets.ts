@@ -1,0 +1,73 @@
+import { ContentHash } from '@lockd/raft/node';
+import { RECORD, type StateRecord } from '../lock-table/records.ts';
+import { BLOCK_HEADER_BYTES, decodeBlock, encodeBlock, MAX_BLOCK_BYTES } from '../lock-table/snapshot-format.ts';
+import { BackupFileError, type BackupHeader, backupOf, verified } from './backup-file.ts';
+
+/** Position of the secret in each kind of record that has one. Recovery never uses these fields. */
+const SECRET_FIELDS: ReadonlyMap<unknown, number> = new Map([
+  [RECORD.session, 2],
+  [RECORD.nonce, 1],
+]);
+
+/** A snapshot starts with Raft's registry, which is preceded by its length (little-endian). */
+const REGISTRY_LENGTH_BYTES = 4;
+
+/**
+ * Yields the backup file for a node's snapshot, with every secret replaced by an empty string. Whoever knows the nonce of a live
+ * session can take over its locks.
+ *
+ * `download` is called twice, because the first line of the file has the size and hash of the result, and a snapshot can be too large
+ * to keep in memory. `onHeader` receives that first line. Throws a {@link BackupFileError} if the content does not match `snapshot`.
+ */
+export async function* backupWithoutSecrets(
+  snapshot: BackupHeader,
+  download: () => AsyncIterable<Uint8Array>,
+  onHeader?: (header: BackupHeader) => void,
+): AsyncGenerator<Uint8Array, void, void> {
+  const hash = new ContentHash();
+  let byteLength = 0;
+  for await (const chunk of redacted(verified(snapshot, download()))) {
+    hash.update(chunk);
+    byteLength += chunk.length;
+  }
+  const header = { ...snapshot, byteLength, contentHash: hash.value() };
+  onHeader?.(header);
+  yield* backupOf(header, redacted(download()));
+}
+
+async function* redacted(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
+  let rest: Buffer = Buffer.alloc(0);
+  let isRegistry = true;
+  for await (const chunk of chunks) {
+    rest = Buffer.concat([rest, chunk]);
+    const parts: Uint8Array[] = [];
+    while (rest.length >= BLOCK_HEADER_BYTES) {
+      const length: number = isRegistry ? rest.readUInt32LE(0) : rest.readUInt32BE(0);
+      if (length > MAX_BLOCK_BYTES) throw damaged(`a block claims ${length} bytes`);
+      const end: number = (isRegistry ? REGISTRY_LENGTH_BYTES : BLOCK_HEADER_BYTES) + length;
+      if (rest.length < end) break;
+      parts.push(isRegistry ? rest.subarray(0, end) : redactedBlock(rest.subarray(0, end)));
+      rest = rest.subarray(end);
+      isRegistry = false;
+    }
+    yield Buffer.concat(parts);
+  }
+  if (rest.length > 0) throw damaged('it ends within a block');
+}
+
+function redactedBlock(block: Buffer): Uint8Array {
+  let records: readonly StateRecord[];
+  try {
+    records = decodeBlock(block.subarray(BLOCK_HEADER_BYTES), block.readUInt32BE(4));
+  } catch (error) {
+    throw damaged((error as Error).message);
+  }
+  if (!records.some(([kind]) => SECRET_FIELDS.has(kind))) return block;
+  return encodeBlock(
+    records.map((record) => record.map((field, place) => (place === SECRET_FIELDS.get(record[0]) ? '' : field))),
+  );
+}
+
+function damaged(reason: string): BackupFileError {
+  return new BackupFileError(`the node's snapshot is damaged (${reason})`);
+}

@@ -1,0 +1,43 @@
+import { expect, test } from 'vitest';
+import { pauseAfter, pauseAssumptions, pauseCoverage } from '../../src/backup/pause.ts';
+import { remainsOf } from '../../src/backup/remains.ts';
+import { OP } from '../../src/lock-table/command.ts';
+import type { LockTable } from '../../src/lock-table/lock-table.ts';
+import { Bench } from '../lock-table/bench-client.ts';
+
+const MINUTE = 60_000;
+
+function tableWith(level: number, ttlMs: number, session: 'open' | 'closed'): LockTable {
+  const bench = new Bench(undefined, level);
+  bench.apply([OP.open, 'nonce', ttlMs, 0, 0, []]);
+  if (session === 'closed') bench.apply([OP.close, bench.index, 1, 1, 0]);
+  return bench.table;
+}
+
+test.each([
+  [3, 15_000, 'open', MINUTE],
+  [3, 6 * MINUTE, 'closed', 7 * MINUTE],
+  [3, 60 * MINUTE, 'closed', 10 * MINUTE],
+  [3, 60 * MINUTE, 'open', 70 * MINUTE],
+  [2, 6 * MINUTE, 'closed', MINUTE],
+  [2, 60 * MINUTE, 'open', 70 * MINUTE],
+] as const)('at level %i, a TTL of %i ms of an %s session gives a pause of %i ms', (level, ttlMs, session, pauseMs) => {
+  expect(pauseAfter(tableWith(level, ttlMs, session))).toBe(pauseMs);
+});
+
+test('a recovered cluster remembers the longest TTL of its source', () => {
+  expect(pauseAfter(remainsOf(tableWith(3, 6 * MINUTE, 'open'), 100, 2))).toBe(7 * MINUTE);
+});
+
+test('the operator is warned only if the source knows a TTL that the pause does not cover', () => {
+  const linesFor = (table: LockTable, pauseMs = pauseAfter(table)) => pauseAssumptions(pauseCoverage(table, pauseMs));
+  expect(linesFor(tableWith(3, 100_001, 'closed'))).toEqual([expect.stringContaining('TTL above 100 s')]);
+  expect(linesFor(tableWith(3, 60 * MINUTE, 'closed'))).toEqual([
+    expect.stringContaining('TTL above 514 s'),
+    expect.stringMatching(/TTL of 60 min.*--pause 4200s/),
+  ]);
+  expect(linesFor(tableWith(2, 15_000, 'open'), 0)).toEqual([
+    expect.stringContaining('have expired'),
+    expect.stringContaining('--pause 18s'),
+  ]);
+});

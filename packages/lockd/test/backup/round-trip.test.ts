@@ -1,0 +1,189 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { configurationOf, type LogIndex, nodeId, type Term } from '@lockd/raft';
+import { beginLog, ContentHash, type LogStorage } from '@lockd/raft/node';
+import fc from 'fast-check';
+import { afterAll, expect, test } from 'vitest';
+import { type BackupHeader, backupOf, writeBackup } from '../../src/backup/backup-file.ts';
+import { readSource } from '../../src/backup/recovery-source.ts';
+import { rehearseRecovery, remainsOf } from '../../src/backup/remains.ts';
+import { backupWithoutSecrets } from '../../src/backup/secrets.ts';
+import { type Command, encodeCommand, OP } from '../../src/lock-table/command.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import { FLAG } from '../../src/lock-table/lock-request.ts';
+import type { LockTable } from '../../src/lock-table/lock-table.ts';
+import { RECORD, type RequestRecord } from '../../src/lock-table/records.ts';
+import { SILENT_SINK } from '../../src/lock-table/state.ts';
+import { Bench, chunksOf, restored, tableAt } from '../lock-table/bench-client.ts';
+import { LeaderBooks } from '../lock-table/leader-books.ts';
+import { acquireOf, type Step, script, story } from '../lock-table/scripts.ts';
+
+const FIRST = 1_800_000_000_000_000;
+const LEVELS = Array.from({ length: LATEST_LEVEL }, (_, below) => below + 1);
+
+const directory = mkdtempSync(join(tmpdir(), 'lockd-round-trip-'));
+const file = join(directory, 'backup');
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+/** Returns the snapshot that a node with this table would offer, and a function that downloads it in chunks. */
+async function snapshotOf(table: LockTable, chunkBytes: number) {
+  const parts: Uint8Array[] = [];
+  const done = async (): Promise<void> => undefined;
+  const sink = { write: async (part: Uint8Array) => parts.push(part), commit: done };
+  const storage = {
+    ...{ recover: async () => ({ isEmpty: true }), createSnapshot: async () => sink },
+    ...{ persist: done, rememberClusterId: done, close: done },
+  };
+  const { index } = table;
+  await beginLog(storage as unknown as LogStorage, {
+    ...{ clusterId: 'c', family: undefined, index: index as LogIndex, term: 1 as Term },
+    ...{ configuration: configurationOf([nodeId('n1')]), format: table.level, state: table.beginSnapshot(7) },
+  });
+  const content = Buffer.concat(parts);
+  const hash = new ContentHash();
+  hash.update(content);
+  const about = { clusterId: 'c', index, term: 1, madeMs: 5, node: 'n1', version: 'test' };
+  const header: BackupHeader = { ...about, byteLength: content.length, contentHash: hash.value() };
+  async function* download(): AsyncGenerator<Uint8Array, void, void> {
+    for (let from = 0; from < content.length; from += chunkBytes) yield content.subarray(from, from + chunkBytes);
+  }
+  return { header, content, download };
+}
+
+/** Backs up the table to a file, recovers from the file, and returns the table with which the first node starts. */
+async function backUpAndRecover(table: LockTable, chunkBytes: number): Promise<LockTable> {
+  const { header, download } = await snapshotOf(table, chunkBytes);
+  await writeBackup(file, backupWithoutSecrets(header, download));
+  const source = await readSource(file);
+  return restored(chunksOf(remainsOf(source.table, FIRST, 9).beginSnapshot()));
+}
+
+function recordsOf(table: LockTable, kind: number): unknown[][] {
+  return table
+    .describe()
+    .map((line) => JSON.parse(line) as unknown[])
+    .filter((record) => record[0] === kind);
+}
+
+/** Lists each pending reservation with its name, mode, token and slots. */
+function reservationsOf(table: LockTable): string[] {
+  const pending = FLAG.minHoldPending | FLAG.delayPending | FLAG.mode;
+  return recordsOf(table, RECORD.request).map((record) => {
+    const [, , , name, flags, token, order] = record as unknown as RequestRecord;
+    return JSON.stringify([order, name, flags & pending, token, record[14], record.slice(30)]);
+  });
+}
+
+/** Returns the table after the steps, and a function that applies further commands as the given session. */
+function play(level: number, steps: readonly Step[]) {
+  const books = new LeaderBooks(tableAt(level));
+  const { table } = books;
+  const writer = books.writer();
+  for (const step of steps) {
+    const command = writer.next(step);
+    if (command === undefined) continue;
+    table.applyEntry(encodeCommand(command), writer.index, writer.term, books.sink);
+    books.note(books.sink.take());
+  }
+  const apply = (command: Command): void => table.apply(command, table.index + 1, writer.term, SILENT_SINK);
+  let seq = 1_000_000;
+  const operate = (op: typeof OP.cancel | typeof OP.confirm, session: number, handle: number): void =>
+    apply([op, session, table.epochOf(session) ?? 0, ++seq, seq - 1, handle]);
+  const requests = (): RequestRecord[] => recordsOf(table, RECORD.request) as unknown as RequestRecord[];
+  return { table, term: writer.term, apply, operate, requests };
+}
+
+/** Holds with reservations are rare in a plain script. */
+const reserving: fc.Arbitrary<Step> = fc
+  .record({
+    by: fc.nat(2),
+    name: fc.nat(3),
+    mode: fc.nat(2),
+    minHold: fc.boolean(),
+    delay: fc.boolean(),
+    several: fc.boolean(),
+    confirms: fc.boolean(),
+    reenter: fc.array(fc.nat(2), { maxLength: 1 }),
+  })
+  .map(({ by, name, ...options }) => acquireOf(by, name, { ...options, limit: 3 }));
+
+const history: fc.Arbitrary<Step[]> = fc
+  .tuple(fc.oneof(script(40), story), fc.array(reserving, { maxLength: 8, size: 'max' }), script(8))
+  .map((parts) => parts.flat());
+
+test.each(LEVELS)('level %i: any reachable table is backed up without secrets, and recovered', async (level) => {
+  await fc.assert(
+    fc.asyncProperty(history, fc.integer({ min: 1, max: 500 }), async (steps, chunkBytes) => {
+      const { table } = play(level, steps);
+
+      const recovered = await backUpAndRecover(table, chunkBytes);
+
+      expect(readFileSync(file).includes('nonce-')).toBe(false);
+      expect(recovered.describe()).toEqual(remainsOf(table, FIRST, 9).describe());
+      expect(recovered.counters()).toMatchObject({ sessions: 0, held: 0, waiting: 0 });
+      expect(recordsOf(recovered, RECORD.completion)).toEqual(recordsOf(table, RECORD.completion));
+      expect([recovered.level, recovered.longestTtlMs]).toEqual([level, table.longestTtlMs]);
+      expect(remainsOf(recovered, FIRST, 9).describe(), 'a second recovery').toEqual(recovered.describe());
+    }),
+    { numRuns: 60 },
+  );
+});
+
+test.each(LEVELS)('level %i: a recovery leaves the same reservations as the expiry of all sessions', (level) => {
+  fc.assert(
+    fc.property(history, (steps) => {
+      const { table, term, apply, operate, requests } = play(level, steps);
+      // An expiry would grant locks to waiters, and would leave nothing of unconfirmed grants.
+      for (const [, session, handle, , flags] of requests())
+        if ((flags & FLAG.granted) === 0) operate(OP.cancel, session, handle);
+      for (const [, session, handle, , flags] of requests())
+        if ((flags & FLAG.unconfirmed) !== 0) operate(OP.confirm, session, handle);
+
+      const recovered = remainsOf(table, FIRST, 9);
+
+      for (const [, session] of recordsOf(table, RECORD.session) as number[][])
+        apply([OP.endSession, session!, term, table.attachmentOf(session!) ?? 0]);
+      expect(reservationsOf(recovered).sort()).toEqual(reservationsOf(table).sort());
+      expect(recordsOf(recovered, RECORD.limit)).toEqual(recordsOf(table, RECORD.limit));
+    }),
+    { numRuns: 300 },
+  );
+});
+
+test('latches that together exceed a snapshot block are recovered', async () => {
+  const bench = new Bench(undefined, LATEST_LEVEL);
+  bench.checkedCount = 0;
+  const client = bench.open('counter');
+  for (let latch = 0; latch < 4; latch++) {
+    for (let key = 0; key < 1000; key++) {
+      client.acked = client.seq;
+      client.countDown(`latch ${latch}`, String(key).padEnd(512, '鍵'));
+    }
+  }
+  const recovered = await backUpAndRecover(bench.table, 192 * 1024);
+  expect(recordsOf(recovered, RECORD.completion)).toEqual(recordsOf(bench.table, RECORD.completion));
+  expect(rehearseRecovery(bench.table)).toMatchObject({ completions: 4 });
+});
+
+test('a backup with session secrets, as version 0.2 wrote it, is recovered', async () => {
+  const bench = new Bench(undefined, 2);
+  bench.open('a secret').acquire('job', 0, { minHoldMs: 5000 });
+  const { header, download } = await snapshotOf(bench.table, 1000);
+  await writeBackup(file, backupOf(header, download()));
+  expect(readFileSync(file).includes('a secret')).toBe(true);
+  expect(rehearseRecovery((await readSource(file)).table)).toMatchObject({ reservations: 1 });
+});
+
+test('no backup is written if any byte of the download is wrong', async () => {
+  const bench = new Bench(undefined, LATEST_LEVEL);
+  bench.open('a secret').acquire('job');
+  const { header, content, download } = await snapshotOf(bench.table, 1000);
+  for (let at = 0; at < content.length; at++) {
+    content[at]! ^= 1;
+    await expect(writeBackup(file, backupWithoutSecrets(header, download)), `byte ${at}`).rejects.toMatchObject({
+      name: 'BackupFileError',
+    });
+    content[at]! ^= 1;
+  }
+});
