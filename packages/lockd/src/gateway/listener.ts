@@ -141,7 +141,8 @@ export class Listener {
     const { host, port } = options.address;
     return new Promise((resolve, reject) => {
       server.once('error', (error) => reject(new ListenError(formatHostPort(options.address), options.what, error)));
-      server.listen(port, host, () => resolve(new Listener(server, sockets, host, streams)));
+      // Without `exclusive`, workers of node:cluster would share the port, and each would run a node behind it.
+      server.listen({ port, host, exclusive: true }, () => resolve(new Listener(server, sockets, host, streams)));
     });
   }
 

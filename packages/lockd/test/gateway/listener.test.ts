@@ -1,11 +1,15 @@
+import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { realClock } from '../../src/clock.ts';
 import { Listener, type ListenerOptions } from '../../src/gateway/listener.ts';
 import { createLogger } from '../../src/log.ts';
 import { connectionShares, turnedAwayLog } from '../../src/node/open-files.ts';
+import { freePorts } from '../support/ports.ts';
 import { until } from '../support/until.ts';
 
 let listener: Listener | undefined;
@@ -37,6 +41,13 @@ async function dial(): Promise<Socket> {
   // Who does not read does not hear of the end.
   return socket.resume();
 }
+
+test('workers of node:cluster do not share a port', async () => {
+  const [port] = await freePorts(1);
+  const program = fileURLToPath(new URL('cluster-workers.mjs', import.meta.url));
+  const { stdout } = await promisify(execFile)(process.execPath, [program, `${port}`]);
+  expect(stdout.trim().split('\n')).toEqual(['listening', expect.stringContaining('the port is in use')]);
+});
 
 describe('connections that are not even HTTP', () => {
   test('are closed when they have asked for nothing in time', async () => {
