@@ -54,5 +54,5 @@ export { tidyPem } from './pem.ts';
 export { metadataWords, printable, printableJson, shortened } from './printable.ts';
 export { ProtocolError } from './protocol-error.ts';
 export { parseSettings, settingIn, variableName } from './settings-file.ts';
-export { tokensIn } from './tokens.ts';
+export { type TokenLine, tokenLinesIn, tokensIn } from './tokens.ts';
 export { utf8ByteLength } from './utf8.ts';

@@ -1,31 +1,73 @@
 /** The longest `credentials` that a hello may carry, in UTF-16 code units. */
 export const MAX_CREDENTIALS_LENGTH: number = 8192;
 
-/**
- * The tokens in a file that has one on each line. Line ends, empty lines and comments are no part of them. Throws an Error that says what is wrong
- * with the file, and does not repeat what is in it.
- */
-export function tokensIn(content: string): string[] {
-  // Editors on Windows put a byte order mark in front, which nobody sees.
-  const lines = content.replace(/^\uFEFF/, '').split(/\r?\n/);
-  const tokens = lines.filter((line) => line.trim() !== '' && !isComment(line));
-  if (tokens.length === 0) throw new Error('the file is empty: write a token into it');
-  for (const token of tokens) {
+/** A line of a token file that is not empty. */
+export interface TokenLine {
+  /** Counted from 1. */
+  readonly number: number;
+  readonly text: string;
+  /**
+   * A line that begins with `#` is a comment, unless it is a random `secret`. A `label` is a comment of one word, such as
+   * `#payments`, which 0.2 accepted as a token.
+   */
+  readonly kind: 'token' | 'secret' | 'label' | 'comment';
+}
+
+/** Parses a file with one token on each line. Throws an Error that gives the cause, but none of the content. */
+export function tokenLinesIn(content: string): TokenLine[] {
+  // Editors on Windows prepend a byte order mark.
+  const lines = content
+    .replace(/^\uFEFF/, '')
+    .split(/\r\n?|\n/)
+    .flatMap((text, index) => (text.trim() === '' ? [] : [{ number: index + 1, text, kind: kindOf(text.trim()) }]));
+  if (lines.length === 0) throw new Error('the file is empty: write a token into it');
+  for (const { text, kind } of lines) {
+    if (kind === 'comment') continue;
     // Random bytes may contain line feeds, and the piece between two of them is easy to guess.
-    if (!isText(token.trim()))
+    if (kind !== 'label' && !isText(text.trim()))
       throw new Error('the file holds bytes that are no text: write a token such as `openssl rand -hex 32` prints');
-    if (token.length > MAX_CREDENTIALS_LENGTH)
+    if (text.length > MAX_CREDENTIALS_LENGTH)
       throw new Error(
         `a line of the file has more than the ${MAX_CREDENTIALS_LENGTH} characters that a token may have`,
       );
   }
-  return tokens;
+  return lines;
 }
 
-/** A comment has several words. A token may begin with `#`, too. */
-function isComment(line: string): boolean {
-  return /^#(?:$|.*\s)/.test(line.trim());
+/** Returns the tokens in a client's file, at least one. Throws like {@link tokenLinesIn}. */
+export function tokensIn(content: string): string[] {
+  const lines = tokenLinesIn(content);
+  const tokens = lines.filter(({ kind }) => kind === 'token' || kind === 'secret');
+  // A node may have a token such as `#five` from its settings, where it is no comment.
+  const found = tokens.length > 0 ? tokens : lines.filter(({ kind }) => kind === 'label');
+  if (found.length === 0) throw new Error('the file has only comments: write a token into it');
+  return found.map(({ text }) => text);
 }
+
+function kindOf(line: string): TokenLine['kind'] {
+  if (!line.startsWith('#')) return 'token';
+  if (/\s/.test(line) || !/[\p{L}\p{N}]/u.test(line)) return 'comment';
+  return line.length <= MAX_CREDENTIALS_LENGTH && isRandom(line.slice(1)) ? 'secret' : 'label';
+}
+
+/** Whether the text is clearly generated, and not words, dates or a separator line. In doubt it is not. */
+function isRandom(text: string): boolean {
+  if (!/^[!-~]{11,}$/.test(text) || new Set(text).size < 8 || URL_OR_RULER.test(text)) return false;
+  if (/^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i.test(text)) return true;
+  // Hex and base32 have long runs of one kind of character, but alternate far more often than a name does.
+  if (/^[\da-z]{20,}$/i.test(text) && (text.match(/\d(?=\D)|\D(?=\d)/g)?.length ?? 0) >= 6) return true;
+  // People write few, long pieces: words, numbers, and short parts between separators, such as `k8s`.
+  const parts = text.split(/[-_./:=@,#]+/);
+  const pieces = parts.flatMap((part) =>
+    /^[\da-z]{1,5}$|^[\dA-Z]{1,5}$/.test(part) ? [part] : (part.match(PIECE) ?? []),
+  );
+  return parts.some((part) => part.length > 5) && pieces.length >= 8 && pieces.length >= 0.45 * text.length;
+}
+
+/** `://`, or one symbol three times in a row. */
+const URL_OR_RULER = /:\/\/|(\W)\1\1/;
+/** A word of three or more letters with a vowel, a number, or any other character. */
+const PIECE = /(?=[A-Z]?[a-z]{0,3}[aeiouy]|[AEIOU])[A-Za-z][a-z]{2,}|(?=[A-Z]{0,3}[AEIOUY])[A-Z]{4,}|\d+|./g;
 
 /** U+FFFD is what a decoder puts in the place of bytes that are no UTF-8. */
 function isText(token: string): boolean {

@@ -1,6 +1,6 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
-import { fileFailure, tokensIn } from '@lockd/client/protocol';
+import { fileFailure, shortened, type TokenLine, tokenLinesIn } from '@lockd/client/protocol';
 import type { Clock } from '../clock.ts';
 import { asksForToken, bareToken, ConfigurationError, type TokenSettings } from '../config.ts';
 import type { Logger } from '../log.ts';
@@ -9,22 +9,23 @@ import { GATEWAY_LIMITS } from './limits.ts';
 const LOOK_EVERY_MS = 60_000;
 /** After an unknown token the node reads the files again at once, but not more often than this. */
 const LOOK_AGAIN_MS = 1000;
+/** A shorter word before a `#` may be the beginning of a passphrase, and would be easy to guess alone. */
+const MIN_COMMENTED_LENGTH = 8;
 
 /**
  * The tokens that a node accepts from clients. A client needs one of them. Files are read again while the node runs.
  */
 export class ClientTokens {
   readonly #given: readonly Token[];
-  readonly #files: readonly string[];
+  /** Each file is reloaded by itself, so that a broken one does not delay a revocation in another. */
+  readonly #files: readonly TokenFile[];
   readonly #clock: Clock;
   readonly #log: Logger;
-  #fromFiles: readonly Token[];
   #lookedMs: number;
-  #lastProblem: string | undefined;
 
   /**
-   * Returns undefined if clients need no token. Throws a {@link ConfigurationError} if a file cannot be read or holds
-   * no token.
+   * Returns undefined if clients need no token. Throws a {@link ConfigurationError} if a file cannot be read or is
+   * empty, or if there is no token at all.
    */
   static of(settings: TokenSettings, clock: Clock, log: Logger): ClientTokens | undefined {
     return asksForToken(settings) ? new ClientTokens(settings, clock, log) : undefined;
@@ -37,11 +38,16 @@ export class ClientTokens {
       digest: digest(token),
     }));
     const first = clientToken === undefined ? [] : [{ name: 'client-token', digest: digest(clientToken) }];
-    this.#given = [...first, ...others, ...tokensInFiles(clientTokenFiles.filter(isPipe))];
+    this.#given = [...first, ...others];
     this.#clock = clock;
     this.#log = log;
-    this.#files = clientTokenFiles.filter((file) => !isPipe(file));
-    this.#fromFiles = tokensInFiles(this.#files);
+    this.#files = clientTokenFiles.map((path) => ({ path, isPipe: isPipe(path), ...readTokenFile(path) }));
+    checkCount(this.#files);
+    if (this.#all().length === 0)
+      throw new ConfigurationError(
+        `--client-token-file ${clientTokenFiles.join(', ')}: every line is a comment. Add a token, and put it in double quotes if it begins with #`,
+      );
+    for (const file of this.#files) this.#warn(file);
     this.#lookedMs = clock.nowMs();
     for (const token of [clientToken, ...clientTokens])
       if (token?.startsWith('/') === true && existsSync(bareToken(token)))
@@ -55,13 +61,12 @@ export class ClientTokens {
    * accepted. Takes the same time for every wrong token, whatever its length and however much of it is right.
    */
   nameOf(given: string): string | undefined {
-    const shown = digest(given);
-    const name = this.#find(shown);
+    const name = this.#find(given);
     // The token may be new in the files.
     const mayBeNew = this.#files.length > 0 && this.#clock.nowMs() - this.#lookedMs >= LOOK_AGAIN_MS;
     if (name !== undefined || !mayBeNew) return name;
     this.#look();
-    return this.#find(shown);
+    return this.#find(given);
   }
 
   /** Checks the files for changes once a minute. Returns a function that stops this. */
@@ -75,26 +80,46 @@ export class ClientTokens {
     return () => cancel();
   }
 
-  #find(shown: Buffer): string | undefined {
+  #all(): Token[] {
+    return [...this.#given, ...this.#files.flatMap(({ tokens }) => tokens)];
+  }
+
+  #find(given: string): string | undefined {
+    // A client that reads a line with a trailing comment from its file sends all of it.
+    const shown = [digest(given), digest(withoutComment(given))];
     let found: string | undefined;
-    for (const { name, digest } of [...this.#given, ...this.#fromFiles])
-      if (timingSafeEqual(shown, digest)) found ??= name;
+    for (const { name, digest } of this.#all())
+      for (const each of shown) if (timingSafeEqual(each, digest)) found ??= name;
     return found;
   }
 
   #look(): void {
     this.#lookedMs = this.#clock.nowMs();
-    try {
-      const read = tokensInFiles(this.#files);
-      this.#lastProblem = undefined;
-      if (allOf(read).equals(allOf(this.#fromFiles))) return;
-      this.#fromFiles = read;
-      this.#log.info('uses the new client tokens', { tokens: this.#given.length + read.length });
-    } catch (error) {
-      const problem = (error as Error).message;
-      if (problem !== this.#lastProblem) this.#log.error('goes on with the old client tokens', { reason: problem });
-      this.#lastProblem = problem;
+    for (const file of this.#files) {
+      if (file.isPipe) continue;
+      try {
+        this.#reload(file);
+        file.problem = undefined;
+      } catch (error) {
+        const reason = (error as Error).message;
+        if (reason !== file.problem) this.#log.error('goes on with the old client tokens of one file', { reason });
+        file.problem = reason;
+      }
     }
+  }
+
+  #reload(file: TokenFile): void {
+    const read = { ...file, ...readTokenFile(file.path) };
+    checkCount(this.#files.map((other) => (other === file ? read : other)));
+    if (read.warnings.join() !== file.warnings.join()) this.#warn(read);
+    file.warnings = read.warnings;
+    if (allOf(read.tokens).equals(allOf(file.tokens))) return;
+    file.tokens = read.tokens;
+    this.#log.info('uses the new client tokens', { file: file.path, tokens: this.#all().length });
+  }
+
+  #warn({ path, warnings }: TokenFile): void {
+    for (const warning of warnings) this.#log.warn(warning, { file: path });
   }
 }
 
@@ -107,15 +132,22 @@ export function ownCredentials({
   clientTokens,
   clientTokenFiles,
 }: TokenSettings): () => string | undefined {
-  const [file] = clientTokenFiles ?? [];
   let token = clientToken ?? clientTokens?.[0];
-  if (token !== undefined || file === undefined) return () => token;
-  return () => {
+  if (token !== undefined) return () => token;
+  const firstIn = (file: string): string[] => {
     try {
-      token = tokensOf(file)[0];
+      return linesOf(file)
+        .filter(isToken)
+        .slice(0, 1)
+        .map(({ text }) => text);
     } catch {
-      // The last token may still be right. The node's log says what is wrong with the file.
+      // The node's log says what is wrong with the file.
+      return [];
     }
+  };
+  return () => {
+    // If no file can be read now, the last token may still be right.
+    token = clientTokenFiles?.flatMap(firstIn)[0] ?? token;
     return token;
   };
 }
@@ -127,25 +159,69 @@ interface Token {
   readonly digest: Buffer;
 }
 
+interface TokenFile {
+  readonly path: string;
+  readonly isPipe: boolean;
+  tokens: readonly Token[];
+  warnings: readonly string[];
+  /** Why the last reload failed. */
+  problem?: string | undefined;
+}
+
 function allOf(tokens: readonly Token[]): Buffer {
   return Buffer.concat(tokens.map((token) => token.digest));
 }
 
-function tokensInFiles(files: readonly string[]): Token[] {
-  const tokens = files.flatMap((file) =>
-    tokensOf(file).map((token, position) => ({ name: `${file}, token ${position + 1}`, digest: digest(token) })),
-  );
-  const { maxClientTokens } = GATEWAY_LIMITS;
-  if (tokens.length > maxClientTokens)
-    throw new ConfigurationError(
-      `--client-token-file: ${files.join(', ')} hold ${tokens.length} tokens, and a node takes at most ${maxClientTokens}`,
-    );
-  return tokens;
+function readTokenFile(path: string): Pick<TokenFile, 'tokens' | 'warnings'> {
+  const lines = linesOf(path);
+  const tokens = lines
+    .filter(isToken)
+    .map(({ text }, position) => ({ name: `${path}, token ${position + 1}`, digest: digest(withoutComment(text)) }));
+  const warnings = LINE_WARNINGS.flatMap(([applies, warning]) => {
+    const numbers = lines.filter(applies).map(({ number }) => number);
+    return numbers.length === 0 ? [] : [`token file, line ${shortened(numbers.join(', '), 100)}: ${warning}`];
+  });
+  return { tokens, warnings };
 }
 
-function tokensOf(file: string): string[] {
+/** Lines whose author may have meant something else. The warnings never quote them. */
+const LINE_WARNINGS: readonly (readonly [(line: TokenLine) => boolean, string])[] = [
+  [
+    ({ kind }) => kind === 'secret',
+    'begins with # and is accepted as a token, because it looks random. To revoke it, delete it or add a space after the #. To keep it, put it in double quotes',
+  ],
+  [
+    ({ kind }) => kind === 'label',
+    'is ignored as a comment. If it is a token, put it in double quotes. Otherwise add a space after the #',
+  ],
+  [
+    ({ kind, text }) => kind === 'token' && /\s#/.test(withoutComment(text).trim()),
+    'the # and the text after it are part of the token. Put a comment on a line of its own',
+  ],
+];
+
+function isToken({ kind }: TokenLine): boolean {
+  return kind === 'token' || kind === 'secret';
+}
+
+/** Returns `TOKEN` for `TOKEN # comment`, and any other text unchanged. */
+function withoutComment(text: string): string {
+  const [, token = ''] = /^(\S+)\s+#/.exec(text.trim()) ?? [];
+  return token.length >= MIN_COMMENTED_LENGTH ? token : text;
+}
+
+function checkCount(files: readonly TokenFile[]): void {
+  const count = files.reduce((sum, { tokens }) => sum + tokens.length, 0);
+  const { maxClientTokens } = GATEWAY_LIMITS;
+  if (count > maxClientTokens)
+    throw new ConfigurationError(
+      `--client-token-file: ${files.map(({ path }) => path).join(', ')} hold ${count} tokens, and a node takes at most ${maxClientTokens}`,
+    );
+}
+
+function linesOf(file: string): TokenLine[] {
   try {
-    return tokensIn(readFileSync(file, 'utf8'));
+    return tokenLinesIn(readFileSync(file, 'utf8'));
   } catch (error) {
     throw new ConfigurationError(`--client-token-file ${fileFailure(file, error)}`);
   }

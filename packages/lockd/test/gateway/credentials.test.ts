@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
+import { tokensIn } from '@lockd/client/protocol';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { NodeConfiguration, TokenSettings } from '../../src/config.ts';
 import { ClientTokens } from '../../src/gateway/credentials.ts';
@@ -64,7 +65,7 @@ describe('the tokens of a node', () => {
   });
 
   test('may have spaces, line ends and quotes around them, in settings as well as from clients', () => {
-    const clientTokenFiles = [write('padded', '# of the team\r\n#\nthree \r\n\tfour\n#five\n')];
+    const clientTokenFiles = [write('padded', '# of the team\r\n#\nthree \r\n\tfour\n#five\n"#six"\n')];
     const { tokens } = tokensOf({ clientToken: 'one\n', clientTokens: ['two\r\n'], clientTokenFiles });
     for (const right of [
       'one',
@@ -77,11 +78,67 @@ describe('the tokens of a node', () => {
       'three',
       'three ',
       'four',
-      '#five',
+      '#six',
     ])
       expect([right, accepts(tokens, right)]).toEqual([right, true]);
-    for (const wrong of ['', '\n', ' ', '""', 'o ne', 'one"', '# of the team', '#', 'five', 'one\ntwo'])
+    for (const wrong of ['', '\n', ' ', '""', 'o ne', 'one"', '# of the team', '#', '#five', 'five', 'one\ntwo'])
       expect([wrong, accepts(tokens, wrong)]).toEqual([wrong, false]);
+  });
+
+  test.each([
+    '#payments',
+    '##########',
+    '#-----BEGIN-TOKENS-----',
+    '#payments-team-production-2024',
+    '#PaymentsTeam2024Token',
+    '#prod-k8s-eu-west-1a-v2',
+    '#created=2024-01-15T10:30:00Z',
+    '#https://wiki.example/x/a8Bc9Qz7',
+    '#++++payments++++',
+    '#1.2.3.4/24,5.6.7.8',
+    '#***PAYMENTS***[eu]***',
+    '#支付团队生产环境令牌请勿删除',
+    '# 9f86d081884c7d659a2feaa0c55ad015',
+  ])('the comment %s lets nobody in', (comment) => {
+    const { tokens } = tokensOf({ clientTokenFiles: [write('tokens', `${comment}\nright\n`)] });
+    const shown = [comment, comment.slice(1), 'right'];
+    expect(shown.map((token) => accepts(tokens, token))).toEqual([false, false, true]);
+    expect(tokensIn(`${comment}\nright\n`)).toEqual(['right']);
+    expect(() => tokensOf({ clientTokenFiles: [write('tokens', comment)] })).toThrow(/every line is a comment/);
+  });
+
+  test.each([
+    '#9f86d081884c7d659a2feaa0c55ad015',
+    '#Zk3v+Qm8Tt1/x0LbR7yHcw==',
+    '#k9$Lq2!vX7@pW4z',
+    '#0b9c1f52-7d1e-4c8a-9a55-3e2f6b7c8d90',
+  ])('the random secret %s stays a token, with a warning that names its line', (secret) => {
+    const { tokens, lines } = tokensOf({ clientTokenFiles: [write('tokens', `# team\n\n${secret}\n`)] });
+    expect([accepts(tokens, secret), accepts(tokens, secret.slice(1))]).toEqual([true, false]);
+    expect(lines).toEqual([expect.stringMatching(/WARN .*line 3: begins with # and is accepted/)]);
+    expect(lines[0]).not.toContain(secret.slice(1));
+    expect(tokensIn(`# team\n${secret}\nother`)[0]).toBe(secret);
+  });
+
+  test('a comment after a token is not part of it, unless too little would remain', () => {
+    const file = write('tokens', '# bare CR\rlong-enough # until March\rmy # passphrase\r');
+    const { tokens, lines } = tokensOf({ clientTokenFiles: [file] });
+    const shown = ['long-enough', 'long-enough # until March', 'my # passphrase', 'my', '# until March'];
+    expect(shown.map((token) => accepts(tokens, token))).toEqual([true, true, true, false, false]);
+    expect(lines).toEqual([expect.stringMatching(/line 3: the # and the text after it are part of the token/)]);
+  });
+
+  test('an emptied file keeps its tokens, and the other files are still reloaded', () => {
+    const clientTokenFiles = [write('a', 'kept'), write('b', 'revoked'), write('c', 'commented')];
+    const { tokens, clock, lines } = tokensOf({ clientTokenFiles });
+    tokens.keepFresh();
+    write('a', '');
+    write('b', 'new');
+    write('c', '# commented');
+    clock.advance(180_000);
+    const shown = ['kept', 'revoked', 'new', 'commented'];
+    expect(shown.map((token) => accepts(tokens, token))).toEqual([true, false, true, false]);
+    expect(lines.filter((line) => line.includes('ERROR'))).toHaveLength(1);
   });
 
   test('that are the path of a file cause a warning', () => {
