@@ -3,7 +3,10 @@ import type { Clock } from '../clock.ts';
 import type { LogFields, Logger } from '../log.ts';
 import type { Caller } from './arrival.ts';
 
-/** Further events in the same minute are only counted, because an application may take locks by force all day. */
+/** Name that the `lockd` command gives in its hello. `lockd run` has another name. */
+export const COMMAND_CLIENT = 'lockd-cli';
+
+/** Further events of one kind in a minute are only counted, because an application may take locks by force all day. */
 const LINES_A_MINUTE = 100;
 const MINUTE_MS = 60_000;
 const MAX_TEXT_LENGTH = 200;
@@ -14,6 +17,7 @@ const CHANGES: ReadonlyMap<string, string> = new Map([
   ['member-promote', 'an operator gave a member a vote'],
   ['member-remove', 'an operator removed a member'],
   ['transfer-leader', 'an operator chose another leader'],
+  ['finish-upgrade', 'an operator finished the upgrade'],
   ['backup-open', 'an operator takes a backup'],
 ]);
 /** After one of these refusals the change may still happen. */
@@ -25,12 +29,14 @@ export interface Statement {
   readonly reason?: unknown;
 }
 
+type Kind = 'application' | 'operator' | 'cluster';
+
 /** Logs when a client takes a lock by force, and when an operator changes the members or the leader. */
 export class Audit {
   readonly #log: Logger;
   readonly #clock: Clock;
-  #minuteBeganMs = Number.NEGATIVE_INFINITY;
-  #lines = 0;
+  /** Each kind has its own budget, so that a flood of one cannot hide the others. */
+  readonly #budgets = new Map<Kind, { readonly sinceMs: number; lines: number }>();
 
   constructor(log: Logger, clock: Clock) {
     this.#log = log;
@@ -44,7 +50,7 @@ export class Audit {
     caller: Caller,
     statement: Statement,
   ): void {
-    this.#say('a client takes a lock from its holder', caller, statement, {
+    this.#say(forcedBy(caller), 'a client takes a lock from its holder', caller, statement, {
       lock: originalName(lock),
       fromSession: holder.session,
       fromToken: holder.token,
@@ -53,7 +59,7 @@ export class Audit {
 
   /** Logs that a client ends a reservation. A former holder of the lock may still be at work. */
   unreserved(lock: string, caller: Caller): void {
-    this.#say('a client ends what keeps a lock reserved', caller, {}, { lock: originalName(lock) });
+    this.#say(forcedBy(caller), 'a client ends what keeps a lock reserved', caller, {}, { lock: originalName(lock) });
   }
 
   /** Logs what an operator has changed. Does nothing if `op` changes nothing, or was refused. */
@@ -62,18 +68,19 @@ export class Audit {
     const hasOpenEnd = !answer.ok && OPEN_ENDS.has(answer.reason);
     if (change === undefined || !(answer.ok || hasOpenEnd)) return;
     const member = text(args.name) ?? text(answer['leader']);
-    this.#say(change, caller, args, { member, outcome: hasOpenEnd ? 'not known' : undefined });
+    this.#say('cluster', change, caller, args, { member, outcome: hasOpenEnd ? 'not known' : undefined });
   }
 
-  #say(message: string, caller: Caller, { by, reason }: Statement, fields: LogFields): void {
+  #say(kind: Kind, message: string, caller: Caller, { by, reason }: Statement, fields: LogFields): void {
     const nowMs = this.#clock.nowMs();
-    if (nowMs - this.#minuteBeganMs >= MINUTE_MS) {
-      if (this.#lines > LINES_A_MINUTE)
-        this.#log.info('more was done by force than is logged', { notLogged: this.#lines - LINES_A_MINUTE });
-      this.#minuteBeganMs = nowMs;
-      this.#lines = 0;
+    let budget = this.#budgets.get(kind);
+    if (budget === undefined || nowMs - budget.sinceMs >= MINUTE_MS) {
+      const notLogged = (budget?.lines ?? 0) - LINES_A_MINUTE;
+      if (notLogged > 0) this.#log.info('more was done by force than is logged', { notLogged, kind });
+      budget = { sinceMs: nowMs, lines: 0 };
+      this.#budgets.set(kind, budget);
     }
-    if (++this.#lines > LINES_A_MINUTE) return;
+    if (++budget.lines > LINES_A_MINUTE) return;
     const { address = 'this process', certificate, client, token } = caller;
     this.#log.info(message, {
       ...fields,
@@ -85,6 +92,10 @@ export class Audit {
       reason: text(reason),
     });
   }
+}
+
+function forcedBy({ client }: Caller): Kind {
+  return client === COMMAND_CLIENT ? 'operator' : 'application';
 }
 
 /** Shortens a text that the caller wrote. Returns undefined if it is empty or no string. */

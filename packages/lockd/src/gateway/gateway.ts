@@ -23,7 +23,7 @@ import type { Logger } from '../log.ts';
 import type { AppPayload, GatewayPayload } from '../peers/app-payload.ts';
 import type { AppSender } from '../peers/app-sender.ts';
 import type { Arrival } from './arrival.ts';
-import { Audit, type Statement } from './audit.ts';
+import { Audit, COMMAND_CLIENT, type Statement } from './audit.ts';
 import { ClusterView } from './cluster-view.ts';
 import { CommandRoute } from './command-route.ts';
 import { Connection, type ConnectionEvents } from './connection.ts';
@@ -39,11 +39,8 @@ import { isProblem, toCommand } from './to-command.ts';
 /** Number of messages between two looks at the clock. */
 const MESSAGES_A_LOOK = 16;
 
-/**
- * Name that the `lockd` command gives in its hello, so that operators can connect even if there are too many
- * connections. `lockd run` has another name, because there may be thousands of them.
- */
-const COMMAND_CLIENT = 'lockd-cli';
+/** Name that the page gives in its hello. */
+const PAGE_CLIENT = 'lockd-page';
 /** Messages that a visitor may send: none of them needs a session. */
 const QUESTIONS: ReadonlySet<ClientMessage[0]> = new Set(['status', 'inspect', 'list', 'admin', 'goodbye'] as const);
 const TOO_MANY = 'this node has as many connections as it can: go to another one';
@@ -408,12 +405,15 @@ export class Gateway {
     const credentials = hello.credentials ?? '';
     const token = clientTokens?.nameOf(credentials);
     if (clientTokens !== undefined && token === undefined) {
-      this.#refuse(connection, credentials === '' ? NO_CREDENTIALS : WRONG_CREDENTIALS);
+      // The page connects without a token to learn whether it must show its login form. That is no reason for an alert.
+      if (credentials === '' && hello.client === PAGE_CLIENT)
+        connection.fail('LOCKD_UNAUTHORIZED', 'Enter a client token.');
+      else this.#refuse(connection, credentials === '' ? NO_CREDENTIALS : WRONG_CREDENTIALS);
       return;
     }
     connection.caller = { ...connection.caller, client: hello.client, token };
     if (connection.isVisitor) {
-      // A client sets `onlyLeader` when it looks for a node for its sessions.
+      // A client sets `onlyLeader` when it looks for a node for its sessions. Operators get in even at the bound.
       if (hello.onlyLeader === true && hello.client !== COMMAND_CLIENT) {
         connection.turnAway(TOO_MANY);
         return;

@@ -81,6 +81,16 @@ describe('who takes a lock from its holder', () => {
     };
     takeInTurn(1, 100);
     expect(lines).toHaveLength(100);
+    // Operators have budgets of their own.
+    const operator = bench.connect('n1', OPERATOR, { client: 'lockd-cli' });
+    operator.say(['acquire', opened(bench, operator, 'operator'), 1, 0, 'x', 0, null, { steal: true }]);
+    bench.answer = { ok: true };
+    operator.say(['admin', 2, 'finish-upgrade', { by: 'ann@ops1' }]);
+    bench.turn();
+    expect(lines.splice(100)).toEqual([
+      expect.stringMatching(/takes a lock .* client=lockd-cli/),
+      expect.stringMatching(/finished the upgrade by=ann@ops1/),
+    ]);
     clock.advance(60_000);
     takeInTurn(101, 101);
     expect(lines.slice(100)).toEqual([

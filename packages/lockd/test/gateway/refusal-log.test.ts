@@ -18,6 +18,10 @@ test('a wrong token is logged with the address that it came from, counted, and s
     client.send(['hello', { version: 1, client: 'test', credentials }]);
     await client.next('error', ([, , , code]) => code === 'LOCKD_UNAUTHORIZED');
   }
+  // The page's first connection is refused, but not counted.
+  const page = await RawClient.dial(clientUrl);
+  page.send(['hello', { version: 1, client: 'lockd-page', credentials: null }]);
+  await page.next('error', ([, , , code]) => code === 'LOCKD_UNAUTHORIZED');
   await RawClient.connect(clientUrl, { credentials: 'planted-secret' });
   expect(lines.filter((line) => line.includes('refused a client')).map((line) => JSON.parse(line) as unknown)).toEqual([
     expect.objectContaining({ level: 'warn', address: '127.0.0.1' }),
