@@ -199,10 +199,9 @@ function checkTypes(configuration: NodeConfiguration): void {
   }
   for (const key of ['listenClient', 'listenPeer'] as const) {
     const { host, port } = (given[key] ?? {}) as { readonly host?: unknown; readonly port?: unknown };
-    if (typeof host !== 'string' || !Number.isInteger(port))
+    if (typeof host !== 'string' || !isPort(port))
       throw new ConfigurationError(`\`${key}\` is an address like { host: '127.0.0.1', port: 7101 }`);
   }
-  const isMap = (members: unknown): boolean => typeof (members as Partial<Map<string, string>>)?.has === 'function';
   const example = "a Map of names and peer addresses, like new Map([['n1', '127.0.0.1:7201']])";
   if (!isMap(given.initialCluster))
     throw new ConfigurationError(`\`initialCluster\` is ${example}; an empty one beside \`join\``);
@@ -216,15 +215,47 @@ function checkTypes(configuration: NodeConfiguration): void {
         `\`${key}\` is paths of PEM files, like { cert: 'n1.pem', key: 'n1.key', ca: 'ca.pem' }`,
       );
   }
-  if (given.allowOrigins !== undefined && !Array.isArray(given.allowOrigins))
+  if (given.allowOrigins !== undefined && !isList(given.allowOrigins, (site) => isString(site) || site instanceof URL))
     throw new ConfigurationError("`allowOrigins` is a list like ['https://admin.example']");
   for (const key of ['clientTokens', 'clientTokenFiles'] as const) {
-    const list = given[key];
-    if (list !== undefined && !(Array.isArray(list) && list.every((item) => typeof item === 'string')))
+    if (given[key] !== undefined && !isList(given[key], isString))
       throw new ConfigurationError(`\`${key}\` is a list of strings`);
   }
-  if (given.clientToken !== undefined && typeof given.clientToken !== 'string')
-    throw new ConfigurationError('`clientToken` is a string');
+  for (const key of ['clientToken', 'advertiseClient', 'advertisePeer'] as const) {
+    if (given[key] !== undefined && !isString(given[key])) throw new ConfigurationError(`\`${key}\` is a string`);
+  }
+  for (const key of ['electionTimeoutMs', 'heartbeatMs', 'clusterLevel', 'snapshotMinBytes'] as const) {
+    const value = given[key] ?? 0;
+    if (!(typeof value === 'number' || isString(value)) || Number.isNaN(Number(value)))
+      throw new ConfigurationError(`\`${key}\` is a number`);
+  }
+  for (const key of ['found', 'moved', 'insecureListen', 'insecurePeerListen'] as const) {
+    if (!SWITCH_VALUES.has(given[key])) throw new ConfigurationError(`\`${key}\` is true or false`);
+  }
+}
+
+/** Booleans, and values from the environment that are as truthy as they look. The string 'false' is not. */
+const SWITCH_VALUES: ReadonlySet<unknown> = new Set([undefined, null, true, false, 0, 1, '', '1', 'true']);
+
+function isString(value: unknown): value is string {
+  return typeof value === 'string';
+}
+
+function isPort(value: unknown): boolean {
+  return typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= 65_535;
+}
+
+function isList(value: unknown, isItem: (item: unknown) => boolean): boolean {
+  // Spreading makes the holes of a sparse array visible to `every`.
+  return Array.isArray(value) && [...(value as unknown[])].every(isItem);
+}
+
+/** Whether the value is a map from strings to strings. It may come from another realm, as under Jest. */
+function isMap(value: unknown): boolean {
+  const map = value as Partial<ReadonlyMap<unknown, unknown>> | null | undefined;
+  const methods = [map?.has, map?.get, map?.keys, map?.[Symbol.iterator]];
+  if (!methods.every((method) => typeof method === 'function')) return false;
+  return [...(map as ReadonlyMap<unknown, unknown>)].every((entry) => isList(entry, isString));
 }
 
 /** Returns a web site as browsers write it: in small letters, and without a slash at its end. Returns undefined if `text` is no web site. */
@@ -258,7 +289,12 @@ export function parseHostPort(text: string, what: string, use?: 'connect' | 'lis
 /** Parses `n1=HOST:PORT,n2=HOST:PORT,…` to addresses by name. Throws a {@link ConfigurationError} that names `flag`. */
 export function parseInitialCluster(text: string, flag = '--initial-cluster'): Map<string, string> {
   const members = new Map<string, string>();
-  const parts = text.replace(/\s*=\s*/g, '=').split(/[\s,]+/);
+  // A pattern such as /\s*=/ would take quadratic time for a long run of spaces.
+  const parts = text
+    .split('=')
+    .map((part) => part.trim())
+    .join('=')
+    .split(/[\s,]+/);
   for (const part of parts.filter((given) => given !== '')) {
     const [name, address, ...rest] = part.split('=');
     if (name === undefined || !isNodeName(name) || address === undefined || rest.length > 0) {

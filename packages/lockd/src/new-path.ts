@@ -6,7 +6,7 @@ const MISTAKES: readonly (readonly [odd: RegExp, remedy: string])[] = [
   [/^~(?=\/|$)/, 'give the whole path, because only a shell knows your home directory'],
   [/\$(?:\w+|\{[^}]*\}?|\(.*)|%[A-Z_]{2,}%/i, 'write what it stands for, because nothing replaces it here'],
   // Files of variables, such as those of Docker and systemd, have comments only on lines of their own.
-  [/\s+#(?!\d).*/s, 'put the comment on a line of its own'],
+  [/(?<!\s)\s+#(?!\d).*/s, 'put the comment on a line of its own'],
   [/\ufffd/, 'save the file that the path comes from as UTF-8'],
   // Some come with a path that was copied, and nobody sees them.
   [/^["'\s]|["'\s]$|[\p{Cc}\u200b\u200e\u200f\u202a-\u202e\u2060-\u2069\ufeff]/u, 'leave it out'],

@@ -111,7 +111,7 @@ function partsOf(given: string): string[] {
 }
 
 function unquoted(text: string): string {
-  return text.replace(/^["'`]+|["'`]+$/g, '');
+  return text.replace(/^["'`]+|(?<!["'`])["'`]+$/g, '');
 }
 
 /** Returns a web address or a WebSocket URL as a WebSocket URL, and undefined if `text` has no scheme. Keeps other schemes. */

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, type MockInstance, test, vi } from 'vitest';
+import { checkConfiguration, parseInitialCluster } from '../../src/config.ts';
 import { createNode, type NodeConfiguration } from '../../src/index.ts';
 
 const CONFIGURATION: NodeConfiguration = {
@@ -26,6 +27,40 @@ test.each([
     code: 'configuration',
     message: expect.stringMatching(message) as string,
   });
+});
+
+test('a setting of the wrong type is a configuration error that names it', () => {
+  const odd = [
+    true,
+    7,
+    'false',
+    null,
+    Symbol('s'),
+    1n,
+    () => {},
+    {},
+    Object.create(null),
+    [7],
+    new Array(2),
+    new Set(['n1']),
+  ];
+  const maps = [new Map([['n1', 7]]), new Map([[Symbol('s'), 'a:1']])];
+  const optional = [
+    ...['advertiseClient', 'advertisePeer', 'join', 'found', 'moved', 'electionTimeoutMs', 'heartbeatMs'],
+    ...['snapshotMinBytes', 'clusterLevel', 'clientToken', 'clientTokens', 'clientTokenFiles', 'allowOrigins'],
+    ...['clientTls', 'peerTls', 'insecureListen', 'insecurePeerListen'],
+  ];
+  for (const key of [...Object.keys(CONFIGURATION), ...optional]) {
+    const check = (value: unknown) => () => checkConfiguration({ ...CONFIGURATION, [key]: value });
+    for (const value of [...odd, ...maps]) expect(check(value)).not.toThrow(TypeError);
+    expect(check(Symbol('s'))).toThrow(`\`${key}\``);
+  }
+  expect(() => checkConfiguration({ ...CONFIGURATION, moved: 'false' as never })).toThrow('`moved` is true or false');
+});
+
+test('a member list with two million spaces is parsed in linear time', () => {
+  const spaces = ' '.repeat(1_000_000);
+  expect([...parseInitialCluster(`n1 = a:1${spaces}n2${spaces}=b:1`).keys()]).toEqual(['n1', 'n2']);
 });
 
 test('settings that do not exist cause a warning, which says what is meant', async () => {
