@@ -100,7 +100,8 @@ class Store {
       await this.#query('COMMIT');
       return result;
     } catch (error) {
-      await this.#query('ROLLBACK');
+      // ROLLBACK fails if the server has closed the connection. That must not hide the first error.
+      await this.#query('ROLLBACK').catch(() => {});
       throw error;
     }
   }

@@ -70,7 +70,7 @@ const INNER_ERRORS_MAX = 5;
 
 /**
  * Whether the whole transaction that failed with `error` is worth repeating: the database ended it for a deadlock, a serialization
- * failure or a wait that took too long. Takes the errors of the usual drivers and libraries, from any statement or from COMMIT.
+ * failure, a wait that took too long, or for being idle. Takes the errors of the usual drivers and libraries, from any statement or from COMMIT.
  * False for {@link StaleToken}.
  */
 export function isRetryable(error: unknown): boolean {
@@ -84,13 +84,22 @@ function passingError(error: unknown, depth: number = INNER_ERRORS_MAX): Fields 
   if (typeof error !== 'object' || error === null) return undefined;
   const fields = error as Fields;
   const codes = [fields['code'], fields['errno'], fields['originalCode']];
-  if (codes.some((code) => PASSING_CODES.has(String(code))) || isBusySqlite(fields)) return fields;
+  if (codes.some((code) => PASSING_CODES.has(String(code))) || isBusySqlite(fields) || isClosedPg(fields))
+    return fields;
   if (depth === 0) return undefined;
   for (const name of INNER_ERRORS) {
     const inner = passingError(fields[name], depth - 1);
     if (inner !== undefined) return inner;
   }
   return undefined;
+}
+
+/**
+ * Whether pg refused to send a statement because the connection had failed before, as after the timeout for idle
+ * transactions. pg reports the cause only as an event. The statement was not sent, so even a COMMIT has had no effect.
+ */
+function isClosedPg({ code, message }: Fields): boolean {
+  return code === undefined && message === 'Client has encountered a connection error and is not queryable';
 }
 
 /** Whether the error is SQLITE_BUSY (5) or SQLITE_LOCKED (6), or one of their extended forms. */

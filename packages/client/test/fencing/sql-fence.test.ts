@@ -181,7 +181,9 @@ describe.each(SERVERS)('in %s', (name) => {
     await shop.guard(one, older);
     await one.query('UPDATE shop SET stock = 0');
     expect(await shop.sell(newer, two, 'READ COMMITTED')).toBe(true);
-    await expect(one.query('COMMIT')).rejects.toBeInstanceOf(Error);
+    const failure: unknown = await Promise.resolve(one.query('COMMIT')).catch((error: unknown) => error);
+    expect(failure).toBeInstanceOf(Error);
+    if (name === 'PostgreSQL') expect(isRetryable(failure)).toBe(true);
   });
 
   test('the next holder does not wait for ever, and is told to repeat its transaction', async () => {
