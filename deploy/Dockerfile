@@ -1,8 +1,10 @@
-# A lockd node. Build it from the root of the repository: docker build -f deploy/Dockerfile -t lockd .
+# A lockd node. Build it from the root of the repository: docker build -f deploy/Dockerfile -t lockd:0.3.0 .
 FROM node:24-bookworm-slim AS build
 WORKDIR /source
 COPY . .
-RUN npm install --ignore-scripts --no-audit --no-fund && node deploy/image.mjs /image
+# Install the versions in pnpm-lock.yaml, which are the tested ones. npm would ignore that file.
+RUN npx --yes "$(node -p "require('./tools/package.json').packageManager")" install --frozen-lockfile --ignore-scripts \
+  && node deploy/image.mjs /image
 
 FROM node:24-bookworm-slim
 COPY --from=build /image /opt/lockd

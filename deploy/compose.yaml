@@ -5,7 +5,7 @@
 name: lockd
 
 x-node: &node
-  image: lockd
+  image: lockd:0.3.0
   build:
     context: ..
     dockerfile: deploy/Dockerfile

@@ -1,5 +1,5 @@
 # Three nodes. First: kubectl create secret generic lockd --from-literal=client-token=…
-# Clients in the cluster connect to ws://lockd-0.lockd:7101, ws://lockd-1.lockd:7101 and ws://lockd-2.lockd:7101.
+# Clients in the cluster connect to ws://lockd-0.lockd.NAMESPACE.svc:7101, and likewise to lockd-1 and lockd-2.
 # Commands run in any pod: kubectl exec lockd-0 -- lockd status
 apiVersion: v1
 kind: Service
@@ -54,12 +54,26 @@ spec:
     spec:
       terminationGracePeriodSeconds: 30
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000 }
+      # One machine must not take the quorum with it. Remove this to try lockd on fewer than three machines.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - labelSelector:
+                matchLabels: { app: lockd }
+              topologyKey: kubernetes.io/hostname
       containers:
         - name: lockd
-          image: lockd
+          # Build it with deploy/Dockerfile. Load it onto the machines, or push it and add your registry here.
+          image: lockd:0.3.0
+          imagePullPolicy: IfNotPresent
+          # A pod without requests is evicted first and gets the least CPU. Set no CPU limit: throttling delays heartbeats.
+          resources:
+            requests: { cpu: 500m, memory: 512Mi }
           env:
             - name: LOCKD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: POD_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - name: LOCKD_CLIENT_TOKEN
               valueFrom: { secretKeyRef: { name: lockd, key: client-token } }
             # For commands that run in the pod.
@@ -68,8 +82,8 @@ spec:
             - { name: LOCKD_LISTEN_CLIENT, value: "0.0.0.0:7101" }
             - { name: LOCKD_LISTEN_PEER, value: "0.0.0.0:7201" }
             - { name: LOCKD_INSECURE_PEER_LISTEN, value: "true" }
-            # Names of pods stay, their addresses may change.
-            - { name: LOCKD_ADVERTISE_CLIENT, value: "ws://$(LOCKD_NAME).lockd:7101" }
+            # Names of pods stay, their addresses may change. Clients may run in other namespaces.
+            - { name: LOCKD_ADVERTISE_CLIENT, value: "ws://$(LOCKD_NAME).lockd.$(POD_NAMESPACE).svc:7101" }
             - { name: LOCKD_ADVERTISE_PEER, value: "$(LOCKD_NAME).lockd:7201" }
             - name: LOCKD_INITIAL_CLUSTER
               value: lockd-0=lockd-0.lockd:7201,lockd-1=lockd-1.lockd:7201,lockd-2=lockd-2.lockd:7201

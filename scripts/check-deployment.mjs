@@ -23,7 +23,10 @@ try {
     const unit = join(work, 'lockd.service');
     writeFileSync(
       unit,
-      readFileSync(deploy('lockd.service'), 'utf8').replace('/usr/local/bin/lockd', join(image, 'bin', 'lockd.js')),
+      readFileSync(deploy('lockd.service'), 'utf8').replace(
+        'ExecStart=lockd',
+        `ExecStart=${join(image, 'bin', 'lockd.js')}`,
+      ),
     );
     run('systemd-analyze', ['verify', '--man=no', unit]);
   });

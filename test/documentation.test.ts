@@ -14,7 +14,7 @@ describe('flags of the command', () => {
   const sources = [...texts].flatMap(([path, text]) => (path.startsWith('packages/lockd/src/cli/') ? [text] : []));
   const definitions = found(sources.join('\n'), /\b(?:option|Option|addSpelling)\((?:\w+, )?\s*'([^']+)'/g).join('\n');
   const flags = found(definitions, /--[a-z][a-z-]+/g);
-  const flagsOfOthers = ['--help', '--max-old-space-size', '--replicas', '--type'];
+  const flagsOfOthers = ['--entrypoint', '--help', '--max-old-space-size', '--patch', '--replicas', '--rm'];
   const flagsOn = (page: string): string[] =>
     found(textOf(page), /(?<![\w-])--[a-z][a-z-]+/g).filter((flag) => !flagsOfOthers.includes(flag));
 

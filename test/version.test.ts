@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 const textOf = (path: string): string => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
 
 /** Programs cannot read package.json from a bundle, so they have the version in their sources. */
-test('all packages, the command and the SDK say the same version', () => {
+test('all packages, the command, the SDK and the image tags say the same version', () => {
   const manifests = [
     'package.json',
     'packages/client/package.json',
@@ -14,5 +14,8 @@ test('all packages, the command and the SDK say the same version', () => {
   const versions = manifests.map((path) => (JSON.parse(textOf(path)) as { readonly version: string }).version);
   const command = /VERSION = '(.*)'/.exec(textOf('packages/lockd/src/version.ts'))?.[1];
   const sdk = /lockd-client-js\/([\d.]+)/.exec(textOf('packages/client/src/api/connect.ts'))?.[1];
-  expect(new Set([...versions, command, sdk])).toEqual(new Set([versions[0]]));
+  const images = ['Dockerfile', 'compose.yaml', 'kubernetes.yaml'].map(
+    (name) => / lockd:([\d.]+)/.exec(textOf(`deploy/${name}`))?.[1],
+  );
+  expect(new Set([...versions, command, sdk, ...images])).toEqual(new Set([versions[0]]));
 });
