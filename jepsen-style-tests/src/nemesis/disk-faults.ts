@@ -91,6 +91,37 @@ const diskStall: Fault = {
   },
 };
 
+/** Longer than the fault lasts. The call returns when strace detaches. */
+const HANG_MS = 120_000;
+
+const diskHang: Fault = {
+  kind: 'disk-hang',
+  track: 'server',
+  what: 'fsync of a node does not return: the node must report it, and the others must go on',
+  unavailable: straceProblem,
+  async run({ cluster, signal }: FaultContext, random: Random) {
+    const leader = await cluster.waitForLeader(LEADER_WITHIN_MS);
+    if (leader === undefined) return NOBODY_LEADS;
+    const target = random.chance(0.5) ? leader : random.pick(cluster.followers());
+    const { pid, spec } = cluster.node(target);
+    if (pid === undefined) return { target, worked: false, evidence: `${target} was not running` };
+    const isReported = (): boolean => cluster.status(target)?.reason?.startsWith('disk stalled') === true;
+    const committedElsewhere = (): number =>
+      Math.max(...cluster.names.map((name) => (name === target ? 0 : (cluster.status(name)?.commitIndex ?? 0))));
+    const injection = await inject(pid, `delay_enter=${HANG_MS * 1000}`, join(spec.logFile, '..', `${target}.strace`));
+    const wasReported = (await waitFor(isReported, 10_000, 50, signal)) === true;
+    const before = committedElsewhere();
+    const hasGoneOn = (await waitFor(() => committedElsewhere() > before, 5000, 50, signal)) === true;
+    await injection.stop();
+    const hasResumed = (await waitFor(() => !isReported(), 10_000)) === true;
+    return {
+      target,
+      worked: wasReported && hasGoneOn && hasResumed,
+      evidence: `${target} ${wasReported ? 'reported' : 'did NOT report'} the stall and ${hasResumed ? 'resumed' : 'did NOT resume'}; the others ${hasGoneOn ? 'kept' : 'STOPPED'} committing`,
+    };
+  },
+};
+
 const diskError: Fault = {
   kind: 'disk-error',
   track: 'server',
@@ -181,4 +212,4 @@ export function mountSmallVolume(directory: string): { unmount(): void } | undef
   };
 }
 
-export const DISK_FAULTS: readonly Fault[] = [diskStall, diskError, diskFull];
+export const DISK_FAULTS: readonly Fault[] = [diskStall, diskHang, diskError, diskFull];

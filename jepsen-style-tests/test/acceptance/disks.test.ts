@@ -14,6 +14,7 @@ describe('real disks that fail (rows 40 and 41)', () => {
   test.each([
     ['disk-error', 'a sync that fails with EIO stops the node; started again it has everything it acknowledged'],
     ['disk-stall', 'a leader whose disk stalls leaves its office, and grants go on'],
+    ['disk-hang', 'a node whose disk hangs reports it, and grants go on'],
     ['disk-full', 'a node without room steps back, and comes back when there is room'],
   ])(
     '%s: %s',
