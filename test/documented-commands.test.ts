@@ -9,6 +9,7 @@ import { commandsOf } from './documentation/shell.ts';
 vi.mock('../packages/lockd/src/cli/commands.ts', async (original) =>
   Object.fromEntries(Object.keys(await original<object>()).map((name) => [name, () => Promise.resolve(0)])),
 );
+vi.mock('../packages/lockd/src/cli/status-check.ts', () => ({ statusCheck: () => Promise.resolve(0) }));
 vi.mock('../packages/lockd/src/cli/status.ts', () => ({
   clusterStatus: () => Promise.resolve({}),
   describeStatus: () => '',
@@ -22,6 +23,7 @@ const LOCKD = 'packages/lockd/bin/lockd.js';
 const PROGRAMS = new Set([
   'apt-get',
   'chmod',
+  'docker',
   'kill',
   'kubectl',
   'mkdir',

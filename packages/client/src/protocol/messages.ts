@@ -340,6 +340,8 @@ export interface ReservationInfo {
   readonly token: number;
   /** Milliseconds until the reservation is over, or some seconds less. */
   readonly restMs: number;
+  /** Metadata of the request that left the reservation, if it has the key `by`. Absent in `list`, and below level 3. */
+  readonly metadata?: Readonly<Record<string, string>> | undefined;
 }
 
 /** Value of `inspect`, and one row of `list`. */

@@ -1,5 +1,6 @@
 import { type AdminAnswer, withoutSecrets } from '@lockd/client/protocol';
 import { realClock } from '../clock.ts';
+import { QUORUM_LOSS_REMEDY } from '../node/remedies.ts';
 import { accessOf } from './access.ts';
 import { AdminConnection } from './admin-connection.ts';
 import { CommandFailure, EXIT } from './exit-codes.ts';
@@ -47,7 +48,7 @@ export async function askCluster(
     noLeader = answer ?? noLeader;
     urls.push(...allowedBy(given, connection?.members ?? []).filter((other) => !urls.includes(other)));
   }
-  if (noLeader !== undefined) return noLeader;
+  if (noLeader?.ok === false) return { ...noLeader, message: `${noLeader.message}. ${QUORUM_LOSS_REMEDY}` };
   throw new CommandFailure(
     `no node answers (${reasons.join('; ')}): check --endpoints and LOCKD_CREDENTIALS`,
     EXIT.unavailable,

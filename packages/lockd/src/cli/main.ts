@@ -140,6 +140,7 @@ ${EXIT_CODES_HELP}`,
     .action(finish(cluster));
 
   withEndpoints(program.command('status').description('all members: who leads, how far each is, who cannot be reached'))
+    .option('--check', 'exit with 0 only if any one node may stop now; for rolling restarts')
     .addOption(outputOption())
     .action(
       finish(async (settings: Settings) => {
@@ -148,6 +149,7 @@ ${EXIT_CODES_HELP}`,
         const { clusterStatus, describeStatus, statusExitCode } = await import('./status.ts');
         const areGuessed = settings.text('endpoints') === undefined;
         const status = await clusterStatus(endpointsOf(settings), accessOf(settings), realClock, areGuessed);
+        if (settings.flag('check')) return await (await import('./status-check.ts')).statusCheck(status, settings);
         if (settings.isJson) sayJson(status);
         else process.stdout.write(describeStatus(status));
         return statusExitCode(status);

@@ -1,5 +1,6 @@
-import type { HolderInfo } from '@lockd/client';
-import { LIMITS, printable, withGrace } from '@lockd/client/protocol';
+import type { HolderInfo, NameInfo } from '@lockd/client';
+import { LIMITS, metadataWords, printable, withGrace } from '@lockd/client/protocol';
+import { durationText } from '../duration-text.ts';
 import { withClient } from './connection.ts';
 import { noteCopiedName } from './copied-name.ts';
 import { durationSetting } from './duration.ts';
@@ -10,6 +11,17 @@ import { statementOf } from './statement.ts';
 
 /** A holder that cannot be told notices the loss by itself within this time, if it uses the default session TTL. */
 const DEFAULT_BREAK_MS = 15_000;
+
+/** Metadata that tells the break of a forced release from an application's `minHold`. */
+const BREAK_MARK = { command: 'lockd release' } as const;
+
+/** Describes the break of a forced release that keeps the name reserved. Returns undefined if there is none. */
+export function describeBreak({ reservations = [] }: NameInfo): string | undefined {
+  const found = reservations.find(({ metadata }) => metadata?.['command'] === BREAK_MARK.command);
+  if (found === undefined) return undefined;
+  const { command: _command, ...statement } = found.metadata ?? {};
+  return `the break after a forced release (${metadataWords(statement).join(', ')}), with ${durationText(found.restMs)} left`;
+}
 
 /**
  * `lockd release NAME --force`: takes a lock from its holder. The name stays reserved for the break period. If nobody holds
@@ -33,7 +45,9 @@ export async function release(name: string, settings: Settings): Promise<number>
     await noteCopiedName(client, info);
     if (holders.length === 0 && reservationCount > 0) {
       await client.unreserve(name);
-      return conclude(`${printable(name, 'name')} was reserved, and is free now`);
+      const ended = describeBreak(info);
+      const warning = ended === undefined ? '' : `. This ended ${ended}: the former holder may still be working`;
+      return conclude(`${printable(name, 'name')} was reserved, and is free now${warning}`);
     }
     if (kind === 'semaphore')
       throw new CommandFailure(
@@ -41,7 +55,11 @@ export async function release(name: string, settings: Settings): Promise<number>
         EXIT.failed,
       );
     if (holders.length === 0) return conclude(`nobody holds ${printable(name, 'name')}`);
-    const lock = await client.acquire(name, { steal: true, minHold, metadata: statementOf(settings) });
+    const lock = await client.acquire(name, {
+      steal: true,
+      minHold,
+      metadata: { ...statementOf(settings), ...BREAK_MARK },
+    });
     await lock.release();
     const from = holders.map(({ session, token }) => `session ${session} (token ${token})`).join(', ');
     return conclude(`taken from ${from}; ${printable(name, 'name')} is free in ${minHold / 1000} s`, holders, minHold);

@@ -1,5 +1,6 @@
 import { type Member, type NodeStatus, printable, withoutSecrets } from '@lockd/client/protocol';
 import type { Clock } from '../clock.ts';
+import { QUORUM_LOSS_REMEDY } from '../node/remedies.ts';
 import type { Access } from './access.ts';
 import { EXIT } from './exit-codes.ts';
 import { describeLearners } from './learners.ts';
@@ -29,6 +30,9 @@ export interface StatusRow {
   /** The cluster level in force, and the highest that this node understands. */
   readonly level: number | null;
   readonly latestLevel: number | null;
+  /** Whether the node is ready, and the members that it is connected to. Both are null before 0.3.0. */
+  readonly ready: boolean | null;
+  readonly peers: readonly string[] | null;
 }
 
 export interface ClusterStatus {
@@ -41,11 +45,10 @@ export interface ClusterStatus {
 /** A member, with the cluster of the node that named it. */
 type NamedMember = Member & { readonly clusterId: string | null };
 
-/**
- * A command waits this long for the given endpoints, and again for the members that they name. Together that is less
- * than three seconds.
- */
-const ANSWER_TIMEOUT_MS = 1200;
+/** Time for all nodes together. `lockd status` ends within three seconds. */
+const TIMEOUT_MS = 2400;
+/** A member that was named late still gets this long. */
+const MIN_TIMEOUT_MS = 400;
 
 /**
  * Returns all members, whether or not they answer and whether or not there is a leader. Never rejects. `areGuessed`
@@ -58,8 +61,10 @@ export async function clusterStatus(
   areGuessed = false,
 ): Promise<ClusterStatus> {
   const answers = new Map<string, NodeAnswer>();
+  const endMs = clock.nowMs() + TIMEOUT_MS;
   const ask = async (address: string): Promise<readonly NamedMember[]> => {
-    const answer = await askNode(address, access, ANSWER_TIMEOUT_MS, clock);
+    const timeoutMs = Math.max(MIN_TIMEOUT_MS, Math.round((endMs - clock.nowMs()) / 100) * 100);
+    const answer = await askNode(address, access, timeoutMs, clock);
     answers.set(address, answer);
     if (!answer.isReachable) return [];
     const { clusterId: namedBy, members } = answer.status;
@@ -111,7 +116,10 @@ export async function clusterStatus(
     const key = keyOf(member.name, member.clusterId);
     if (rows.has(key)) continue;
     const answer = member.client === null ? undefined : answers.get(normalUrl(member.client));
-    rows.set(key, unreachableRow(member.name, member.client, whyUnreachable(member.client, answer)));
+    const isRunning =
+      member.name === leaderName || [...rows.values()].some(({ peers }) => peers?.includes(member.name));
+    const reason = `${whyUnreachable(member.client, answer)}${isRunning ? '; other members are still connected to it' : ''}`;
+    rows.set(key, unreachableRow(member.name, member.client, reason));
   }
   // Only a given address can belong to a stranger. It may also be another address of a member that cannot be reached at
   // its own.
@@ -187,10 +195,22 @@ export function describeStatus(status: ClusterStatus): string {
           : reachable * 2 > status.nodes.length
             ? 'No leader: nothing is granted or renewed now.'
             : 'No leader is known to those that answer. The others may have one: this cannot be told from here.';
-  const sentences = [verdict, describeLearners(status.nodes), describeUpgrade(status.nodes)].filter(
-    (sentence) => sentence !== undefined,
-  );
+  const sentences = [
+    verdict,
+    describeQuorumLoss(status),
+    describeLearners(status.nodes),
+    describeUpgrade(status.nodes, status.leader),
+  ].filter((sentence) => sentence !== undefined);
   return `${[...table([header, ...lines]), '', ...sentences.map((sentence) => printable(sentence))].join('\n')}\n`;
+}
+
+/** Names the way out if at least half of the nodes are missing or without usable data. Replacing a member needs a leader. */
+function describeQuorumLoss({ leader, clusterId, nodes }: ClusterStatus): string | undefined {
+  const lost = nodes.filter((node) => !node.reachable || isShutOut(node));
+  const wasFounded = clusterId !== null || nodes.some(({ role }) => role === 'damaged');
+  return leader === null && wasFounded && lost.length * 2 >= nodes.length
+    ? `Bring the missing nodes back with their data; lockd member replace needs a leader. ${QUORUM_LOSS_REMEDY}`
+    : undefined;
 }
 
 function reachableRow(status: NodeStatus, address: string): StatusRow {
@@ -214,6 +234,8 @@ function reachableRow(status: NodeStatus, address: string): StatusRow {
     version: status.version ?? null,
     level: status.level ?? null,
     latestLevel: status.latestLevel ?? null,
+    ready: status.isReady ?? null,
+    peers: Array.isArray(status.peers) ? status.peers : null,
   };
 }
 
@@ -232,6 +254,8 @@ function unreachableRow(name: string, client: string | null, reason: string): St
     version: null,
     level: null,
     latestLevel: null,
+    ready: null,
+    peers: null,
   };
   return { name, reachable: false, client, reason, ...nothing };
 }

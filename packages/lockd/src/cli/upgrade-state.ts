@@ -6,7 +6,7 @@ import type { StatusRow } from './status.ts';
 const FIRST_LEVEL = 1;
 
 /** Says how far an upgrade is and what to do next. Returns undefined if none is under way. */
-export function describeUpgrade(nodes: readonly StatusRow[]): string | undefined {
+export function describeUpgrade(nodes: readonly StatusRow[], leader: string | null = null): string | undefined {
   // A node that waits for its first cluster has no level yet.
   const reachable = nodes.filter((node) => node.reachable && node.clusterId !== null);
   const held = reachable.filter(isHeld);
@@ -22,8 +22,11 @@ export function describeUpgrade(nodes: readonly StatusRow[]): string | undefined
   if (held.length > 0)
     return `An upgrade is not finished, because --cluster-level holds ${listOf(held)} at level ${inForce}. When nobody wants to go back any more, start ${held.length === 1 ? 'it' : 'them'} without that flag, or without LOCKD_CLUSTER_LEVEL.`;
   const missing = nodes.filter((node) => !node.reachable);
+  const running = missing.filter(({ name }) => name === leader || nodes.some(({ peers }) => peers?.includes(name)));
+  if (running.length > 0)
+    return `An upgrade is not finished. The version of ${listOf(running)} is not known: try again.`;
   if (missing.length > 0)
-    return `An upgrade is not finished, because ${listOf(missing)} cannot be reached. Start it, or remove it with lockd member remove.`;
+    return `An upgrade is not finished, because ${listOf(missing)} cannot be reached. Start it. Only if it is gone for good, remove it with lockd member remove.`;
   return 'All members are upgraded. You can go back to the earlier version until a day after the last upgrade, or until you run lockd finish-upgrade.';
 }
 

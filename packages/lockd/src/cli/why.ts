@@ -7,6 +7,7 @@ import { withClient } from './connection.ts';
 import { noteCopiedName } from './copied-name.ts';
 import { EXIT } from './exit-codes.ts';
 import { say, sayJson } from './output.ts';
+import { describeBreak } from './release.ts';
 import type { Settings } from './settings.ts';
 
 /** Number of names after which a chain of holders that wait for one another is not followed any further. */
@@ -86,11 +87,19 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
         : '';
     return `${name} is held by ${ownerOf(holder)}${permits}${held === '' ? '' : ` for ${held}`}${others}.${limit}${gone}`;
   }
-  const [reservation] = info.reservations ?? [];
+  const forced = describeBreak(info);
+  if (forced !== undefined)
+    return `Nobody holds ${name}. It is in ${forced}. Wait for it to end: the former holder may still be working.`;
+  const { reservations = [] } = info;
+  // These protect against a holder that does not know yet of its loss, so they matter more than a minHold.
+  const reservation = reservations.find(({ why }) => why !== 'minHold') ?? reservations[0];
   if (reservation !== undefined) {
     const option = { minHold: 'minHold', delay: 'lockDelay', break: 'the theft of another name' }[reservation.why];
+    const words = metadataWords(reservation.metadata);
+    const cause = words.length === 0 ? option : `${option} (${words.join(', ')})`;
     const operand = `${info.name.startsWith('-') ? '-- ' : ''}${shellWord(info.name)}`;
-    return `Nobody holds ${name}. It stays reserved for ${durationText(reservation.restMs)} because of ${option}; lockd release --force ${operand} ends that.`;
+    // Always caution: below level 3, the break of a forced release looks like any other minHold.
+    return `Nobody holds ${name}. It stays reserved for ${durationText(reservation.restMs)} because of ${cause}; lockd release --force ${operand} ends that. Do that only if the former holder has stopped working.`;
   }
   return info.waiterCount > 0 ? `Nobody holds ${name}.` : `${name} is free.`;
 }

@@ -122,7 +122,7 @@ function nameInfo(state: TableState, record: NameRecord, shown: number, room: Ro
     waiters,
     holderCount,
     waiterCount: record.queue?.count ?? 0,
-    ...reservationsOn(state, record, holderCount),
+    ...reservationsOn(state, record, holderCount, room),
     index: state.index,
   };
 }
@@ -132,13 +132,16 @@ function reservationsOn(
   state: TableState,
   record: NameRecord,
   holderCount: number,
+  room: Room,
 ): Pick<NameInfo, 'reservations' | 'reservationCount'> {
   const reservationCount = (record.crowd?.count ?? (record.holder === undefined ? 0 : 1)) - holderCount;
   if (reservationCount === 0) return {};
   const reservations: ReservationInfo[] = [];
   const shown = Math.min(reservationCount, RESERVATIONS_SHOWN);
   for (let holder = record.holder; holder !== undefined && reservations.length < shown; holder = holder.next) {
-    if (holder.isGhost) reservations.push(reservationInfo(state, holder));
+    if (!holder.isGhost) continue;
+    const metadata = room.isList ? {} : withinRoom(metadataOf(holder.extra?.metadata ?? []), room);
+    reservations.push({ ...reservationInfo(state, holder), ...metadata });
   }
   return { reservations, reservationCount };
 }
@@ -162,7 +165,10 @@ function shownMetadata(
   own: Readonly<Record<string, string>>,
   room: Room,
 ): Pick<HolderInfo, 'metadata'> {
-  const metadata = { ...metadataOf(session.metadata), ...own };
+  return withinRoom({ ...metadataOf(session.metadata), ...own }, room);
+}
+
+function withinRoom(metadata: Readonly<Record<string, string>>, room: Room): Pick<HolderInfo, 'metadata'> {
   const entries = Object.entries(metadata);
   if (entries.length === 0) return {};
   for (const [key, value] of entries) room.metadata -= key.length + value.length;

@@ -31,6 +31,10 @@ describe('what lockd status says of an upgrade', () => {
     expect(described(LATER, LATER, LATER)).toMatch(/lockd finish-upgrade/);
   });
 
+  test('does not offer to remove a silent member that other members are connected to', () => {
+    expect(described(LATER, { ...LATER, peers: ['n1', 'n3'] }, SILENT)).toMatch(/version of n3 is not known/);
+  });
+
   test('names the setting that keeps the way back open, also if all members have it', () => {
     const held = { ...LATER, version: VERSION, latestLevel: 1 };
     expect(described(LATER, held, LATER)).toMatch(/--cluster-level holds n2 at level 1\. .* start it without/);

@@ -41,7 +41,7 @@ describe('lockd why', () => {
   test('says what keeps a name from others that nobody holds', () => {
     const reservations = [{ why: 'minHold', mode: 'exclusive', token: 5, restMs: 50 * MINUTE_MS }] as const;
     expect(explain([{ ...nothing, reservations, reservationCount: 1 }], 0)).toEqual([
-      'Nobody holds report. It stays reserved for 50 min because of minHold; lockd release --force report ends that.',
+      'Nobody holds report. It stays reserved for 50 min because of minHold; lockd release --force report ends that. Do that only if the former holder has stopped working.',
     ]);
     const command = (name: string): string | undefined =>
       /; (lockd release .*) ends that/s.exec(
