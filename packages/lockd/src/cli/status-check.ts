@@ -71,7 +71,9 @@ async function testWrite(settings: Settings): Promise<Voter[]> {
     const hasStored = ({ reachable, lag, matchIndex = lastIndex - lag }: Replica): boolean =>
       reachable && matchIndex >= wanted;
     const voters = (answer['members'] as readonly Replica[]).filter(({ role }) => role === 'voter');
-    if (isLast || voters.every(hasStored))
+    // A leader before 0.3.0 does not report its own disk, but steps down if that hangs. Give it the time to do so.
+    const isExact = voters.every(({ matchIndex }) => matchIndex !== undefined);
+    if (isLast || (isExact && voters.every(hasStored)))
       return voters.map((voter) => ({ name: voter.name, hasStored: hasStored(voter) }));
     await pause(POLL_MS);
   }
