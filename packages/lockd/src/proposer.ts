@@ -14,6 +14,9 @@ export interface Reader {
 
 /** Proposes a single command. It may be lost without notice if this node stops leading. */
 export function proposeCommand(driver: Proposer, command: Command): void {
-  const entry = Uint8Array.of(ENTRY_KIND.command, ...encodeCommand(command));
+  const body = encodeCommand(command);
+  const entry = new Uint8Array(body.length + 1);
+  entry[0] = ENTRY_KIND.command;
+  entry.set(body, 1);
   driver.propose(entry, 0, Uint32Array.of(entry.length));
 }

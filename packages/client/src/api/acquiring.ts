@@ -189,7 +189,7 @@ export class Acquiring {
   #context(
     name: string,
     wireNames: string | readonly string[],
-    { reentrant, background }: AcquireLockOptions,
+    { reentrant, background, mode }: AcquireLockOptions,
     mayDeadlock: boolean,
     isPermit: boolean,
   ): CallerContext {
@@ -203,11 +203,15 @@ export class Acquiring {
       const deadlockAfterMs = this.#deadlockAfterMs;
       const names = typeof wireNames === 'string' ? [wireNames] : wireNames;
       const own = deadlockAfterMs === 0 ? [] : held.filter((hold) => names.some((each) => hold.isOn(each)));
-      const others = handlesOf(held.filter((hold) => !own.includes(hold)));
       // A permit does not exclude other permits: somebody else may give one back.
-      const inTheWay = own.filter((hold) => !(isPermit && hold.root.slot !== undefined));
+      const ownPermits = own.filter((hold) => isPermit && hold.root.slot !== undefined);
+      // From level 3 on the service handles these: it counts the permits, and lets a shared request pass waiting writers.
+      const handled =
+        this.#core.level < 3 ? [] : mode === 'shared' ? own.filter((hold) => hold.root.isShared) : ownPermits;
+      const others = handlesOf(held.filter((hold) => !own.includes(hold) || handled.includes(hold)));
+      const inTheWay = own.filter((hold) => !ownPermits.includes(hold));
       return {
-        // Leave out the caller's locks on these names. If the service knew of them, it would refuse at once.
+        // Leave out the caller's other locks on these names. If the service knew of them, it would refuse at once.
         wire: others.length === 0 ? undefined : { holding: others },
         ownHold:
           inTheWay.length > 0 && mayDeadlock

@@ -207,6 +207,11 @@ export class ClientCore implements RequestHost {
     return operation.deferred.promise;
   }
 
+  /** The cluster level, as far as this client knows it. */
+  get level(): number {
+    return this.#incoming.level;
+  }
+
   /**
    * Throws if the cluster's level is below `level`. Its nodes do not know `what` yet, and would ignore the fields for
    * it.

@@ -14,6 +14,7 @@ interface ChangedHold {
   extended(extension: Extension): void;
   notExtended(extension: Extension): void;
   upgraded(token: number): void;
+  downgraded(): void;
 }
 
 abstract class HoldOperation extends AwaitedOperation<void> {
@@ -82,6 +83,7 @@ export class Downgrade extends HoldOperation {
   }
 
   succeeded(): void {
+    this.hold.downgraded();
     this.settle();
   }
 }

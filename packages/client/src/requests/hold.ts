@@ -48,6 +48,8 @@ export class Hold implements Deadline, SignalSource {
   readonly slots: readonly number[];
   /** The hold that this one shares, if it is a re-entry; otherwise this one. */
   readonly root: Hold;
+  /** Whether the grant is shared now. Of a re-entry, ask its root. */
+  isShared: boolean;
   isReleased = false;
   /** Whether the holder was given the signal, which tells of a loss. */
   isSignalGiven = false;
@@ -88,6 +90,7 @@ export class Hold implements Deadline, SignalSource {
     this.token = token;
     this.slot = detail?.slot;
     this.slots = detail?.slots ?? (detail?.slot === undefined ? [] : [detail.slot]);
+    this.isShared = spec.options?.mode === 'shared';
     this.#deadline = deadline;
     this.root = root ?? this;
     if (root === undefined) return;
@@ -200,6 +203,11 @@ export class Hold implements Deadline, SignalSource {
 
   upgraded(token: number): void {
     this.root.token = token;
+    this.root.isShared = false;
+  }
+
+  downgraded(): void {
+    this.root.isShared = true;
   }
 
   downgrade(): Promise<void> {
@@ -282,9 +290,11 @@ export class Hold implements Deadline, SignalSource {
   /** The service has ended the grant. */
   ended(reason: EndReason): void {
     if (this.#state !== 'held') return;
+    // If one of several names was stolen, the service reserves the others until each handle of the hold is given back.
+    const isPartlyStolen = reason === 'stolen' && typeof this.root.spec.wireNames !== 'string';
+    const handles = isPartlyStolen ? [this, ...(this.#sharers ?? [])] : [];
     this.lose(reason === 'wait-timeout' || reason === 'cancelled' || reason === 'deadlock' ? 'unknown' : reason);
-    // One of several names was stolen: the service keeps the others from everybody until it knows that this has been heard.
-    if (reason === 'stolen' && typeof this.spec.wireNames !== 'string') this.discard();
+    for (const hold of handles) hold.discard();
   }
 
   /** Ends the lock for its holder, for good. The signal aborts before this returns. */

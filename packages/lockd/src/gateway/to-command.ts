@@ -8,6 +8,7 @@ import {
   type OpenOptions,
 } from '@lockd/client/protocol';
 import { type Command, MODE, OP, OPEN_FLAG, type Options } from '../lock-table/command.ts';
+import { LATCH_QUEUE_PREFIX } from '../lock-table/latches.ts';
 import { isCount } from '../lock-table/shape.ts';
 
 /** Why a client's message was refused. It had no effect and is not in the log. */
@@ -184,6 +185,7 @@ function nameOf(value: unknown): string {
   const name = value.length > LIMITS.maxNameBytes ? value : escapeLoneSurrogates(value);
   const problem = nameProblem(name);
   if (problem !== undefined) throw new Invalid(problem);
+  if (name.startsWith(LATCH_QUEUE_PREFIX)) throw new Invalid('U+FDD0 in a name must be escaped as U+FDD0 fdd0');
   return name;
 }
 

@@ -2,10 +2,10 @@ import type { ErrorDetail, HolderInfo } from '@lockd/client/protocol';
 import { LIVE } from './answers.ts';
 import { MODE, type Options } from './command.ts';
 import { completionKey } from './completions.ts';
-import { grant, grantDetail, noteEntangled, pump, settleDue } from './grants.ts';
+import { grant, grantDetail, indexWaiter, pump, settleDue } from './grants.ts';
 import { FLAG, LockRequest, limitOf, modeName, partsOf, RequestExtra } from './lock-request.ts';
 import { NameRecord } from './name-record.ts';
-import { mayOvertake } from './overtaking.ts';
+import { Overtaking } from './overtaking.ts';
 import { reservationInfo } from './reservation-info.ts';
 import type { Session } from './session.ts';
 import type { TableState } from './state.ts';
@@ -39,7 +39,12 @@ export function acquire(
   const mode = options === undefined ? MODE.exclusive : options[0];
   const isStealing = options !== undefined && options[8] !== 0;
   const first = state.firstListening(record);
-  const isNext = first === undefined || mayOvertake(state, first, session, options?.[7] ?? []);
+  const holding = options?.[7];
+  const bypasses = first !== undefined && mode === MODE.shared && sharesAlready(state, session, holding ?? [], record);
+  const isNext =
+    first === undefined ||
+    bypasses ||
+    (holding !== undefined && new Overtaking(state, session, holding).mayOvertake(first));
   const count = options?.[11] ?? 1;
   const isFree = isNext && record.hasRoomFor(mode, limit, count);
   if (!isFree && !isStealing) {
@@ -47,7 +52,7 @@ export function acquire(
       refuseTaken(state, session, seq, record, obstacle(state, record, mode, limit, count));
       return;
     }
-    if (options !== undefined && holdsItself(session, options[7], record, mode)) {
+    if (options !== undefined && holdsItself(holdsOf(session, options[7]), record, mode)) {
       refuseSelfDeadlock(state, session, seq, name);
       return;
     }
@@ -61,7 +66,10 @@ export function acquire(
   }
   const asksFirst = (options?.[12] ?? 0) > 0;
   const flags =
-    mode | (!isStealing ? 0 : asksFirst ? FLAG.asks : FLAG.steal) | (confirms(options) ? FLAG.unconfirmed : 0);
+    mode |
+    (!isStealing ? 0 : asksFirst ? FLAG.asks : FLAG.steal) |
+    (confirms(options) ? FLAG.unconfirmed : 0) |
+    (bypasses && isFree ? FLAG.bypassed : 0);
   const order = isStealing ? -state.index : state.index;
   const request = new LockRequest(session, seq, record, flags, order, waitMs, extra, state.freshStamp);
   session.requests.add(request);
@@ -107,6 +115,8 @@ export function acquireAll(
   if (!hasRoomForRequest(state, session, seq)) return;
   let isFree = true;
   let missing = 0;
+  const overtaking = new Overtaking(state, session, options[7]);
+  const own = waitMs > 0 ? holdsOf(session, options[7]) : undefined;
   for (const name of names) {
     const record = state.recordOf(name);
     if (record === undefined) {
@@ -118,10 +128,10 @@ export function acquireAll(
       return;
     }
     const first = state.firstListening(record);
-    const isNext = first === undefined || mayOvertake(state, first, session, options[7]);
+    const isNext = first === undefined || overtaking.mayOvertake(first);
     if (!isNext || !record.hasRoomFor(MODE.exclusive, 0)) {
-      if (waitMs > 0) {
-        if (holdsItself(session, options[7], record, MODE.exclusive)) {
+      if (own !== undefined) {
+        if (grantsOn(own, record).length > 0) {
           refuseSelfDeadlock(state, session, seq, name);
           return;
         }
@@ -182,7 +192,7 @@ export function enqueue(state: TableState, request: LockRequest): void {
   for (const part of partsOf(request)) part.record.addWaiter(part);
   request.session.waitingCount++;
   state.waitingCount++;
-  noteEntangled(state, request);
+  indexWaiter(state, request);
   if (request.waitMs > 0) {
     state.sink.deadlineStarted('wait', request.session.id, request.handle, request.name, request.waitMs, 0);
   }
@@ -226,31 +236,53 @@ function passesOptions(
     return false;
   }
   if (record === undefined) return true;
-  for (const handle of reenter) {
-    const held = grantOn(session, handle, record);
-    if (held === undefined) continue;
-    reenterHold(state, session, seq, held, options);
-    return false;
-  }
-  return true;
+  const [held] = reenter.length === 0 ? [] : grantsOn(holdsOf(session, reenter), record);
+  if (held === undefined) return true;
+  reenterHold(state, session, seq, held, options);
+  return false;
 }
 
-/** The grant of `handle` on `record`, or undefined. An acquire-all has one grant for each of its names. */
-function grantOn(session: Session, handle: number, record: NameRecord): LockRequest | undefined {
-  const request = session.requests.get(handle);
-  if (request === undefined || !request.isGranted) return undefined;
-  return partsOf(request.hold).find((part) => part.name === record.name);
+/** The holds behind these handles, each once and in the order of the handles. */
+function holdsOf(session: Session, handles: readonly number[]): ReadonlySet<LockRequest> {
+  const holds = new Set<LockRequest>();
+  for (const handle of handles) {
+    const request = session.requests.get(handle);
+    if (request?.isGranted === true) holds.add(request.hold.main);
+  }
+  return holds;
+}
+
+/** The grants that these holds have on `record`, in the order of the holds. An acquire-all has one grant for each of its names. */
+function grantsOn(holds: ReadonlySet<LockRequest>, record: NameRecord): LockRequest[] {
+  const first = record.firstHolding;
+  if (first === undefined) return [];
+  if (first.mode === MODE.exclusive) return holds.has(first.main) ? [first] : [];
+  const grants: LockRequest[] = [];
+  for (const hold of holds) {
+    // A shared acquire-all comes from a downgrade. It was the only holder then, so it is the first one now.
+    if (hold === first.main) grants.push(first);
+    else if (hold.extra?.parts === undefined && hold.name === record.name) grants.push(hold);
+  }
+  return grants;
 }
 
 /**
- * Whether a request that has to wait for `record` would wait for its own caller, which says in `holding` what it holds. A shared request can too: it stands
- * behind a waiter that waits for the caller's shared hold to end. Two permits do not block each other: another one may come free.
+ * Whether a request that has to wait for `record` would wait for its own caller, which has `holds`. A shared request can too: it stands behind a waiter that
+ * waits for the caller's shared hold to end. Two permits do not block each other: another one may come free.
  */
-function holdsItself(session: Session, holding: readonly number[], record: NameRecord, mode: number): boolean {
-  return holding.some((handle) => {
-    const held = grantOn(session, handle, record);
-    return held !== undefined && !(mode === MODE.permit && held.mode === MODE.permit);
-  });
+function holdsItself(holds: ReadonlySet<LockRequest>, record: NameRecord, mode: number): boolean {
+  return grantsOn(holds, record).some((held) => !(mode === MODE.permit && held.mode === MODE.permit));
+}
+
+/**
+ * Whether the caller shares the name by a grant that did not bypass the queue. From level 3 on its further shared requests do bypass it: the waiters wait for
+ * this caller anyway. A grant that bypassed the queue gives no such right, or overlapping readers could starve a writer.
+ */
+function sharesAlready(state: TableState, session: Session, holding: readonly number[], record: NameRecord): boolean {
+  if (state.level < 3 || holding.length === 0) return false;
+  return grantsOn(holdsOf(session, holding), record).some(
+    (held) => held.mode === MODE.shared && (held.flags & FLAG.bypassed) === 0,
+  );
 }
 
 /**

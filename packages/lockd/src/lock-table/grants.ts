@@ -5,9 +5,9 @@ import { completionKey } from './completions.ts';
 import { shareIfEnough } from './hold-modes.ts';
 import { isOpenFor } from './latches.ts';
 import { LimitTally } from './limit-tally.ts';
-import { FLAG, type LockRequest, limitOf, partsOf, RequestExtra, slotsOf } from './lock-request.ts';
+import { exceedsLimit, FLAG, type LockRequest, limitOf, partsOf, RequestExtra, slotsOf } from './lock-request.ts';
 import type { NameRecord } from './name-record.ts';
-import { hasTurn, overtakers } from './overtaking.ts';
+import { overtakers, overtakingOf } from './overtaking.ts';
 import type { Session } from './session.ts';
 import { Slots } from './slots.ts';
 import type { TableState } from './state.ts';
@@ -15,6 +15,9 @@ import { restMs } from './steps.ts';
 
 /** Why a name stays reserved after its release: `minHold` has not passed, or a lock-delay runs. The lowest two bits of a reservation's generation. */
 export const RESERVE = { minHold: 0, delay: 1 } as const;
+
+/** Most stealing requests of one name that are examined. */
+const MAX_THIEVES = 1000;
 
 export function reserveGeneration(grant: number, what: number): number {
   return grant * 4 + what;
@@ -24,13 +27,23 @@ export function reserveGeneration(grant: number, what: number): number {
 function canGrant(state: TableState, waiter: LockRequest): boolean {
   const { extra, mode } = waiter;
   if (mode === MODE.latch) return isOpenFor(state, waiter);
-  const parts = extra?.parts;
-  if (parts === undefined) return waiter.record.hasRoomFor(mode, limitOf(waiter), extra?.count);
+  if (extra?.parts === undefined) return waiter.record.hasRoomFor(mode, limitOf(waiter), extra?.count);
+  const { parts } = extra;
   // An acquire-all gets its names all at once. It must have its turn on each of them, so that it overtakes nobody there.
-  for (const part of parts) {
-    if (part.record.holder !== undefined || !hasTurn(state, part)) return false;
+  const mayOvertake = extra.holding.length > 0;
+  // Each of its names may be due in one entry. Beginning with the part that blocked it last keeps that linear.
+  for (let step = 0; step < parts.length; step++) {
+    const position = (extra.blockedPart + step) % parts.length;
+    const part = parts[position] as LockRequest;
+    const first = state.firstListening(part.record) ?? part;
+    if (part.record.holder === undefined && (first === part || (mayOvertake && first.extra?.parts !== undefined)))
+      continue;
+    extra.blockedPart = position;
+    return false;
   }
-  return true;
+  if (!mayOvertake) return true;
+  const overtaking = overtakingOf(state, waiter);
+  return parts.every((part) => overtaking.hasTurn(part));
 }
 
 /** Grants what can be granted on every name that is due, in the order in which the names became due. */
@@ -50,7 +63,8 @@ export function pump(state: TableState, record: NameRecord): void {
   for (;;) {
     let waiter = state.firstListening(record);
     if (waiter === undefined) break;
-    if (waiter.mode === MODE.permit && (waiter.extra?.count ?? 1) > limitOf(waiter)) {
+    if (waiter.order < 0 && state.level >= 3) waiter = nextThief(waiter);
+    if (exceedsLimit(waiter)) {
       refuseWaiting(state, waiter);
       continue;
     }
@@ -82,14 +96,35 @@ export function pump(state: TableState, record: NameRecord): void {
 export function serve(state: TableState, part: LockRequest): void {
   // Only the main part of an acquire-all is known by its flags and among the `entangled`.
   const waiter = part.main;
-  const onceKey = waiter.extra?.onceKey ?? '';
-  const isDone = onceKey !== '' && state.completions.has(completionKey(waiter.name, onceKey));
-  if (isDone || waiter.mode === MODE.latch) {
+  if (isDone(state, waiter) || waiter.mode === MODE.latch) {
     endWaiting(state, waiter, 'done');
+  } else if (state.level >= 3 && exceedsLimit(waiter)) {
+    refuseWaiting(state, waiter);
   } else {
     leaveQueue(state, waiter);
     grant(state, waiter);
   }
+}
+
+/** Whether the waiter has a key of `once` whose work is recorded as done. */
+export function isDone(state: TableState, waiter: LockRequest): boolean {
+  const onceKey = waiter.extra?.onceKey ?? '';
+  return onceKey !== '' && state.completions.has(completionKey(waiter.name, onceKey));
+}
+
+/**
+ * Answers the waiters for a completion, wherever they are in the queue. Returns false if the entry's budget did not suffice. A waiter whose connection is closed
+ * is answered when its session returns.
+ */
+export function answerCompleted(state: TableState, key: string): boolean {
+  if (!state.completions.has(key)) return true;
+  for (const waiter of state.onceWaiters.get(key) ?? []) {
+    if (!waiter.session.isListening) continue;
+    if (state.budget <= 0) return false;
+    state.budget--;
+    endWaiting(state, waiter, 'done');
+  }
+  return true;
 }
 
 /** The first request behind `waiter` that need not wait for it and can be granted now. */
@@ -98,10 +133,31 @@ function overtaker(state: TableState, waiter: LockRequest): LockRequest | undefi
   return undefined;
 }
 
-/** The holder from which a stealing request takes the name now. With `stealAfterMs` it takes only grants that are older than itself. */
-function victimOf({ record, extra }: LockRequest): LockRequest | undefined {
-  const takesUpTo = extra?.takesUpTo ?? 0;
-  return takesUpTo === 0 || (record.holder?.order ?? 0) <= takesUpTo ? record.holder : undefined;
+/**
+ * Stealing requests are at the front of the queue, the newest first. One whose notice has ended goes before those that still give notice. Returns the one to
+ * serve among `first` and those behind it.
+ */
+function nextThief(first: LockRequest): LockRequest {
+  let found: LockRequest | undefined;
+  let thief: LockRequest | undefined = first;
+  for (let count = 0; thief !== undefined && thief.order < 0 && count < MAX_THIEVES; thief = thief.next, count++) {
+    if ((thief.flags & FLAG.steal) === 0 || !thief.session.isListening) continue;
+    if (victimOf(thief) !== undefined) return thief;
+    found ??= thief;
+  }
+  return found ?? first;
+}
+
+/** The holder from which a stealing request takes the name now. */
+function victimOf(thief: LockRequest): LockRequest | undefined {
+  const { holder } = thief.record;
+  return holder !== undefined && mayTake(thief, holder) ? holder : undefined;
+}
+
+/** With `stealAfterMs` a request takes only grants that are older than itself, and those that such a grant has let past the queue. */
+export function mayTake(thief: LockRequest, holder: LockRequest): boolean {
+  const takesUpTo = thief.extra?.takesUpTo ?? 0;
+  return takesUpTo === 0 || holder.order <= takesUpTo || (holder.flags & FLAG.bypassed) !== 0;
 }
 
 /** Cost of ending a request, out of the entry's budget: one for each of its names, and one for each re-entry that shares its hold. */
@@ -208,9 +264,9 @@ function isReallyShared(state: TableState, record: NameRecord): boolean {
 /** Whether a waiting request has asked this holder to let go, and will take the name from it. */
 function isWanted(holder: LockRequest): boolean {
   if (holder.isAlone) return false;
-  return partsOf(holder).some(({ record, order }) => {
-    const first = record.queue?.head;
-    return first !== undefined && (first.flags & FLAG.asks) !== 0 && order <= (first.extra?.takesUpTo ?? 0);
+  return partsOf(holder).some((part) => {
+    const first = part.record.queue?.head;
+    return first !== undefined && (first.flags & FLAG.asks) !== 0 && mayTake(first, part);
   });
 }
 
@@ -248,7 +304,7 @@ export function leaveQueue(state: TableState, request: LockRequest): void {
   for (const part of partsOf(request)) part.record.removeWaiter(part);
   request.session.waitingCount--;
   state.waitingCount--;
-  state.entangled.delete(request);
+  unindexWaiter(state, request);
   if (request.waitMs > 0) state.sink.deadlineEnded('wait', request.session.id, request.handle, request.name);
   if ((request.flags & FLAG.asks) !== 0) {
     request.flags &= ~FLAG.asks;
@@ -275,10 +331,30 @@ export function endWaiting(state: TableState, request: LockRequest, reason: EndR
   for (const part of partsOf(request)) state.markDue(part.record);
 }
 
-/** Call when a request begins to wait. Deadlock detection looks at it if its caller holds something or if it asks for several names. */
-export function noteEntangled(state: TableState, request: LockRequest): void {
-  const { extra } = request;
-  if (extra !== undefined && (extra.holding.length > 0 || extra.parts !== undefined)) state.entangled.add(request);
+/** Call this when a request begins to wait, in the order of arrival. */
+export function indexWaiter(state: TableState, request: LockRequest): void {
+  const { extra, name } = request;
+  if (extra === undefined) return;
+  if (extra.holding.length > 0) state.entangled.add(request);
+  if (extra.onceKey !== '') addTo(state.onceWaiters, completionKey(name, extra.onceKey), request);
+}
+
+function unindexWaiter(state: TableState, request: LockRequest): void {
+  const { extra, name } = request;
+  if (extra === undefined) return;
+  state.entangled.delete(request);
+  if (extra.onceKey !== '') deleteFrom(state.onceWaiters, completionKey(name, extra.onceKey), request);
+}
+
+function addTo<Key>(groups: Map<Key, Set<LockRequest>>, key: Key, request: LockRequest): void {
+  const group = groups.get(key);
+  if (group === undefined) groups.set(key, new Set([request]));
+  else group.add(request);
+}
+
+function deleteFrom<Key>(groups: Map<Key, Set<LockRequest>>, key: Key, request: LockRequest): void {
+  const group = groups.get(key);
+  if (group?.delete(request) === true && group.size === 0) groups.delete(key);
 }
 
 /** Refuses a waiting request whose turn would never come. */
@@ -345,7 +421,7 @@ export function addOrphan(state: TableState, request: LockRequest): void {
  * grant that its owner never confirmed leaves no reservation.
  *
  * From level 2 on, an owner that loses one of several names gets time to hear of it. The other names stay reserved until its client has let go, or for the TTL
- * of its session and a grace.
+ * of its session and a grace. From level 3 on each name waits for every handle that holds it, re-entries included.
  */
 export function endHold(
   state: TableState,
@@ -378,22 +454,22 @@ export function endHold(
     session.answers.set(child.handle, endedAnswer(reason ?? 'cancelled'));
     if (reason !== undefined) state.sink.ended(session.id, child.handle, reason);
   }
+  const mayBelieve = stolen !== undefined && state.level >= 2 && !session.isDead;
+  const believers = mayBelieve && state.level >= 3 ? handlesByName(request) : undefined;
   extra.children = [];
   if (extra.leaseMs > 0) state.sink.deadlineEnded('lease', session.id, handle, request.name);
   if (extra.maxHoldMs > 0) state.sink.deadlineEnded('max-hold', session.id, handle, request.name);
   const isUnconfirmed = (request.flags & FLAG.unconfirmed) !== 0;
-  const mayBelieve = stolen !== undefined && state.level >= 2 && !session.isDead;
-  const delayMs = Math.max(
-    isUnclean ? extra.lockDelayMs : 0,
-    mayBelieve ? withGrace(session.ttlMs) : 0,
-    restMs(state, extra.innerMinHoldMs, extra.innerStep),
-  );
-  const believer = mayBelieve && extra.lockDelayMs + extra.innerMinHoldMs === 0 ? session.id : 0;
+  const ownDelayMs = Math.max(isUnclean ? extra.lockDelayMs : 0, restMs(state, extra.innerMinHoldMs, extra.innerStep));
   for (const part of partsOf(request)) {
+    const handles = believers?.get(part.name);
+    const isBelieved = mayBelieve && handles?.length !== 0;
+    const delayMs = Math.max(ownDelayMs, isBelieved ? withGrace(session.ttlMs) : 0);
     const isFreed = isUnconfirmed || part.name === stolen;
     if (delayMs > 0 && !isFreed) part.flags |= FLAG.delayPending;
     if (!isFreed && (part.flags & (FLAG.minHoldPending | FLAG.delayPending)) !== 0) {
-      becomeGhost(state, part, delayMs, believer);
+      const believer = isBelieved && extra.lockDelayMs + extra.innerMinHoldMs === 0 ? session.id : 0;
+      becomeGhost(state, part, delayMs, believer, believer === 0 ? undefined : handles);
     } else {
       if ((part.flags & FLAG.minHoldPending) !== 0) {
         state.reserved.delete(part.order);
@@ -404,8 +480,22 @@ export function endHold(
   }
 }
 
+/** For each name of a hold, the handles by which its client holds that name. */
+function handlesByName(hold: LockRequest): ReadonlyMap<string, readonly number[]> {
+  const own = (hold.flags & FLAG.orphan) === 0 ? [hold.handle] : [];
+  const handles = new Map(partsOf(hold).map(({ name }) => [name, [...own]]));
+  for (const child of hold.extra?.children ?? []) handles.get(child.name)?.push(child.handle);
+  return handles;
+}
+
 /** Ends a grant but keeps its name reserved. `part` stays among the name's holders as a reservation. */
-function becomeGhost(state: TableState, part: LockRequest, delayMs: number, believer: number): void {
+function becomeGhost(
+  state: TableState,
+  part: LockRequest,
+  delayMs: number,
+  believer: number,
+  handles: readonly number[] | undefined,
+): void {
   const crowd = part.record.crowd;
   if (part.mode === MODE.shared && crowd !== undefined) crowd.sharedCount--;
   const remains = new RequestExtra();
@@ -419,6 +509,7 @@ function becomeGhost(state: TableState, part: LockRequest, delayMs: number, beli
   remains.grantedStep = part.extra?.grantedStep ?? 0;
   remains.countedStep = state.steps;
   remains.believer = believer;
+  if (handles !== undefined) remains.holding = handles;
   part.disown();
   part.extra = remains;
   part.flags = (part.flags & (FLAG.mode | FLAG.granted | FLAG.minHoldPending | FLAG.delayPending)) | FLAG.ghost;
@@ -435,15 +526,28 @@ export function addBelieved(state: TableState, part: LockRequest): void {
   const session = state.sessions.get(part.extra?.believer ?? 0);
   if (session === undefined) return;
   session.believed ??= new Map();
-  session.believed.set(part.handle, [...(session.believed.get(part.handle) ?? []), part]);
+  for (const handle of believedHandles(part)) addTo(session.believed, handle, part);
 }
 
-/** The client no longer relies on the grant of `handle`. Ends the reservations that waited for this. */
+/** Level 2 lists no handles, and waits only for that of the hold itself. */
+function believedHandles({ extra, handle }: LockRequest): readonly number[] {
+  return extra === undefined || extra.holding.length === 0 ? [handle] : extra.holding;
+}
+
+/** The client no longer relies on the grant of `handle`. Ends the reservations that waited only for this. */
 export function hasLetGo(state: TableState, session: Session, handle: number): void {
   const reservations = session.believed?.get(handle);
   if (reservations === undefined) return;
   session.believed?.delete(handle);
-  for (const reservation of reservations) endPending(state, reservation, FLAG.delayPending);
+  for (const reservation of reservations) {
+    const others = believedHandles(reservation).filter((other) => other !== handle);
+    if (others.length === 0) {
+      endPending(state, reservation, FLAG.delayPending);
+    } else {
+      state.touchRequest(reservation);
+      (reservation.extra as RequestExtra).holding = others;
+    }
+  }
 }
 
 /** Ends one reservation of `request`, which is a grant or what is left of one. `flag` says which: `minHoldPending` or `delayPending`. */
@@ -458,13 +562,12 @@ export function endPending(state: TableState, request: LockRequest, flag: number
 }
 
 function forgetBelieved(state: TableState, request: LockRequest): void {
-  const { extra, handle } = request;
+  const { extra } = request;
   if (extra === undefined || extra.believer === 0) return;
   const believed = state.sessions.get(extra.believer)?.believed;
-  const others = believed?.get(handle)?.filter((other) => other !== request) ?? [];
+  if (believed !== undefined) for (const handle of believedHandles(request)) deleteFrom(believed, handle, request);
   extra.believer = 0;
-  if (others.length > 0) believed?.set(handle, others);
-  else believed?.delete(handle);
+  extra.holding = [];
 }
 
 /** Frees the name after the last reservation of `part` has ended. The caller has touched `part` and cleared its flags. */

@@ -1,6 +1,7 @@
 import type { HolderInfo, NameInfo, RequestState, ReservationInfo } from '@lockd/client/protocol';
 import { holderInfo, limitInUse, metadataOf, positionOf } from './acquire.ts';
 import { grantDetail } from './grants.ts';
+import { LATCH_QUEUE_PREFIX } from './latches.ts';
 import { type LockRequest, modeName } from './lock-request.ts';
 import type { NameRecord } from './name-record.ts';
 import { reservationInfo } from './reservation-info.ts';
@@ -54,7 +55,7 @@ export function* listNames(
   let worst: string | undefined;
   const look = (name: string): void => {
     if (!name.startsWith(prefix) || (after !== undefined && name <= after)) return;
-    if (worst !== undefined && name > worst) return;
+    if ((worst !== undefined && name > worst) || name.startsWith(LATCH_QUEUE_PREFIX)) return;
     found.add(name);
     if (found.size < 4 * limit) return;
     // Sort and cut only now and then: that is a comparison or two for each name. Keep more than `limit`, because some may go meanwhile.

@@ -34,8 +34,11 @@ export function countDown(
   }
   latch.keys.add(key);
   // Only this queue is due. Requests that wait for fewer keys have been answered, and those that wait for more are in other queues.
-  const record = state.recordOf(latchQueue(name, latch.keys.size));
-  if (record !== undefined) state.markDue(record);
+  // Requests from before level 3 are still in the queue of level 2.
+  for (const level of state.level < 3 ? [2] : [2, 3]) {
+    const record = state.recordOf(latchQueue(name, latch.keys.size, level));
+    if (record !== undefined) state.markDue(record);
+  }
   state.done(session, seq, { counted: latch.keys.size });
 }
 
@@ -59,10 +62,10 @@ export function awaitLatch(
     return;
   }
   if (!hasRoomForRequest(state, session, seq)) return;
-  let record = state.recordOf(latchQueue(name, count));
+  let record = state.recordOf(latchQueue(name, count, state.level));
   if (record === undefined) {
     if (!hasRoomForNames(state, session, seq, 1)) return;
-    record = new NameRecord(latchQueue(name, count));
+    record = new NameRecord(latchQueue(name, count, state.level));
     state.names.add(record);
   } else if (!hasRoomToWait(state, session, seq, record)) {
     return;

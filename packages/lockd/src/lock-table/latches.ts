@@ -10,9 +10,12 @@ export function latchKey(name: string): string {
   return `latch:${name}`;
 }
 
-/** Name whose queue contains the requests that wait for `count` keys. */
-export function latchQueue(name: string, count: number): string {
-  return `latch:${count}:${name}`;
+/** Beginning of the names of latch queues from cluster level 3 on. It is no canonical name, and the gateway refuses it, so no lock can share such a queue. */
+export const LATCH_QUEUE_PREFIX = '\ufdd0latch:';
+
+/** Name whose queue contains the requests that began at this cluster level and wait for `count` keys. */
+export function latchQueue(name: string, count: number, level: number): string {
+  return `${level < 3 ? 'latch:' : LATCH_QUEUE_PREFIX}${count}:${name}`;
 }
 
 /** Number of different keys that the latch has counted. */
@@ -23,5 +26,5 @@ export function countedIn(state: TableState, name: string): number {
 /** Whether the latch has counted as many keys as this request waits for. */
 export function isOpenFor(state: TableState, { name, extra }: LockRequest): boolean {
   const count = extra?.limit ?? 0;
-  return countedIn(state, name.slice(latchQueue('', count).length)) >= count;
+  return countedIn(state, name.slice(name.indexOf(':', name.indexOf(':') + 1) + 1)) >= count;
 }

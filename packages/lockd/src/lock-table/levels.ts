@@ -7,7 +7,8 @@
  * | 1 | first release | |
  * | 2 | 0.2 | the level in snapshots and in the state's hash; `compareState`; reservations that keep their age |
  * | | | a grant leaves reservations only once its owner has confirmed it |
- * | 3 | 0.3 | the longest session TTL ever granted |
+ * | 3 | 0.3 | the longest session TTL ever granted; exact deadlock checks; a shared request inside a shared hold bypasses the queue |
+ * | | | every `steal` notice ends on time; a completion answers the waiters of its key; latch queues have names of their own |
  *
  * The level is also the data format of the log (`ENTRY_KIND.format` in @lockd/raft). A directory is marked with it before the first byte is
  * written that lower levels cannot read.

@@ -21,6 +21,9 @@ export interface TableLimits {
   readonly maxWorkPerEntry: number;
 }
 
+/** Names, handles and waiters that one entry examines to find requests that may overtake. */
+export const MAX_OVERTAKING_STEPS = 200_000;
+
 export const TABLE_LIMITS: TableLimits = {
   maxSessions: 1_000_000,
   maxNames: 4_000_000,

@@ -23,6 +23,8 @@ export const FLAG = {
   unconfirmed: 1024,
   /** Waits in front, and has asked the holders to let go. Becomes a `steal` after `extra.stealAfterMs`. */
   asks: 2048,
+  /** A shared grant that bypassed the queue, because its caller already shared the name. From cluster level 3 on. */
+  bypassed: 4096,
 } as const;
 
 const NO_SLOTS: readonly number[] = [];
@@ -60,10 +62,12 @@ export class RequestExtra {
   moreSlots: readonly number[] = NO_SLOTS;
   onceKey = '';
   metadata: readonly string[] = [];
-  /** Handles that the caller says it holds. Deadlock detection follows them. */
+  /** Handles that the caller says it holds. Deadlock detection follows them. For a reservation: the handles that `believer` has yet to let go. */
   holding: readonly number[] = [];
   /** For an acquire-all: one request for each name, in the order asked. The session knows the first one. */
   parts: readonly LockRequest[] | undefined = undefined;
+  /** For a waiting acquire-all: position of the part that was last found blocked. Only a hint, and not replicated. */
+  blockedPart = 0;
   /** For a re-entry: the request that holds. */
   root: LockRequest | undefined = undefined;
   /** Re-entries that share this hold, in the order granted. */
@@ -177,6 +181,11 @@ export function limitOf({ extra, record }: LockRequest): number {
   const { crowd } = record;
   if (extra === undefined || (crowd !== undefined && extra.askedAt <= crowd.limitSetAt)) return crowd?.limit ?? 0;
   return extra.limit;
+}
+
+/** Whether `setLimit` has left fewer permits than the request asks for. It is refused when its turn comes. */
+export function exceedsLimit(request: LockRequest): boolean {
+  return request.mode === MODE.permit && (request.extra?.count ?? 1) > limitOf(request);
 }
 
 /** All slots of a holder of permits. */

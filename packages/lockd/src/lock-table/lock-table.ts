@@ -13,11 +13,12 @@ import {
   endWait,
   standingDeadlines,
 } from './deadlines.ts';
-import { breakDeadlock, findDeadlock } from './deadlocks.ts';
+import { type Deadlock, searchDeadlocks } from './deadlock-search.ts';
+import { breakDeadlock } from './deadlocks.ts';
 import { settleDue } from './grants.ts';
 import { inspectName, listNames, requestState } from './inspection.ts';
 import { awaitLatch, countDown } from './latch-operations.ts';
-import { TABLE_LIMITS, type TableLimits } from './limits.ts';
+import { MAX_OVERTAKING_STEPS, TABLE_LIMITS, type TableLimits } from './limits.ts';
 import {
   cancel,
   completeOnce,
@@ -127,6 +128,7 @@ export class LockTable {
     state.term = term;
     state.sink = sink;
     state.budget = state.limits.maxWorkPerEntry;
+    state.overtakingBudget = MAX_OVERTAKING_STEPS;
     const hadWork = state.work.length > 0;
     this.#dispatch(state, command);
     if (state.due.length > 0) settleDue(state);
@@ -224,14 +226,20 @@ export class LockTable {
     return this.#hasNews && this.#state.level >= 2;
   }
 
-  /** True if there are waits that `findDeadlock` would look at. */
+  /** True if there are waits that `searchDeadlocks` would examine. */
   get mayDeadlock(): boolean {
     return this.#state.entangled.size > 0 && this.#state.level >= 2;
   }
 
-  /** Returns session and handle of each wait in a deadlock, beginning with the one to refuse, or undefined. Skips requests made after the entry `upTo`. */
-  findDeadlock(upTo: number): readonly number[] | undefined {
-    return findDeadlock(this.#state, upTo);
+  /** Yields each deadlock among the requests up to the entry `upTo`, and undefined after each slice of work. Entries may be applied between the steps. */
+  searchDeadlocks(upTo: number): Generator<Deadlock | undefined, void, void> {
+    return searchDeadlocks(this.#state, upTo);
+  }
+
+  /** The first result of `searchDeadlocks`, without pauses. */
+  findDeadlock(upTo: number): Deadlock | undefined {
+    for (const found of this.searchDeadlocks(upTo)) if (found !== undefined) return found;
+    return undefined;
   }
 
   /** Steps of `STEP_MS` that leaders have counted, or undefined below level 2. */

@@ -2,7 +2,7 @@ import { refuseKind } from './acquire.ts';
 import { endedAnswer } from './answers.ts';
 import { MODE } from './command.ts';
 import { complete, completionKey } from './completions.ts';
-import { endReservation, endWaiting, hasLetGo, holdCount, releaseGrant } from './grants.ts';
+import { answerCompleted, endReservation, endWaiting, hasLetGo, holdCount, releaseGrant } from './grants.ts';
 import { makeShared, setMode } from './hold-modes.ts';
 import { FLAG, type LockRequest, partsOf } from './lock-request.ts';
 import type { Crowd } from './name-record.ts';
@@ -130,6 +130,10 @@ export function upgrade(state: TableState, session: Session, seq: number, handle
       setMode(state, part, MODE.exclusive);
       part.token = state.index;
     }
+  } else if (state.level >= 3) {
+    // A shared re-entry of an exclusive hold. Without this the hold would become shared when its outer handle is released.
+    state.touchRequest(request);
+    request.flags = (request.flags & ~FLAG.mode) | MODE.exclusive;
   }
   state.done(session, seq, { token: holder.token });
 }
@@ -191,9 +195,11 @@ export function completeOnce(
     state.refuse(session, seq, 'LOCKD_INVALID', 'once needs a key, a time to keep its record, and a single name');
     return;
   }
-  if (complete(state, completionKey(request.name, onceKey), keepMs) === undefined) {
+  const key = completionKey(request.name, onceKey);
+  if (complete(state, key, keepMs) === undefined) {
     state.refuse(session, seq, 'LOCKD_LIMIT', `at most ${state.limits.maxCompletions} completion records are kept`);
     return;
   }
   state.acknowledge(session, seq);
+  if (state.level >= 3 && !answerCompleted(state, key)) state.work.push({ type: 'answer', key });
 }

@@ -199,6 +199,8 @@ export function workRecord(place: number, item: WorkItem): StateRecord {
       return [RECORD.work, place, item.type, item.session.id, item.isClean ? 1 : 0];
     case 'revisit':
       return [RECORD.work, place, item.type, item.session.id, item.after, item.upTo];
+    case 'answer':
+      return [RECORD.work, place, item.type, item.key];
     default:
       return [RECORD.work, place, item.type, item.record.name];
   }

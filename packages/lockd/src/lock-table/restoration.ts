@@ -1,5 +1,5 @@
 import { MODE } from './command.ts';
-import { addBelieved, addOrphan, noteEntangled } from './grants.ts';
+import { addBelieved, addOrphan, indexWaiter } from './grants.ts';
 import { LimitTally } from './limit-tally.ts';
 import type { TableLimits } from './limits.ts';
 import { FLAG, LockRequest, limitOf, partsOf, RequestExtra, slotsOf } from './lock-request.ts';
@@ -212,7 +212,6 @@ export class Restoration {
     } else {
       session.waitingCount++;
       this.#state.waitingCount++;
-      noteEntangled(this.#state, request);
     }
   }
 
@@ -254,6 +253,9 @@ export class Restoration {
       record.addWaiter(waiter);
       waiter.order = order;
     }
+    const indexed = waiters.filter((waiter) => waiter.extra !== undefined && waiter.main === waiter);
+    for (const waiter of indexed.sort((a, b) => Math.abs(a.order) - Math.abs(b.order)))
+      yield indexWaiter(this.#state, waiter);
   }
 
   *#joinReentries(): Generator<void, void, void> {
@@ -272,6 +274,10 @@ export class Restoration {
     const [, , type, subject, first, second] = record as [number, number, string, unknown, number, number];
     const shape = WORK_SHAPES.get(type);
     if (shape === undefined || !beginsWithShape(record, 3, shape)) throw new UnfitRecord(record, 'no such work');
+    if (type === 'answer') {
+      state.work.push({ type, key: subject as string });
+      return;
+    }
     if (type === 'pump') {
       const name = this.#nameOf(subject as string);
       name.isDue = true;
@@ -299,6 +305,7 @@ export class Restoration {
 /** Shape of the fields that follow the type, for each type of work. */
 const WORK_SHAPES: ReadonlyMap<string, string> = new Map([
   ['pump', 's'],
+  ['answer', 's'],
   ['clear', 'ii'],
   ['revisit', 'iii'],
 ]);

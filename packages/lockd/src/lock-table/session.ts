@@ -30,7 +30,7 @@ export class Session {
   /** The session's own part of `TableState.orphans`, by handle. */
   orphans: Map<number, LockRequest> | undefined = undefined;
   /** Reservations that end when the client has let go of a grant that was taken from it, by handle of that grant. */
-  believed: Map<number, readonly LockRequest[]> | undefined = undefined;
+  believed: Map<number, Set<LockRequest>> | undefined = undefined;
   /** Id of the last snapshot that needs no copy of this record: it has the record already, or the record is newer. */
   stamp = 0;
 

@@ -46,7 +46,9 @@ export type WorkItem =
   | { readonly type: 'clear'; readonly session: Session; readonly isClean: boolean }
   | Revisit
   /** Grants more from the queue of this name. */
-  | { readonly type: 'pump'; readonly record: NameRecord };
+  | { readonly type: 'pump'; readonly record: NameRecord }
+  /** Answers the waiters for the completion `key`. From cluster level 3 on. */
+  | { readonly type: 'answer'; readonly key: string };
 
 /** A snapshot or state hash that is being made while the table goes on. It needs a copy of each record before that record changes. */
 export interface SaveAside {
@@ -96,8 +98,10 @@ export class TableState {
   readonly reserved: Map<number, LockRequest> = new Map();
   /** Holds that their owner has released while re-entries still share them. */
   readonly orphans: Set<LockRequest> = new Set();
-  /** Waits that can be part of a deadlock: those for several names, and those of callers that hold something. */
+  /** Waits that can be part of a deadlock: those of callers that hold something. */
   readonly entangled: Set<LockRequest> = new Set();
+  /** Waiters with a key of `once`, by the key of its completion, in the order of their arrival. */
+  readonly onceWaiters: Map<string, Set<LockRequest>> = new Map();
   readonly completions: Map<string, Completion> = new Map();
   readonly work: WorkQueue = new WorkQueue();
   /**
@@ -134,6 +138,8 @@ export class TableState {
   sink: TableSink = SILENT_SINK;
   /** How many more grants and ends this entry may make. The rest is left as work. */
   budget = 0;
+  /** How many more steps this entry may spend on overtaking.ts. From cluster level 3 on. */
+  overtakingBudget = 0;
   /** Names whose queues must be looked at before this entry is done. */
   readonly due: NameRecord[] = [];
 

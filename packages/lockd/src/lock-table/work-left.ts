@@ -1,4 +1,4 @@
-import { costOfEnding, endHold, endWaiting, pump, settleDue } from './grants.ts';
+import { answerCompleted, costOfEnding, endHold, endWaiting, isDone, pump, settleDue } from './grants.ts';
 import { type LockRequest, partsOf } from './lock-request.ts';
 import type { TableState, WorkItem } from './state.ts';
 
@@ -52,10 +52,18 @@ function step(state: TableState, item: WorkItem): boolean {
         item.after = request.handle;
         state.budget--;
         if (request.isGranted) continue;
+        const isWaiting = session.requests.get(request.handle) === request;
+        if (state.level >= 3 && isWaiting && session.isListening && isDone(state, request))
+          endWaiting(state, request, 'done');
         for (const part of partsOf(request)) state.markDue(part.record);
         settleDue(state);
       }
       return state.budget > 0;
+    }
+    case 'answer': {
+      const isFinished = answerCompleted(state, item.key);
+      settleDue(state);
+      return isFinished;
     }
     default:
       // If the name still has more to grant, it queues again behind the others.

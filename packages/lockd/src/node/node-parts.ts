@@ -200,7 +200,7 @@ export async function openParts(
     leaseDriver: new LeaseDriver({ clock, turns, leases, table, driver, route: gateway.route }),
     comparison: new StateComparison({ self, clock, log, driver, table, peers: transport }, environment.compareEveryMs),
     timeKeeper: new TimeKeeper({ clock, driver, table }),
-    deadlocks: new DeadlockWatch({ clock, driver, table }),
+    deadlocks: new DeadlockWatch({ clock, log, driver, table, turns }),
     diskHandover: new DiskHandover({ self, clock, electionTimeoutMs, driver }),
     conditionLog: new ConditionLog(log),
     roleLog: new RoleLog(log, () => driver.pendingWriteMs > electionTimeoutMs),

@@ -2,9 +2,11 @@ import { withGrace } from '@lockd/client/protocol';
 import { DEFAULT_LEASE_OPTIONS, LeaseManager } from '../../src/leases/lease-manager.ts';
 import type { Proposal } from '../../src/leases/lease-types.ts';
 import { type Command, encodeCommand, OP } from '../../src/lock-table/command.ts';
-import { LockTable } from '../../src/lock-table/lock-table.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import type { TableSink } from '../../src/lock-table/sink.ts';
 import { SILENT_SINK } from '../../src/lock-table/state.ts';
+import { tableAt } from '../lock-table/bench-client.ts';
 
 export const TTL_MS = 15_000;
 /** How long the leader keeps a session of that TTL after a sign of life. */
@@ -17,7 +19,7 @@ interface Entry {
 
 /** One node: its replica of the table, its lease manager, its clock. */
 export class LeaseNode {
-  readonly table: LockTable = new LockTable();
+  readonly table: LockTable = tableAt(LATEST_LEVEL);
   readonly leases: LeaseManager;
   nowMs = 1000;
   readonly #cluster: LeaseBench;

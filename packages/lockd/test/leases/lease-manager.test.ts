@@ -198,7 +198,7 @@ describe('executions that broke others', () => {
     bench.commit(1, [OP.acquire, other, 1, 1, 0, 'y', 0, 5000, PLAIN]);
     leader.catchUp();
     leader.pass(withGrace(5000));
-    const ends = [[OP.continueWork], [OP.endGrant, other, 1, 1, 0]];
+    const ends = [[OP.continueWork], [OP.countStep], [OP.endGrant, other, 1, 1, 0]];
     const proposals = leader.proposals();
     expect(proposals.map(({ command }) => command)).toEqual(ends);
     expect(leader.due()).toEqual([]);
@@ -255,7 +255,7 @@ describe('executions that broke others', () => {
     leader.leases.lostLeadership();
     leader.lead(3);
     leader.pass(withGrace(5000) - 1);
-    expect(leader.due()).toEqual([]);
+    expect(leader.due()).toEqual([[OP.countStep]]);
     leader.pass(1);
     expect(leader.due()).toEqual([[OP.endGrant, session, 1, 3, 0]]);
   });

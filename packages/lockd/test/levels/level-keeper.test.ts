@@ -46,7 +46,7 @@ test('a cluster of the first release can go back for a day, also if nobody has u
 });
 
 test('a new cluster has the latest level when its last founder comes, also if it was used before', () => {
-  const bench = new Bench();
+  const bench = new Bench(undefined, 1);
   bench.open('a');
   expect(bench.table.isUntouched).toBe(false);
   expect(risesAfter(0, FIRST_INDEX_MIN, bench.table)).toBe(true);

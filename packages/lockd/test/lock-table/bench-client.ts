@@ -2,6 +2,7 @@ import { deepStrictEqual } from 'node:assert';
 import type { ErrorDetail, GrantDetail, NameInfo } from '@lockd/client/protocol';
 import type { SnapshotReader } from '@lockd/raft/node';
 import { type Command, encodeCommand, OP, type Options } from '../../src/lock-table/command.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
 import type { TableLimits } from '../../src/lock-table/limits.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { type Call, recordingSink } from './recording-sink.ts';
@@ -42,6 +43,9 @@ export function options(given: {
     given.stealAfterMs !== undefined;
   return isLater ? [...first, given.confirms === true ? 1 : 0, given.count ?? 1, given.stealAfterMs ?? 0] : first;
 }
+
+/** All cluster levels. */
+export const LEVELS = Array.from({ length: LATEST_LEVEL }, (_, position) => position + 1);
 
 /** An empty table of a cluster at that level. */
 export function tableAt(level: number, limits?: TableLimits): LockTable {
@@ -89,7 +93,7 @@ export class Bench {
   /** The calls of the last entry. */
   calls: Call[] = [];
 
-  constructor(limits?: TableLimits, level = 1) {
+  constructor(limits?: TableLimits, level = LATEST_LEVEL) {
     this.table = tableAt(level, limits);
   }
 

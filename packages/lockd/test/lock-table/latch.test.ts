@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { Bench } from './bench-client.ts';
 
 function two() {
-  const bench = new Bench(undefined, 2);
+  const bench = new Bench();
   return { bench, a: bench.open('a'), b: bench.open('b') };
 }
 
@@ -35,4 +35,23 @@ test('a key stays counted when its client is gone', () => {
   a.countDown('parts', 'one');
   a.expire();
   expect(b.acquire('parts', 0, { latch: 1 })).toMatchObject({ ok: { done: true } });
+});
+
+test('a lock whose name resembles the queue of a latch is independent of it', () => {
+  const { bench, a, b } = two();
+  a.acquire('y', 1000, { latch: 1 });
+  expect(b.acquire('latch:1:y', 0)).toHaveProperty('granted');
+  a.acquire('latch:1:y');
+  b.countDown('y', 'key');
+  expect(bench.said(a.id, 1)).toEqual({ ok: { done: true } });
+});
+
+test('a wait from before level 3 is answered after the upgrade', () => {
+  const bench = new Bench(undefined, 2);
+  const a = bench.open('a');
+  a.acquire('a:b', 1000, { latch: 1 });
+  bench.table.raiseLevel(3, ++bench.index, bench.term);
+  a.acquire('a:b', 1000, { latch: 1 });
+  a.countDown('a:b', 'key');
+  expect([bench.said(a.id, 1), bench.said(a.id, 2)]).toEqual([{ ok: { done: true } }, { ok: { done: true } }]);
 });

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { Bench } from './bench-client.ts';
 
 function three() {
-  const bench = new Bench(undefined, 2);
+  const bench = new Bench();
   return { bench, a: bench.open('a'), b: bench.open('b'), c: bench.open('c') };
 }
 

@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { type Command, MODE, OP } from '../../src/lock-table/command.ts';
 import { TABLE_LIMITS, type TableLimits } from '../../src/lock-table/limits.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
-import { tableAt } from './bench-client.ts';
+import { LEVELS, tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';
 import { Model } from './model.ts';
 import type { Call } from './recording-sink.ts';
@@ -140,7 +140,7 @@ function checkTokens(calls: readonly Call[], table: LockTable, highest: Map<stri
   }
 }
 
-describe.each([1, 2])('the table at level %i against a naive model', (level) => {
+describe.each(LEVELS)('the table at level %i against a naive model', (level) => {
   test('any script gives the same answers, holders, waiters and tokens', () => {
     fc.assert(
       fc.property(script(60), (steps) => run(level, steps)),

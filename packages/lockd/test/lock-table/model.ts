@@ -38,6 +38,8 @@ export interface ModelRequest {
   isUnconfirmed: boolean;
   /** The owner released it, but re-entries still share it. */
   isOrphan: boolean;
+  /** A shared request that went past the queue, because its caller shared the name already. */
+  bypasses: boolean;
 }
 
 /** Keeps a name reserved after a grant. With `minHold` it exists during the grant too. */
@@ -49,8 +51,8 @@ export interface ModelReservation {
   readonly of: ModelRequest;
   /** The grant is over, and only the reservation is left. */
   isAlone: boolean;
-  /** The reservation ends when the owner of the grant says that it no longer relies on the grant. */
-  readonly isBelieved: boolean;
+  /** The reservation ends when the owner of the grant has let go of all these handles. */
+  readonly believed?: Set<number>;
 }
 
 export interface ModelSession {
@@ -274,9 +276,8 @@ export class Model {
   private operate(session: ModelSession, seq: number, command: Command): string | undefined {
     if (session.detached && command[0] <= 2) return 'LOCKD_SESSION_EXPIRED';
     if (command[0] === 3 || (command[0] === 4 && command[5] < seq)) {
-      const isOver = ({ of, isBelieved }: ModelReservation): boolean =>
-        isBelieved && of.session === session.id && of.handle === command[5];
-      this.reservations = this.reservations.filter((reservation) => !isOver(reservation));
+      for (const { of, believed } of this.reservations) if (of.session === session.id) believed?.delete(command[5]);
+      this.reservations = this.reservations.filter(({ believed }) => believed?.size !== 0);
     }
     switch (command[0]) {
       case 1:
@@ -360,6 +361,7 @@ export class Model {
           this.setMode(root, EXCLUSIVE);
           root.token = this.index;
         }
+        if (this.level >= 3) request.mode = EXCLUSIVE;
         return `ok:${JSON.stringify({ token: root.token })}`;
       }
       case 9:
@@ -424,6 +426,7 @@ export class Model {
       root: undefined,
       isUnconfirmed: confirms === 1,
       isOrphan: false,
+      bypasses: false,
     };
     if (mode === LATCH) {
       if (this.isOpen(request)) return 'ok:{"done":true}';
@@ -466,6 +469,10 @@ export class Model {
         });
         return undefined;
       }
+    }
+    if (this.level >= 3 && mode === SHARED && this.firstOf(names[0]!) !== undefined) {
+      const shared = holding.map((handle) => holds(handle, names[0]!));
+      request.bypasses = shared.some((hold) => hold?.mode === SHARED && !hold.bypasses);
     }
     const kindProblem = (name: string): string | undefined => {
       if (this.level >= 2) return undefined;
@@ -567,8 +574,19 @@ export class Model {
   }
 
   private hasTurn(name: string, request: ModelRequest): boolean {
-    const first = this.waitersOf(name).find((w) => this.listens(w));
-    return first === undefined || first === request || this.waitsForCaller(first, request);
+    const first = this.firstOf(name);
+    return first === undefined || first === request || request.bypasses || this.waitsForCaller(first, request);
+  }
+
+  /** The first waiter that listens. From level 3 on, a thief whose notice has ended goes before the others. */
+  private firstOf(name: string): ModelRequest | undefined {
+    const waiters = this.waitersOf(name).filter((waiter) => this.listens(waiter));
+    const thieves = this.level < 3 ? [] : waiters.filter((waiter) => waiter.steal);
+    const takes = (thief: ModelRequest): boolean =>
+      [...this.holdersOf(name), ...this.reservations.filter((r) => r.name === name && r.isAlone).map((r) => r.of)].some(
+        (holder) => holder.grantNumber <= thief.takesUpTo,
+      );
+    return thieves.find(takes) ?? thieves[0] ?? waiters[0];
   }
 
   /** Takes the name from all who hold it, or only from those who held it when the thief asked. Returns whether there were any. */
@@ -577,7 +595,7 @@ export class Model {
     if (!thief.steal || !this.isFirst(thief)) return false;
     const isTaken = (holder: ModelRequest): boolean => holder.grantNumber <= thief.takesUpTo;
     const alone = this.reservations.filter((r) => r.name === name && r.isAlone && isTaken(r.of));
-    const holders = this.holdersOf(name).filter(isTaken);
+    const holders = this.holdersOf(name).filter((holder) => isTaken(holder) || holder.bypasses);
     this.reservations = this.reservations.filter((r) => !alone.includes(r));
     for (const holder of holders) this.endHold(holder, 'stolen', true, name);
     return alone.length + holders.length > 0;
@@ -585,7 +603,7 @@ export class Model {
 
   /** Whether it is the first in the queue of its name that listens. */
   private isFirst(request: ModelRequest): boolean {
-    return this.waitersOf(request.names[0]!).find((waiter) => this.listens(waiter)) === request;
+    return this.firstOf(request.names[0]!) === request;
   }
 
   private canHave(request: ModelRequest): boolean {
@@ -599,6 +617,12 @@ export class Model {
   private grantAll(): void {
     for (;;) {
       const waiting = this.requests.filter((r) => r.state === 'waiting').sort((a, b) => a.place - b.place);
+      const isAnswered = (r: ModelRequest): boolean => this.listens(r) && this.isCompleted(r.names[0] ?? '', r.onceKey);
+      const duplicate = this.level < 3 ? undefined : waiting.find(isAnswered);
+      if (duplicate !== undefined) {
+        this.over(duplicate, 'ok:{"done":true}');
+        continue;
+      }
       const hopeless = waiting.find((r) => r.mode === PERMIT && r.count > r.limit && this.isFirst(r));
       if (hopeless !== undefined) {
         this.over(hopeless, 'LOCKD_LIMIT');
@@ -627,7 +651,7 @@ export class Model {
       }
       if (request.minHoldMs > 0) {
         const { mode, slot } = request;
-        this.reservations.push({ name, mode, slot, why: 'minHold', of: request, isAlone: false, isBelieved: false });
+        this.reservations.push({ name, mode, slot, why: 'minHold', of: request, isAlone: false });
       }
     }
     request.state = 'held';
@@ -675,7 +699,8 @@ export class Model {
 
   private endHold(root: ModelRequest, reason: string | undefined, isUnclean: boolean, stolen?: string): void {
     const answer = `ended:${reason ?? 'cancelled'}`;
-    for (const sharer of this.sharers(root)) this.over(sharer, answer);
+    const sharers = this.sharers(root);
+    for (const sharer of sharers) this.over(sharer, answer);
     this.reservations = this.reservations.filter((r) => r.of !== root || (r.name !== stolen && !root.isUnconfirmed));
     for (const reservation of this.reservations) {
       if (reservation.of !== root) continue;
@@ -684,15 +709,16 @@ export class Model {
       (reservation as { mode: number }).mode = root.mode;
     }
     // From level 2 on, a client that loses one of several names has time to hear of it.
-    const isTold = this.level < 2 || stolen === undefined;
-    const isBelieved = !isTold && root.lockDelayMs + root.inner.ms === 0;
-    const isDelayed = !isTold || (isUnclean && root.lockDelayMs > 0) || this.left(root.inner) > 0;
-    if (isDelayed && !root.isUnconfirmed) {
-      for (const name of root.names) {
-        if (name === stolen) continue;
-        const { mode, slot } = root;
-        this.reservations.push({ name, mode, slot, why: 'delay', of: root, isAlone: true, isBelieved });
-      }
+    for (const name of root.names) {
+      // From level 3 on, each handle that holds the name has to hear of it.
+      const holders = [root, ...sharers].filter((r) => !r.isOrphan && r.names.includes(name));
+      const handles = (this.level < 3 ? [root] : holders).map((r) => r.handle);
+      const isTold = this.level < 2 || stolen === undefined || handles.length === 0;
+      const isDelayed = !isTold || (isUnclean && root.lockDelayMs > 0) || this.left(root.inner) > 0;
+      if (!isDelayed || root.isUnconfirmed || name === stolen) continue;
+      const believed = !isTold && root.lockDelayMs + root.inner.ms === 0 ? { believed: new Set(handles) } : {};
+      const { mode, slot } = root;
+      this.reservations.push({ name, mode, slot, why: 'delay', of: root, isAlone: true, ...believed });
     }
     if (root.isOrphan) root.state = 'over';
     else this.over(root, answer);

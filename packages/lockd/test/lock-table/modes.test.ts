@@ -7,8 +7,8 @@ import { Bench, Client } from './bench-client.ts';
 
 const shared = { mode: 'shared' } as const;
 
-function three() {
-  const bench = new Bench();
+function three(level?: number) {
+  const bench = new Bench(undefined, level);
   return { bench, a: bench.open('a'), b: bench.open('b'), c: bench.open('c') };
 }
 
@@ -268,8 +268,8 @@ describe('semaphores', () => {
     expect(bench.said(c.id, 1)).toMatchObject({ granted: bench.index, detail: { slot: 1 } });
   });
 
-  test('the limit is part of the state: another one is a conflict', () => {
-    const { a, b } = three();
+  test('at level 1 the limit is part of the state: another one is a conflict', () => {
+    const { a, b } = three(1);
     a.acquire('s', 0, two);
     expect(b.acquire('s', 0, { permits: 3 })).toMatchObject({ refused: 'LOCKD_CONFLICT', refusal: { limit: 2 } });
   });
@@ -290,8 +290,8 @@ describe('semaphores', () => {
     expect(bench.said(c.id, c.seq)).toMatchObject({ detail: { slot: 1 } });
   });
 
-  test('a name has one kind while anything stands in it', () => {
-    const { a, b } = three();
+  test('at level 1 a name has one kind while it is in use', () => {
+    const { a, b } = three(1);
     a.acquire('x');
     expect(b.acquire('x', 0, two)).toMatchObject({ refused: 'LOCKD_KIND_MISMATCH' });
     expect(b.setLimit('x', 2)).toMatchObject({ refused: 'LOCKD_KIND_MISMATCH' });
@@ -365,8 +365,8 @@ describe('re-entry', () => {
     expect(a.acquireAll(['w', 'x'], 1000, { holding: [1] })).toMatchObject({ refused: 'LOCKD_SELF_DEADLOCK' });
   });
 
-  test('one who shares a name and asks for it again behind a waiter who is to have it alone would wait for itself', () => {
-    const { a, b } = three();
+  test('below level 3 a shared request inside a shared hold is refused if a writer waits', () => {
+    const { a, b } = three(2);
     a.acquire('x', 0, { mode: 'shared' });
     expect(a.acquire('x', 1000, { mode: 'shared', holding: [1] })).toMatchObject({ granted: expect.any(Number) });
     b.acquire('x', 1000);
@@ -476,8 +476,8 @@ describe('time on grants', () => {
     for (const name of ['x', 'y']) expect(b.acquire(name, 0)).toMatchObject({ refusal: { because: 'delay' } });
   });
 
-  test('once: who comes after the work was completed is told so, also who waited', () => {
-    const { bench, a, b, c } = three();
+  test('once: below level 3 a waiter learns of the completion at the release, a later request at once', () => {
+    const { bench, a, b, c } = three(2);
     const once = { onceKey: '2026-11-23' };
     a.acquire('nightly', 0, once);
     b.acquire('nightly', 1000, once);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/command.ts';
+import { TABLE_LIMITS } from '../../src/lock-table/limits.ts';
 import { Bench } from './bench-client.ts';
 
 test('a next leader keeps a record of once for its whole time, where the minute of its beginning was almost over', () => {
@@ -18,4 +19,20 @@ test('a next leader keeps a record of once for its whole time, where the minute 
       ),
   });
   expect(lengths).toEqual([60_000]);
+});
+
+test('a completion answers the waiters of its key, wherever they are in the queue and however many', () => {
+  const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 2 });
+  const [a, b, away] = [bench.open('a'), bench.open('b'), bench.open('away')];
+  a.acquire('job', 0, { onceKey: 'today', minHoldMs: 300_000 });
+  b.acquire('job', 1000, { onceKey: 'tomorrow' });
+  away.acquire('job', 1000, { onceKey: 'today' });
+  away.detach();
+  for (let count = 0; count < 5; count++) b.acquire('job', 1000, { onceKey: 'today' });
+  a.complete(1, 'today');
+  expect(bench.said(b.id, 2)).toEqual({ ok: { done: true } });
+  expect(bench.finishWork()).toBeGreaterThan(0);
+  expect(bench.waiters('job')).toEqual([`${b.id}/1`, `${away.id}/1`]);
+  away.attach();
+  expect(bench.said(away.id, 1)).toEqual({ ok: { done: true } });
 });

@@ -4,7 +4,7 @@ import { Bench } from './bench-client.ts';
 
 /** A holds x twice: as 1, and by re-entry as 2. */
 function twice(outer = {}, inner = {}) {
-  const bench = new Bench(undefined, 2);
+  const bench = new Bench();
   const [a, b] = [bench.open('a'), bench.open('b')];
   a.acquire('x', 0, outer);
   a.acquire('x', 0, { reenter: [1], ...inner });
@@ -54,4 +54,24 @@ test('minHold of a re-entry counts from the re-entry', () => {
   a.release(1);
   a.release(2);
   expect(b.acquire('x', 0)).toMatchObject({ refused: 'LOCKD_BUSY', refusal: { retryAfterMs: 10_000 } });
+});
+
+test('an upgraded re-entry stays exclusive when the outer handle is released', () => {
+  const { a, b } = twice({}, { mode: 'shared' });
+  a.upgrade(2);
+  a.release(1);
+  expect(b.acquire('x', 0, { mode: 'shared' })).toHaveProperty('refused', 'LOCKD_BUSY');
+});
+
+test('a shared request inside a shared hold bypasses a waiting writer, but cannot pass that right on', () => {
+  const bench = new Bench();
+  const [a, b] = [bench.open('a'), bench.open('b')];
+  a.acquire('x', 0, { mode: 'shared' });
+  b.acquire('x');
+  expect(a.acquire('x', 1000, { mode: 'shared', holding: [1] })).toMatchObject({ detail: null });
+  expect(a.upgrade(2)).toHaveProperty('refused', 'LOCKD_CONFLICT');
+  a.release(1);
+  expect(a.acquire('x', 1000, { mode: 'shared', holding: [2] })).toHaveProperty('refused', 'LOCKD_SELF_DEADLOCK');
+  a.release(2);
+  expect(bench.holders('x')).toEqual([`${b.id}/1`]);
 });

@@ -4,7 +4,7 @@ import { STEP_MS } from '../../src/lock-table/steps.ts';
 import { Bench } from './bench-client.ts';
 
 function two() {
-  const bench = new Bench(undefined, 2);
+  const bench = new Bench();
   return { bench, a: bench.open('a'), b: bench.open('b') };
 }
 
@@ -95,7 +95,7 @@ test('leases and reservations keep their age, up to the steps that may not have 
 
 describe('who loses one of several names', () => {
   function robbed(options = {}) {
-    const bench = new Bench(undefined, 2);
+    const bench = new Bench();
     const [holder, thief, waiter] = [bench.open('holder'), bench.open('thief'), bench.open('waiter')];
     holder.acquireAll(['x', 'y', 'z'], 0, options);
     waiter.acquire('y');

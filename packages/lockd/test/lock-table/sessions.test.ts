@@ -208,7 +208,7 @@ describe('promise 4: at most once', () => {
     const { bench, a, b } = two();
     a.acquire('x');
     b.acquire('x');
-    expect(a.cancel(1)).toMatchObject({ ok: null });
+    expect(a.cancel(1)).toMatchObject({ ok: 'granted' });
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
     expect(a.acquire('x', 1000, undefined, 0, 1)).toMatchObject({ ended: 'cancelled' });
   });

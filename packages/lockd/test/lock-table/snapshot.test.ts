@@ -93,6 +93,8 @@ describe('snapshots', () => {
     ['limits that every script reaches', SMALL, 1],
     ['the limits of the program', TABLE_LIMITS, 2],
     ['limits that every script reaches', SMALL, 2],
+    ['the limits of the program', TABLE_LIMITS, 3],
+    ['limits that every script reaches', SMALL, 3],
   ] as const) {
     test(`restoring one and replaying the rest gives what replaying everything gives, with ${what} at level ${level}`, () => {
       fc.assert(

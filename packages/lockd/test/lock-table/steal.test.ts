@@ -3,7 +3,7 @@ import { OP } from '../../src/lock-table/command.ts';
 import { Bench } from './bench-client.ts';
 
 function asked() {
-  const bench = new Bench(undefined, 2);
+  const bench = new Bench();
   const [a, b, c] = [bench.open('a'), bench.open('b'), bench.open('c')];
   a.acquire('x', 0, { mode: 'shared' });
   expect(b.acquire('x', 60_000, { steal: true, stealAfterMs: 30_000 })).toMatchObject({ waiting: 1 });
@@ -41,4 +41,31 @@ test('nothing is taken once the thief has given up, or from who came after it ha
   b.cancel(1);
   bench.apply([OP.endAsking, b.id, 1, bench.term]);
   expect(bench.holders('x')).toEqual([`${c.id}/1`]);
+});
+
+test('a short notice ends on time although a request with a longer one came later', () => {
+  const { bench, b, c } = asked();
+  c.acquire('x', 60_000, { steal: true, stealAfterMs: 3_600_000 });
+  bench.apply([OP.endAsking, b.id, 1, bench.term]);
+  expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+});
+
+test('a shared grant that bypasses the waiting thief is asked and stolen like the one around it', () => {
+  const { bench, a, b } = asked();
+  expect(a.acquire('x', 1000, { mode: 'shared', holding: [1] })).toMatchObject({ detail: { wanted: true } });
+  bench.apply([OP.endAsking, b.id, 1, bench.term]);
+  expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+});
+
+test('after a steal of one name, each other name stays reserved until all handles that hold it are given back', () => {
+  const bench = new Bench();
+  const [a, b] = [bench.open('a'), bench.open('b')];
+  a.acquireAll(['x', 'y', 'z']);
+  a.acquire('y', 0, { reenter: [1] });
+  b.acquire('x', 0, { steal: true });
+  a.release(1);
+  expect(b.acquire('z', 0)).toHaveProperty('granted');
+  expect(b.acquire('y', 0)).toMatchObject({ refusal: { because: 'break' } });
+  a.release(2);
+  expect(b.acquire('y', 0)).toHaveProperty('granted');
 });

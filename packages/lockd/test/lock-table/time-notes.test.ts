@@ -21,7 +21,7 @@ test('ages stay right to a few hundredths, though few notes are kept', () => {
 });
 
 test('holders and waiters are shown with the time since which they are there', () => {
-  const bench = new Bench(undefined, 2);
+  const bench = new Bench();
   const [a, b] = [bench.open('a'), bench.open('b')];
   const shared = { mode: 'shared' } as const;
   bench.apply([OP.noteTime, 500]);
@@ -47,7 +47,7 @@ test('a lock that was held before the upgrade to the level that has notes is sho
 });
 
 test('a holder is shown with what it waits for itself', () => {
-  const bench = new Bench(undefined, 2);
+  const bench = new Bench();
   const [a, b] = [bench.open('a'), bench.open('b')];
   a.acquire('x');
   b.acquire('y');

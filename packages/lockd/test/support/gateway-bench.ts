@@ -14,11 +14,12 @@ import type { Arrival } from '../../src/gateway/arrival.ts';
 import { Gateway } from '../../src/gateway/gateway.ts';
 import { LeaseDriver } from '../../src/leases/lease-driver.ts';
 import { LeaseManager } from '../../src/leases/lease-manager.ts';
-import { LockTable } from '../../src/lock-table/lock-table.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
 import type { TableSink } from '../../src/lock-table/sink.ts';
 import { createLogger } from '../../src/log.ts';
 import { NodeSink } from '../../src/node/node-sink.ts';
 import type { GatewayPayload } from '../../src/peers/app-payload.ts';
+import { tableAt } from '../lock-table/bench-client.ts';
 import { FakeClock } from './fake-clock.ts';
 
 /** One client's connection to a node of the bench, both ends in the test's hands. */
@@ -64,7 +65,7 @@ export class BenchConnection {
 /** A node's gateway with a table and leases of its own; it applies the bench's log when told. */
 export class BenchNode {
   readonly clock = new FakeClock();
-  readonly table = new LockTable();
+  readonly table = tableAt(LATEST_LEVEL);
   readonly leases = new LeaseManager();
   readonly gateway: Gateway;
   readonly #bench: GatewayBench;

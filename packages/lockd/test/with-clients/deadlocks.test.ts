@@ -36,3 +36,41 @@ test("nobody waits behind an acquireAll that waits for the caller's own lock", a
     .catch(codeOf);
   expect(await cluster.advanceUntil(code)).toBe('done');
 });
+
+test('sixty independent deadlocks are all broken within ten seconds', async () => {
+  const nested = (client: LockClient, first: string, second: string): Promise<string> =>
+    client
+      .withLock(first, () => cluster.sleep('1s').then(() => client.withLock(second, { wait: '9s' }, () => 'done')))
+      .catch(codeOf);
+  const pairs = Array.from({ length: 60 }, (_, n) => [nested(one, `a${n}`, `b${n}`), nested(other, `b${n}`, `a${n}`)]);
+  const codes = await cluster.advanceUntil(Promise.all(pairs.flat()));
+  expect(codes.sort()).toEqual([...Array(60).fill('LOCKD_DEADLOCK'), ...Array(60).fill('done')]);
+});
+
+test('two callers that each hold one of two permits and want another are told so', async () => {
+  const both = [0, 1].map(async () => {
+    const semaphore = (await cluster.connect({ deadlockAfter: '3s' })).semaphore('pool', { limit: 2 });
+    const inner = () => semaphore.withPermit({ wait: '10m' }, () => 'done');
+    return semaphore.withPermit(() => cluster.sleep('1s').then(inner)).catch(codeOf);
+  });
+  expect((await cluster.advanceUntil(Promise.all(both))).sort()).toEqual(['LOCKD_DEADLOCK', 'done']);
+});
+
+test('a shared lock inside a shared lock is granted although a writer waits', async () => {
+  const reader = await cluster.connect({ deadlockAfter: '3s' });
+  const result = reader.withLock('x', { mode: 'shared' }, async () => {
+    const written = other.withLock('x', () => 'written');
+    await cluster.sleep('1s');
+    return { read: await reader.withLock('x', { mode: 'shared' }, () => 'read'), written };
+  });
+  const { read, written } = await cluster.advanceUntil(result);
+  expect([read, await cluster.advanceUntil(written)]).toEqual(['read', 'written']);
+});
+
+test('the other names of a stolen acquireAll are free as soon as its client has heard, re-entries included', async () => {
+  const all = await one.acquireAll(['x', 'y']);
+  const inner = await one.acquire('y', { reentrant: all });
+  await other.acquire('x', { steal: true });
+  await cluster.advanceUntil(other.acquire('y', { wait: '1s' }));
+  expect(inner.held).toBe(false);
+});

@@ -1,0 +1,89 @@
+import { describe, expect, test, vi } from 'vitest';
+import { OP } from '../../src/lock-table/command.ts';
+import { LockRequest } from '../../src/lock-table/lock-request.ts';
+import { Bench } from './bench-client.ts';
+
+const namesOf = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, n) => `${prefix}${n}`);
+
+/** Measures work without a clock: every loop over names or waiters reads one of these properties. */
+function stepsOf(action: () => void): number {
+  let steps = 0;
+  const spies = (['name', 'record'] as const).map((property) => {
+    const original = Object.getOwnPropertyDescriptor(LockRequest.prototype, property) as PropertyDescriptor;
+    Object.defineProperty(LockRequest.prototype, property, {
+      configurable: true,
+      get() {
+        steps++;
+        return original.get?.call(this);
+      },
+    });
+    return () => Object.defineProperty(LockRequest.prototype, property, original);
+  });
+  try {
+    action();
+  } finally {
+    for (const restore of spies) restore();
+  }
+  return steps;
+}
+
+vi.setConfig({ testTimeout: 120_000 });
+
+describe.each([2, 3])('at level %i, the work grows linearly with the names', (level) => {
+  function start() {
+    const bench = new Bench(undefined, level);
+    bench.checkedCount = 0;
+    return { bench, a: bench.open('a'), b: bench.open('b'), c: bench.open('c') };
+  }
+
+  test('for a nested acquire-all that overtakes another one', () => {
+    const { bench, a, b } = start();
+    const [users, items] = [namesOf('user', 1000), namesOf('item', 999)];
+    a.acquireAll(users);
+    b.acquireAll([...items, 'user999'], 60_000);
+    expect(stepsOf(() => a.acquireAll(items, 60_000, { holding: [1] }))).toBeLessThan(30_000);
+    expect(bench.holders('item0')).toEqual([`${a.id}/2`]);
+  });
+
+  test('for a release that leaves each waiter blocked by its last name', () => {
+    const { a, b, c } = start();
+    const names = namesOf('n', 999);
+    a.acquireAll(names);
+    c.acquire('last');
+    b.acquireAll([...names, 'last'], 60_000);
+    expect(stepsOf(() => a.release(1))).toBeLessThan(30_000);
+  });
+
+  test('for a deadlock search among acquire-all waits of callers that hold nothing', () => {
+    const { bench, a, b } = start();
+    a.acquireAll(namesOf('n', 64));
+    for (let count = 0; count < 1000; count++) b.acquireAll(namesOf('n', 64), 60_000);
+    expect(bench.table.mayDeadlock).toBe(false);
+  });
+
+  test('for a deadlock search under 400 re-entries with 400 waits', () => {
+    const { bench, a, b } = start();
+    b.acquire('busy');
+    const holding = [a.acquire('tree').handle];
+    while (holding.length < 400) holding.push(a.acquire('tree', 0, { reenter: [1] }).handle);
+    for (let count = 0; count < 400; count++) a.acquire('busy', 60_000, { holding });
+    b.acquire('tree', 60_000, { holding: [b.acquire('other').handle] });
+    const slices = [...bench.table.searchDeadlocks(bench.index)];
+    expect(slices.filter((found) => found !== undefined)).toEqual([]);
+    expect(slices.length).toBeGreaterThan(10);
+    expect(slices.length).toBeLessThan(100);
+  });
+});
+
+test('overtaking has a budget for each entry, and a request that it leaves out is granted by the deadlock search', () => {
+  const bench = new Bench();
+  bench.checkedCount = 0;
+  const [a, b] = [bench.open('a'), bench.open('b')];
+  const wanted = namesOf('wanted', 300);
+  a.acquire('own');
+  for (const name of wanted) b.acquireAll([name, ...namesOf(`${name}:`, 998), 'own'], 60_000);
+  expect(stepsOf(() => a.acquireAll(wanted, 60_000, { holding: [1] }))).toBeLessThan(500_000);
+  expect(a.state(2)[1]).toBe('waiting');
+  bench.apply([OP.breakDeadlock, bench.term, bench.table.findDeadlock(bench.index) ?? []]);
+  expect(a.state(2)[1]).toBe('granted');
+});
