@@ -232,7 +232,7 @@ describe('the wait deadline', () => {
     const trying = outcome(client.tryAcquire('a', { wait }));
     await world.advance(2100);
     expect(waits.map(({ error }) => (error as Error).message)).toEqual([
-      expect.stringMatching(/held by session \d+$/),
+      expect.stringMatching(/held by session \d+ since /),
       expect.stringMatching(/^"b" was not granted within 2000 ms: held by this client itself \(job=nightly\)/),
       expect.stringMatching(/^"free" and 1 more were not free together within 2000 ms: "a" is taken: held by session/),
       expect.stringMatching(/`minHold` keeps it reserved for another \d+ ms$/),

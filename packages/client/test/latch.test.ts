@@ -4,7 +4,6 @@ import { connected, outcome, type Scene } from './support/setup.ts';
 /** A client of a cluster that knows latches. */
 async function connectedToLatches(): Promise<Scene> {
   const scene = await connected();
-  scene.cluster.raiseLevel(2);
   await scene.world.settle();
   return scene;
 }

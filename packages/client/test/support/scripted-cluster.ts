@@ -8,8 +8,9 @@ import {
   type Succession,
 } from '@lockd/client/protocol';
 import { type Command, encodeCommand, OP } from '../../../lockd/src/lock-table/command.ts';
-import { LockTable } from '../../../lockd/src/lock-table/lock-table.ts';
+import { LATEST_LEVEL } from '../../../lockd/src/lock-table/levels.ts';
 import { SILENT_SINK } from '../../../lockd/src/lock-table/state.ts';
+import { tableAt } from '../../../lockd/test/lock-table/bench-client.ts';
 import { GatewayBench } from '../../../lockd/test/support/gateway-bench.ts';
 import { ScriptedConnection } from './scripted-connection.ts';
 import type { World } from './world.ts';
@@ -53,7 +54,7 @@ export class ScriptedCluster extends GatewayBench {
   /** Tokens of what clients have been granted, in order. */
   grants: number[] = [];
   /** The locks as the log has them, whichever nodes run. */
-  table = new LockTable();
+  table = tableAt(LATEST_LEVEL);
   /** The connection on which a client was last told that its session is opened or attached. */
   readonly #attached = new Map<number, ScriptedConnection>();
   /** Operations of each session, by number. */
@@ -130,13 +131,6 @@ export class ScriptedCluster extends GatewayBench {
     this.turn();
   }
 
-  /** All nodes are of a later version, and the upgrade is finished. */
-  raiseLevel(level: number): void {
-    for (const table of [this.table, ...this.endpoints.map((endpoint) => this.node(endpoint).table)])
-      table.raiseLevel(level, this.lastIndex, this.term);
-    this.turn();
-  }
-
   breakConnections(): void {
     for (const connection of this.connections) connection.break();
   }
@@ -158,7 +152,7 @@ export class ScriptedCluster extends GatewayBench {
   /** All nodes begin anew with this log, as if nothing else had been on their disks. */
   restore(log: GatewayBench['log']): void {
     this.log = log;
-    this.table = new LockTable();
+    this.table = tableAt(LATEST_LEVEL);
     this.grants = [];
     this.#attached.clear();
     this.#operations.clear();

@@ -50,7 +50,7 @@ test('sixty independent deadlocks are all broken within ten seconds', async () =
 test('two callers that each hold one of two permits and want another are told so', async () => {
   const both = [0, 1].map(async () => {
     const semaphore = (await cluster.connect({ deadlockAfter: '3s' })).semaphore('pool', { limit: 2 });
-    const inner = () => semaphore.withPermit({ wait: '10m' }, () => 'done');
+    const inner = () => semaphore.withPermit(() => 'done', { wait: '10m' });
     return semaphore.withPermit(() => cluster.sleep('1s').then(inner)).catch(codeOf);
   });
   expect((await cluster.advanceUntil(Promise.all(both))).sort()).toEqual(['LOCKD_DEADLOCK', 'done']);
