@@ -1,6 +1,7 @@
 import type { NodeId, ProposeResult, RaftStatus } from '@lockd/raft';
 import { expect, test } from 'vitest';
 import { LevelKeeper } from '../../src/levels/level-keeper.ts';
+import type { NodeVersion } from '../../src/levels/node-version.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../../src/lock-table/levels.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { silentLogger } from '../../src/log.ts';
@@ -9,13 +10,20 @@ import { FakeClock } from '../support/fake-clock.ts';
 
 const DAY_MS = 24 * 3600 * 1000;
 
-/** Returns whether the level rises so long after the start of the only member. */
-function risesAfter(ms: number, appliedIndex: number, table = new LockTable(), level = LATEST_LEVEL): boolean {
+/** Returns whether the level rises so long after the start of n1. `other` changes the version of a second member. */
+function risesAfter(
+  ms: number,
+  appliedIndex: number,
+  table = new LockTable(),
+  level = LATEST_LEVEL,
+  other: Partial<NodeVersion> & { readonly laterMs?: number } = {},
+): boolean {
   const clock = new FakeClock();
+  const own = { software: '0.2.0', level, sinceMs: clock.wallMs(), isEmbedded: false };
   let isRaised = false;
   const keeper = new LevelKeeper({
     self: 'n1' as NodeId,
-    own: { software: '0.2.0', level, sinceMs: clock.wallMs(), isEmbedded: false },
+    own,
     clock,
     log: silentLogger,
     table,
@@ -24,7 +32,7 @@ function risesAfter(ms: number, appliedIndex: number, table = new LockTable(), l
       status: () =>
         ({
           ...{ role: 'leader', isReady: true, appliedIndex },
-          configuration: { voters: ['n1'], outgoing: [], learners: [], learnersNext: [] },
+          configuration: { voters: ['n1'], outgoing: [], learners: ['n2'], learnersNext: [] },
         }) as unknown as RaftStatus,
       propose: () => {
         isRaised = true;
@@ -33,7 +41,7 @@ function risesAfter(ms: number, appliedIndex: number, table = new LockTable(), l
       isConfigurationConfirmed: () => true,
       formatInUse: () => 1,
     },
-    transport: { versionOf: () => undefined },
+    transport: { versionOf: () => ({ ...own, sinceMs: own.sinceMs + (other.laterMs ?? 0), ...other }) },
   });
   clock.advance(ms);
   keeper.look();
@@ -57,4 +65,14 @@ test('a cluster that is not new waits a day for the next level, whoever founded 
   table.raiseLevel(LATEST_LEVEL, FIRST_INDEX_MIN, 1);
   expect(risesAfter(DAY_MS - 1, FIRST_INDEX_MIN, table, LATEST_LEVEL + 1)).toBe(false);
   expect(risesAfter(DAY_MS, FIRST_INDEX_MIN, table, LATEST_LEVEL + 1)).toBe(true);
+});
+
+test('the day counts from the member that was upgraded last', () => {
+  expect(risesAfter(DAY_MS + 999, 11, undefined, undefined, { laterMs: 1000 })).toBe(false);
+  expect(risesAfter(DAY_MS + 1000, 11, undefined, undefined, { laterMs: 1000 })).toBe(true);
+});
+
+test('one embedded member, or one that is not upgraded, keeps the level where it is', () => {
+  expect(risesAfter(2 * DAY_MS, 11, undefined, undefined, { isEmbedded: true })).toBe(false);
+  expect(risesAfter(2 * DAY_MS, 11, undefined, undefined, { level: 1 })).toBe(false);
 });

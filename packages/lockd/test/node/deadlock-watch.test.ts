@@ -6,8 +6,8 @@ import { FakeClock } from '../support/fake-clock.ts';
 
 test('a search that throws is logged once, and later searches still run', () => {
   const clock = new FakeClock();
-  const log = { ...silentLogger, error: vi.fn() };
-  const propose = vi.fn();
+  const log = { ...silentLogger, error: vi.fn<() => void>() };
+  const propose = vi.fn<() => never>();
   let isBroken = true;
   const watch = new DeadlockWatch({
     clock,

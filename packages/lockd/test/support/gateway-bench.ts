@@ -15,6 +15,7 @@ import { Gateway } from '../../src/gateway/gateway.ts';
 import { LeaseDriver } from '../../src/leases/lease-driver.ts';
 import { LeaseManager } from '../../src/leases/lease-manager.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import type { TableSink } from '../../src/lock-table/sink.ts';
 import { createLogger } from '../../src/log.ts';
 import { NodeSink } from '../../src/node/node-sink.ts';
