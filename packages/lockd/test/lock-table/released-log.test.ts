@@ -1,18 +1,25 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import fc from 'fast-check';
-import type * as Service from 'lockd/service';
-import { OP } from 'lockd/service';
 import { afterAll, expect, test } from 'vitest';
-import { tableAt } from '../../packages/lockd/test/lock-table/bench-client.ts';
-import { LeaderBooks } from '../../packages/lockd/test/lock-table/leader-books.ts';
-import { recordingSink } from '../../packages/lockd/test/lock-table/recording-sink.ts';
-import { script, story } from '../../packages/lockd/test/lock-table/scripts.ts';
-import { Release } from './support/release.ts';
+import { OP } from '../../src/lock-table/command.ts';
+import type * as Service from '../../src/service.ts';
+import { tableAt } from './bench-client.ts';
+import { LeaderBooks } from './leader-books.ts';
+import { recordingSink } from './recording-sink.ts';
+import { script, story } from './scripts.ts';
 
-const release = new Release('2201029');
-afterAll(() => release.remove());
+const ARCHIVE = fileURLToPath(new URL('../../../../jepsen-style-tests/releases/2201029.tar.gz', import.meta.url));
+const folder = mkdtempSync(join(tmpdir(), 'lockd-released-'));
+execFileSync('tar', ['-xzf', ARCHIVE, '-C', folder, 'node_modules/lockd']);
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const entry = pathToFileURL(join(folder, 'node_modules/lockd/dist/esm/service.js')).href;
 
 test.each([1, 2])('a log of level %i gives the same answers and the same state as in release 0.2.0', async (level) => {
-  const { LockTable } = (await release.load('lockd/dist/esm/service.js')) as typeof Service;
+  const { LockTable } = (await import(/* @vite-ignore */ entry)) as typeof Service;
   fc.assert(
     fc.property(fc.oneof(script(120), story), (steps) => {
       const books = new LeaderBooks(tableAt(level));
