@@ -11,6 +11,8 @@ export class ClusterIdentity {
   /** Id that the cluster has in common with those that succeed it. */
   #family: string | undefined;
   #highestIndex = 0;
+  /** Set once the cluster `id` has shown that it lost entries: the highest index that this client had seen. */
+  #lostIndex: number | undefined;
   /** Endpoints that belong to another cluster than the one asked for, and to which. */
   readonly #strangers = new Map<string, string>();
 
@@ -33,6 +35,20 @@ export class ClusterIdentity {
   }
 
   /**
+   * Why this client refuses its own cluster, or undefined if it does not. The refusal is final for the cluster's id,
+   * because an older copy soon has as many entries as the lost log. A successor ends it.
+   */
+  get rollback(): string | undefined {
+    if (this.#lostIndex === undefined) return undefined;
+    return `this cluster runs with an older copy of its data, or was founded anew: it lacks entry ${this.#lostIndex}, which this client has seen, and would issue tokens again. Operators begin a new cluster with lockd recover --successor`;
+  }
+
+  /** The cluster has committed an entry below an index that it had told this client before. */
+  noteRollback(): void {
+    this.#lostIndex ??= this.#highestIndex;
+  }
+
+  /**
    * Takes the id that a node has told. If the node belongs to another cluster, returns the id that was expected.
    * `hasSession`: locks may be held in the cluster that was expected.
    */
@@ -40,6 +56,7 @@ export class ClusterIdentity {
     const expected = this.#id ?? this.#wanted ?? clusterId;
     if (expected !== clusterId && !this.#mayFollow(expected, succession, hasSession)) return expected;
     if (clusterId !== this.#id || succession !== undefined) this.#family = succession?.family ?? clusterId;
+    if (clusterId !== this.#id) this.#lostIndex = undefined;
     this.#id = clusterId;
     return undefined;
   }

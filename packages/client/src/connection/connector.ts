@@ -132,9 +132,22 @@ export class Connector implements LinkOwner {
     this.#identity.saw(index);
   }
 
+  /**
+   * The link's node has answered an `open` or `attach` from a log that lacks entries which this client has seen. Only
+   * such committed results are evidence: the welcome of a lagging follower also has a low index.
+   */
+  sawRollback(now: Instant): void {
+    const link = this.#link;
+    // A node that did not know its cluster at the welcome may belong to another one.
+    if (link === undefined || link.welcome?.clusterId !== this.#identity.id) return;
+    this.#identity.noteRollback();
+    if (this.#lookout !== undefined) this.#leave(this.#lookout);
+    this.giveUp(link, this.#identity.rollback as string, now);
+  }
+
   /** The last thing that went wrong with a connection, for people. */
   get lastFailure(): string {
-    return this.#lastFailure.text(this.#link);
+    return this.#identity.rollback ?? this.#lastFailure.text(this.#link);
   }
 
   /** What a node said when it did not let this client in. Undefined if there is a link. */
@@ -144,7 +157,7 @@ export class Connector implements LinkOwner {
 
   /** Why nothing is answered, for people. */
   get silence(): string {
-    return this.#lastFailure.silence(this.#link);
+    return this.#identity.rollback ?? this.#lastFailure.silence(this.#link);
   }
 
   /**
@@ -390,7 +403,11 @@ export class Connector implements LinkOwner {
     if (this.#isStopped) return false;
     if (clusterId === '') return true;
     const expected = this.#identity.expectedInsteadOf(clusterId, succession, this.#owner.hasSession);
-    if (expected === undefined) return true;
+    if (expected === undefined) {
+      const { rollback } = this.#identity;
+      if (rollback !== undefined) link.fail(rollback);
+      return rollback === undefined;
+    }
     const remedy = this.#identity.remedyFor(succession);
     link.fail(`${link.address} belongs to another cluster (${clusterId}, not ${expected})${remedy}`);
     if (this.#identity.id !== null) return false;

@@ -497,16 +497,12 @@ export class ClientCore implements RequestHost {
     if (!isFinal) return false;
     if (this.#opening === undefined) {
       // The same `open` was valid before. Now it names an entry that the log does not have.
-      const knownIndex = this.connector.link?.welcome?.index ?? 0;
-      if (refusal.code === 'LOCKD_INVALID' && knownIndex < this.connector.highestIndex)
-        this.connector.noteFailure(olderCopy(this.connector.highestIndex));
+      // The lock table's text is replicated state and never changes. Nothing else tells it from a gateway's refusal.
+      if (refusal.code === 'LOCKD_INVALID' && /^openedAfter \d+ is not an index/.test(refusal.message))
+        this.connector.sawRollback(this.timetable.now());
       return false;
     }
     this.failOpening(refusalError(refusal));
     return true;
   }
-}
-
-function olderCopy(index: number): string {
-  return `this cluster runs with an older copy of its data, or was founded anew: it lacks entry ${index}, which this client has seen, and would issue tokens again. Operators begin a new cluster with lockd recover`;
 }

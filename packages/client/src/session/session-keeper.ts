@@ -265,8 +265,9 @@ export class SessionKeeper {
     const session = this.find(id);
     if (session === undefined || epoch !== session.epoch) return false;
     if (index !== undefined && index < session.attachedAfter) {
-      // An older copy of the log knows this session, and would issue tokens again. It refuses the next `open`.
+      // An older copy of the log knows this session, and would issue tokens again.
       this.ended(id, now);
+      this.#host.connector.sawRollback(now);
       return false;
     }
     session.attached();
