@@ -5,6 +5,7 @@
 export { type BackupHeader, writeBackup } from './backup/backup-file.ts';
 export { BackupService } from './backup/backup-service.ts';
 export { firstIndex, firstIndexAt } from './backup/first-index.ts';
+export { livingPeers } from './backup/living-peers.ts';
 export { beginCluster, type NewCluster, recoveredCluster } from './backup/new-cluster.ts';
 export { pauseAfter } from './backup/pause.ts';
 export { type RecoverySource, readDisk, readSource } from './backup/recovery-source.ts';

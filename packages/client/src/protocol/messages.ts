@@ -48,7 +48,7 @@ export interface Welcome {
   /** Whether this node is the leader and serves. */
   readonly isLeader: boolean;
   readonly members: readonly Member[];
-  /** This node's applied index: goes into `open` as `openedAfter`. */
+  /** This node's applied index, or 0 if `clusterId` is empty: goes into `open` as `openedAfter`. */
   readonly index: number;
   /** Cluster level that this node has applied (docs/upgrade.md). Absent from the first release, which is at level 1. */
   readonly level?: number;
@@ -373,7 +373,16 @@ export interface NodeStatus {
   readonly name: string;
   readonly pid: number;
   readonly clusterId: string | null;
-  readonly role: 'leader' | 'follower' | 'candidate' | 'learner' | 'joining' | 'damaged' | 'disk-full' | 'removed';
+  readonly role:
+    | 'leader'
+    | 'follower'
+    | 'candidate'
+    | 'learner'
+    | 'joining'
+    | 'damaged'
+    | 'disk-full'
+    | 'removed'
+    | 'quarantined';
   readonly reason: string | null;
   readonly leader: string | null;
   readonly term: number;
@@ -393,6 +402,8 @@ export interface NodeStatus {
   readonly isReady?: boolean | undefined;
   /** Names of the members to which this node has a peer connection. */
   readonly peers?: readonly string[] | undefined;
+  /** Risks of a split brain that an operator should remove, with the remedy. Absent before 0.3.0. */
+  readonly warnings?: readonly string[] | undefined;
   /** As in the welcome. Absent if this cluster succeeds none. */
   readonly succession?: Succession | undefined;
 }

@@ -14,6 +14,8 @@ export interface NewCluster {
   readonly clusterId: string;
   /** Id of the first cluster in the line of recoveries that this cluster continues. Undefined if it begins a line. */
   readonly family: string | undefined;
+  /** ID of the cluster whose data is recovered. Empty if it is unknown. */
+  readonly source: string;
   /** State with which the cluster begins. `index` and `term` are those at which its log begins. */
   readonly table: LockTable;
   readonly index: number;
@@ -33,7 +35,7 @@ export interface Recovery extends Pick<NewCluster, 'clusterId' | 'index' | 'foun
 export function recoveredCluster(source: RecoverySource, { isSuccessor, ...decided }: Recovery): NewCluster {
   const term = source.term + 1;
   const table = remainsOf(source.table, decided.index, term);
-  return { ...decided, term, table, family: isSuccessor ? source.family : undefined };
+  return { ...decided, term, table, source: source.clusterId ?? '', family: isSuccessor ? source.family : undefined };
 }
 
 /**
@@ -62,10 +64,11 @@ export async function makeNewCluster(dataDir: string, cluster: NewCluster, clock
 
 /** Writes the founder's log into a storage that was never used, and closes it. Rejects with a `StorageError`. */
 export function beginCluster(storage: LogStorage, cluster: NewCluster): Promise<void> {
-  const { clusterId, family, table, index, term, founder, others } = cluster;
+  const { clusterId, family, source, table, index, term, founder, others } = cluster;
   return beginLog(storage, {
     clusterId,
     family,
+    source,
     index: index as LogIndex,
     term: term as Term,
     configuration: configurationOf([nodeId(founder)], others.map(nodeId)),

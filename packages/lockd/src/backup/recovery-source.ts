@@ -20,6 +20,8 @@ export interface RecoverySource {
   readonly table: LockTable;
   /** Client addresses of the members, by name. */
   readonly clientAddresses: ReadonlyMap<string, string>;
+  /** Peer addresses of the members, by name. */
+  readonly peerAddresses: ReadonlyMap<string, string>;
 }
 
 /** Thrown if a source cannot be used. The message is for people. */
@@ -73,9 +75,13 @@ function unusedTable(): { readonly table: LockTable; readonly machine: LockState
 
 function describeLog({ registry, index, term }: ReplayedLog, table: LockTable): Omit<RecoverySource, 'header'> {
   const clientAddresses = new Map<string, string>();
-  for (const [name, { client }] of registry.addresses()) if (client !== undefined) clientAddresses.set(name, client);
+  const peerAddresses = new Map<string, string>();
+  for (const [name, { client, peer }] of registry.addresses()) {
+    if (client !== undefined) clientAddresses.set(name, client);
+    if (peer !== undefined) peerAddresses.set(name, peer);
+  }
   const { clusterId, succession } = registry;
-  return { clusterId, family: succession?.family ?? clusterId, index, term, table, clientAddresses };
+  return { clusterId, family: succession?.family ?? clusterId, index, term, table, clientAddresses, peerAddresses };
 }
 
 function describe(path: string, error: unknown): string {

@@ -306,6 +306,7 @@ function recoveryCommands(program: Command, finish: Finish): void {
       .option('--pause <TIME>', 'wait so long for clients to give up old locks (the longest TTL, at least 1m)')
       .option('--above <TOKEN>', 'all tokens of the new cluster are larger, whatever the clock says')
       .option('--successor', 'applications of the old cluster go over to this one by themselves; never in a drill')
+      .option('--endpoints <LIST>', 'more client addresses at which to look for nodes of the old cluster')
       .option('--force', 'although nodes of the old cluster answer'),
   )
     .addOption(outputOption())

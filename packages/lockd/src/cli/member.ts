@@ -172,6 +172,7 @@ export function conclude(settings: Settings, answer: AdminAnswer, words: string)
   if (settings.isJson) sayJson(answer);
   else if (answer.ok) say(words);
   else note(`lockd: ${answer.message}`);
+  if (!settings.isJson && typeof answer['warning'] === 'string') note(`lockd: warning: ${answer['warning']}`);
   if (answer.ok) return EXIT.ok;
   return answer.reason === 'no-leader' ? EXIT.unavailable : EXIT.failed;
 }

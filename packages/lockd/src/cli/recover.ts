@@ -1,7 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
+import { withoutSecrets } from '@lockd/client/protocol';
 import { StorageError } from '@lockd/raft/node';
 import { firstIndex } from '../backup/first-index.ts';
+import { livingPeers, type NamedAddress } from '../backup/living-peers.ts';
 import { makeNewCluster, recoveredCluster } from '../backup/new-cluster.ts';
 import { pauseAfter, pauseAssumptions, pauseCoverage } from '../backup/pause.ts';
 import { type RecoverySource, readSource } from '../backup/recovery-source.ts';
@@ -9,12 +11,13 @@ import { isoTime, pause, realClock } from '../clock.ts';
 import { ConfigurationError, parseInitialCluster } from '../config.ts';
 import { closeNewFiles, isInUse } from '../node/data-directory.ts';
 import { ownerOf } from '../node/directory-owner.ts';
+import { dialPeer } from '../peers/dial.ts';
 import { type Access, accessOf } from './access.ts';
 import { durationSetting } from './duration.ts';
 import { CommandFailure, EXIT } from './exit-codes.ts';
-import { askNode } from './node-client.ts';
+import { askNode, type NodeAnswer } from './node-client.ts';
 import { note, say, sayJson } from './output.ts';
-import { dataDirectory, type Settings, usage } from './settings.ts';
+import { dataDirectory, endpointsOf, type Settings, usage } from './settings.ts';
 import { sourceFailure } from './source-failure.ts';
 
 const ANSWER_TIMEOUT_MS = 2000;
@@ -24,6 +27,14 @@ interface Target {
   readonly name: string;
   readonly dataDir: string;
   readonly others: readonly string[];
+  /** All members, as in `--initial-cluster`. */
+  readonly members: ReadonlyMap<string, string>;
+}
+
+/** Where nodes of the old cluster may still run. */
+interface OldAddresses {
+  readonly clients: ReadonlySet<string>;
+  readonly peers: readonly NamedAddress[];
 }
 
 /** `lockd recover SOURCE`: makes the data directory with which a new cluster begins. */
@@ -47,12 +58,13 @@ export async function recover(path: string, settings: Settings): Promise<number>
     throw usage(`--successor: ${path} does not say which cluster it is from, so no application can follow`);
   const access = accessOf(settings);
   const isForced = settings.flag('force');
-  if (!isForced) await refuseLiving(source, access);
+  const addresses = oldAddresses(source, target, settings);
+  if (!isForced) await refuseLiving(addresses, access);
 
   const pauseMs = givenPauseMs ?? pauseAfter(source.table);
   sayLosses(path, source, pauseMs, settings);
   await countDown(pauseMs, settings);
-  if (!isForced && pauseMs > 0) await refuseLiving(source, access);
+  if (!isForced && pauseMs > 0) await refuseLiving(addresses, access);
 
   const index = begin();
   const clusterId = randomUUID();
@@ -73,9 +85,9 @@ function targetOf(settings: Settings): Target {
   const dataDir = resolve(dataDirectory(settings.required('data-dir', `./data/${name}`)));
   const list = settings.required('initial-cluster', `${name}=HOST:PORT,…`);
   try {
-    const members = [...parseInitialCluster(list).keys()];
-    if (!members.includes(name)) throw usage(`--initial-cluster does not name ${name}, which is to begin the cluster`);
-    return { name, dataDir, others: members.filter((member) => member !== name) };
+    const members = parseInitialCluster(list);
+    if (!members.has(name)) throw usage(`--initial-cluster does not name ${name}, which is to begin the cluster`);
+    return { name, dataDir, members, others: [...members.keys()].filter((member) => member !== name) };
   } catch (error) {
     throw error instanceof ConfigurationError ? usage(error.message) : error;
   }
@@ -105,18 +117,47 @@ async function refuseUsed(dataDir: string): Promise<void> {
     );
 }
 
-/** Fails if a member of the old cluster still runs, because two clusters would grant the same locks. */
-async function refuseLiving({ clientAddresses }: RecoverySource, access: Access): Promise<void> {
-  const answers = await Promise.all(
-    [...clientAddresses].map(async ([name, url]) => {
-      const answer = await askNode(url, access, ANSWER_TIMEOUT_MS, realClock);
-      return answer.isReachable || answer.isThere === true ? `${name} at ${url}` : undefined;
-    }),
-  );
-  const living = answers.filter((answer) => answer !== undefined);
+/** The client addresses that nodes advertise may work only outside their containers, so they are not enough. */
+function oldAddresses(source: RecoverySource, { members }: Target, settings: Settings): OldAddresses {
+  // The default endpoints belong to `lockd cluster`, which is unrelated.
+  const given = settings.text('endpoints') === undefined ? [] : endpointsOf(settings);
+  return {
+    clients: new Set([...source.clientAddresses.values(), ...given]),
+    peers: [...source.peerAddresses, ...members],
+  };
+}
+
+/** Fails if a node with data still runs, because two clusters would grant the same locks. */
+async function refuseLiving({ clients, peers }: OldAddresses, access: Access): Promise<void> {
+  const ask = async (url: string): Promise<readonly [string, NodeAnswer]> => [
+    withoutSecrets(url),
+    await askNode(url, { ...access, clusterId: undefined }, ANSWER_TIMEOUT_MS, realClock),
+  ];
+  const [answers, atPeerPorts] = await Promise.all([
+    Promise.all([...clients].map(ask)),
+    livingPeers(peers, { dial: dialPeer, clock: realClock }),
+  ]);
+  const living: string[] = [];
+  const empty = new Set<string>();
+  const found = new Set<string>();
+  for (const [url, answer] of answers) {
+    if (!answer.isReachable) {
+      if (answer.isThere === true) living.push(`a node at ${url}`);
+      continue;
+    }
+    const { name, role, clusterId, lastIndex } = answer.status;
+    if (role === 'joining' && clusterId === null && lastIndex === 0) empty.add(name);
+    else if (!found.has(name)) {
+      found.add(name);
+      living.push(`${name} at ${url}`);
+    }
+  }
+  // An empty node whose peer port needs TLS can report that it is empty only at its client port.
+  for (const { name, address, isCertain } of atPeerPorts)
+    if (!found.has(name) && (isCertain || !empty.has(name))) living.push(`${name} at ${address}`);
   if (living.length === 0) return;
   throw new CommandFailure(
-    `the old cluster may be alive: ${living.join(', ')} answers. Two clusters would grant the same locks. Stop its nodes first, or say --force if no application uses both clusters, as in a drill`,
+    `the old cluster may be alive: ${living.join(', ')} ${living.length === 1 ? 'answers' : 'answer'}. Two clusters would grant the same locks. Stop its nodes first, or say --force if no application uses both clusters, as in a drill`,
     EXIT.failed,
   );
 }
@@ -161,6 +202,7 @@ function nextSteps(
 ): readonly string[] {
   return [
     `${dataDir} begins the new cluster ${clusterId}. Its tokens are larger than ${index}.`,
+    ...(others.length === 0 ? [] : ['Run lockd recover on this machine only: each run begins a cluster of its own.']),
     'Next:',
     `  1. Start ${name} with this data directory.`,
     ...(others.length === 0

@@ -33,6 +33,8 @@ export interface StatusRow {
   /** Whether the node is ready, and the members that it is connected to. Both are null before 0.3.0. */
   readonly ready: boolean | null;
   readonly peers: readonly string[] | null;
+  /** Risks of a split brain. Null before 0.3.0. */
+  readonly warnings: readonly string[] | null;
 }
 
 export interface ClusterStatus {
@@ -145,7 +147,7 @@ export async function clusterStatus(
 
 /** Whether the node takes no part, because it waits or has given up. */
 function isShutOut({ role }: StatusRow): boolean {
-  return role === 'joining' || role === 'damaged';
+  return role === 'joining' || role === 'damaged' || role === 'quarantined';
 }
 
 /** Says why a member is unreachable. `answer` came from the address that the member gives for itself. */
@@ -200,6 +202,7 @@ export function describeStatus(status: ClusterStatus): string {
     describeQuorumLoss(status),
     describeLearners(status.nodes),
     describeUpgrade(status.nodes, status.leader),
+    ...new Set(status.nodes.flatMap(({ warnings }) => warnings ?? []).map((warning) => `Warning: ${warning}.`)),
   ].filter((sentence) => sentence !== undefined);
   return `${[...table([header, ...lines]), '', ...sentences.map((sentence) => printable(sentence))].join('\n')}\n`;
 }
@@ -236,6 +239,7 @@ function reachableRow(status: NodeStatus, address: string): StatusRow {
     latestLevel: status.latestLevel ?? null,
     ready: status.isReady ?? null,
     peers: Array.isArray(status.peers) ? status.peers : null,
+    warnings: Array.isArray(status.warnings) ? status.warnings : null,
   };
 }
 
@@ -256,6 +260,7 @@ function unreachableRow(name: string, client: string | null, reason: string): St
     latestLevel: null,
     ready: null,
     peers: null,
+    warnings: null,
   };
   return { name, reachable: false, client, reason, ...nothing };
 }

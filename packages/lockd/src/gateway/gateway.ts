@@ -420,6 +420,10 @@ export class Gateway {
       }
       connection.isVisitor = hello.client !== COMMAND_CLIENT;
     }
+    if (hello.onlyLeader === true && driver.condition() === 'quarantined') {
+      connection.turnAway(`${self} is quarantined: see lockd status`);
+      return;
+    }
     const clusterId = driver.clusterId();
     const wanted = hello.clusterId ?? '';
     if (wanted !== '' && clusterId !== undefined && wanted !== clusterId) {
@@ -437,7 +441,8 @@ export class Gateway {
       leader,
       isLeader: isLeader && this.#cluster.isReady,
       members: this.#cluster.members(),
-      index: table.index,
+      // A client follows a successor only if that begins above every index that it has seen, in any welcome.
+      index: clusterId === undefined ? 0 : table.index,
       level: table.level,
       attaching: isAttaching,
       leaseGrace: this.#cluster.hasLeaseGrace(),

@@ -7,6 +7,8 @@ import type { NodeVersion } from '../levels/node-version.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
+import { quarantineRemedy } from '../peers/split-brain.ts';
+import type { SplitBrainGuard } from '../peers/split-brain-guard.ts';
 import type { ServiceConfiguration } from './node-parts.ts';
 import { damageRemedy, describeCopy, emptyRemedy, FOUNDING_REMEDY, movedRemedy, STALL_REMEDY } from './remedies.ts';
 
@@ -16,6 +18,7 @@ export interface HealthDependencies {
   readonly table: LockTable;
   readonly transport: PeerTransport;
   readonly addresses: PeerAddresses;
+  readonly guard: Pick<SplitBrainGuard, 'alarms' | 'bootstrapWarning'>;
   readonly software: NodeVersion;
   /** Process id that the status shows to people. */
   readonly pid: number;
@@ -61,6 +64,7 @@ export class Health implements StatusSource {
       latestLevel: software.level,
       isReady: this.whyNotReady() === undefined,
       peers: members.map(({ name }) => name).filter((name) => transport.isConnected(name as NodeId)),
+      warnings: this.#warnings(),
       ...(succession === undefined ? undefined : { succession }),
     };
   }
@@ -75,6 +79,8 @@ export class Health implements StatusSource {
   whyOut(): string | undefined {
     const { driver } = this.#dependencies;
     const condition = driver.condition();
+    if (condition === 'quarantined')
+      return `quarantined: ${this.withRemedy(condition, driver.conditionReason() ?? '')}`;
     return condition === 'damaged' || condition === 'removed'
       ? `${condition}: ${driver.conditionReason() ?? ''}`
       : undefined;
@@ -99,6 +105,8 @@ export class Health implements StatusSource {
     switch (condition) {
       case 'damaged':
         return `${reason}. ${damageRemedy(name, dataDir)}`;
+      case 'quarantined':
+        return `${reason}. ${quarantineRemedy(driver.quarantined()?.cause, name, dataDir)}`;
       case 'removed':
         return `${reason}. Stop it; to bring it back while lockd status shows a leader, move ${dataDir} away, start it with --join and run: lockd member add ${name} --peer ${addresses.peerAddressOf(name as NodeId)}`;
       case 'joining':
@@ -108,6 +116,12 @@ export class Health implements StatusSource {
       default:
         return reason;
     }
+  }
+
+  #warnings(): string[] {
+    const { driver, guard } = this.#dependencies;
+    if (driver.condition() === 'quarantined') return [];
+    return [...guard.alarms(), guard.bootstrapWarning()].filter((text) => text !== undefined);
   }
 
   /** Returns what is wrong with this node, and what to do about it. */

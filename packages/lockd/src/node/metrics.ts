@@ -45,7 +45,7 @@ export function certificateMetrics(ports: Readonly<Record<'client' | 'peer', Cer
 
 /** Returns the page at /metrics. Counters start at 0 when the process starts. */
 export function nodeMetrics(node: NodeParts): string {
-  const { driver, gateway, transport, table, leases, sink, software, levels, comparison } = node;
+  const { driver, gateway, transport, table, leases, sink, software, levels, comparison, guard } = node;
   const status = driver.status();
   const { sessions, names, held, waiting, completions } = table.counters();
   return renderMetrics([
@@ -55,6 +55,7 @@ export function nodeMetrics(node: NodeParts): string {
       '1 while this node takes part, and its disk is neither full nor stalled.',
       driver.condition() === 'serving' && !driver.isDiskStalled ? 1 : 0,
     ),
+    gauge('other_clusters', 'Other clusters that this node had contact with in the last 30 s.', guard.alarms().length),
     gauge('raft_term', 'Current term.', status.term),
     gauge('raft_commit_index', 'Last committed entry this node knows of.', status.commitIndex),
     gauge('raft_applied_index', 'Last entry applied to the lock table.', status.appliedIndex),

@@ -25,6 +25,7 @@ import type { Logger } from '../log.ts';
 import { Operations } from '../operations/operations.ts';
 import { PeerAddresses } from '../peers/peer-addresses.ts';
 import { PeerTransport } from '../peers/peer-transport.ts';
+import { SplitBrainGuard } from '../peers/split-brain-guard.ts';
 import { VERSION } from '../version.ts';
 import { ConditionLog } from './condition-log.ts';
 import { DeadlockWatch } from './deadlock-watch.ts';
@@ -99,6 +100,7 @@ export interface NodeParts {
   /** The links to the other nodes. */
   readonly transport: PeerTransport;
   readonly addresses: PeerAddresses;
+  readonly guard: SplitBrainGuard;
   readonly table: LockTable;
   readonly sink: NodeSink;
   readonly leases: LeaseManager;
@@ -128,6 +130,7 @@ export async function openParts(
   const { clock, log, random, storage, observe } = environment;
   const self = nodeId(configuration.name);
   const electionTimeoutMs = configuration.electionTimeoutMs ?? DEFAULTS.electionTimeoutMs;
+  const initialCluster = [...configuration.initialCluster.keys()].map(nodeId);
   const turns = new TurnSchedule(clock);
   const transport = new PeerTransport({
     name: self,
@@ -136,7 +139,8 @@ export async function openParts(
     log,
     turns,
     peers: peersOf(configuration),
-    bootstrapHash: bootstrapHash([...configuration.initialCluster.keys()].map(nodeId)),
+    bootstrapHash: bootstrapHash(initialCluster),
+    initialCluster,
     dial: environment.dialPeer,
   });
   const table = new LockTable();
@@ -153,16 +157,17 @@ export async function openParts(
   });
   const software = await softwareOf(configuration, environment, driver);
   const addresses = new PeerAddresses({ self, settings: settingsOf(configuration), driver, transport });
+  const guard = new SplitBrainGuard({ self, initialCluster, clock, log, driver, transport, addresses });
   const { firstIndexMin } = environment;
   const levels = new LevelKeeper({ self, clock, log, driver, table, firstIndexMin, transport, own: software });
   const { pid, problem } = environment;
-  const health = new Health({ configuration, driver, table, transport, addresses, software, pid, problem });
+  const health = new Health({ configuration, driver, table, transport, addresses, guard, software, pid, problem });
   const backups = new BackupService({ self, clock, driver, storage, version: software.software });
   const operations = new Operations({
     clock,
     backups,
     peers: transport,
-    cluster: { self, clock, electionTimeoutMs, driver, addresses, levels },
+    cluster: { self, clock, electionTimeoutMs, driver, addresses, levels, guard },
   });
   const gateway = new Gateway({
     self,
@@ -189,6 +194,7 @@ export async function openParts(
     driver,
     transport,
     addresses,
+    guard,
     table,
     sink,
     leases,

@@ -46,7 +46,7 @@ export class NodeService {
   /** Begins to take part. To be called once, when others can reach the node. */
   start(own: ServiceAddresses): void {
     const parts = this.#parts;
-    const { driver, transport, addresses, gateway, operations, comparison, levels } = parts;
+    const { driver, transport, addresses, guard, gateway, operations, comparison, levels } = parts;
     addresses.start({ ...own, isGiven: false });
     followLeader(parts, driver.status());
     parts.turns.start(() => turn(parts));
@@ -60,6 +60,8 @@ export class NodeService {
       peerAddress: own.peer,
       members: () => addresses.members(),
       hasRemoved: (instanceId) => driver.hasRemoved(instanceId) && driver.isConfigurationConfirmed(),
+      standing: () => driver.standing(),
+      onOtherCluster: (clusterId, hello) => guard.onContact(clusterId, hello),
       app: {
         onPayload: (from, payload) => {
           if (payload.type === 'state-sum') comparison.onSum(from, payload.index, payload.hash);

@@ -57,12 +57,14 @@ export function followLeader(node: NodeParts, status: RaftStatus): void {
 function follow(node: NodeParts, condition: NodeCondition, reason: string | undefined): void {
   const { health, environment } = node;
   node.conditionLog.say(condition, reason === undefined ? undefined : health.withRemedy(condition, reason));
-  if (condition !== 'serving' && condition !== 'joining') {
+  if (condition === 'joining') node.guard.probeIfPending();
+  else if (condition !== 'serving') {
     // Clients that stay connected here would wait for answers that never come.
     node.gateway.disconnectAll(condition);
     node.diskHandover.look();
   }
   // While an operator replaces this member, the others must not take its old directory for the new one.
-  if (condition === 'damaged' || condition === 'stopped') node.transport.stop('this node takes no part any more');
+  if (condition === 'damaged' || condition === 'quarantined' || condition === 'stopped')
+    node.transport.stop('this node takes no part any more');
   if (condition === 'stopped' && !health.isStopping) environment.onFatal(reason ?? 'the node stopped');
 }

@@ -172,7 +172,8 @@ export class PromoteMember extends MemberChange {
   }
 
   protected done(already: boolean): AdminAnswer {
-    return { ok: true, name: this.node, role: 'voter', already };
+    const warning = this.cluster.guard?.bootstrapWarning();
+    return { ok: true, name: this.node, role: 'voter', already, ...(warning === undefined ? undefined : { warning }) };
   }
 }
 

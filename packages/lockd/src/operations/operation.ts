@@ -4,6 +4,7 @@ import { type OpenDriver, STALL_REPORT_MS } from '@lockd/raft/node';
 import type { Clock } from '../clock.ts';
 import type { LevelKeeper } from '../levels/level-keeper.ts';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
+import type { SplitBrainGuard } from '../peers/split-brain-guard.ts';
 
 /** What operations need from the node that leads. */
 export interface Cluster {
@@ -26,6 +27,7 @@ export interface Cluster {
   /** The addresses at which this node and its clients reach the members. */
   readonly addresses: Pick<PeerAddresses, 'peerAddressOf' | 'clientAddressOf'>;
   readonly levels: Pick<LevelKeeper, 'current' | 'commonLevel' | 'obstacle' | 'raise'>;
+  readonly guard?: Pick<SplitBrainGuard, 'bootstrapWarning'>;
 }
 
 /**

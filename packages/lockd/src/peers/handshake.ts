@@ -1,5 +1,5 @@
 import { printable } from '@lockd/client/protocol';
-import type { PeerIdentity } from '@lockd/raft/node';
+import type { PeerIdentity, RecoveryStanding, Standing } from '@lockd/raft/node';
 import { clientUrlProblem, hostPortProblem } from '../addresses.ts';
 import { isNodeName } from '../config.ts';
 import { type NodeVersion, nodeVersionIn } from '../levels/node-version.ts';
@@ -47,6 +47,10 @@ export interface PeerHello {
    * for the member at its address.
    */
   readonly isApart?: boolean | undefined;
+  /** Undefined from an empty node, and from versions before 0.3.0. */
+  readonly standing?: Standing | undefined;
+  /** Names in the sender's `--initial-cluster`. Undefined from versions before 0.3.0. */
+  readonly initialCluster?: readonly string[] | undefined;
 }
 
 /** The frames that are sent as JSON text. */
@@ -77,6 +81,8 @@ export function encodeText(frame: LinkText): string {
     software: hello.software,
     inDoubt: hello.identity.isInDoubt,
     apart: hello.isApart,
+    standing: hello.standing,
+    initialCluster: hello.initialCluster,
   });
 }
 
@@ -108,6 +114,8 @@ export function decodeText(json: string): LinkText | undefined {
     software,
     inDoubt,
     apart,
+    standing,
+    initialCluster,
     code,
     reason,
   } = value as Record<string, unknown>;
@@ -135,7 +143,7 @@ export function decodeText(json: string): LinkText | undefined {
         instanceId: shortText(instanceId),
         incarnation: typeof incarnation === 'number' ? incarnation : 0,
         start: typeof start === 'string' ? start.slice(0, 255) : undefined,
-        earlierStarts: startsIn(earlierStarts),
+        earlierStarts: namesIn(earlierStarts, STARTS_MAX),
         clusterId: typeof clusterId === 'string' ? clusterId.slice(0, 255) : undefined,
         isInDoubt: inDoubt === true ? true : undefined,
       },
@@ -148,6 +156,8 @@ export function decodeText(json: string): LinkText | undefined {
       to: typeof to === 'string' ? to.slice(0, 255) : undefined,
       software: nodeVersionIn(software),
       isApart: apart === true ? true : undefined,
+      standing: standingIn(standing),
+      initialCluster: namesIn(initialCluster, MEMBERS_MAX),
     },
   };
 }
@@ -165,13 +175,29 @@ function isAddress(value: unknown, problemOf: (text: string) => string | undefin
   return typeof value === 'string' && value.length <= ADDRESS_LENGTH_MAX && problemOf(value) === undefined;
 }
 
-/** Returns the earlier starts in a hello, or undefined if the node does not send them or if they are not all names. */
-function startsIn(value: unknown): readonly string[] | undefined {
+/** Returns the first `max` names of a list, or undefined if the value is no list of names. */
+function namesIn(value: unknown, max: number): readonly string[] | undefined {
   if (!Array.isArray(value)) return undefined;
-  const starts: unknown[] = value.slice(0, STARTS_MAX);
-  return starts.every((start): start is string => typeof start === 'string' && start.length <= 255)
-    ? starts
-    : undefined;
+  const names: unknown[] = value.slice(0, max);
+  return names.every((name): name is string => typeof name === 'string' && name.length <= 255) ? names : undefined;
+}
+
+/** Invalid evidence counts as none. */
+function standingIn(value: unknown): Standing | undefined {
+  const { voters, hasLeader, recovery } = (value ?? {}) as Record<string, unknown>;
+  if (!Number.isSafeInteger(voters) || typeof hasLeader !== 'boolean') return undefined;
+  return { voters: voters as number, hasLeader, recovery: recoveryIn(recovery) };
+}
+
+function recoveryIn(value: unknown): RecoveryStanding | undefined {
+  const { source, firstIndex, isSuccessor, state } = (value ?? {}) as Record<string, unknown>;
+  if (typeof source !== 'string' || !Number.isSafeInteger(firstIndex)) return undefined;
+  return {
+    source: source.slice(0, 255),
+    firstIndex: firstIndex as number,
+    isSuccessor: isSuccessor === true,
+    state: state === 'pending' || state === 'alone' ? state : 'member',
+  };
 }
 
 function shortText(value: unknown): string {
@@ -182,6 +208,11 @@ function shortText(value: unknown): string {
 export function areRivals(one: PeerIdentity, other: PeerIdentity): boolean {
   const isKnown = one.start !== undefined && other.start !== undefined;
   return isKnown && one.instanceId === other.instanceId && one.start !== other.start;
+}
+
+/** Returns the cluster ID of `theirs` if both nodes know theirs, and the two differ. */
+export function otherClusterOf(own: PeerIdentity, { clusterId }: PeerIdentity): string | undefined {
+  return own.clusterId === undefined || clusterId === own.clusterId ? undefined : clusterId;
 }
 
 /**
@@ -229,6 +260,13 @@ export function refusalOf(
     return {
       code: 'wrong-address',
       reason: `the address of ${expectedName} belongs to ${theirs.name}: check --initial-cluster`,
+    };
+  }
+  const otherCluster = otherClusterOf(own.identity, theirs.identity);
+  if (otherCluster !== undefined) {
+    return {
+      code: 'another-cluster',
+      reason: `${printable(theirs.name, 'name')} belongs to cluster ${printable(otherCluster, 'name')}, ${own.name} to ${own.identity.clusterId}`,
     };
   }
   if (!isMember(theirs.name)) {

@@ -45,6 +45,8 @@ export const PEER_LIMITS = {
   rivalProofMs: 1000,
   /** How long a node reports a copy of a member's data directory after it was last seen. */
   copyToldMs: 30_000,
+  /** How long a node reports another cluster after the last contact with it. */
+  alarmMs: 30_000,
   /** These two bound the entries in one run and the items in one frame, against invalid input. */
   maxEntriesPerRun: 1_048_576,
   maxItemsPerFrame: 65_536,

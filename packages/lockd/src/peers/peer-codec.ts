@@ -170,6 +170,7 @@ export function encodeProbe(probe: JoinProbe): Item {
     probe.isToldToFound === true,
     isInDoubt === true,
     probe.beginning ?? null,
+    probe.lastTerm ?? null,
   ];
 }
 
@@ -461,7 +462,7 @@ function decodeConfiguration(value: unknown): Configuration {
 
 function decodeProbe(fields: readonly unknown[]): JoinProbe {
   const [, type, instanceId, incarnation, clusterId, phase, bootstrapHash, verdict, start, ...later] = fields;
-  const [lastIndex, isToldToFound, isInDoubt, beginning] = later;
+  const [lastIndex, isToldToFound, isInDoubt, beginning, lastTerm] = later;
   if (type !== 'join-request' && type !== 'join-answer') throw new MalformedFrame('type of a join probe');
   if (phase !== 'empty' && phase !== 'fresh' && phase !== 'used') throw new MalformedFrame('phase of a join probe');
   if (verdict !== 'admitted' && verdict !== 'another-instance' && verdict !== 'undecided')
@@ -479,6 +480,7 @@ function decodeProbe(fields: readonly unknown[]): JoinProbe {
     bootstrapHash: bootstrapHash === null ? undefined : text(bootstrapHash),
     verdict,
     lastIndex: typeof lastIndex === 'number' ? integer(lastIndex) : undefined,
+    lastTerm: typeof lastTerm === 'number' ? integer(lastTerm) : undefined,
     isToldToFound: isToldToFound === true ? true : undefined,
     beginning: typeof beginning === 'number' ? integer(beginning) : undefined,
   };

@@ -2,7 +2,8 @@ import type { NodeId } from '@lockd/raft';
 import { isNodeName } from '../config.ts';
 import type { FrameSocket } from '../frame-socket.ts';
 import { FIRST_LEVEL } from '../lock-table/levels.ts';
-import { areRivals, PEER_PROTOCOL_VERSION, type PeerHello, refusalOf } from './handshake.ts';
+import { areRivals, otherClusterOf, PEER_PROTOCOL_VERSION, type PeerHello, refusalOf } from './handshake.ts';
+import { INQUIRY, inquire } from './inquiry.ts';
 import { PEER_LIMITS } from './limits.ts';
 import { type ConnectionSurroundings, PeerConnection } from './peer-connection.ts';
 import { type LinkEvents, PeerLink } from './peer-link.ts';
@@ -47,6 +48,8 @@ export class PeerLinks {
   readonly #peers = new Map<string, PeerConnection>();
   /** All links, also those in the handshake. */
   readonly #links = new Set<PeerLink>();
+  /** Inquiries under way. */
+  readonly #inquiries = new Set<{ cancel(): void }>();
   #dependencies: TransportDependencies | undefined;
   #isStopped = false;
   #cancelWatch: (() => void) | undefined;
@@ -98,6 +101,26 @@ export class PeerLinks {
     this.#cancelWatch?.();
     for (const peer of this.#peers.values()) peer.stop();
     for (const link of [...this.#links]) link.goodbye(reason);
+    for (const inquiry of this.#inquiries) inquiry.cancel();
+  }
+
+  /**
+   * Exchanges hellos with the node at `address`, and reports it if it belongs to another cluster. Then calls `done`, also
+   * if nobody answered, unless the links were stopped. This node must know its identity.
+   */
+  inquire(address: string, done: () => void): void {
+    const inquiry = inquire(
+      address,
+      () => this.#ownHello(true) as PeerHello,
+      this.#options,
+      (result) => {
+        this.#inquiries.delete(inquiry);
+        if (this.#isStopped) return;
+        if (result.type === 'hello') this.#reportOtherCluster(result.hello);
+        done();
+      },
+    );
+    this.#inquiries.add(inquiry);
   }
 
   /** Sets the peers, with the addresses at which each is tried. Closes the links to peers that are left out. */
@@ -213,6 +236,8 @@ export class PeerLinks {
       to,
       software: dependencies.software,
       isApart: isApart ? true : undefined,
+      standing: dependencies.standing?.(),
+      initialCluster: this.#options.initialCluster,
     };
   }
 
@@ -242,7 +267,19 @@ export class PeerLinks {
     }
     const { name, bootstrapHash } = this.#options;
     const own = { name, bootstrapHash, identity, requiredLevel: this.#requiredLevel };
-    if (isNodeName(hello.name) && !this.#peers.has(hello.name) && hello.members?.[own.name] !== undefined) {
+    const isStranger = otherClusterOf(identity, hello.identity) !== undefined;
+    const isInquiry = link.isInbound && hello.to === INQUIRY;
+    // A recovered node needs this node's hello to decide which of the two clusters stops. A refusal has no evidence.
+    if (isInquiry || (link.isInbound && isStranger && hello.standing?.recovery !== undefined))
+      link.sayHello(this.#ownHello(false) as PeerHello);
+    this.#reportOtherCluster(hello);
+    if (isInquiry) return;
+    if (
+      !isStranger &&
+      isNodeName(hello.name) &&
+      !this.#peers.has(hello.name) &&
+      hello.members?.[own.name] !== undefined
+    ) {
       // A node that this one does not know takes this one for a member. It may be right, and this node may not know
       // yet.
       const { members, peer: address } = hello;
@@ -259,8 +296,9 @@ export class PeerLinks {
     if (refusal !== undefined || peer === undefined) {
       const { code, reason } = refusal ?? { code: 'unknown-node', reason: `unknown node ${hello.name}` };
       // If the node at a peer's address gave another name, the refusal concerns the peer that was dialled. The node
-      // with that name has a link of its own.
-      this.#refuse(link, this.#peers.get(link.peer ?? '') ?? peer, hello.name, code, reason);
+      // with that name has a link of its own. So has a member whose name a node of another cluster uses.
+      const named = isStranger && peer?.link !== undefined ? undefined : peer;
+      this.#refuse(link, this.#peers.get(link.peer ?? '') ?? named, hello.name, code, reason);
       return;
     }
     if (link.isInbound && hello.to !== undefined && hello.to !== own.name) {
@@ -304,6 +342,12 @@ export class PeerLinks {
     }
     if (link.isInbound) link.sayHello(this.#ownHello(false) as PeerHello);
     this.#open(peer, link, hello);
+  }
+
+  #reportOtherCluster(hello: PeerHello): void {
+    const identity = this.#dependencies?.identity();
+    const clusterId = identity === undefined ? undefined : otherClusterOf(identity, hello.identity);
+    if (clusterId !== undefined) this.#dependencies?.onOtherCluster?.(clusterId, hello);
   }
 
   /**

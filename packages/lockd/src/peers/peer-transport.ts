@@ -144,6 +144,16 @@ export class PeerTransport implements Transport, AppSender {
     return this.#links.helloOf(peer)?.client;
   }
 
+  /** Names in the peer's `--initial-cluster`. Known after its first link, from version 0.3.0 on. */
+  initialClusterOf(peer: NodeId): readonly string[] {
+    return this.#links.helloOf(peer)?.initialCluster ?? [];
+  }
+
+  /** See `PeerLinks.inquire`. */
+  inquire(address: string, done: () => void): void {
+    this.#links.inquire(address, done);
+  }
+
   /** Whether the peer, if it leads, ends a lease only after more than its length. Known after its first link. */
   givesLeaseGrace(peer: NodeId): boolean {
     return this.#links.helloOf(peer)?.leaseGrace === true;

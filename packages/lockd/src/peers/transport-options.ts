@@ -1,16 +1,19 @@
 import type { NodeId, Random } from '@lockd/raft';
-import type { PeerIdentity, TransportHandler, TurnSchedule } from '@lockd/raft/node';
+import type { PeerIdentity, Standing, TransportHandler, TurnSchedule } from '@lockd/raft/node';
 import type { Clock } from '../clock.ts';
 import type { FrameSocket } from '../frame-socket.ts';
 import type { NodeVersion } from '../levels/node-version.ts';
 import type { Logger } from '../log.ts';
 import type { AppPayload } from './app-payload.ts';
+import type { PeerHello } from './handshake.ts';
 
 export interface PeerTransportOptions {
   readonly name: NodeId;
   /** The other members at the start, with their peer addresses (`host:port`). */
   readonly peers: ReadonlyMap<NodeId, string>;
   readonly bootstrapHash: string | undefined;
+  /** Names in `--initial-cluster`. Every peer is told. */
+  readonly initialCluster?: readonly string[];
   /**
    * Begins to connect to `host:port`. Throws only if the address is invalid. The socket reports all other errors by
    * `close`.
@@ -51,5 +54,9 @@ export interface TransportDependencies {
   readonly software: NodeVersion;
   /** The level of the cluster. Peers must understand it. */
   readonly requiredLevel: () => number;
+  /** Returns this node's evidence for the case that two clusters meet. Every peer is told. */
+  readonly standing?: () => Standing | undefined;
+  /** Called with each hello from a node of another cluster. No link to such a node is opened. */
+  readonly onOtherCluster?: (clusterId: string, hello: PeerHello) => void;
   readonly app: AppHandler;
 }

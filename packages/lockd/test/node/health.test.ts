@@ -23,6 +23,7 @@ test('a node that waits for the founders of its cluster says why it cannot reach
     ...{ status: () => ({ role: 'follower', leader: undefined }), succession: () => undefined },
   };
   const health = new Health({
+    guard: { alarms: () => [], bootstrapWarning: () => undefined },
     ...{ driver, transport: { failures: () => failures }, table: { counters: () => ({}) } },
     ...{ configuration: { initialCluster: new Map() }, software: {} },
   } as unknown as ConstructorParameters<typeof Health>[0]);
@@ -51,6 +52,7 @@ test('a member that was never let in, such as one with an earlier version, is ex
     ['n4', 'start a later version on n4'],
   ]);
   const health = new Health({
+    guard: { alarms: () => [], bootstrapWarning: () => undefined },
     ...{ driver, table: { counters: () => ({}) }, configuration: {}, software: {} },
     transport: { lookingElsewhere: () => [], copies: () => [], refusals: () => refusals, isConnected: () => false },
     addresses: { clientAddressOf: (name: string) => clients.get(name) },

@@ -243,6 +243,11 @@ export class RaftNode {
     return this.#state.commitIndex;
   }
 
+  /** Term of the last entry of the log. */
+  get lastTerm(): Term {
+    return this.#state.log.lastTerm;
+  }
+
   /** Index directly before the first entry that is kept. 0 if no entry has been dropped. */
   get baseIndex(): LogIndex {
     return this.#state.log.baseIndex;

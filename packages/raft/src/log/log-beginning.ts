@@ -12,6 +12,11 @@ export interface LogBeginning {
   readonly clusterId: string;
   /** Id of the first cluster of the line that this one continues. Undefined: it begins a line of its own. */
   readonly family: string | undefined;
+  /**
+   * Set if the state was recovered from another cluster: its ID, or empty if that is unknown. The configuration then has
+   * one voter. The directory is registered as that voter's, which starts as pending (see `OpenDriver.activate`).
+   */
+  readonly source?: string | undefined;
   readonly index: LogIndex;
   readonly term: Term;
   readonly configuration: Configuration;
@@ -31,7 +36,7 @@ export async function beginLog(storage: LogStorage, beginning: LogBeginning): Pr
   if ('damage' in recovered) throw new StorageError('STORAGE_DAMAGED', recovered.damage.reason);
   try {
     if (!recovered.isEmpty) throw new StorageError('STORAGE_MISPLACED', 'the directory holds a log already');
-    await writeBeginning(storage, beginning);
+    await writeBeginning(storage, beginning, recovered.instanceId);
   } finally {
     await storage.close();
   }
@@ -41,14 +46,19 @@ export async function beginLog(storage: LogStorage, beginning: LogBeginning): Pr
 export async function writeBeginning(
   storage: LogStorage,
   beginning: LogBeginning,
+  instanceId: string,
 ): Promise<{ readonly snapshot: SnapshotMetadata; readonly hardState: HardState }> {
-  const { clusterId, family, index, term, configuration, format, state } = beginning;
+  const { clusterId, family, source, index, term, configuration, format, state } = beginning;
   const succession = family === undefined ? undefined : { family, firstIndex: index };
+  const registry = Registry.of(clusterId, format, succession);
+  const [founder] = configuration.voters;
+  if (source !== undefined && founder !== undefined)
+    registry.recoverFrom({ source, firstIndex: index }, founder, instanceId);
   const snapshot = { index, term, configuration };
   const hardState = { term, votedFor: undefined, commitIndex: index };
   try {
     const sink = await storage.createSnapshot(snapshot);
-    await sink.write(Registry.of(clusterId, format, succession).preamble());
+    await sink.write(registry.preamble());
     for (let chunk = state.next(); chunk !== undefined; chunk = state.next()) await sink.write(chunk);
     await sink.commit({ replaceLog: true });
     await storage.persist({ write: 0, hardState, runs: [], term, lastIndex: index });

@@ -21,8 +21,16 @@ import {
   type NamedSnapshot,
 } from './log-records.ts';
 import { ELSEWHERE, isAtHome, MarkerWriter, STARTS_KEPT } from './marker.ts';
-import { FILES, openDirectory, rememberDamage, snapshotFileName, sweepLeftovers } from './recovery.ts';
-import type { Damage, LogStorage, Recovered, SnapshotSink, SnapshotSource } from './storage.ts';
+import {
+  FILES,
+  isLeftover,
+  openDirectory,
+  readQuarantine,
+  rememberDamage,
+  snapshotFileName,
+  writeQuarantine,
+} from './recovery.ts';
+import type { Damage, LogStorage, Quarantine, Recovered, SnapshotSink, SnapshotSource } from './storage.ts';
 import { StorageError, toStorageError } from './storage-error.ts';
 
 export interface LogStoreOptions {
@@ -97,7 +105,9 @@ export class LogStore implements LogStorage {
     const { database, instanceId, format, clusterId, hardState, list, runs, snapshot } = directory;
     let marker: MarkerWriter | undefined;
     try {
-      await sweepLeftovers(this.#disk, snapshot);
+      const files = await this.#disk.listFiles();
+      for (const name of files) if (isLeftover(name, snapshot)) await this.#disk.removeFile(name);
+      const quarantine = files.includes(FILES.quarantine) ? await readQuarantine(this.#disk) : undefined;
       const incarnation = directory.marker.incarnation + 1;
       const starts = [this.#newInstanceId(), ...directory.marker.starts].slice(0, STARTS_KEPT);
       const isEmpty = list.lastIndex === 0 && hardState.term === 0;
@@ -122,8 +132,8 @@ export class LogStore implements LogStorage {
       // An earlier version took the entry without knowing it.
       if (this.formatInUse > format) await this.#stamp(open, this.formatInUse);
       this.#open = open;
-      const metadata = snapshot?.metadata;
-      return { hardState, runs, snapshot: metadata, instanceId, incarnation, starts, isEmpty, clusterId, isInDoubt };
+      const log = { hardState, runs, snapshot: snapshot?.metadata, isEmpty };
+      return { ...log, instanceId, incarnation, starts, clusterId, isInDoubt, quarantine };
     } catch (error) {
       await marker?.discard().catch(() => undefined);
       await database.close().catch(() => undefined);
@@ -231,6 +241,10 @@ export class LogStore implements LogStorage {
   async markDamaged(reason: string): Promise<void> {
     await rememberDamage(this.#disk, reason);
     await this.close().catch(() => undefined);
+  }
+
+  async markQuarantined(quarantine: Quarantine): Promise<void> {
+    await writeQuarantine(this.#disk, quarantine);
   }
 
   async setDoubt(isInDoubt: boolean): Promise<void> {

@@ -17,9 +17,10 @@ import {
   RECORDS_FROM,
 } from './log-records.ts';
 import { decodeMarkerFile, ELSEWHERE, initialMarkerFile, isAtHome, type Marker } from './marker.ts';
+import type { Quarantine } from './storage.ts';
 import { StorageError } from './storage-error.ts';
 
-export const FILES = { damaged: 'damaged', identity: 'identity', marker: 'marker' } as const;
+export const FILES = { damaged: 'damaged', identity: 'identity', marker: 'marker', quarantine: 'quarantine' } as const;
 const SNAPSHOT_PREFIX = 'snapshot-';
 const READ_BYTES = 1024 * 1024;
 
@@ -126,13 +127,22 @@ export async function rememberDamage(disk: Disk, reason: string): Promise<void> 
   await disk.writeFile(FILES.damaged, Buffer.from(`${reason}\n`));
 }
 
+/** The file is plain text for operators: the cause on its first line, then the reason. Durable when resolved. */
+export async function writeQuarantine(disk: Disk, { cause, reason }: Quarantine): Promise<void> {
+  await disk.writeFile(FILES.quarantine, Buffer.from(`${cause}\n${reason}\n`));
+}
+
+/** Any file with the marker's name counts, whatever its content. */
+export async function readQuarantine(disk: Disk): Promise<Quarantine | undefined> {
+  const bytes = await disk.readFile(FILES.quarantine);
+  if (bytes === undefined) return undefined;
+  const [cause = '', ...lines] = Buffer.from(bytes).toString().trim().split('\n');
+  return { cause, reason: lines.join(' ') || `the data directory contains the file ${FILES.quarantine}` };
+}
+
 /** Whether the file is unfinished, or a snapshot that was never named or no longer is. */
 export function isLeftover(name: string, snapshot: NamedSnapshot | undefined): boolean {
   return name.endsWith('.tmp') || (name.startsWith(SNAPSHOT_PREFIX) && name !== snapshot?.file);
-}
-
-export async function sweepLeftovers(disk: Disk, snapshot: NamedSnapshot | undefined): Promise<void> {
-  for (const name of await disk.listFiles()) if (isLeftover(name, snapshot)) await disk.removeFile(name);
 }
 
 function damageReason(error: unknown): string | undefined {

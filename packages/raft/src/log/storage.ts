@@ -10,6 +10,14 @@ export interface Damage {
   readonly reason: string;
 }
 
+/** Why a node with intact data must not serve: its cluster would compete with another one. */
+export interface Quarantine {
+  /** A word for programs, chosen by the caller of `quarantine`. */
+  readonly cause: string;
+  /** The evidence, for the operator. */
+  readonly reason: string;
+}
+
 /** What a data directory holds after recovery. */
 export interface Recovered {
   readonly hardState: HardState;
@@ -30,6 +38,8 @@ export interface Recovered {
    * name, or another node may run with it.
    */
   readonly isInDoubt?: boolean | undefined;
+  /** Set if `markQuarantined` was called on this directory. */
+  readonly quarantine?: Quarantine | undefined;
 }
 
 /**
@@ -63,6 +73,8 @@ export interface LogStorage {
   rememberClusterId(clusterId: string): Promise<void>;
   /** Durably marks the directory as damaged, for reasons that only others can see. Closes the storage. */
   markDamaged(reason: string): Promise<void>;
+  /** Sets `quarantine` for every later `recover`, and changes no data. Durable when resolved. */
+  markQuarantined?(quarantine: Quarantine): Promise<void>;
   /** Sets `isInDoubt` for the next `recover`. Durable when resolved. */
   setDoubt?(isInDoubt: boolean): Promise<void>;
   /** Space left on the device, in bytes. Rejects with `STORAGE_DAMAGED` where the data directory was removed or replaced meanwhile. */

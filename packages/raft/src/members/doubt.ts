@@ -13,9 +13,21 @@ const OBJECTION_VALID_MS = 8000;
 /** If all members have answered and none has led for this long, no other node can have what this one lacks. */
 const UNLED_MS = 10_000;
 
+/** The last entry of a log. */
+interface LogEnd {
+  readonly term: number;
+  readonly index: number;
+}
+
+function isBehind(one: LogEnd, other: LogEnd): boolean {
+  return one.term < other.term || (one.term === other.term && one.index < other.index);
+}
+
 /** What the doubting node knows of its cluster at that moment. */
 export interface DoubtStanding {
   readonly status: RaftStatus;
+  /** Term of the last entry of this node's log. */
+  readonly lastTerm: number;
   /** Voters of the configuration in force, and of all later configurations in the log. */
   readonly voters: ReadonlySet<NodeId>;
 }
@@ -25,7 +37,9 @@ export interface DoubtStanding {
  * with it. Reasons are that the directory was copied, moved or restored, or that a peer knows a later start of it.
  * While the doubt lasts, the node gives no vote and does not campaign. The doubt ends if
  * - a leader admits this node, and it has everything that the leader had at that time; or
- * - all voters answer, nobody objects, and nobody has led for a while, because the whole cluster was moved.
+ * - all voters answer, nobody objects, and nobody has led for a while, because the whole cluster was moved. Two
+ *   older copies could then outvote the member that has everything. So until this node has a log as up to date as the
+ *   best that a voter reported, it does not campaign, and votes only for a candidate that has such a log.
  *
  * At first the node is `apart`: it makes no links that others would take for the member's. That ends when a peer looks
  * for the member at this node's address. So a copy that is started elsewhere stays apart, even while the original is
@@ -38,7 +52,10 @@ export class Doubt {
   /** Whether this node has heard a leader all the time since the doubt ended. */
   #isProven = false;
   #admission: { readonly by: NodeId; readonly lastIndex: LogIndex } | undefined;
-  readonly #answers = new Map<NodeId, number>();
+  /** The last answer of each peer. Versions before 0.3.0 do not report the `end` of their log. */
+  readonly #answers = new Map<NodeId, { readonly atMs: number; readonly end: LogEnd | undefined }>();
+  /** The best log that a voter had when the doubt timed out, as long as this node's log is behind it. */
+  #best: (LogEnd & { readonly of: NodeId }) | undefined;
   #objection: { readonly words: string; readonly atMs: number } | undefined;
   #agreedSinceMs: number | undefined;
 
@@ -48,6 +65,11 @@ export class Doubt {
 
   get isOpen(): boolean {
     return this.#why !== undefined;
+  }
+
+  /** Whether this node votes and campaigns like any other. */
+  get isOver(): boolean {
+    return !this.isOpen && this.#best === undefined;
   }
 
   /** Whether this node must not make links that carry Raft's messages. */
@@ -68,14 +90,18 @@ export class Doubt {
    * may take entries for acknowledged that are lost here. Vote requests and `timeout-now` are ignored, because this
    * node neither votes nor campaigns.
    */
-  takes({ type, from }: Message): boolean {
-    return !this.isOpen || (type !== 'vote-request' && type !== 'timeout-now' && this.#admission?.by === from);
+  takes(message: Message): boolean {
+    const { type, from } = message;
+    if (this.isOpen) return type !== 'vote-request' && type !== 'timeout-now' && this.#admission?.by === from;
+    if (this.#best === undefined || message.type !== 'vote-request') return true;
+    return !isBehind({ term: message.lastLogTerm, index: message.lastLogIndex }, this.#best);
   }
 
   begin(why: string, isApart: boolean): void {
     this.#why = why;
     this.#isApart = isApart;
     this.#isProven = false;
+    this.#best = undefined;
     this.#admission = undefined;
     this.#answers.clear();
     this.#objection = undefined;
@@ -84,6 +110,7 @@ export class Doubt {
 
   end(): void {
     this.#why = undefined;
+    this.#best = undefined;
   }
 
   /** A peer looks for this member where this node listens, so no other node can stand there. */
@@ -93,7 +120,9 @@ export class Doubt {
 
   heard(from: NodeId, probe: JoinProbe, nowMs: number): void {
     if (probe.verdict === 'another-instance') return;
-    this.#answers.set(from, nowMs);
+    const { lastTerm: term, lastIndex: index } = probe;
+    const end = term === undefined || index === undefined ? undefined : { term, index };
+    this.#answers.set(from, { atMs: nowMs, end });
     if (probe.verdict !== 'admitted') return;
     // The first versions do not say how far the leader's log goes.
     if (this.#admission?.by !== from) this.#admission = { by: from, lastIndex: (probe.lastIndex ?? 0) as LogIndex };
@@ -106,15 +135,16 @@ export class Doubt {
     if (isElsewhere) this.#isApart = true;
   }
 
-  /** Returns what this node waits for, in words. Returns undefined once the doubt has ended. */
-  look({ status, voters }: DoubtStanding, nowMs: number): string | undefined {
+  /** Returns what this node waits for, in words. Returns undefined once the doubt is over. */
+  look(standing: DoubtStanding, nowMs: number): string | undefined {
+    const { status, voters } = standing;
     const why = this.#why;
     if (why === undefined) {
       this.#isProven &&= status.leader !== undefined;
-      return undefined;
+      return this.#whyBehind(standing);
     }
     const others = [...voters].filter((voter) => voter !== this.#id);
-    const silent = others.filter((voter) => nowMs - (this.#answers.get(voter) ?? -Infinity) > ANSWER_VALID_MS);
+    const silent = others.filter((voter) => nowMs - (this.#answers.get(voter)?.atMs ?? -Infinity) > ANSWER_VALID_MS);
     const objection =
       this.#objection !== undefined && nowMs - this.#objection.atMs <= OBJECTION_VALID_MS
         ? this.#objection.words
@@ -128,13 +158,34 @@ export class Doubt {
     if (isUnled || isAlone || hasCaughtUp) {
       this.end();
       this.#isProven = hasCaughtUp;
-      return undefined;
+      if (!hasCaughtUp) this.#best = this.#bestOf(others);
+      return this.#whyBehind(standing);
     }
     if (objection !== undefined) return objection;
     if (this.#isApart) return `${why}, and no other node looks for ${this.#id} here`;
     if (status.leader !== undefined) return `${why}: it is being brought up to date by ${status.leader}`;
     return silent.length > 0
       ? `${why}: waiting for a leader to admit it, or for ${silent.join(', ')} to answer`
-      : `${why}: waiting for a leader to admit it; all members answer, and if none leads for ${UNLED_MS / 1000} s they go on with what they have`;
+      : `${why}: waiting for a leader to admit it; all members answer, and if none leads for ${UNLED_MS / 1000} s they go on with the most up-to-date log`;
+  }
+
+  #bestOf(voters: readonly NodeId[]): (LogEnd & { readonly of: NodeId }) | undefined {
+    let best: (LogEnd & { readonly of: NodeId }) | undefined;
+    for (const voter of voters) {
+      const end = this.#answers.get(voter)?.end;
+      if (end !== undefined && (best === undefined || isBehind(best, end))) best = { ...end, of: voter };
+    }
+    return best;
+  }
+
+  #whyBehind({ status, lastTerm }: DoubtStanding): string | undefined {
+    const best = this.#best;
+    if (best === undefined) return undefined;
+    const isStable = status.stableIndex >= Math.min(status.lastIndex, best.index);
+    if (isStable && !isBehind({ term: lastTerm, index: status.lastIndex }, best)) {
+      this.#best = undefined;
+      return undefined;
+    }
+    return `this data directory may be an older copy, and ${best.of} has a newer log: waiting for a leader that has it`;
   }
 }

@@ -32,7 +32,7 @@ export async function foundAt(
   empty: Recovered,
   { storage, stateMachine }: { readonly storage: LogStorage; readonly stateMachine: StateMachine },
 ): Promise<Recovered> {
-  const { snapshot, hardState } = await writeBeginning(storage, {
+  const beginning = {
     clusterId,
     family: undefined,
     index,
@@ -41,7 +41,8 @@ export async function foundAt(
     configuration: { ...NO_MEMBERS, voters },
     format: FIRST_FORMAT,
     state: stateMachine.beginSnapshot(),
-  });
+  };
+  const { snapshot, hardState } = await writeBeginning(storage, beginning, empty.instanceId);
   return { ...empty, isEmpty: false, hardState, snapshot };
 }
 

@@ -54,6 +54,7 @@ export class Members {
   #registered: Configuration | undefined;
   #own: Recovered | undefined;
   #clusterId: string | undefined;
+  #isPending = false;
 
   constructor(options: MembersOptions) {
     this.#options = options;
@@ -69,6 +70,15 @@ export class Members {
   /** Id of the cluster. Undefined until this node has learnt it. */
   get clusterId(): string | undefined {
     return this.#clusterId;
+  }
+
+  /** Whether this node is the only voter of a recovered cluster, and must not campaign before `activate`. */
+  get isPending(): boolean {
+    return this.#isPending;
+  }
+
+  activate(): void {
+    this.#isPending = false;
   }
 
   /** Returns what this node says about itself to peers. Returns undefined if nothing was recovered. */
@@ -95,7 +105,13 @@ export class Members {
   }
 
   /** This node begins to take part, so its directory does not count as empty any more. */
-  begins(): void {
+  begins({ hardState, snapshot }: Recovered): void {
+    // The first campaign stores a later term. So the end of the pending state is durable before anything is granted.
+    this.#isPending =
+      snapshot !== undefined &&
+      snapshot.index === this.registry.origin?.firstIndex &&
+      snapshot.term === hardState.term &&
+      snapshot.configuration.voters.includes(this.#options.id);
     if (this.#own !== undefined) this.#own = { ...this.#own, isEmpty: false };
   }
 
@@ -174,12 +190,13 @@ export class Members {
 
   /**
    * Whether the log, as far as it is applied here, names another directory than the node's, which has replaced it. Also
-   * true for this node while its directory is in doubt.
+   * true for this node while it is pending, or its directory is in doubt.
    */
   isReplaced(node: NodeId): boolean {
     const { id, doubt } = this.#options;
     const shown = this.#shown.get(node);
-    return (node === id && doubt.isOpen) || (shown !== undefined && this.registry.knowsAnother(node, shown.instanceId));
+    if (node === id && (this.#isPending || !doubt.isOver)) return true;
+    return shown !== undefined && this.registry.knowsAnother(node, shown.instanceId);
   }
 
   /** Whether the peer has said that it belongs to another cluster. */

@@ -80,6 +80,7 @@ export class Probes {
       bootstrapHash: this.#bootstrapHash,
       verdict,
       lastIndex: status?.lastIndex ?? 0,
+      lastTerm: loop.node?.lastTerm,
       isToldToFound: options.found,
       beginning: options.firstIndex === undefined ? undefined : this.#beginningIn(status),
     };

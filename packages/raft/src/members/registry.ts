@@ -39,6 +39,14 @@ export interface Succession {
   readonly firstIndex: number;
 }
 
+/** Records that a cluster began with the data of another one, as its successor or not. */
+export interface Origin {
+  /** ID of the other cluster. Empty if it is unknown. */
+  readonly source: string;
+  /** Where the log of this cluster begins. */
+  readonly firstIndex: number;
+}
+
 /** The whole entry that registers a member's data directory. */
 export function registrationEntry(node: NodeId, instanceId: string): Uint8Array {
   return entryOf({ node, instanceId });
@@ -78,6 +86,7 @@ export class Registry {
   #departed: NodeId[] = [];
   #format = FIRST_FORMAT;
   #succession: Succession | undefined;
+  #origin: Origin | undefined;
 
   /** Returns the registry of a cluster that nobody is a member of yet. */
   static of(clusterId: string, format: number, succession: Succession | undefined): Registry {
@@ -86,6 +95,17 @@ export class Registry {
     registry.#format = format;
     registry.#succession = succession;
     return registry;
+  }
+
+  /** Makes this the registry of a recovered cluster. Only `founder` can start with the directory `instanceId`. */
+  recoverFrom(origin: Origin, founder: NodeId, instanceId: string): void {
+    this.#origin = origin;
+    this.#instances.set(founder, instanceId);
+  }
+
+  /** Undefined if the cluster was bootstrapped, or if a version before 0.3.0 wrote the snapshot. */
+  get origin(): Origin | undefined {
+    return this.#origin;
   }
 
   /** The newest data format that the log uses so far. */
@@ -157,6 +177,7 @@ export class Registry {
     this.#removed = [];
     this.#format = FIRST_FORMAT;
     this.#succession = undefined;
+    this.#origin = undefined;
   }
 
   /** Returns the registry as bytes, for the head of a snapshot's content. */
@@ -174,6 +195,7 @@ export class Registry {
       // Absent in snapshots of the first format, which every version reads.
       ...(this.#format === FIRST_FORMAT ? undefined : { format: this.#format }),
       ...(this.#succession === undefined ? undefined : { succession: this.#succession }),
+      ...(this.#origin === undefined ? undefined : { origin: this.#origin }),
     };
     const body = seal(Buffer.from(JSON.stringify(fields)));
     const preamble = Buffer.alloc(LENGTH_BYTES + body.length);
@@ -190,7 +212,7 @@ export class Registry {
     const body = unseal(sealed);
     const fields = body === undefined ? undefined : parseObject(body);
     if (fields === undefined) throw new Error('the snapshot does not begin with a registry');
-    const { clusterId, instances, addresses, removed, format, succession } = fields as {
+    const { clusterId, instances, addresses, removed, format, succession, origin } = fields as {
       clusterId: string | null;
       instances: [string, string][];
       // Absent in snapshots of the first versions.
@@ -198,6 +220,7 @@ export class Registry {
       removed?: string[];
       format?: number;
       succession?: Succession;
+      origin?: Origin;
     };
     this.#clusterId = clusterId ?? undefined;
     this.#instances = new Map(instances);
@@ -210,6 +233,7 @@ export class Registry {
     this.#removed = removed ?? [];
     this.#format = format ?? FIRST_FORMAT;
     this.#succession = succession;
+    this.#origin = origin;
     return LENGTH_BYTES + length;
   }
 

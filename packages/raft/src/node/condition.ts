@@ -22,7 +22,7 @@ export class Condition {
 
   /** Whether the node takes no more part, whatever happens. */
   get isFinal(): boolean {
-    return this.#current === 'stopped' || this.#current === 'damaged';
+    return this.#current === 'stopped' || this.#current === 'damaged' || this.#current === 'quarantined';
   }
 
   set(condition: NodeCondition, reason: string | undefined): void {

@@ -7,7 +7,7 @@ import type { MemberAddress } from '../members/registry.ts';
  * The condition of a node, besides its role in Raft. Only in `serving`, `disk-full` and `removed` does it vote and
  * acknowledge entries. `removed` means that another member says so.
  */
-export type NodeCondition = 'serving' | 'joining' | 'damaged' | 'disk-full' | 'removed' | 'stopped';
+export type NodeCondition = 'serving' | 'joining' | 'damaged' | 'disk-full' | 'removed' | 'quarantined' | 'stopped';
 
 /** A disk is reported as stalled after this many milliseconds at the earliest. Busy disks pause for less. */
 export const STALL_REPORT_MS = 2000;

@@ -1,7 +1,8 @@
 import type { NodeId } from '../core/ids.ts';
 import type { RaftOptions, Random } from '../core/options.ts';
-import type { LogStorage } from '../log/storage.ts';
+import type { LogStorage, Quarantine } from '../log/storage.ts';
 import type { Succession } from '../members/registry.ts';
+import type { Standing } from '../members/standing.ts';
 import type { Clock } from './clock.ts';
 import type { DriverEvents, RaftDriver } from './driver-api.ts';
 import type { StateMachine } from './state-machine.ts';
@@ -80,9 +81,12 @@ export interface OpenDriver extends RaftDriver {
   readonly handler: TransportHandler;
   /** What this node says about itself in the handshake. Undefined if its storage was too damaged to know (`damaged`). */
   identity(): PeerIdentity | undefined;
-  /** Id of the cluster. Undefined until the first leader's first entry is applied. */
+  /**
+   * Id of the cluster. Undefined until the first leader's first entry is applied. Also undefined while this node is
+   * pending or quarantined, because no client may settle on a cluster that will not serve. `identity` always has it.
+   */
   clusterId(): string | undefined;
-  /** How this cluster continues a lost one. Undefined if it does not, and until this node has its log. */
+  /** How this cluster continues a lost one. Undefined if it does not, and whenever `clusterId` is. */
   succession(): Succession | undefined;
   /** The newest data format that an entry of the log begins, committed or not. 1 if none does. */
   formatInUse(): number;
@@ -96,6 +100,21 @@ export interface OpenDriver extends RaftDriver {
   conditionReason(): string | undefined;
   /** Ends the node, because its state differs from the others'. It takes no part until an operator has looked at it. */
   endDiffering(reason: string): void;
+  /** This node's evidence for the case that two clusters meet. Undefined while it is empty, and after it has ended. */
+  standing(): Standing | undefined;
+  /**
+   * Lets a pending node serve. The only voter of a recovered cluster (`LogBeginning.source`) is pending until its first
+   * campaign, so that the owner can first look for another cluster. Does nothing on any other node.
+   */
+  activate(): void;
+  /**
+   * Ends the node before it returns: it no longer votes, commits or confirms reads. A marker in the data directory keeps
+   * it so at every later start, and the data stays. Resolves, once the storage is closed, to whether the marker is
+   * durable. Never rejects. A node that has ended already stays as it is.
+   */
+  quarantine(quarantine: Quarantine): Promise<boolean>;
+  /** Why the condition is `quarantined`. Undefined if it is not. */
+  quarantined(): Quarantine | undefined;
 }
 
 /** A driver whose owner runs its turns. */

@@ -4,12 +4,14 @@ import type { NodeId, ReadRound } from '../core/ids.ts';
 import type { Input } from '../core/input.ts';
 import type { MemberProgress, ProposeResult, RaftStatus, Refusal } from '../core/options.ts';
 import { DiskSpace } from '../log/disk-space.ts';
+import type { Quarantine } from '../log/storage.ts';
 import { StorageError } from '../log/storage-error.ts';
 import { Doubt } from '../members/doubt.ts';
 import { Joining } from '../members/joining.ts';
 import { Members } from '../members/members.ts';
 import { Probes } from '../members/probes.ts';
 import { addressEntry, encodeTermStart, type MemberAddress, type Succession } from '../members/registry.ts';
+import { type Standing, standingOf } from '../members/standing.ts';
 import { SnapshotInstallation } from '../snapshots/snapshot-installation.ts';
 import { SnapshotIntake } from '../snapshots/snapshot-intake.ts';
 import { Snapshots } from '../snapshots/snapshots.ts';
@@ -42,6 +44,7 @@ class Driver implements ManualDriver {
   readonly writeCounters: Readonly<WriteCounters>;
   readonly snapshotCounters: Readonly<SnapshotCounters>;
   readonly #options: CompleteDriverOptions;
+  readonly #electionTimeoutMs: number;
   readonly #dependencies: ManualDriverDependencies;
   readonly #reporter: TurnReporter;
   readonly #condition: Condition;
@@ -75,6 +78,7 @@ class Driver implements ManualDriver {
     const storageFailed = (error: Error): void => this.#lifecycle.storageFailed(error);
     const hasRoomFor = (bytes: number): Promise<boolean> => this.#space.hasRoomFor(bytes);
     this.#options = complete;
+    this.#electionTimeoutMs = electionTimeoutMs;
     this.#dependencies = dependencies;
     const reporter = new TurnReporter(() => dependencies.wake());
     this.#reporter = reporter;
@@ -227,6 +231,14 @@ class Driver implements ManualDriver {
     this.#loop.input({ type: 'transfer-leadership', to });
   }
 
+  activate(): void {
+    this.#lifecycle.activate();
+  }
+
+  quarantine(quarantine: Quarantine): Promise<boolean> {
+    return this.#lifecycle.quarantine(quarantine);
+  }
+
   wake(): void {
     this.#loop.wake();
   }
@@ -294,11 +306,22 @@ class Driver implements ManualDriver {
   }
 
   clusterId(): string | undefined {
-    return this.#members.clusterId;
+    const isHidden = this.#members.isPending || this.quarantined() !== undefined;
+    return isHidden ? undefined : this.#members.clusterId;
   }
 
   succession(): Succession | undefined {
-    return this.#members.registry.succession;
+    return this.clusterId() === undefined ? undefined : this.#members.registry.succession;
+  }
+
+  standing(): Standing | undefined {
+    const { node } = this.#loop;
+    const parts = { members: this.#members, watch: this.#watch };
+    return node === undefined ? undefined : standingOf(node, parts, this.#electionTimeoutMs, this.#now());
+  }
+
+  quarantined(): Quarantine | undefined {
+    return this.#lifecycle.quarantined;
   }
 
   identity(): PeerIdentity | undefined {

@@ -4,7 +4,7 @@ export type { DatabaseOperation, Disk, FileSink, FileSource, LogDatabase, SlotFi
 export { levelStorage } from '../log/level-storage.ts';
 export { beginLog, type LogBeginning } from '../log/log-beginning.ts';
 export { LogStore, type LogStoreOptions } from '../log/log-store.ts';
-export type { Damage, LogStorage, Recovered, SnapshotSink, SnapshotSource } from '../log/storage.ts';
+export type { Damage, LogStorage, Quarantine, Recovered, SnapshotSink, SnapshotSource } from '../log/storage.ts';
 export { StorageError, type StorageErrorCode, toStorageError } from '../log/storage-error.ts';
 export { syncDirectory } from '../log/sync-directory.ts';
 export { type Verdict, verifyDirectory } from '../log/verify.ts';
@@ -16,6 +16,7 @@ export {
   type Succession,
   type TermStart,
 } from '../members/registry.ts';
+export type { RecoveryStanding, Standing } from '../members/standing.ts';
 export { type Clock, realClock } from './clock.ts';
 export { openManualDriver } from './driver.ts';
 export { type DriverEvents, type NodeCondition, type RaftDriver, STALL_REPORT_MS } from './driver-api.ts';

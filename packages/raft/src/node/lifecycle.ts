@@ -4,7 +4,7 @@ import { NO_MEMBERS } from '../core/membership.ts';
 import type { InitialState, RaftOptions } from '../core/options.ts';
 import { RaftNode } from '../core/raft-node.ts';
 import type { DiskSpace } from '../log/disk-space.ts';
-import type { Recovered } from '../log/storage.ts';
+import type { Quarantine, Recovered } from '../log/storage.ts';
 import { StorageError, toStorageError } from '../log/storage-error.ts';
 import type { Doubt } from '../members/doubt.ts';
 import { type Beginning, bootstrapConfiguration, foundAt, foundAtEntry1 } from '../members/founding.ts';
@@ -17,6 +17,7 @@ import type { SnapshotIntake } from '../snapshots/snapshot-intake.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
 import type { ApplyLoop } from './apply-loop.ts';
 import type { Condition } from './condition.ts';
+import type { NodeCondition } from './driver-api.ts';
 import type { CompleteDriverOptions } from './driver-defaults.ts';
 import type { ManualDriverDependencies } from './driver-options.ts';
 import type { Epoch } from './epoch.ts';
@@ -56,6 +57,9 @@ export class Lifecycle {
   #closing: Promise<void> = Promise.resolve();
   #stopping: Promise<void> | undefined;
   #beginAgainMs: number = BEGIN_AGAIN_MS;
+  #quarantine: Quarantine | undefined;
+  /** Whether the data directory has the quarantine marker. */
+  #isMarked = false;
 
   constructor(parts: LifecycleOptions) {
     this.#parts = parts;
@@ -135,17 +139,54 @@ export class Lifecycle {
     const { condition, doubt, loop } = this.#parts;
     const { node } = loop;
     if (node === undefined) return;
-    const wasOpen = doubt.isOpen;
-    const reason = doubt.look({ status: node.status(), voters: node.possibleVoters }, this.#now());
-    if (!wasOpen) return;
-    if (doubt.isOpen) {
+    const wasOver = doubt.isOver;
+    const standing = { status: node.status(), lastTerm: node.lastTerm, voters: node.possibleVoters };
+    const reason = doubt.look(standing, this.#now());
+    if (wasOver) return;
+    if (!doubt.isOver) {
       if (condition.current !== 'removed') condition.set('joining', reason);
       return;
     }
     this.#beginAgainMs = BEGIN_AGAIN_MS;
-    condition.set('serving', undefined);
+    this.#serve();
     this.#writeDoubt(false);
     loop.wake();
+  }
+
+  /** Ends the pending state of a recovered node, which then leads at once. */
+  activate(): void {
+    const { members, loop } = this.#parts;
+    if (!members.isPending || loop.node === undefined) return;
+    members.activate();
+    this.#serve();
+    loop.input({ type: 'campaign' });
+  }
+
+  #serve(): void {
+    const { condition, members } = this.#parts;
+    if (members.isPending) condition.set('joining', 'recovered: checking that no member belongs to another cluster');
+    else condition.set('serving', undefined);
+  }
+
+  /** Undefined unless the node is quarantined. */
+  get quarantined(): Quarantine | undefined {
+    return this.#quarantine;
+  }
+
+  /** Stops the node before it returns. Resolves, when the storage is closed, to whether the marker is durable. */
+  async quarantine(quarantine: Quarantine): Promise<boolean> {
+    const { dependencies, condition } = this.#parts;
+    const { storage } = dependencies;
+    if (!condition.isFinal) {
+      this.#quarantine = quarantine;
+      this.#end('quarantined', quarantine.reason, async () => {
+        if (storage.markQuarantined === undefined) await storage.markDamaged(quarantine.reason);
+        else await storage.markQuarantined(quarantine);
+        this.#isMarked = true;
+      });
+    }
+    await this.#closing;
+    return this.#isMarked;
   }
 
   /**
@@ -181,6 +222,12 @@ export class Lifecycle {
    * that it is.
    */
   #endInDoubt(outcome: 'damaged' | 'joining', reason: string): void {
+    const { storage } = this.#parts.dependencies;
+    this.#end(outcome, reason, () => storage.setDoubt?.(true) ?? storage.markDamaged(reason));
+  }
+
+  /** Ends the node, calls `mark` to record that in the data directory, and closes the storage. */
+  #end(outcome: NodeCondition, reason: string, mark: () => Promise<void>): void {
     const { dependencies, reporter, condition, snapshots, intake, installation, loop } = this.#parts;
     const { storage } = dependencies;
     const installing = installation.underWay;
@@ -189,8 +236,7 @@ export class Lifecycle {
     reporter.add({ status: loop.reported });
     this.#closing = (async (): Promise<void> => {
       try {
-        if (storage.setDoubt === undefined) await storage.markDamaged(reason);
-        else await storage.setDoubt(true);
+        await mark();
       } catch (error) {
         condition.set(outcome, `${reason} (and that could not be written down: ${String(error)})`);
       }
@@ -252,6 +298,12 @@ export class Lifecycle {
       condition.set('damaged', recovered.damage.reason);
       return;
     }
+    if (recovered.quarantine !== undefined) {
+      this.#quarantine = recovered.quarantine;
+      this.#isMarked = true;
+      this.#end('quarantined', recovered.quarantine.reason, async () => {});
+      return;
+    }
     members.wasRecovered(recovered);
     applyLoop.clear();
     const snapshotBytes = await snapshots.restore();
@@ -289,9 +341,9 @@ export class Lifecycle {
   }
 
   #startNode(recovered: Recovered): void {
-    const { raftOptions, condition, members, doubt, applyLoop, loop } = this.#parts;
+    const { raftOptions, members, doubt, applyLoop, loop } = this.#parts;
     const { hardState, runs, snapshot } = recovered;
-    members.begins();
+    members.begins(recovered);
     const initial: InitialState = {
       hardState,
       runs,
@@ -303,7 +355,7 @@ export class Lifecycle {
     applyLoop.restoredAt(initial.appliedIndex, initial.snapshotTerm);
     loop.start(new RaftNode(raftOptions, initial, this.#now()));
     if (doubt.isOpen) this.lookAtDoubt();
-    else condition.set('serving', undefined);
+    else this.#serve();
     loop.wake();
   }
 

@@ -69,6 +69,8 @@ export interface JoinProbe {
   readonly verdict: 'admitted' | 'another-instance' | 'undecided';
   /** Where the sender's log ends. Undefined from nodes of the first versions. */
   readonly lastIndex?: number | undefined;
+  /** Term of the sender's last entry. Undefined from an empty node, and from versions before 0.3.0. */
+  readonly lastTerm?: number | undefined;
   /** An operator has told the sender to found the cluster without waiting for every initial member. */
   readonly isToldToFound?: boolean | undefined;
   /**

@@ -109,6 +109,44 @@ describe('a data directory on another disk', () => {
   });
 });
 
+describe('two older copies beside the member that has everything', () => {
+  async function restored(seed: number): Promise<Cluster> {
+    const cluster = new Cluster({}, { seed });
+    propose(await cluster.startAll(), 'a');
+    await cluster.clock.advance(500);
+    const stale = IDS.slice(0, 2);
+    const rollBacks = stale.map((id) => cluster.diskOf(nodeOf(cluster, id)).backUp());
+    propose(await cluster.leader(), 'b');
+    await cluster.clock.advance(500);
+    for (const id of stale) cluster.end(id, 'kill');
+    for (const rollBack of rollBacks) rollBack();
+    await cluster.clock.advance(2000);
+    for (const id of stale) move(cluster, id);
+    for (const id of stale) await cluster.start(id);
+    return cluster;
+  }
+
+  test.each([1, 2, 3, 4, 5, 6])('elect that member and lose nothing (seed %d)', async (seed) => {
+    const cluster = await restored(seed);
+    await cluster.clock.advance(15_000);
+    expect(cluster.nodes.map(({ machine }) => machine.texts)).toEqual(IDS.map(() => ['a', 'b']));
+    expect(cluster.nodes.map(({ driver }) => driver.condition())).toEqual(['serving', 'serving', 'serving']);
+  });
+
+  test('elect nobody if that member stops after the timeout, also after their own restart', async () => {
+    const cluster = await restored(1);
+    cluster.network.filter = (from, _to, { kind }) => from !== 'n3' || kind === 'probe';
+    await cluster.clock.advance(12_000);
+    cluster.end('n3', 'kill');
+    await cluster.clock.advance(20_000);
+    expect(nodeOf(cluster, 'n1').driver.conditionReason()).toMatch(/n3 has a newer log/);
+    for (const id of ['n1', 'n2']) cluster.end(id, 'kill');
+    for (const id of ['n1', 'n2']) await cluster.start(id);
+    await cluster.clock.advance(20_000);
+    expect(leaderOf(cluster.nodes)).toBeUndefined();
+  });
+});
+
 describe('a copy of a running directory that is not whole', () => {
   test('says that it is a copy, at each start, and the original goes on', async () => {
     const { cluster, follower } = await founded();

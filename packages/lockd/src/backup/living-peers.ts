@@ -1,0 +1,55 @@
+import type { Clock } from '../clock.ts';
+import type { FrameSocket } from '../frame-socket.ts';
+import { LATEST_LEVEL } from '../lock-table/levels.ts';
+import { PEER_PROTOCOL_VERSION, type PeerHello } from '../peers/handshake.ts';
+import { type InquiryResult, inquire } from '../peers/inquiry.ts';
+import { VERSION } from '../version.ts';
+
+/** A member's name and one of its peer addresses. */
+export type NamedAddress = readonly [name: string, address: string];
+
+export interface LivingPeer {
+  readonly name: string;
+  readonly address: string;
+  /** Whether the node reported that it holds data. Otherwise it refused the connection after accepting it. */
+  readonly isCertain: boolean;
+}
+
+/** A port that speaks TLS, or demands a certificate, ends a plain connection in one of these ways. */
+const TLS_FAILURE = /socket hang up|ECONNRESET|EPIPE/;
+
+/**
+ * Resolves to the peer addresses at which a node may be running with data. A node that reports an empty data directory
+ * is left out. Never rejects, and takes at most `PEER_LIMITS.handshakeTimeoutMs`.
+ */
+export async function livingPeers(
+  members: readonly NamedAddress[],
+  network: { readonly dial: (address: string) => FrameSocket; readonly clock: Clock },
+): Promise<LivingPeer[]> {
+  const names = new Map(members.map(([name, address]) => [address, name]));
+  const results = [...names].map(async ([address, name]): Promise<LivingPeer[]> => {
+    // Versions before 0.3.0 answer only to the name of another member.
+    const [sender = 'recover'] = members.find(([other]) => other !== name) ?? [];
+    const result = await new Promise<InquiryResult>((resolve) => {
+      inquire(address, () => helloOf(sender), network, resolve);
+    });
+    if (result.type === 'hello')
+      return result.hello.identity.clusterId === undefined
+        ? []
+        : [{ name: result.hello.name, address, isCertain: true }];
+    return result.type === 'connected' || TLS_FAILURE.test(result.reason) ? [{ name, address, isCertain: false }] : [];
+  });
+  return (await Promise.all(results)).flat();
+}
+
+function helloOf(name: string): PeerHello {
+  return {
+    version: PEER_PROTOCOL_VERSION,
+    name,
+    identity: { instanceId: 'lockd recover', incarnation: 0, clusterId: undefined },
+    bootstrapHash: undefined,
+    client: undefined,
+    probe: true,
+    software: { software: VERSION, level: LATEST_LEVEL, sinceMs: 0, isEmbedded: false },
+  };
+}

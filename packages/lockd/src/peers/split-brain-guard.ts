@@ -1,0 +1,119 @@
+import { printable } from '@lockd/client/protocol';
+import { membersOf, type NodeId, votersOf } from '@lockd/raft';
+import type { OpenDriver } from '@lockd/raft/node';
+import type { Clock } from '../clock.ts';
+import type { Logger } from '../log.ts';
+import type { PeerHello } from './handshake.ts';
+import { PEER_LIMITS } from './limits.ts';
+import type { PeerAddresses } from './peer-addresses.ts';
+import type { PeerTransport } from './peer-transport.ts';
+import { quarantineAfter } from './split-brain.ts';
+
+export interface SplitBrainGuardDependencies {
+  readonly self: NodeId;
+  /** Names in this node's `--initial-cluster`. */
+  readonly initialCluster: readonly string[];
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly log: Logger;
+  readonly driver: Pick<OpenDriver, 'status' | 'identity' | 'standing' | 'activate' | 'quarantine'>;
+  readonly transport: Pick<PeerTransport, 'inquire' | 'initialClusterOf'>;
+  readonly addresses: Pick<PeerAddresses, 'peerAddressOf'>;
+}
+
+/** Number of other clusters that are remembered. The one that was seen longest ago is forgotten first. */
+const CLUSTERS_MAX = 8;
+
+/**
+ * Acts on contact with nodes of other clusters: quarantines this node if `split-brain.ts` requires it, and otherwise
+ * raises an alarm. Also activates a recovered node once it has probed its members.
+ */
+export class SplitBrainGuard {
+  readonly #dependencies: SplitBrainGuardDependencies;
+  /** The last contact with each other cluster, by its ID. */
+  readonly #contacts = new Map<string, { readonly alarm: string; readonly atMs: number }>();
+  /** Members whose answer a pending node waits for. Undefined unless it is probing. */
+  #awaited: Set<string> | undefined;
+
+  constructor(dependencies: SplitBrainGuardDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /**
+   * Probes the members if this node is pending. The node must listen already: of two nodes that start together, the
+   * later one then reaches the earlier one, so a refused connection needs no retry.
+   */
+  probeIfPending(): void {
+    const { self, driver, transport, addresses } = this.#dependencies;
+    if (this.#awaited !== undefined || driver.standing()?.recovery?.state !== 'pending') return;
+    const members = membersOf(driver.status().configuration);
+    this.#awaited = new Set(members);
+    for (const member of members) {
+      const address = member === self ? undefined : addresses.peerAddressOf(member);
+      if (address === undefined) this.#answered(member);
+      else transport.inquire(address, () => this.#answered(member));
+    }
+  }
+
+  /** Handles the hello of an authenticated node of the other cluster `clusterId`. */
+  onContact(clusterId: string, hello: PeerHello): void {
+    const { self, driver } = this.#dependencies;
+    const ownId = driver.identity()?.clusterId;
+    const standing = driver.standing();
+    if (ownId === undefined || standing === undefined) return;
+    const { name } = hello;
+    const isMember = membersOf(driver.status().configuration).includes(name as NodeId);
+    const quarantine =
+      hello.standing &&
+      quarantineAfter(
+        { name: self, clusterId: ownId, standing, listsOther: isMember },
+        { name, clusterId, standing: hello.standing, listsOther: Object.hasOwn(hello.members ?? {}, self) },
+        hello.to === self,
+      );
+    if (quarantine !== undefined) {
+      void driver.quarantine(quarantine);
+      return;
+    }
+    this.#raiseAlarm(clusterId, hello);
+    this.#answered(name);
+  }
+
+  /** Returns one text for each other cluster that this node had contact with in the last `alarmMs`. */
+  alarms(): string[] {
+    const sinceMs = this.#dependencies.clock.nowMs() - PEER_LIMITS.alarmMs;
+    return [...this.#contacts.values()].filter(({ atMs }) => atMs >= sinceMs).map(({ alarm }) => alarm);
+  }
+
+  /**
+   * Returns a warning if initial members that lose their disks would bootstrap a second cluster while the other voters
+   * keep a quorum. Considers the settings of this node, and those that the other members last announced.
+   */
+  bootstrapWarning(): string | undefined {
+    const { self, initialCluster, driver, transport } = this.#dependencies;
+    const { configuration } = driver.status();
+    const voters = votersOf(configuration);
+    const risky = membersOf(configuration).filter((member) => {
+      const initial = member === self ? initialCluster : transport.initialClusterOf(member);
+      return initial.includes(member) && 2 * voters.filter((voter) => !initial.includes(voter)).length > voters.length;
+    });
+    if (risky.length === 0) return undefined;
+    return `a quorum without any initial member is possible, so ${risky.join(', ')} would bootstrap a second cluster after a restart with empty data directories. Restart ${risky.join(', ')} with --join instead of --initial-cluster`;
+  }
+
+  #raiseAlarm(clusterId: string, { name, peer }: PeerHello): void {
+    const { clock, log } = this.#dependencies;
+    const nowMs = clock.nowMs();
+    const where = peer === undefined ? '' : ` at ${peer}`;
+    const alarm = `${printable(name, 'name')}${where} belongs to another cluster (${printable(clusterId, 'name')}), and a lock in one cluster excludes nobody in the other. Stop the node that does not belong here, or correct its peer addresses`;
+    if (nowMs - (this.#contacts.get(clusterId)?.atMs ?? Number.NEGATIVE_INFINITY) > PEER_LIMITS.alarmMs)
+      log.error('contact with another cluster', { reason: alarm });
+    this.#contacts.delete(clusterId);
+    this.#contacts.set(clusterId, { alarm, atMs: nowMs });
+    if (this.#contacts.size > CLUSTERS_MAX) this.#contacts.delete(this.#contacts.keys().next().value as string);
+  }
+
+  #answered(member: string): void {
+    if (this.#awaited?.delete(member) !== true || this.#awaited.size > 0) return;
+    this.#awaited = undefined;
+    this.#dependencies.driver.activate();
+  }
+}

@@ -1,0 +1,129 @@
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect } from '@lockd/client';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import type { NodeConfiguration } from '../../src/config.ts';
+import { LockNode } from '../../src/node/lock-node.ts';
+import { freePorts } from '../support/ports.ts';
+import { lockd } from '../support/processes.ts';
+import { until } from '../support/until.ts';
+
+type Name = 'n1' | 'n2' | 'n3';
+
+let directory: string;
+let ports: Record<Name | 'unused', number>;
+const running = new Set<LockNode>();
+const at = (name: string): string => join(directory, name);
+const listOf = (...names: Name[]): Map<string, string> =>
+  new Map(names.map((name) => [name, `127.0.0.1:${ports[name]}`]));
+
+async function start(name: Name, dataDir: string, settings: Partial<NodeConfiguration>): Promise<LockNode> {
+  const node = await LockNode.start({
+    ...{ name, dataDir: at(dataDir), initialCluster: new Map() },
+    listenClient: { host: '127.0.0.1', port: 0 },
+    listenPeer: { host: '127.0.0.1', port: ports[name] },
+    ...settings,
+  });
+  running.add(node);
+  return node;
+}
+
+async function stopAll(): Promise<void> {
+  await Promise.all([...running].map((node) => node.stop()));
+  running.clear();
+}
+
+function recover(name: Name, dataDir: string, members: Name[], ...more: string[]): ReturnType<typeof lockd> {
+  const list = [...listOf(...members)].map((member) => member.join('=')).join();
+  const target = ['--name', name, '--data-dir', at(dataDir), '--initial-cluster', list];
+  return lockd('recover', at('backup'), ...target, '--successor', '--pause', '0', ...more);
+}
+
+/** The old cluster advertises a client address at which it cannot be reached from here, as in a container. */
+const startOld = (): Promise<LockNode> =>
+  start('n1', 'old', {
+    initialCluster: listOf('n1'),
+    listenClient: { host: '127.0.0.1', port: clientPort },
+    advertiseClient: `ws://127.0.0.1:${ports.unused}`,
+  });
+let clientPort: number;
+
+beforeAll(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'lockd-split-'));
+  const [n1, n2, n3, unused, client] = (await freePorts(5)) as [number, number, number, number, number];
+  ports = { n1, n2, n3, unused };
+  clientPort = client;
+  const old = await startOld();
+  await until('it serves', () => old.isServing || undefined);
+  const { code, stderr } = await lockd('backup', at('backup'), '--endpoints', `127.0.0.1:${clientPort}`);
+  if (code !== 0) throw new Error(stderr);
+  await stopAll();
+}, 60_000);
+afterEach(stopAll);
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+describe('split-brain protection, as built', { timeout: 90_000 }, () => {
+  test('recover finds a live node at the peer address in its source, and at a given endpoint', async () => {
+    await startOld();
+    const stderr = expect.stringContaining(`n1 at 127.0.0.1:${ports.n1} answers`) as string;
+    expect(await recover('n2', 'refused', ['n2'])).toMatchObject({ code: 1, stderr });
+    await stopAll();
+    const moved = await start('n3', 'elsewhere', { initialCluster: listOf('n3') });
+    await until('it serves', () => moved.isServing || undefined);
+    expect(await recover('n2', 'refused', ['n2'], '--endpoints', moved.clientUrl)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(`n3 at ${moved.clientUrl} answers`),
+    });
+    expect(existsSync(at('refused'))).toBe(false);
+  });
+
+  test('recover takes a listed peer port that drops plain connections, as one with TLS does, for a live node', async () => {
+    const server = createServer((socket) => socket.once('data', () => socket.destroy()));
+    await new Promise<void>((resolve) => server.listen(ports.n3, '127.0.0.1', resolve));
+    const refused = await recover('n2', 'refused', ['n2', 'n3']);
+    await new Promise((resolve) => server.close(resolve));
+    expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining(`n3 at 127.0.0.1:${ports.n3}`) });
+  });
+
+  test('recover ignores an empty node; after a recovery on two machines one serves, and the other names the remedy', async () => {
+    const members: Name[] = ['n1', 'n2', 'n3'];
+    const initialCluster = listOf(...members);
+    const empty = await start('n3', 'empty', { initialCluster });
+    for (const name of ['n1', 'n2'] as const)
+      expect(await recover(name, `recovered-${name}`, members, '--endpoints', empty.clientUrl)).toMatchObject({
+        code: 0,
+        stdout: expect.stringContaining('on this machine only'),
+      });
+    const first = await start('n2', 'recovered-n2', { initialCluster });
+    await until('it serves although n1 is down', () => first.isServing || undefined);
+    const second = await start('n1', 'recovered-n1', { initialCluster });
+    await until('it is quarantined', () => second.status().role === 'quarantined' || undefined);
+
+    const ready = await fetch(`${second.clientUrl.replace('ws:', 'http:')}/readyz`);
+    expect([ready.status, await ready.text()]).toEqual([
+      503,
+      expect.stringMatching(/^quarantined: .*member promote n1/),
+    ]);
+    const endpoints = [second.clientUrl, first.clientUrl];
+    const status = await lockd('status', '--endpoints', endpoints.join());
+    expect(status).toMatchObject({ code: 0, stdout: expect.stringMatching(/n1 +quarantined .*on one machine only/) });
+    const client = await connect({ endpoints });
+    expect((await client.acquire('a')).held).toBe(true);
+    await client.close();
+  });
+
+  test('status and member promote warn once a quorum needs no initial member', async () => {
+    const founder = await start('n1', 'grown-n1', { initialCluster: listOf('n1') });
+    const ask = (...args: string[]): ReturnType<typeof lockd> => lockd(...args, '--endpoints', founder.clientUrl);
+    const warning = 'Restart n1 with --join';
+    for (const name of ['n2', 'n3'] as const) {
+      await ask('member', 'add', name, '--peer', `127.0.0.1:${ports[name]}`);
+      await start(name, `grown-${name}`, { join: listOf('n1') });
+      const { code, stderr } = await ask('member', 'promote', name, '--wait');
+      expect([code, stderr.includes(warning)]).toEqual([0, name === 'n3']);
+    }
+    expect((await ask('status')).stdout.split(warning)).toHaveLength(2);
+  });
+});

@@ -1,0 +1,56 @@
+import type { RaftNode } from '../core/raft-node.ts';
+import type { Watch } from '../node/watch.ts';
+import type { Members } from './members.ts';
+
+/** The facts by which two clusters that meet decide which of them stops. */
+export interface Standing {
+  /** Number of voters, including those in configurations that are not applied yet. */
+  readonly voters: number;
+  /** Whether this node leads, or has heard from a leader within its election timeout. */
+  readonly hasLeader: boolean;
+  /** Undefined if the cluster was bootstrapped. */
+  readonly recovery: RecoveryStanding | undefined;
+}
+
+export interface RecoveryStanding {
+  /** ID of the cluster whose data was recovered. Empty if it is unknown. */
+  readonly source: string;
+  readonly firstIndex: number;
+  /** Whether clients of the lost cluster follow this one. */
+  readonly isSuccessor: boolean;
+  /** `pending`: this node is the only voter and has never served. `alone`: it is the only voter, and serves. */
+  readonly state: 'pending' | 'alone' | 'member';
+}
+
+/**
+ * After a long stall a node reads old heartbeats from its sockets, and may follow a leader that is long gone. It
+ * notices that within this many election timeouts.
+ */
+const STALE_LEADER_TIMEOUTS = 3;
+
+export function standingOf(
+  node: RaftNode,
+  { members, watch }: { readonly members: Members; readonly watch: Watch },
+  electionTimeoutMs: number,
+  nowMs: number,
+): Standing {
+  const { id, leader } = node.status();
+  const voters = node.possibleVoters;
+  const stall = watch.lastStall;
+  const mayBeStale =
+    stall !== undefined &&
+    stall.lengthMs >= electionTimeoutMs &&
+    nowMs - stall.endedAtMs < STALE_LEADER_TIMEOUTS * electionTimeoutMs;
+  const { origin, succession } = members.registry;
+  // Version 0.2.0 records only a succession.
+  const firstIndex = origin?.firstIndex ?? succession?.firstIndex;
+  const state = members.isPending ? 'pending' : voters.size === 1 && voters.has(id) ? 'alone' : 'member';
+  return {
+    voters: voters.size,
+    hasLeader: leader !== undefined && !mayBeStale,
+    recovery:
+      firstIndex === undefined
+        ? undefined
+        : { source: origin?.source ?? '', firstIndex, isSuccessor: succession !== undefined, state },
+  };
+}
