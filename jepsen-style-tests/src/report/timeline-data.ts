@@ -112,7 +112,8 @@ export function timelineData({ lines, faults, events, startNs, endNs }: Timeline
     const own = events.filter(({ node }) => node === name);
     const roles = own.map((event, at) => {
       const until = own[at + 1]?.atNs ?? endNs;
-      const role = ROLES.indexOf(event.status?.role ?? (event.isAway === true ? 'away' : 'silent'));
+      const reported = event.status?.role ?? (event.isAway === true ? 'away' : 'silent');
+      const role = ROLES.indexOf(reported === 'quarantined' ? 'damaged' : reported);
       return [ms(event.atNs), ms(until), Math.max(0, role), event.status?.term ?? 0];
     });
     return { name, roles };

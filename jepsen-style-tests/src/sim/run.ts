@@ -5,7 +5,7 @@ import { Outline } from './outline.ts';
 import { bugNamed } from './planted/bugs.ts';
 import { FAULTS } from './raft/faults.ts';
 import { cleanSeeds, type RangeOutcome, runRange } from './range.ts';
-import { CLUSTER_RESTORED } from './service/restores/fault.ts';
+import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from './service/restores/fault.ts';
 import { reportShrunk } from './shrink-report.ts';
 import type { SimulationRequest, SimulationResult, WorldName } from './simulation.ts';
 import { simulate } from './worlds.ts';
@@ -27,7 +27,8 @@ export async function run(asked: Options): Promise<number> {
     process.stderr.write(`${complaint}\n`);
     return 2;
   }
-  const worlds = worldsOf(options, options.faults?.includes(CLUSTER_RESTORED) ? 'service' : shownBy?.world);
+  const isOfService = options.faults?.some((fault) => fault === CLUSTER_RESTORED || fault === OPERATOR_MISTAKE);
+  const worlds = worldsOf(options, isOfService ? 'service' : shownBy?.world);
   if (options.from !== options.to) return runMany(options, worlds, print);
   if (options.show !== 'hashes') print(`seed ${options.from}`);
   let code = 0;
@@ -39,7 +40,7 @@ export async function run(asked: Options): Promise<number> {
 async function complaintAbout(faults: readonly string[]): Promise<string | undefined> {
   if (faults.every((fault) => FAULTS.includes(fault))) return undefined;
   const { SERVICE_FAULTS } = await import('./service/nemesis.ts');
-  const kinds = new Set([...FAULTS, ...SERVICE_FAULTS, CLUSTER_RESTORED]);
+  const kinds = new Set([...FAULTS, ...SERVICE_FAULTS, CLUSTER_RESTORED, OPERATOR_MISTAKE]);
   const unknown = faults.find((fault) => !kinds.has(fault));
   if (unknown === undefined) return undefined;
   return `--fault: there is no ${JSON.stringify(unknown)}. Kinds: ${[...kinds].sort().join(', ')}`;

@@ -1,4 +1,4 @@
-import { CLUSTER_RESTORED } from './service/restores/fault.ts';
+import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from './service/restores/fault.ts';
 import type { Simulate } from './simulation.ts';
 
 /** Runs the world that the request names. The other one is not loaded: that takes longer than many a run. */
@@ -10,6 +10,10 @@ export const simulate: Simulate = async (request, print) => {
   if (request.faults?.includes(CLUSTER_RESTORED)) {
     const { simulateRestores } = await import('./service/restores/simulation.ts');
     return simulateRestores(request, print);
+  }
+  if (request.faults?.includes(OPERATOR_MISTAKE)) {
+    const { simulateMistakes } = await import('./service/restores/mistake-simulation.ts');
+    return simulateMistakes(request, print);
   }
   const { simulateService } = await import('./service/simulation.ts');
   return simulateService(request, print);

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { CLUSTER_RESTORED } from '../../src/sim/service/restores/fault.ts';
+import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from '../../src/sim/service/restores/fault.ts';
+import { simulateMistakes } from '../../src/sim/service/restores/mistake-simulation.ts';
 import { simulateRestores } from '../../src/sim/service/restores/simulation.ts';
 import type { SimulationResult } from '../../src/sim/simulation.ts';
 
@@ -14,3 +15,13 @@ test('after restores no token has gone back, no lock has two holders, and all cl
   expect(result.counts['job done']).toBeGreaterThanOrEqual(1);
   expect(await restores(9)).toEqual(result);
 }, 60_000);
+
+test.for([2, 8, 10])(
+  'operator mistakes give two holders only in the documented cases, and the remedies lead to one cluster (seed %d)',
+  { timeout: 60_000 },
+  async (seed) => {
+    const result = await simulateMistakes({ seed, world: 'service', faults: [OPERATOR_MISTAKE] });
+    expect(result.failure).toBeUndefined();
+    expect(result.counts[`fault: ${OPERATOR_MISTAKE}`]).toBe(3);
+  },
+);

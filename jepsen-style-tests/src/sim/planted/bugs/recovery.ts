@@ -1,4 +1,4 @@
-import { CLUSTER_RESTORED } from '../../service/restores/fault.ts';
+import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from '../../service/restores/fault.ts';
 import type { PlantedBug } from '../planted-bug.ts';
 
 const faults = [CLUSTER_RESTORED];
@@ -27,7 +27,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
         replace: 'return 0;',
       },
     ],
-    shownBy: { world: 'service', seed: 10, faults },
+    shownBy: { world: 'service', seed: 13, faults },
   },
   {
     name: 'recovered-without-finished-work',
@@ -46,5 +46,29 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
       },
     ],
     shownBy: { world: 'service', seed: 25, faults, limits: { untilMs: 4000 } },
+  },
+  {
+    name: 'recovered-without-a-probe',
+    what: 'a recovered node serves before it has probed its members for another cluster',
+    edits: [
+      {
+        module: 'lockd/dist/peers/split-brain-guard',
+        find: 'if (address === undefined) this.#answered(member);',
+        replace: 'if (member) this.#answered(member);',
+      },
+    ],
+    shownBy: { world: 'service', seed: 1, faults: [OPERATOR_MISTAKE] },
+  },
+  {
+    name: 'stopped-by-a-stray-node',
+    what: 'a recovered cluster quarantines itself when an old disk of the lost cluster returns',
+    edits: [
+      {
+        module: 'lockd/dist/peers/split-brain',
+        find: 'if (!own.listsOther && !other.listsOther) return undefined;',
+        replace: "if (other.standing.voters > voters) return { cause: 'planted', reason: 'planted' };",
+      },
+    ],
+    shownBy: { world: 'service', seed: 2, faults: [OPERATOR_MISTAKE] },
   },
 ];

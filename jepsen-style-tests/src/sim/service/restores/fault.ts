@@ -1,2 +1,5 @@
 /** The fault with which runs of `restores/` are asked for. No other run draws it. */
 export const CLUSTER_RESTORED = 'cluster restored';
+
+/** Asks for a run in which the operator makes mistakes. No other run draws it. */
+export const OPERATOR_MISTAKE = 'operator mistake';

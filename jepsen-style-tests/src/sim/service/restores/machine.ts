@@ -8,6 +8,7 @@ import {
   type NodeService,
   openNode,
   type Party,
+  type ServiceConfiguration,
   silentLogger,
   startNode,
 } from 'lockd/service';
@@ -25,8 +26,8 @@ export interface MachineSurroundings {
   readonly members: readonly NodeId[];
   /** The wall clock of all machines, milliseconds since 1970. */
   readonly wallMs: () => number;
-  /** The judge of the cluster that runs now. */
-  readonly truth: () => Truth;
+  /** Returns the judge of the cluster whose log has this index. */
+  readonly truth: (index: number) => Truth;
 }
 
 /** The node that runs on a machine, with what a backup needs of it. */
@@ -36,12 +37,21 @@ export interface RunningNode {
   readonly service: NodeService;
 }
 
+/** The wall clock at the beginning of a run: 1 October 2026. */
+const BEGINNING_MS = 1_790_812_800_000;
+
+export function wallClockOf(world: World): () => number {
+  return () => BEGINNING_MS + Math.floor(world.nowUs / 1000);
+}
+
 /** The time after which a supervisor starts a node again that has ended by itself. */
 const RESTART_US = 500_000;
 
 /** A machine with a disk and a lockd node. It can be destroyed, and set up again with another disk. */
 export class Machine {
   readonly id: NodeId;
+  /** The flags of the next start. `name` defaults to the machine's. */
+  settings: Pick<ServiceConfiguration, 'initialCluster' | 'join'> & { readonly name?: string };
   readonly #around: MachineSurroundings;
   readonly #chance: Chance;
   #disk: SimulatedDisk;
@@ -51,6 +61,7 @@ export class Machine {
 
   constructor(id: NodeId, around: MachineSurroundings, chance: Chance) {
     this.id = id;
+    this.settings = { initialCluster: addressesOf(around.members), join: undefined };
     this.#around = around;
     this.#chance = chance.split(id);
     this.#disk = this.#newDisk();
@@ -119,9 +130,9 @@ export class Machine {
     this.#isOut = true;
   }
 
-  /** Gives the machine an empty disk. */
-  replaceDisk(): SimulatedDisk {
-    this.#disk = this.#newDisk();
+  /** Gives the machine another disk, by default an empty one. */
+  replaceDisk(disk: SimulatedDisk = this.#newDisk()): SimulatedDisk {
+    this.#disk = disk;
     return this.#disk;
   }
 
@@ -131,7 +142,7 @@ export class Machine {
   }
 
   async #open(process: SimulatedProcess): Promise<void> {
-    const { world, internet, profile, members, wallMs, truth } = this.#around;
+    const { world, internet, profile, wallMs, truth } = this.#around;
     const party: Party = { host: this.id, process, usesPromises: false };
     const storage = new LogStore(diskOf(process, this.#disk.mount(), world), process.clock, {
       newInstanceId: () => `${this.id}-${this.#chance.below(1_000_000_000)}`,
@@ -141,8 +152,7 @@ export class Machine {
       internet,
       party,
       {
-        initialCluster: addressesOf(members),
-        join: undefined,
+        ...this.settings,
         electionTimeoutMs: profile.electionTimeoutMs,
         heartbeatMs: profile.heartbeatMs,
         snapshotMinBytes: profile.snapshotMinBytes,
@@ -164,8 +174,9 @@ export class Machine {
         tuning: { firstIndex: () => firstIndexAt(wallMs()), raft: { maxAppendBytes: profile.maxAppendBytes } },
         observe: (machine, table) =>
           new ObservedMachine(machine, table, {
-            applies: (index, term, entry) => this.#guarded(process, () => truth().applies(index, term, entry)),
-            compare: (index, stateHash) => this.#guarded(process, () => truth().compare(this.id, index, stateHash)),
+            applies: (index, term, entry) => this.#guarded(process, () => truth(index).applies(index, term, entry)),
+            compare: (index, stateHash) =>
+              this.#guarded(process, () => truth(index).compare(this.id, index, stateHash)),
             restored: () => undefined,
           }),
       },

@@ -9,17 +9,22 @@ import {
   BackupService,
   backupWithoutSecrets,
   beginCluster,
+  type FrameSocket,
   firstIndex,
+  type Internet,
+  livingPeers,
   type NewCluster,
   pauseAfter,
   type RecoverySource,
   readDisk,
   readSource,
   recoveredCluster,
+  type ServiceEnvironment,
   writeBackup,
 } from 'lockd/service';
 import type { Trace } from '../../world/trace.ts';
 import { Violation } from '../../world/violation.ts';
+import type { Truth } from '../truth.ts';
 import type { Machine, RunningNode } from './machine.ts';
 
 /** The operator gives up a step that takes longer, and tries something else. */
@@ -105,12 +110,8 @@ export class Operator {
     const cluster = this.#successorOf(source);
     const { index, founder } = cluster;
     for (const machine of this.#machines) {
-      const disk = machine.replaceDisk();
-      if (machine.id !== founder) continue;
-      const storage = new LogStore(diskOf(this.#process, disk.mount(), this.#world), this.#process.clock, {
-        newInstanceId: () => `founder-of-${index}`,
-      });
-      await this.#done(beginCluster(storage, cluster));
+      if (machine.id === founder) await this.#begin(machine, cluster);
+      else machine.replaceDisk();
     }
     this.#say('begins a cluster', `at ${index}, with entry ${source.index} of the last one`, index);
     began(cluster);
@@ -119,6 +120,40 @@ export class Operator {
       const delayUs = machine.id === founder ? 0 : this.#chance.below(3_000_000);
       this.#world.in(delayUs, () => machine.start());
     }
+  }
+
+  /** Recovers the backup onto a new disk of one machine, without a pause, and leaves the other machines as they are. */
+  async recoverOn(
+    machine: Machine,
+    flags: { readonly founder: string; readonly others: readonly string[]; readonly isSuccessor: boolean },
+  ): Promise<NewCluster> {
+    const source = await this.readBackup();
+    const found = firstIndex({
+      wallMs: this.#wallMs(),
+      sourceIndex: source.index,
+      writtenMs: undefined,
+      above: undefined,
+    });
+    if ('problem' in found) throw new Violation('recovery', found.problem);
+    this.#clusters += 1;
+    const cluster = recoveredCluster(source, {
+      ...flags,
+      clusterId: `recovered-${this.#clusters}`,
+      index: found.index,
+    });
+    await this.#begin(machine, cluster);
+    this.#say('begins a cluster', `on ${machine.id}, for ${flags.founder}`, found.index);
+    return cluster;
+  }
+
+  /** Returns the names of the nodes because of which `lockd recover` would refuse the backup. */
+  async livingPeers(internet: Internet): Promise<readonly string[]> {
+    const { peerAddresses } = await this.readBackup();
+    const party = { host: 'operator', process: this.#process, usesPromises: true };
+    const dial = (address: string): FrameSocket =>
+      internet.dial(party, address.slice(0, address.indexOf(':')), address);
+    const living = await this.#done(livingPeers([...peerAddresses], { dial, clock: this.#clockOf(this.#process) }));
+    return (living ?? []).map(({ name }) => name);
   }
 
   /** Gives votes to members that have caught up. */
@@ -172,25 +207,35 @@ export class Operator {
     });
   }
 
+  async #begin(machine: Machine, cluster: NewCluster): Promise<void> {
+    const disk = diskOf(this.#process, machine.replaceDisk().mount(), this.#world);
+    const storage = new LogStore(disk, this.#process.clock, { newInstanceId: () => `founder-of-${cluster.index}` });
+    await this.#done(beginCluster(storage, cluster));
+  }
+
+  /** The clock of a process, for code that waits with promises. */
+  #clockOf({ clock }: SimulatedProcess): ServiceEnvironment['clock'] {
+    return {
+      nowMs: () => clock.nowMs(),
+      after: (delayMs, callback) =>
+        clock.after(delayMs, () => {
+          callback();
+          this.#world.touch();
+        }),
+      endOfTurn: (callback) => clock.endOfTurn(callback),
+      wallMs: this.#wallMs,
+    };
+  }
+
   #lastIndex(): number | undefined {
     return this.#machines.find(({ isLeader }) => isLeader)?.running?.service.driver.status().lastIndex;
   }
 
   async #download(node: string, { process, storage, service }: RunningNode, atLeast: number): Promise<boolean> {
-    const { clock } = process;
     const backups = new BackupService({
       self: node,
       version: 'simulated',
-      clock: {
-        nowMs: () => clock.nowMs(),
-        after: (delayMs, callback) =>
-          clock.after(delayMs, () => {
-            callback();
-            this.#world.touch();
-          }),
-        endOfTurn: (callback) => clock.endOfTurn(callback),
-        wallMs: this.#wallMs,
-      },
+      clock: this.#clockOf(process),
       storage,
       driver: service.driver,
     });
@@ -235,6 +280,15 @@ export class Operator {
   #say(what: string, details: string, number: number): void {
     this.#trace.event(this.#world.nowUs, 'operator', what, () => details, number);
   }
+}
+
+/** Gives an unused judge the state with which the cluster begins, and returns it. */
+export function truthOf(cluster: NewCluster, truth: Truth): Truth {
+  const reader = cluster.table.beginSnapshot();
+  const writer = truth.table.beginRestore();
+  for (let chunk = reader.next(); chunk !== undefined; chunk = reader.next()) writer.write(chunk);
+  writer.finish();
+  return truth;
 }
 
 async function* inOrder(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array, void, void> {

@@ -20,12 +20,10 @@ import { CLUSTER_RESTORED } from './fault.ts';
 import { RESTORE_FAULTS, RestoreFaults } from './faults.ts';
 import { JobBook } from './job-book.ts';
 import { JobClient } from './job-client.ts';
-import { Machine } from './machine.ts';
-import { Operator } from './operator.ts';
+import { Machine, wallClockOf } from './machine.ts';
+import { Operator, truthOf } from './operator.ts';
 import { TokenJudge } from './token-judge.ts';
 
-/** The wall clock at the beginning of a run: 1 October 2026. */
-const BEGINNING_MS = 1_790_812_800_000;
 /** Clients that were never restarted have a lock again this long after the last fault. */
 const SERVED_WITHIN_US = 60 * SECOND_US;
 /** Faults end long before this. */
@@ -97,7 +95,7 @@ class Restores implements Run {
     );
     this.#truths.push(this.#newTruth());
     const members = Array.from({ length: profile.nodes }, (_, position): NodeId => nodeId(`n${position + 1}`));
-    const wallMs = (): number => BEGINNING_MS + Math.floor(world.nowUs / 1000);
+    const wallMs = wallClockOf(world);
     const machines = { world, trace, internet, profile, members, wallMs, truth: () => this.#truth };
     this.#machines = members.map((id) => new Machine(id, machines, this.#chance.split('machines')));
     const endpoints = members.map(clientUrlOf);
@@ -267,12 +265,7 @@ class Restores implements Run {
 
   #newTruth(cluster?: NewCluster): Truth {
     const truth = new Truth(new LogStory(this.#world, this.#trace, this.#beliefs), this.#counters);
-    if (cluster === undefined) return truth;
-    const reader = cluster.table.beginSnapshot();
-    const writer = truth.table.beginRestore();
-    for (let chunk = reader.next(); chunk !== undefined; chunk = reader.next()) writer.write(chunk);
-    writer.finish();
-    return truth;
+    return cluster === undefined ? truth : truthOf(cluster, truth);
   }
 
   #judged(judge: () => void): void {

@@ -1,0 +1,65 @@
+import { Chance } from '@lockd/raft/testing';
+import { clientUrlOf } from 'lockd/service';
+import type { Print, SimulationRequest, SimulationResult } from '../../simulation.ts';
+import { limited, restlessParts } from '../../world/calm.ts';
+import { type Run, type RunParts, runOnce } from '../../world/run.ts';
+import { drawServiceProfile, SERVICE_CALM, type ServiceProfile } from '../profile.ts';
+import { OPERATOR_MISTAKE } from './fault.ts';
+import { HolderClient } from './holder-client.ts';
+import type { Machine } from './machine.ts';
+import { MISTAKES } from './mistakes.ts';
+import { MEMBERS, Site } from './site.ts';
+
+const MISTAKES_PER_RUN = 3;
+
+/**
+ * Runs three machines whose operator makes mistakes, and repairs each by the documented remedies. One client knows all
+ * endpoints. Each of the others knows one, as behind a load balancer.
+ */
+export function simulateMistakes(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
+  const { seed } = request;
+  const drawn = drawServiceProfile(seed, [], MEMBERS.length);
+  const usual = { ...drawn, clients: MEMBERS.length + 1, spares: 0, isMixed: false, isUpgrade: false, smallBounds: [] };
+  const profile = limited(usual, SERVICE_CALM, request);
+  const restless = restlessParts(profile, SERVICE_CALM);
+  return runOnce(request, print, { ...profile, restless }, (parts) => runOf(seed, parts, profile));
+}
+
+function runOf(seed: number, parts: RunParts, profile: ServiceProfile): Run {
+  const { world, trace, counters } = parts;
+  const chance = Chance.of(seed, 'mistakes');
+  const site = new Site(parts, profile, chance.split('site'));
+  const { internet, history, machines } = site;
+  const all = MEMBERS.map(clientUrlOf);
+  const clients = [all, ...all.map((endpoint) => [endpoint])].map(
+    (endpoints, position) =>
+      new HolderClient(`c${position + 1}`, {
+        seed,
+        world,
+        counters,
+        internet,
+        history,
+        endpoints,
+        ttlMs: profile.ttlMs,
+      }),
+  );
+  return {
+    strikes: [],
+    async chaos() {
+      for (const machine of machines) site.start(machine, chance.below(200_000));
+      for (const client of clients) client.start();
+      for (const [name, mistake] of chance.sample(Object.entries(MISTAKES), MISTAKES_PER_RUN)) {
+        await site.repair();
+        trace.event(world.nowUs, 'operator', name, undefined, 0);
+        await mistake(site, chance.sample(machines, machines.length) as [Machine, Machine, Machine], chance);
+        counters.add(`fault: ${OPERATOR_MISTAKE}`);
+        counters.add(`mistake: ${name}`);
+      }
+    },
+    conclude: () => site.repair(),
+    abandon() {
+      for (const client of clients) client.finish();
+      site.leave();
+    },
+  };
+}
