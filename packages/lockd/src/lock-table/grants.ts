@@ -509,6 +509,9 @@ function becomeGhost(
   remains.grantedStep = part.extra?.grantedStep ?? 0;
   remains.countedStep = state.steps;
   remains.believer = believer;
+  // Keep who forced a release, and why. Other metadata would only cost memory.
+  const metadata = part.extra?.metadata ?? [];
+  if (state.level >= 3 && metadata.some((text, at) => at % 2 === 0 && text === 'by')) remains.metadata = metadata;
   if (handles !== undefined) remains.holding = handles;
   part.disown();
   part.extra = remains;

@@ -9,6 +9,7 @@
  * | | | a grant leaves reservations only once its owner has confirmed it |
  * | 3 | 0.3 | the longest session TTL ever granted; exact deadlock checks; a shared request inside a shared hold bypasses the queue |
  * | | | every `steal` notice ends on time; a completion answers the waiters of its key; latch queues have names of their own |
+ * | | | a reservation keeps metadata that has the key `by` |
  *
  * The level is also the data format of the log (`ENTRY_KIND.format` in @lockd/raft). A directory is marked with it before the first byte is
  * written that lower levels cannot read.

@@ -3,7 +3,10 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { main } from '../../src/cli/main.ts';
 import { release } from '../../src/cli/release.ts';
 import { Settings } from '../../src/cli/settings.ts';
+import { explain } from '../../src/cli/why.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
 import { TestNodes } from '../support/nodes.ts';
+import { until } from '../support/until.ts';
 
 let cluster: TestNodes | undefined;
 const clients: LockClient[] = [];
@@ -40,6 +43,20 @@ test('a lock that is taken away is told to its holders, and given to the next on
   const kept = await holder.acquire('archive');
   expect(await release('archive', new Settings({ endpoints: clientUrl, force: true, break: '168h' }, {}))).toBe(0);
   expect(kept.held).toBe(false);
+});
+
+test('why names the break of a forced release and who ordered it, and does not offer to end it', async () => {
+  cluster = await TestNodes.start(1);
+  const leader = await cluster.leader();
+  const { clientUrl } = leader;
+  await until('the latest level', () => leader.status().level === LATEST_LEVEL);
+  const client = await connect({ endpoints: [clientUrl] });
+  clients.push(client);
+  await client.acquire('payroll');
+  await release('payroll', new Settings({ endpoints: clientUrl, force: true, break: '1h', reason: 'hangs' }, {}));
+  const [sentence] = explain([await client.inspect('payroll')], 0);
+  expect(sentence).toMatch(/break after a forced release \(by=.+@.+, reason=hangs\), with 70 min left\. Wait/);
+  expect(sentence).not.toMatch(/minHold|--force/);
 });
 
 test('a name that is only reserved is free again', async () => {
