@@ -49,6 +49,7 @@ function describe(dataDir: string, verdict: Awaited<ReturnType<typeof verifyDire
         `  term ${verdict.term}, log to index ${verdict.lastIndex}, snapshot at ${verdict.snapshotIndex}, ${verdict.entries} entries after it`,
         `  ${verdict.files} files, ${(verdict.byteLength / 1_048_576).toFixed(1)} MiB`,
         ...verdict.leftovers.map((name) => `  left over, removed at the next start: ${name}`),
+        ...(verdict.quarantine === undefined ? [] : [`Quarantined, so no node serves with it: ${verdict.quarantine}.`]),
         'A directory rolled back to an older copy looks whole too: at its next start the leader brings it up to date.',
       ];
     case 'damaged':

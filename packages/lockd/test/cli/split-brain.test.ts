@@ -112,6 +112,8 @@ describe('split-brain protection, as built', { timeout: 90_000 }, () => {
     const client = await connect({ endpoints });
     expect((await client.acquire('a')).held).toBe(true);
     await client.close();
+    await stopAll();
+    expect((await lockd('verify', '--data-dir', at('recovered-n1'))).stdout).toContain('Quarantined');
   });
 
   test('status and member promote warn once a quorum needs no initial member', async () => {

@@ -5,7 +5,7 @@ import { FIRST_FORMAT } from '../core/format-entry.ts';
 import type { LogIndex, Term } from '../core/ids.ts';
 import { openUsed } from '../node/stopped-node.ts';
 import { LevelDisk } from './level-disk.ts';
-import { isLeftover } from './recovery.ts';
+import { isLeftover, readQuarantine } from './recovery.ts';
 import { StorageError } from './storage-error.ts';
 
 /** What a data directory holds, or why it must not be used. */
@@ -28,6 +28,8 @@ export type Verdict =
       readonly byteLength: number;
       /** Names of files that an interrupted write has left. The next start removes them. */
       readonly leftovers: readonly string[];
+      /** Why no node serves with this directory. Undefined unless it is quarantined. */
+      readonly quarantine: string | undefined;
     }
   | { readonly type: 'damaged'; readonly reason: string }
   /** The directory cannot be judged now: it is in use, a later version wrote it, or the device does not answer. */
@@ -60,6 +62,7 @@ export async function verifyDirectory(directory: string, latestFormat: number = 
       files: files.length,
       byteLength: files.reduce((sum, file) => sum + file.byteLength, 0),
       leftovers: files.map((file) => file.name).filter((name) => isLeftover(name, snapshot)),
+      quarantine: (await readQuarantine(disk))?.reason,
     };
   } catch (error) {
     if (!(error instanceof StorageError)) throw error;
