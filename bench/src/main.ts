@@ -4,6 +4,7 @@ import { count, names, positiveNumber, wholeNumber, wholeNumbers } from './cli-o
 import { type CompareOptions, compare } from './compare.ts';
 import { type CommonOptions, runReport } from './run-report.ts';
 import type { Timing } from './scenarios/context.ts';
+import { type LimitsOptions, runLimits } from './scenarios/limits.ts';
 import { type MicroScenarioOptions, runMicroScenario } from './scenarios/micro.ts';
 import { runStability, type StabilityOptions } from './scenarios/stability.ts';
 import { runW4 } from './scenarios/w4-held-locks.ts';
@@ -248,6 +249,14 @@ withCommon(program.command('stability'))
   .option('--nodes <n>', 'nodes of the cluster', wholeNumber, 3)
   .action(async (options: CommonOptions & Omit<StabilityOptions, 'garbageMbPerSecond'> & { garbage: number }) => {
     await runReport(options, (context) => runStability(context, { ...options, garbageMbPerSecond: options.garbage }));
+  });
+
+withCommon(program.command('limits'))
+  .description('each limit of docs/limits.md up to its maximum or the memory refusal: longest turn, heap, restart')
+  .option('--heap <mib>', 'heap of the node (--max-old-space-size)', wholeNumber, 1024)
+  .option('--only <list>', 'limits whose name contains one of these texts', (text: string) => text.split(','))
+  .action(async (options: CommonOptions & LimitsOptions) => {
+    await runReport(options, (context) => runLimits(context, options));
   });
 
 withCommon(program.command('micro'))

@@ -81,7 +81,7 @@ export class RawSessions {
   }
 }
 
-class RawConnection {
+export class RawConnection {
   readonly sessions: number[] = [];
   readonly #socket: WebSocket;
   #onMessage: (message: RawMessage) => void = () => undefined;
@@ -95,7 +95,7 @@ class RawConnection {
       socket.once('error', reject);
     });
     const connection = new RawConnection(socket);
-    connection.welcome = await connection.#exchange<Welcome>(
+    connection.welcome = await connection.exchange<Welcome>(
       [['hello', { version: PROTOCOL_VERSION, client: 'lockd bench' }]],
       (message, done) => {
         if (message[0] === 'welcome') done(message[1] as Welcome);
@@ -127,7 +127,7 @@ class RawConnection {
       null,
     ]);
     let answers = 0;
-    return this.#exchange(requests, (message, done) => {
+    return this.exchange(requests, (message, done) => {
       if (message[0] === 'opened') this.sessions.push(message[2] as number);
       else if (message[0] === 'error') failures.push(`${String(message[3])} ${String(message[4])}`);
       else return;
@@ -139,7 +139,7 @@ class RawConnection {
   renewAll(): Promise<number> {
     const stamp = ++this.#stamp;
     let answers = 0;
-    return this.#exchange(
+    return this.exchange(
       this.sessions.map((session) => ['renew', session, stamp]),
       (message, done) => {
         if (message[0] === 'session-ended') this.#fail(new Error('session ended'));
@@ -153,7 +153,8 @@ class RawConnection {
     this.#socket.close();
   }
 
-  #exchange<Result>(
+  /** Sends one frame, and passes every incoming message to `take` until it calls `done`. */
+  exchange<Result>(
     messages: readonly (readonly unknown[])[],
     take: (message: RawMessage, done: (result: Result) => void) => void,
   ): Promise<Result> {

@@ -21,6 +21,8 @@ export interface LockdOptions {
   readonly restart?: boolean;
   /** Lets `readNodeMemory` read the nodes' memory. It costs nothing before the first call. Default false. */
   readonly probe?: boolean;
+  /** Lets `readLongestTurnMs` read how long the nodes block. Default false. */
+  readonly timesTurns?: boolean;
   /**
    * Megabytes of short-lived objects that the probe makes in each node every second, to keep the garbage collector
    * busy. Default 0.
@@ -81,10 +83,12 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
   const dataDirectory = options.again?.dataDirectory ?? join(directory, 'data');
   const firstPort = options.again?.firstPort ?? (await findFreePorts(options.nodes * 2));
   const begun = performance.now();
+  const hasProbe = options.probe === true || options.garbageMbPerSecond !== undefined;
   // `lockd cluster` passes its own flags for `node` on to its nodes. NODE_OPTIONS would not allow --cpu-prof.
   const nodeFlags = [
     ...(options.nodeOptions?.split(' ') ?? []),
-    ...(options.probe === true || options.garbageMbPerSecond !== undefined ? [nodeFlagForProbe()] : []),
+    ...(hasProbe ? [nodeFlagForProbe('node-probe-process')] : []),
+    ...(options.timesTurns === true ? [nodeFlagForProbe('turn-timer-process')] : []),
   ];
   const child = startChild(
     process.execPath,

@@ -44,7 +44,7 @@ function ask(endpoint: string): Promise<void> {
   });
 }
 
-async function metricOf(endpoint: string, name: string): Promise<number> {
+export async function metricOf(endpoint: string, name: string): Promise<number> {
   const response = await fetch(new URL('/metrics', endpoint.replace(/^ws/, 'http')));
   const match = new RegExp(`^lockd_${name} (\\S+)$`, 'm').exec(await response.text());
   if (match === null) throw new Error(`no metric lockd_${name} at ${endpoint}`);

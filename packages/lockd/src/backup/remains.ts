@@ -65,6 +65,7 @@ function reservationOf(state: TableState, holder: LockRequest): LockRequest | un
   if (pending === 0) return undefined;
   const { slot, moreSlots, count, limit, askedAt, minHoldMs } = extra;
   const remains = Object.assign(new RequestExtra(), { slot, moreSlots, count, limit, askedAt, minHoldMs });
+  if (holder.isGhost) remains.metadata = extra.metadata;
   remains.lockDelayMs = delayMs;
   remains.grantedStep = state.steps;
   remains.countedStep = state.steps;

@@ -17,7 +17,8 @@ import type { Clock } from '../clock.ts';
 import type { FrameSocket } from '../frame-socket.ts';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import { Renewals } from '../leases/renewals.ts';
-import { type Command, MODE, OP, type Options } from '../lock-table/command.ts';
+import { type Command, MODE, OP, type OpenCommand, type Options } from '../lock-table/command.ts';
+import { commandBytes } from '../lock-table/footprint.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Logger } from '../log.ts';
 import type { AppPayload, GatewayPayload } from '../peers/app-payload.ts';
@@ -30,6 +31,7 @@ import { Connection, type ConnectionEvents } from './connection.ts';
 import type { ClientTokens } from './credentials.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import type { LocalSession } from './local-session.ts';
+import { MemoryGuard } from './memory-guard.ts';
 import { type OperatorRequests, Queries, type StatusSource } from './queries.ts';
 import { Reads } from './reads.ts';
 import { RefusalLog } from './refusal-log.ts';
@@ -60,6 +62,8 @@ export interface GatewayDependencies {
   /** Tokens that clients must show. Undefined if they need none. */
   readonly clientTokens: ClientTokens | undefined;
   readonly table: LockTable;
+  /** Returns the bytes that a member, this node included, has for the lock table. Undefined if that is not known now. */
+  readonly tableBudgetOf: (member: NodeId) => number | undefined;
   readonly leases: LeaseManager;
   readonly turns: Pick<TurnSchedule, 'wake' | 'wakeToSend'>;
   readonly driver: {
@@ -105,6 +109,7 @@ export class Gateway {
   /** The lock table reports here what happens to sessions. Only those connected to this node matter. */
   readonly sessions: Sessions;
   readonly route: CommandRoute;
+  readonly memory: MemoryGuard;
   readonly #dependencies: GatewayDependencies;
   readonly #reads: Reads;
   readonly #renewals: Renewals;
@@ -133,9 +138,12 @@ export class Gateway {
       mayGather: dependencies.mayGather,
       onMayBeLost: () => this.sessions.tellWhatMayBeLost(),
     });
+    this.memory = new MemoryGuard({ self, clock, table, log: dependencies.log, budgetOf: dependencies.tableBudgetOf });
+    this.memory.update(driver.status());
     this.sessions = new Sessions({
       table,
       route: this.route,
+      refusalOf: (connection, command) => this.#openRefusal(connection, command),
       lowestTtlMs: Math.max(LIMITS.minTtlMs, 4 * electionTimeoutMs),
     });
     this.#reads = new Reads({ ...common, table, patienceMs: electionTimeoutMs * 2 });
@@ -216,6 +224,7 @@ export class Gateway {
 
   onStatus(status: RaftStatus): void {
     this.route.onStatus(status);
+    this.memory.update(status);
     this.#reads.onStatus(status);
     this.#renewals.onStatus(status);
     this.#cluster.update(status, this.route.leader);
@@ -237,6 +246,7 @@ export class Gateway {
   /** Called in a turn after its entries are applied. Sends each client its answers, in one frame. */
   answer(): void {
     this.route.onTurnEnd();
+    this.memory.onApplied();
     this.#renewals.onTurnEnd();
     this.#reads.onApplied(this.#dependencies.table.index);
     if (this.#queries.answerSome()) this.#dependencies.turns.wake();
@@ -258,6 +268,7 @@ export class Gateway {
 
   onPeerUp(): void {
     this.route.onPeerUp();
+    this.memory.update(this.#dependencies.driver.status());
     // Messages that were on their way to the leader when the link closed are lost.
     if (this.route.leader !== undefined) this.sessions.leaderKnown();
     this.#reads.onPeerUp();
@@ -338,8 +349,9 @@ export class Gateway {
       this.counters.requests += messages.length;
     }
     const startMs = clock.nowMs();
+    let wasSlow = false;
     for (let position = from; position < messages.length; position++) {
-      if (position % MESSAGES_A_LOOK === 0 && clock.nowMs() - startMs > GATEWAY_LIMITS.maxFrameMs) {
+      if ((wasSlow || position % MESSAGES_A_LOOK === 0) && clock.nowMs() - startMs > GATEWAY_LIMITS.maxFrameMs) {
         connection.putOff(messages, position);
         clock.endOfTurn(() => connection.goOn());
         return;
@@ -353,6 +365,8 @@ export class Gateway {
       } else {
         this.#onMessage(connection, message);
       }
+      // These can take milliseconds each.
+      wasSlow = message[0] === 'ask' || message[0] === 'acquire-all';
       // The message may have closed the connection.
       if (isClosed(connection)) return;
     }
@@ -368,7 +382,7 @@ export class Gateway {
         this.#onRenew(connection, message[1], message[2]);
         break;
       case 'open':
-        this.#onOpen(connection, message);
+        this.sessions.open(connection, message);
         break;
       case 'attach':
         this.sessions.attach(connection, message[1], message[2], message[3], message[4]);
@@ -455,14 +469,15 @@ export class Gateway {
       this.sessions.attach(connection, 0, session, nonce, epoch);
   }
 
-  #onOpen(connection: Connection, message: Extract<ClientMessage, readonly ['open', ...unknown[]]>): void {
+  /** Returns why a session cannot be opened now, or undefined. */
+  #openRefusal(connection: Connection, command: OpenCommand): string | undefined {
+    const { driver, table } = this.#dependencies;
     // A leader whose disk is nearly full proposes nothing. Tell the client why, instead of letting it wait.
-    if (this.#dependencies.driver.condition() === 'disk-full' && this.route.isHeldUp) {
-      const text = 'the leader has too little space on its disk';
-      connection.sendError(0, message[1], 'LOCKD_OVERLOADED', text, 'not-applied', true);
-      return;
-    }
-    this.sessions.open(connection, message);
+    if (driver.condition() === 'disk-full' && this.route.isHeldUp) return 'the leader has too little space on its disk';
+    if (table.hasSessionWith(command[1])) return undefined;
+    const problem = this.#memoryRefusal(connection, command, commandBytes(command) + this.sessions.openingBytes);
+    if (problem !== undefined) this.counters.refusedOverloaded++;
+    return problem;
   }
 
   #onOperation(connection: Connection, message: OperationMessage): void {
@@ -485,7 +500,8 @@ export class Gateway {
       connection.sendError(message[1], seq, command.code, command.message, 'not-applied', false);
       return;
     }
-    const problem = this.#refusal(session, seq, command);
+    const bytes = commandBytes(command);
+    const problem = this.#refusal(session, seq, command) ?? this.#memoryRefusal(connection, command, bytes);
     // An operation that was sent before may have taken effect. Let it in, so that it gets its answer.
     if (problem !== undefined && seq > session.sentSeq && session.mayRefuse(seq)) {
       this.counters.refusedOverloaded++;
@@ -496,11 +512,12 @@ export class Gateway {
       this.#onForce(connection, message[1], command[5], message[7].metadata);
     if (message[0] === 'unreserve' && seq > session.sentSeq) this.#audit.unreserved(message[4], connection.caller);
     session.noteSent(seq);
+    if (bytes > 0) this.memory.notePending(session, seq, bytes);
     this.route.add(command, session, seq);
   }
 
   #onForce({ caller }: Connection, session: number, name: string, statement: Statement = {}): void {
-    const holder = this.#dependencies.table.inspect(name)?.holders[0];
+    const holder = this.#dependencies.table.firstHolder(name);
     if (holder !== undefined && holder.session !== session) this.#audit.tookByForce(name, holder, caller, statement);
   }
 
@@ -534,6 +551,17 @@ export class Gateway {
     return isBeyond && session.sentSeq - session.answeredSeq > LIMITS.window
       ? 'too many operations without an answer'
       : undefined;
+  }
+
+  /** Returns why the table has no room for a command that adds `bytes`, or undefined. */
+  #memoryRefusal(connection: Connection, command: Command, bytes: number): string | undefined {
+    if (bytes === 0 || this.memory.hasRoomFor(bytes, false)) return undefined;
+    const isForcedRelease =
+      command[0] === OP.acquire &&
+      command[8]?.[8] === 1 &&
+      this.#dependencies.table.firstHolder(command[5]) !== undefined;
+    const mayUseReserve = isForcedRelease || connection.caller.client === COMMAND_CLIENT;
+    return mayUseReserve && this.memory.hasRoomFor(bytes, true) ? undefined : this.memory.refusal();
   }
 
   #onRenew(connection: Connection, id: number, stamp: number): void {

@@ -109,13 +109,22 @@ export class PendingOpen implements CommandOwner {
   readonly id: number;
   readonly nonce: string;
   readonly connection: Connection;
+  /** Estimated size of the session in the table. */
+  readonly bytes: number;
   isStale = false;
   readonly #onGivenUp: (open: PendingOpen) => void;
 
-  constructor(id: number, nonce: string, connection: Connection, onGivenUp: (open: PendingOpen) => void) {
+  constructor(
+    id: number,
+    nonce: string,
+    connection: Connection,
+    bytes: number,
+    onGivenUp: (open: PendingOpen) => void,
+  ) {
     this.id = id;
     this.nonce = nonce;
     this.connection = connection;
+    this.bytes = bytes;
     this.#onGivenUp = onGivenUp;
   }
 

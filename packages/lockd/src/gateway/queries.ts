@@ -16,6 +16,10 @@ import { GATEWAY_LIMITS } from './limits.ts';
 import { NO_LEADER } from './local-session.ts';
 import type { Reads } from './reads.ts';
 
+/** Costs in rows: of the search for what one holder waits for, and of holders that are skipped. */
+const ROWS_OF_WAITS = 100;
+const WALKED_PER_ROW = 100;
+
 export type ReadMessage = Extract<ClientMessage, readonly ['inspect' | 'list', ...unknown[]]>;
 
 export interface QueryDependencies {
@@ -121,7 +125,10 @@ export class Queries {
     if (message[0] === 'inspect') {
       const info = table.inspect(lookedFor(message[2]), clock.wallMs()) ?? nothingOn(message[2], table.index);
       connection.send(['result', message[1], info]);
-      return 1 + info.holders.length + info.waiters.length;
+      // To find what it shows, `inspect` may walk past all holders and reservations.
+      const walked = info.reservationCount === undefined ? 0 : info.holderCount + info.reservationCount;
+      const waits = info.holders.filter(({ waitsFor }) => waitsFor !== undefined).length * ROWS_OF_WAITS;
+      return 1 + info.holders.length + info.waiters.length + waits + Math.floor(walked / WALKED_PER_ROW);
     }
     const [, id, prefix, limit, after] = message;
     this.#listing ??= table.list(

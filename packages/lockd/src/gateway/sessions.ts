@@ -1,7 +1,9 @@
 import type { ClientMessage, EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
 import { LIMITS } from '@lockd/client/protocol';
-import { OP } from '../lock-table/command.ts';
+import { OP, type OpenCommand } from '../lock-table/command.ts';
+import { commandBytes } from '../lock-table/footprint.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import { ShardedMap } from '../lock-table/sharded-map.ts';
 import type { CommandRoute } from './command-route.ts';
 import type { Connection } from './connection.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
@@ -21,6 +23,8 @@ interface Closed {
 export interface SessionsDependencies {
   readonly table: LockTable;
   readonly route: CommandRoute;
+  /** Returns why the session cannot be opened now, or undefined. The client tries again later. */
+  readonly refusalOf: (connection: Connection, command: OpenCommand) => string | undefined;
   /** Shorter TTLs are raised to this one, because a session must outlive an election. */
   readonly lowestTtlMs: number;
 }
@@ -36,7 +40,7 @@ export interface SessionsDependencies {
 export class Sessions {
   readonly #dependencies: SessionsDependencies;
   /** Sessions that are attached here, by id. */
-  readonly #attached = new Map<number, LocalSession>();
+  readonly #attached = new ShardedMap<number, LocalSession>();
   /** Attaches without an answer, in order, by session. */
   readonly #attaching = new Map<number, LocalSession[]>();
   readonly #opening = new Map<string, PendingOpen>();
@@ -50,6 +54,8 @@ export class Sessions {
   readonly #owner: LocalSessionOwner;
   /** Sessions told to attach again so far. */
   reattachesPushed = 0;
+  /** Estimated bytes that the unanswered opens will add to the table. */
+  openingBytes = 0;
 
   constructor(dependencies: SessionsDependencies) {
     this.#dependencies = dependencies;
@@ -92,14 +98,20 @@ export class Sessions {
       connection.sendError(0, id, command.code, command.message, 'not-applied', false);
       return;
     }
+    const problem = this.#dependencies.refusalOf(connection, command as OpenCommand);
+    if (problem !== undefined) {
+      connection.sendError(0, id, 'LOCKD_OVERLOADED', problem, 'not-applied', true);
+      return;
+    }
     // Use the nonce as the table will report it, with lone surrogates escaped.
     const nonce = command[1] as string;
     // If another connection opens with the same nonce, the client has moved there.
     this.#forgetOpening(nonce);
-    const pending = new PendingOpen(id, nonce, connection, (open) => {
+    const pending = new PendingOpen(id, nonce, connection, commandBytes(command), (open) => {
       if (this.#opening.get(open.nonce) === open) this.#forgetOpening(open.nonce);
     });
     this.#opening.set(nonce, pending);
+    this.openingBytes += pending.bytes;
     connection.opening = [...connection.opening, pending];
     connection.requestCount++;
     this.#dependencies.route.add(command, pending, 0);
@@ -318,6 +330,7 @@ export class Sessions {
     const pending = this.#opening.get(nonce);
     if (pending === undefined) return undefined;
     this.#opening.delete(nonce);
+    this.openingBytes -= pending.bytes;
     const { connection } = pending;
     connection.opening = connection.opening.filter((other) => other !== pending);
     connection.requestCount--;

@@ -5,6 +5,8 @@ export interface Timed {
 
 /** `cleanUp` does nothing if fewer entries than this have ended early. */
 const ENDED_KEPT = 1000;
+/** Entries that one call of `cleanUp` checks. This takes up to about 10 ms. */
+const CHECKED_AT_ONCE = 20_000;
 
 /**
  * Binary min-heap by `dueMs`. Adding an entry and taking the first one are O(log n). Entries that end early stay until
@@ -12,30 +14,31 @@ const ENDED_KEPT = 1000;
  */
 export class DeadlineHeap<Entry extends Timed> {
   #entries: Entry[] = [];
+  /** A second heap, of the entries that `cleanUp` has yet to check. */
+  #unchecked: Entry[] = [];
   /** Estimated number of entries that have ended early and are still in the heap. */
   #endedCount = 0;
 
   get size(): number {
-    return this.#entries.length;
+    return this.#entries.length + this.#unchecked.length;
   }
 
   get first(): Entry | undefined {
-    return this.#entries[0];
+    return this.#earlier[0];
   }
 
   add(entry: Entry): void {
     this.#entries.push(entry);
-    this.#up(this.#entries.length - 1);
+    siftUp(this.#entries);
   }
 
   takeFirst(): Entry | undefined {
-    const entries = this.#entries;
+    const entries = this.#earlier;
     const first = entries[0];
     const last = entries.pop();
-    if (first === undefined || last === undefined) return undefined;
-    if (entries.length > 0) {
+    if (last !== undefined && entries.length > 0) {
       entries[0] = last;
-      this.#down(0);
+      siftDown(entries);
     }
     return first;
   }
@@ -45,46 +48,58 @@ export class DeadlineHeap<Entry extends Timed> {
     this.#endedCount++;
   }
 
-  /** Drops the entries for which `isKept` returns false, as soon as they may be half of all. O(1) amortized. */
+  /** Drops the entries for which `isKept` returns false, as soon as they may be half of all. A large heap takes several calls. */
   cleanUp(isKept: (entry: Entry) => boolean): void {
-    if (this.#endedCount <= ENDED_KEPT || this.#endedCount * 2 <= this.#entries.length) return;
-    this.#endedCount = 0;
-    this.#entries = this.#entries.filter(isKept);
-    for (let position = (this.#entries.length >> 1) - 1; position >= 0; position--) this.#down(position);
+    if (this.#unchecked.length === 0) {
+      if (this.#endedCount <= ENDED_KEPT || this.#endedCount * 2 <= this.#entries.length) return;
+      this.#endedCount = 0;
+      this.#unchecked = this.#entries;
+      this.#entries = [];
+    }
+    // A heap without its last entries is still a heap.
+    for (const entry of this.#unchecked.splice(-CHECKED_AT_ONCE)) if (isKept(entry)) this.add(entry);
   }
 
   clear(): void {
     this.#entries = [];
+    this.#unchecked = [];
     this.#endedCount = 0;
   }
 
-  #up(from: number): void {
-    const entries = this.#entries;
-    const entry = entries[from] as Entry;
-    let position = from;
-    while (position > 0) {
-      const above = (position - 1) >> 1;
-      const parent = entries[above] as Entry;
-      if (parent.dueMs <= entry.dueMs) break;
-      entries[position] = parent;
-      position = above;
-    }
-    entries[position] = entry;
+  /** The heap that has the first entry. */
+  get #earlier(): Entry[] {
+    if (this.#unchecked.length === 0) return this.#entries;
+    const checkedMs = this.#entries[0]?.dueMs ?? Number.POSITIVE_INFINITY;
+    return (this.#unchecked[0] as Entry).dueMs <= checkedMs ? this.#unchecked : this.#entries;
   }
+}
 
-  #down(from: number): void {
-    const entries = this.#entries;
-    const entry = entries[from] as Entry;
-    let position = from;
-    for (;;) {
-      let below = 2 * position + 1;
-      if (below >= entries.length) break;
-      if (below + 1 < entries.length && (entries[below + 1] as Entry).dueMs < (entries[below] as Entry).dueMs) below++;
-      const child = entries[below] as Entry;
-      if (child.dueMs >= entry.dueMs) break;
-      entries[position] = child;
-      position = below;
-    }
-    entries[position] = entry;
+/** Moves the last entry to its place. */
+function siftUp(entries: Timed[]): void {
+  let position = entries.length - 1;
+  const entry = entries[position] as Timed;
+  while (position > 0) {
+    const above = (position - 1) >> 1;
+    const parent = entries[above] as Timed;
+    if (parent.dueMs <= entry.dueMs) break;
+    entries[position] = parent;
+    position = above;
   }
+  entries[position] = entry;
+}
+
+/** Moves the first entry to its place. */
+function siftDown(entries: Timed[]): void {
+  let position = 0;
+  const entry = entries[position] as Timed;
+  for (;;) {
+    let below = 2 * position + 1;
+    if (below >= entries.length) break;
+    if (below + 1 < entries.length && (entries[below + 1] as Timed).dueMs < (entries[below] as Timed).dueMs) below++;
+    const child = entries[below] as Timed;
+    if (child.dueMs >= entry.dueMs) break;
+    entries[position] = child;
+    position = below;
+  }
+  entries[position] = entry;
 }

@@ -2,6 +2,7 @@ import { withGrace } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import { type Command, OP } from '../lock-table/command.ts';
 import { MINUTE_MS } from '../lock-table/completions.ts';
+import { ShardedMap } from '../lock-table/sharded-map.ts';
 import type { DeadlineKind } from '../lock-table/sink.ts';
 import { STEP_MS } from '../lock-table/steps.ts';
 import { DeadlineHeap } from './deadline-heap.ts';
@@ -53,7 +54,7 @@ export class LeaseManager {
   /** Set if this node leads and has applied the first entry of its own term. */
   #term: number | undefined;
   #isTransferring = false;
-  readonly #sessions: Map<number, SessionLease> = new Map();
+  #sessions = new ShardedMap<number, SessionLease>();
   /** Sessions for which a new leader has not started a deadline yet. */
   #unarmed: ReturnType<LeaseTable['sessions']> | undefined;
   /** Deadlines, other than those of sessions, that a new leader has not started yet. */
@@ -148,7 +149,7 @@ export class LeaseManager {
     this.#isTransferring = false;
     this.#unarmed = undefined;
     this.#unvisited = undefined;
-    this.#sessions.clear();
+    this.#sessions = new ShardedMap();
     for (const heap of this.#allHeaps) heap.clear();
     this.#renewals.clear();
     this.#freed = [];

@@ -1,4 +1,5 @@
 import { FIRST_LEVEL } from '../lock-table/levels.ts';
+import { isCount } from '../lock-table/shape.ts';
 
 /** What a node tells the others about its program. */
 export interface NodeVersion {
@@ -13,6 +14,8 @@ export interface NodeVersion {
    * level rises only when an operator asks for it.
    */
   readonly isEmbedded: boolean;
+  /** Bytes of its heap that the node has for the lock table. Absent before 0.3. */
+  readonly tableBudgetBytes?: number | undefined;
 }
 
 /** The version that is assumed for nodes that say nothing about their program. */
@@ -28,7 +31,9 @@ const SOFTWARE_LENGTH_MAX = 64;
 /** Reads the version in a hello. Returns FIRST_RELEASE if it is missing or invalid. */
 export function nodeVersionIn(value: unknown): NodeVersion {
   if (typeof value !== 'object' || value === null) return FIRST_RELEASE;
-  const { software, level, sinceMs, isEmbedded } = value as Partial<Record<keyof NodeVersion, unknown>>;
+  const { software, level, sinceMs, isEmbedded, tableBudgetBytes } = value as Partial<
+    Record<keyof NodeVersion, unknown>
+  >;
   const isKnown = Number.isSafeInteger(level) && (level as number) >= FIRST_LEVEL && Number.isFinite(sinceMs);
   if (!isKnown || typeof software !== 'string') return FIRST_RELEASE;
   return {
@@ -36,5 +41,6 @@ export function nodeVersionIn(value: unknown): NodeVersion {
     level: level as number,
     sinceMs: sinceMs as number,
     isEmbedded: isEmbedded === true,
+    ...(isCount(tableBudgetBytes) && tableBudgetBytes > 0 ? { tableBudgetBytes } : undefined),
   };
 }

@@ -2,6 +2,7 @@ import type { ErrorDetail, HolderInfo } from '@lockd/client/protocol';
 import { LIVE } from './answers.ts';
 import { MODE, type Options } from './command.ts';
 import { completionKey } from './completions.ts';
+import { requestBytes } from './footprint.ts';
 import { grant, grantDetail, indexWaiter, pump, settleDue } from './grants.ts';
 import { FLAG, LockRequest, limitOf, modeName, partsOf, RequestExtra } from './lock-request.ts';
 import { NameRecord } from './name-record.ts';
@@ -306,6 +307,7 @@ function reenterHold(state: TableState, session: Session, seq: number, held: Loc
     return;
   }
   state.touchRequest(root);
+  state.footprint.bytes -= requestBytes(root);
   root.extra ??= new RequestExtra();
   root.flags = (root.flags | FLAG.shared) & ~FLAG.unconfirmed;
   const extra = new RequestExtra();
@@ -317,6 +319,7 @@ function reenterHold(state: TableState, session: Session, seq: number, held: Loc
       root.extra.innerStep = state.steps;
     }
   }
+  state.footprint.bytes += requestBytes(root);
   const flags = (state.level >= 2 ? mode : held.mode) | FLAG.granted | FLAG.reentry;
   const request = new LockRequest(session, seq, held.record, flags, ++state.grantCount, 0, extra, state.freshStamp);
   request.token = held.token;

@@ -1,4 +1,5 @@
 import type { EndReason, ErrorCode, ErrorDetail } from '@lockd/client/protocol';
+import { BYTES, type Footprint, textBytes, textsBytes } from './footprint.ts';
 
 /**
  * Result of a session's operation. It is kept until the client has acknowledged it, so that a repeated operation gets the same answer. `live` stands for an
@@ -32,6 +33,22 @@ export function endedAnswer(reason: EndReason): Answer {
 
 const INITIAL_SLOTS = 8;
 
+/** A refusal can keep the metadata of a holder that is long gone. Most other answers are shared constants. */
+function answerBytes(answer: Answer | undefined): number {
+  if (answer?.type === 'done') return answer.value === null ? 0 : BYTES.result;
+  if (answer?.type !== 'refused') return 0;
+  const metadata = answer.detail?.holder?.metadata;
+  const metadataBytes = metadata === undefined ? 0 : textsBytes(Object.entries(metadata).flat(), BYTES.metadataEntry);
+  return (
+    BYTES.refusal + textBytes(answer.message) + metadataBytes + (answer.detail?.cycle?.length ?? 0) * BYTES.refusal
+  );
+}
+
+/** The initial slots are part of `sessionBytes`. */
+function ringBytes(length: number): number {
+  return BYTES.pointer * Math.max(0, length - INITIAL_SLOTS);
+}
+
 /**
  * Answers of one session to the operations in (acked, acked + window]. The ring grows with the unacknowledged operations. The caller must check the window,
  * because a huge `seq` would make a huge ring.
@@ -41,6 +58,11 @@ export class AnswerWindow {
   acked = 0;
   // Operation `seq` is at `seq % length`. Only operations in (acked, acked + length] are stored.
   #slots: (Answer | undefined)[] = [];
+  readonly #footprint: Footprint;
+
+  constructor(footprint: Footprint) {
+    this.#footprint = footprint;
+  }
 
   get(seq: number): Answer | undefined {
     if (seq <= this.acked || seq > this.acked + this.#slots.length) return undefined;
@@ -51,14 +73,21 @@ export class AnswerWindow {
   set(seq: number, answer: Answer): void {
     if (seq <= this.acked) return;
     if (seq > this.acked + this.#slots.length) this.#grow(seq);
-    this.#slots[seq % this.#slots.length] = answer;
+    this.#replace(seq % this.#slots.length, answer);
   }
 
   acknowledge(upTo: number): void {
     const length = this.#slots.length;
     const last = Math.min(upTo, this.acked + length);
-    for (let seq = this.acked + 1; seq <= last; seq++) this.#slots[seq % length] = undefined;
+    for (let seq = this.acked + 1; seq <= last; seq++) this.#replace(seq % length, undefined);
     this.acked = upTo;
+  }
+
+  /** Frees all answers. Call it when the session is deleted. */
+  clear(): void {
+    for (const answer of this.#slots) this.#footprint.bytes -= answerBytes(answer);
+    this.#footprint.bytes -= ringBytes(this.#slots.length);
+    this.#slots = [];
   }
 
   /** Visits the answers by ascending `seq`. */
@@ -72,6 +101,11 @@ export class AnswerWindow {
     }
   }
 
+  #replace(slot: number, answer: Answer | undefined): void {
+    this.#footprint.bytes += answerBytes(answer) - answerBytes(this.#slots[slot]);
+    this.#slots[slot] = answer;
+  }
+
   #grow(seq: number): void {
     let length = Math.max(INITIAL_SLOTS, this.#slots.length);
     while (seq > this.acked + length) length *= 2;
@@ -79,6 +113,7 @@ export class AnswerWindow {
     this.forEach((kept, answer) => {
       grown[kept % length] = answer;
     });
+    this.#footprint.bytes += ringBytes(length) - ringBytes(this.#slots.length);
     this.#slots = grown;
   }
 }

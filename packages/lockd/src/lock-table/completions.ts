@@ -1,3 +1,4 @@
+import { completionBytes } from './footprint.ts';
 import type { Completion, TableState } from './state.ts';
 
 /** Length of the minutes that leaders count in the log. */
@@ -13,9 +14,12 @@ export function completionKey(name: string, onceKey: string): string {
 export function complete(state: TableState, key: string, keepMs: number, keys?: Set<string>): Completion | undefined {
   const before = state.completions.get(key);
   if (before !== undefined) {
-    dropCompletion(state, before);
+    // The new record has the same size: a latch passes on its keys.
+    remove(state, before);
   } else if (state.completions.size >= state.limits.maxCompletions) {
     return undefined;
+  } else {
+    state.footprint.bytes += completionBytes({ key, keys });
   }
   const { index, minutes, freshStamp } = state;
   const completion: Completion = { key, keepMs, generation: index, minute: minutes, stamp: freshStamp, keys };
@@ -32,6 +36,11 @@ export function restMs(state: TableState, completion: Completion): number {
 }
 
 export function dropCompletion(state: TableState, completion: Completion): void {
+  state.footprint.bytes -= completionBytes(completion);
+  remove(state, completion);
+}
+
+function remove(state: TableState, completion: Completion): void {
   state.touchCompletion(completion);
   state.completions.delete(completion.key);
   state.sink.deadlineEnded('once', 0, 0, completion.key);

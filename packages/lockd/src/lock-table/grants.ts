@@ -2,6 +2,7 @@ import { type EndReason, type ErrorCode, type ErrorDetail, type GrantDetail, wit
 import { endedAnswer } from './answers.ts';
 import { MODE } from './command.ts';
 import { completionKey } from './completions.ts';
+import { requestBytes, reservationBytes } from './footprint.ts';
 import { shareIfEnough } from './hold-modes.ts';
 import { isOpenFor } from './latches.ts';
 import { LimitTally } from './limit-tally.ts';
@@ -64,12 +65,14 @@ export function pump(state: TableState, record: NameRecord): void {
     let waiter = state.firstListening(record);
     if (waiter === undefined) break;
     if (waiter.order < 0 && state.level >= 3) waiter = nextThief(waiter);
-    if (exceedsLimit(waiter)) {
+    const isRefused = exceedsLimit(waiter);
+    // From level 3 on `serve` refuses it, within the entry's budget.
+    if (isRefused && state.level < 3) {
       refuseWaiting(state, waiter);
       continue;
     }
     const victim = (waiter.flags & FLAG.steal) === 0 ? undefined : victimOf(waiter);
-    if (victim === undefined && !canGrant(state, waiter)) {
+    if (victim === undefined && !isRefused && !canGrant(state, waiter)) {
       waiter = overtaker(state, waiter);
       if (waiter === undefined) break;
     }
@@ -255,7 +258,8 @@ function hold(state: TableState, part: LockRequest): void {
 function isReallyShared(state: TableState, record: NameRecord): boolean {
   // Such grants exist only while work is left. Otherwise skip the loop: a name may have very many reservations.
   if (state.work.length === 0) return true;
-  for (let holder = record.firstHolding; holder !== undefined; holder = holder.next) {
+  // Search from the end: after the first grant of an entry, the last holder is a live one.
+  for (let holder = record.crowd?.tail; holder !== undefined; holder = holder.prev) {
     if (!holder.isGhost && !holder.session.isDead) return true;
   }
   return false;
@@ -411,6 +415,7 @@ export function releaseGrant(state: TableState, request: LockRequest): void {
 /** Registers a hold whose own handle is released while re-entries still share it. */
 export function addOrphan(state: TableState, request: LockRequest): void {
   state.orphans.add(request);
+  state.footprint.bytes += requestBytes(request);
   request.session.orphans ??= new Map();
   request.session.orphans.set(request.handle, request);
 }
@@ -440,6 +445,7 @@ export function endHold(
     if (reason !== undefined) state.sink.ended(session.id, handle, reason);
   } else {
     state.orphans.delete(request);
+    state.footprint.bytes -= requestBytes(request);
     session.orphans?.delete(handle);
   }
   const extra = request.extra;
@@ -498,6 +504,7 @@ function becomeGhost(
 ): void {
   const crowd = part.record.crowd;
   if (part.mode === MODE.shared && crowd !== undefined) crowd.sharedCount--;
+  if (crowd !== undefined) crowd.reservationCount++;
   const remains = new RequestExtra();
   remains.slot = part.extra?.slot ?? 0;
   remains.count = part.extra?.count ?? 1;
@@ -517,6 +524,7 @@ function becomeGhost(
   part.extra = remains;
   part.flags = (part.flags & (FLAG.mode | FLAG.granted | FLAG.minHoldPending | FLAG.delayPending)) | FLAG.ghost;
   state.reserved.set(part.order, part);
+  state.footprint.bytes += reservationBytes(part);
   if (believer > 0) addBelieved(state, part);
   if (delayMs > 0) {
     const generation = reserveGeneration(part.order, RESERVE.delay);
@@ -576,6 +584,7 @@ function forgetBelieved(state: TableState, request: LockRequest): void {
 /** Frees the name after the last reservation of `part` has ended. The caller has touched `part` and cleared its flags. */
 function dropGhost(state: TableState, part: LockRequest): void {
   state.reserved.delete(part.order);
+  state.footprint.bytes -= reservationBytes(part);
   if (part.mode === MODE.permit) freePermit(part);
   part.record.removeHolder(part);
   state.markDue(part.record);

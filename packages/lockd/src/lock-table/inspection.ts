@@ -1,9 +1,9 @@
 import type { HolderInfo, NameInfo, RequestState, ReservationInfo } from '@lockd/client/protocol';
-import { holderInfo, limitInUse, metadataOf, positionOf } from './acquire.ts';
+import { limitInUse, metadataOf } from './acquire.ts';
 import { grantDetail } from './grants.ts';
 import { LATCH_QUEUE_PREFIX } from './latches.ts';
-import { type LockRequest, modeName } from './lock-request.ts';
-import type { NameRecord } from './name-record.ts';
+import { type LockRequest, modeName, partsOf } from './lock-request.ts';
+import { type NameRecord, POSITIONS_COUNTED } from './name-record.ts';
 import { reservationInfo } from './reservation-info.ts';
 import type { TableState } from './state.ts';
 import { waitsOf } from './waits-of.ts';
@@ -15,6 +15,8 @@ const SHOWN_IN_LIST = 20;
 const RESERVATIONS_SHOWN = 20;
 /** Names that a list looks at in one step. That takes 2 ms, and a few more if many of them have to be sorted. */
 const LOOKS_A_STEP = 20_000;
+/** Most names of an acquire-all whose queues `requestState` reads. */
+const QUEUES_READ = 64;
 /** Most metadata in one answer: keys and values, in UTF-16 code units. Further holders and waiters are shown without theirs. */
 export const SHOWN_METADATA_LENGTH = 262_144;
 
@@ -36,6 +38,12 @@ export function inspectName(state: TableState, name: string, wallMs?: number): N
   const record = state.recordOf(name);
   const room = { metadata: SHOWN_METADATA_LENGTH, waits: WAITS_SHOWN, isList: false, wallMs };
   return record === undefined ? undefined : nameInfo(state, record, SHOWN, room);
+}
+
+export function firstHolderOf(state: TableState, name: string): HolderInfo | undefined {
+  const holder = state.recordOf(name)?.firstHolding;
+  const room = { metadata: SHOWN_METADATA_LENGTH, waits: 0, isList: true, wallMs: undefined };
+  return holder === undefined ? undefined : shownHolder(state, holder, room, true);
 }
 
 /**
@@ -96,11 +104,10 @@ export function byCodeUnits(a: string, b: string): number {
 
 function nameInfo(state: TableState, record: NameRecord, shown: number, room: Room): NameInfo {
   const holders = [];
-  let holderCount = 0;
-  for (let holder = record.firstHolding; holder !== undefined; holder = holder.next) {
-    if (holder.isGhost) continue;
-    holderCount++;
-    if (holders.length < shown) holders.push(shownHolder(state, holder, room, holders.length === 0));
+  const { holderCount } = record;
+  const shownCount = Math.min(holderCount, shown);
+  for (let holder = record.firstHolding; holder !== undefined && holders.length < shownCount; holder = holder.next) {
+    if (!holder.isGhost) holders.push(shownHolder(state, holder, room, holders.length === 0));
   }
   const limit = state.level < 2 ? record.limit || undefined : limitInUse(record);
   const waiters = [];
@@ -111,7 +118,7 @@ function nameInfo(state: TableState, record: NameRecord, shown: number, room: Ro
       handle,
       mode: modeName(waiter.mode),
       position: waiters.length + 1,
-      ...shownMetadata(waiter, metadataOf(waiter.extra?.metadata ?? []), room),
+      ...shownMetadata(waiter, room),
       ...(waiters.length === 0 || !room.isList ? shownSince(state, Math.abs(waiter.order), room) : {}),
     });
   }
@@ -148,11 +155,14 @@ function reservationsOn(
 }
 
 function shownHolder(state: TableState, holder: LockRequest, room: Room, isFirst: boolean): HolderInfo {
-  const { metadata: own = {}, ...info } = holderInfo(holder);
+  const { session, handle, token, mode } = holder;
   const waitsFor = room.waits-- > 0 ? waitsOf(holder) : [];
   return {
-    ...info,
-    ...shownMetadata(holder, own, room),
+    session: session.id,
+    handle,
+    token,
+    mode: modeName(mode),
+    ...shownMetadata(holder, room),
     ...(isFirst || !room.isList ? shownSince(state, holder.extra?.grantedAt || holder.token, room) : {}),
     ...((holder.extra?.count ?? 1) > 1 ? { permits: holder.extra?.count as number } : {}),
     ...(holder.session.isDetached && !room.isList ? { isDisconnected: true } : {}),
@@ -161,12 +171,10 @@ function shownHolder(state: TableState, holder: LockRequest, room: Room, isFirst
 }
 
 /** Joins the metadata of the session and of the request. If both have the same key, the request's value is shown. */
-function shownMetadata(
-  { session }: LockRequest,
-  own: Readonly<Record<string, string>>,
-  room: Room,
-): Pick<HolderInfo, 'metadata'> {
-  return withinRoom({ ...metadataOf(session.metadata), ...own }, room);
+function shownMetadata({ session, extra }: LockRequest, room: Room): Pick<HolderInfo, 'metadata'> {
+  const own = extra?.metadata ?? [];
+  if (room.metadata < 0 || session.metadata.length + own.length === 0) return {};
+  return withinRoom(metadataOf([...session.metadata, ...own]), room);
 }
 
 function withinRoom(metadata: Readonly<Record<string, string>>, room: Room): Pick<HolderInfo, 'metadata'> {
@@ -190,6 +198,19 @@ export function requestState(state: TableState, session: number, handle: number)
     const answer = owner.answers.get(handle);
     return [handle, 'ended', answer?.type === 'ended' ? answer.reason : 'unknown'];
   }
-  if (!request.isGranted) return [handle, 'waiting', positionOf(request)];
+  if (!request.isGranted) return [handle, 'waiting', estimatedPosition(request)];
   return [handle, 'granted', request.hold.token, grantDetail(request)];
+}
+
+/** Like `positionOf`, but one `ask` can name 1,000 waits for 1,000 names each. So the result for several names may be too low. */
+function estimatedPosition(request: LockRequest): number {
+  let position = 0;
+  let counted = 0;
+  for (const part of partsOf(request).slice(0, QUEUES_READ)) {
+    if (counted >= POSITIONS_COUNTED) break;
+    const own = part.record.positionOf(part);
+    position = Math.max(position, own);
+    counted += own;
+  }
+  return position;
 }

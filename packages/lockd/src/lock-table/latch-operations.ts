@@ -3,6 +3,7 @@ import { enqueue, hasRoomForNames, hasRoomForRequest, hasRoomToWait } from './ac
 import { LIVE } from './answers.ts';
 import { MODE, type Options } from './command.ts';
 import { complete } from './completions.ts';
+import { latchKeyBytes } from './footprint.ts';
 import { countedIn, latchKey, latchQueue } from './latches.ts';
 import { LockRequest, RequestExtra } from './lock-request.ts';
 import { NameRecord } from './name-record.ts';
@@ -33,6 +34,7 @@ export function countDown(
     return;
   }
   latch.keys.add(key);
+  state.footprint.bytes += latchKeyBytes(key);
   // Only this queue is due. Requests that wait for fewer keys have been answered, and those that wait for more are in other queues.
   // Requests from before level 3 are still in the queue of level 2.
   for (const level of state.level < 3 ? [2] : [2, 3]) {

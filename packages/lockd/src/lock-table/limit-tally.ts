@@ -1,20 +1,25 @@
-/** Counts the taken permits of a name by the limit that their requests gave. There are few different limits, so the smallest is found quickly. */
+/** Counts the taken permits of a name by the limit that their requests gave. */
 export class LimitTally {
   readonly #counts: Map<number, number> = new Map();
-  #smallest = Number.POSITIVE_INFINITY;
+  /** The keys of `#counts`, descending. */
+  #limits: number[] = [];
 
   /** Taken permits, of all limits together. */
   taken = 0;
 
   /** Infinity if no permit is taken. */
   get smallest(): number {
-    return this.#smallest;
+    return this.#limits.at(-1) ?? Number.POSITIVE_INFINITY;
   }
 
   add(limit: number, count: number): void {
     this.taken += count;
-    this.#counts.set(limit, (this.#counts.get(limit) ?? 0) + count);
-    this.#smallest = Math.min(this.#smallest, limit);
+    const before = this.#counts.get(limit);
+    this.#counts.set(limit, (before ?? 0) + count);
+    if (before !== undefined) return;
+    // A first `splice` would allocate room for 17 limits, and most semaphores have one.
+    if (this.#limits.length === 0) this.#limits = [limit];
+    else this.#limits.splice(this.#placeOf(limit), 0, limit);
   }
 
   remove(limit: number, count: number): void {
@@ -24,8 +29,7 @@ export class LimitTally {
       this.#counts.set(limit, left);
       return;
     }
-    this.#counts.delete(limit);
-    if (limit === this.#smallest) this.#smallest = Math.min(Number.POSITIVE_INFINITY, ...this.#counts.keys());
+    if (this.#counts.delete(limit)) this.#limits.splice(this.#placeOf(limit), 1);
   }
 
   /** Gives all taken permits this limit. */
@@ -33,6 +37,18 @@ export class LimitTally {
     if (this.taken === 0) return;
     this.#counts.clear();
     this.#counts.set(limit, this.taken);
-    this.#smallest = limit;
+    this.#limits = [limit];
+  }
+
+  /** Returns the number of larger limits. */
+  #placeOf(limit: number): number {
+    let low = 0;
+    let high = this.#limits.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((this.#limits[middle] as number) > limit) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   }
 }

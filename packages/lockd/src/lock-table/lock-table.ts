@@ -1,4 +1,4 @@
-import type { NameInfo, RequestState } from '@lockd/client/protocol';
+import type { HolderInfo, NameInfo, RequestState } from '@lockd/client/protocol';
 import { acquire, acquireAll } from './acquire.ts';
 import { type Command, decodeCommand, MODE, OP, type SessionCommand } from './command.ts';
 import { completionKey } from './completions.ts';
@@ -16,7 +16,7 @@ import {
 import { type Deadlock, searchDeadlocks } from './deadlock-search.ts';
 import { breakDeadlock } from './deadlocks.ts';
 import { settleDue } from './grants.ts';
-import { inspectName, listNames, requestState } from './inspection.ts';
+import { firstHolderOf, inspectName, listNames, requestState } from './inspection.ts';
 import { awaitLatch, countDown } from './latch-operations.ts';
 import { MAX_OVERTAKING_STEPS, TABLE_LIMITS, type TableLimits } from './limits.ts';
 import {
@@ -387,6 +387,21 @@ export class LockTable {
   /** Longest session TTL that the cluster ever granted. 0 below cluster level 3. */
   get longestTtlMs(): number {
     return this.#state.longestTtlMs;
+  }
+
+  /** Estimated heap bytes of the state: see footprint.ts. Takes constant time. */
+  get estimatedBytes(): number {
+    return this.#state.estimatedBytes;
+  }
+
+  /** Whether a live session has this nonce. An `open` with it adds nothing. */
+  hasSessionWith(nonce: string): boolean {
+    return this.#state.byNonce.has(nonce);
+  }
+
+  /** Returns the first holder of a name, or undefined. Much cheaper than `inspect`. */
+  firstHolder(name: string): HolderInfo | undefined {
+    return firstHolderOf(this.#state, name);
   }
 
   counters(): TableCounters {

@@ -4,7 +4,7 @@ import type { LockRequest } from './lock-request.ts';
 import { Slots } from './slots.ts';
 
 /** Places in a queue are counted up to this bound. A waiter further back learns only that it is behind so many. The last one always learns its place. */
-const POSITIONS_COUNTED = 1000;
+export const POSITIONS_COUNTED = 1000;
 
 /** Waiters for a name, in the order in which they will get it. */
 export class WaitQueue {
@@ -13,6 +13,8 @@ export class WaitQueue {
   count = 0;
   /** No waiter before this one listens. Undefined if none listens at all. So thousands of closed connections are skipped once, not at each release. */
   candidate: LockRequest | undefined = undefined;
+  /** `TableState.returnCount` when `candidate` was last searched from the head. */
+  searchedAt = 0;
 }
 
 /** Extra state of a name that several can hold at once. */
@@ -29,6 +31,7 @@ export class Crowd {
   candidate: LockRequest | undefined = undefined;
   /** Number of holders, reservations included. */
   count = 0;
+  reservationCount = 0;
   /** Number of shared grants without reservations. While there is one, the phase of shared grants is open. */
   sharedCount = 0;
   /** Fencing token of the phase of shared grants: index of the entry that opened it. */
@@ -64,18 +67,28 @@ export class NameRecord {
     return this.crowd === undefined ? 0 : this.crowd.limit;
   }
 
+  /** Number of holders without reservations. */
+  get holderCount(): number {
+    if (this.crowd !== undefined) return this.crowd.count - this.crowd.reservationCount;
+    return this.holder?.isGhost === false ? 1 : 0;
+  }
+
   get isEmpty(): boolean {
     return this.holder === undefined && this.queue === undefined;
   }
 
   /**
-   * The first waiter that can be granted anything. Waiters whose connection is closed are skipped, but keep their places. Pass false for `isCertain` if some
-   * skipped waiters listen again and may not have been visited yet (`TableState.returning`).
+   * The first waiter that can be granted anything. Waiters whose connection is closed are skipped, but keep their places. If some skipped waiters listen again and
+   * may not have been visited yet, pass `TableState.returnCount`: the queue is then searched from its head, once for each count.
    */
-  firstListening(isCertain: boolean): LockRequest | undefined {
+  firstListening(returnCount: number | undefined): LockRequest | undefined {
     const queue = this.queue;
     if (queue === undefined) return undefined;
-    let waiter = isCertain ? queue.candidate : queue.head;
+    let waiter = queue.candidate;
+    if (returnCount !== undefined && returnCount !== queue.searchedAt) {
+      waiter = queue.head;
+      queue.searchedAt = returnCount;
+    }
     while (waiter !== undefined && !waiter.session.isListening) waiter = waiter.next;
     queue.candidate = waiter;
     return waiter;
@@ -115,6 +128,7 @@ export class NameRecord {
       this.crowd.tail = this.holder;
       this.crowd.candidate = this.holder;
       this.crowd.count = this.holder === undefined ? 0 : 1;
+      this.crowd.reservationCount = this.holder?.isGhost === true ? 1 : 0;
     }
     return this.crowd;
   }
@@ -131,6 +145,7 @@ export class NameRecord {
     crowd.tail = request;
     crowd.candidate ??= request;
     crowd.count++;
+    if (request.isGhost) crowd.reservationCount++;
   }
 
   removeHolder(request: LockRequest): void {
@@ -147,6 +162,7 @@ export class NameRecord {
     request.prev = undefined;
     request.next = undefined;
     crowd.count--;
+    if (request.isGhost) crowd.reservationCount--;
     // A lock that nobody shares any more needs no `Crowd`.
     if (crowd.count === 0 && crowd.limit === 0) this.crowd = undefined;
   }

@@ -1,3 +1,4 @@
+import { type Footprint, requestBytes } from './footprint.ts';
 import type { LockRequest } from './lock-request.ts';
 import { RequestTable } from './request-table.ts';
 
@@ -16,13 +17,15 @@ export class RequestMap {
   #few: RequestTable<LockRequest> | undefined = new RequestTable();
   #pages: Map<number, RequestTable<LockRequest>> = NO_PAGES;
   readonly #pageHandles: number;
+  readonly #footprint: Footprint;
   #size = 0;
   #timedCount = 0;
   #highestPage = 0;
   #arePagesOrdered = true;
 
   /** Tests pass a small `pageHandles` to get pages sooner. */
-  constructor(pageHandles: number = PAGE_HANDLES) {
+  constructor(footprint: Footprint, pageHandles: number = PAGE_HANDLES) {
+    this.#footprint = footprint;
     this.#pageHandles = pageHandles;
   }
 
@@ -49,6 +52,7 @@ export class RequestMap {
       this.#addToPage(request);
     }
     this.#size++;
+    if (request.extra !== undefined) this.#footprint.bytes += requestBytes(request);
     if (isTimed(request)) this.#timedCount++;
   }
 
@@ -57,6 +61,7 @@ export class RequestMap {
     const page = this.#few ?? this.#pages.get(this.#pageOf(request.handle));
     if (page?.delete(request) !== true) return;
     this.#size--;
+    if (request.extra !== undefined) this.#footprint.bytes -= requestBytes(request);
     if (isTimed(request)) this.#timedCount--;
     if (page !== this.#few && page.size === 0) this.#pages.delete(this.#pageOf(request.handle));
   }

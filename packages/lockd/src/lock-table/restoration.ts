@@ -1,4 +1,5 @@
 import { MODE } from './command.ts';
+import { completionBytes, reservationBytes } from './footprint.ts';
 import { addBelieved, addOrphan, indexWaiter } from './grants.ts';
 import { LimitTally } from './limit-tally.ts';
 import type { TableLimits } from './limits.ts';
@@ -30,6 +31,8 @@ export class Restoration {
   /** Holds that re-entries share, by number of their grant. `#reentries` has those re-entries. */
   readonly #roots: Map<number, LockRequest> = new Map();
   readonly #reentries: { readonly request: LockRequest; readonly root: number }[] = [];
+  /** Reservations that wait for their former holder to let go. */
+  readonly #believed: LockRequest[] = [];
   readonly #nonces: (readonly [nonce: string, endedAt: number])[] = [];
   readonly #work: StateRecord[] = [];
   readonly #remaining: Generator<void, void, void> = this.#join();
@@ -84,6 +87,7 @@ export class Restoration {
         ];
         const keys = list === undefined ? undefined : new Set(list);
         state.completions.set(key, { key, keepMs, generation, minute, keys, stamp: 0 });
+        state.footprint.bytes += completionBytes({ key, keys });
         return;
       }
       case RECORD.nonce:
@@ -130,8 +134,7 @@ export class Restoration {
     for (const { record, requests } of this.#crowds.values()) yield* this.#line(record, requests);
     for (const { record, requests } of this.#waiters.values()) yield* this.#queue(record, requests);
     yield* this.#joinReentries();
-    const believed = [...state.reserved.values()].filter(({ extra }) => (extra?.believer ?? 0) > 0);
-    for (const reservation of believed.sort(byOrder)) yield addBelieved(state, reservation);
+    for (const reservation of this.#believed.sort(byOrder)) yield addBelieved(state, reservation);
     this.#nonces.sort((a, b) => a[1] - b[1]);
     for (const [nonce, endedAt] of this.#nonces) yield void state.endedNonces.add(nonce, endedAt);
     state.endedNonces.watermark = this.#watermark;
@@ -163,13 +166,13 @@ export class Restoration {
     ];
     if (id === NOBODY.id || this.#state.sessions.has(id))
       throw new UnfitRecord(record, `session ${id} is there already`);
-    const session = new Session(id, nonce, ttlMs, flags, metadata, attachment);
+    const session = new Session(id, nonce, ttlMs, flags, metadata, attachment, this.#state.footprint);
     session.epoch = epoch;
     session.isDetached = isDetached === 1;
     session.isDead = isDead === 1;
     session.answers.acknowledge(acked);
     session.highestSeq = highestSeq;
-    this.#state.sessions.set(id, session);
+    this.#state.addSession(session);
     if (session.isDead) return;
     this.#state.byNonce.set(nonce, session);
     this.#state.liveSessionCount++;
@@ -197,6 +200,8 @@ export class Restoration {
     }
     if ((flags & FLAG.orphan) !== 0) addOrphan(state, request);
     else if ((flags & FLAG.ghost) === 0) this.#giveTo(session, request);
+    else state.footprint.bytes += reservationBytes(request);
+    if ((extra?.believer ?? 0) > 0) this.#believed.push(request);
     if ((flags & FLAG.shared) !== 0) this.#roots.set(order, request);
     if ((flags & FLAG.reentry) !== 0) {
       this.#reentries.push({ request, root: record[18] as number });

@@ -36,9 +36,9 @@ export function open(state: TableState, command: OpenCommand): void {
     sink.openRefused(nonce, 'LOCKD_LIMIT', `at most ${state.limits.maxSessions} sessions are open at a time`);
     return;
   }
-  const session = new Session(index, nonce, ttlMs, flags, metadata, index);
+  const session = new Session(index, nonce, ttlMs, flags, metadata, index, state.footprint);
   session.stamp = state.freshStamp;
-  state.sessions.set(index, session);
+  state.addSession(session);
   state.byNonce.set(nonce, session);
   state.liveSessionCount++;
   if (state.level >= 3) state.longestTtlMs = Math.max(state.longestTtlMs, ttlMs);
@@ -99,7 +99,7 @@ function listenAgain(state: TableState, session: Session): void {
   state.sink.sessionHeard(session.id);
   if (!session.isDetached) return;
   session.isDetached = false;
-  if (session.waitingCount > 0) state.returning.add(session);
+  if (session.waitingCount > 0) state.noteReturning(session);
   revisit(state, session);
 }
 
@@ -112,7 +112,7 @@ export function endSession(state: TableState, session: Session, reason: string, 
   state.rememberEnded(session.nonce);
   state.sink.sessionEnded(session.id, reason);
   // Planned work still needs the session, so the session is deleted after it.
-  if (session.requests.size === 0 && state.work.revisitOf(session) === undefined) state.sessions.delete(session.id);
+  if (session.requests.size === 0 && state.work.revisitOf(session) === undefined) state.deleteSession(session);
   else state.work.push({ type: 'clear', session, isClean });
 }
 

@@ -1,5 +1,6 @@
 import { AnswerWindow } from './answers.ts';
 import { OPEN_FLAG } from './command.ts';
+import type { Footprint } from './footprint.ts';
 import type { LockRequest } from './lock-request.ts';
 import { RequestMap } from './request-map.ts';
 
@@ -23,9 +24,9 @@ export class Session {
   isDead = false;
   /** Highest seq of this session in the log. */
   highestSeq = 0;
-  readonly answers: AnswerWindow = new AnswerWindow();
+  readonly answers: AnswerWindow;
   /** What the session holds and waits for, by handle. */
-  readonly requests: RequestMap = new RequestMap();
+  readonly requests: RequestMap;
   waitingCount = 0;
   /** The session's own part of `TableState.orphans`, by handle. */
   orphans: Map<number, LockRequest> | undefined = undefined;
@@ -41,6 +42,7 @@ export class Session {
     flags: number,
     metadata: readonly string[],
     attachment: number,
+    footprint: Footprint,
   ) {
     this.id = id;
     this.nonce = nonce;
@@ -48,6 +50,8 @@ export class Session {
     this.flags = flags;
     this.metadata = metadata;
     this.attachment = attachment;
+    this.answers = new AnswerWindow(footprint);
+    this.requests = new RequestMap(footprint);
   }
 
   get isConnectionBound(): boolean {
@@ -79,4 +83,4 @@ export class Session {
 }
 
 /** Owner of reservations that remain after a release. They belong to no session. */
-export const NOBODY: Session = new Session(0, '', 0, 0, [], 0);
+export const NOBODY: Session = new Session(0, '', 0, 0, [], 0, { bytes: 0 });

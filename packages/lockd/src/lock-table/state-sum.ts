@@ -2,6 +2,9 @@ import { FrozenState } from './frozen-state.ts';
 import type { TableState } from './state.ts';
 import { hashOf } from './state-hash.ts';
 
+/** One call of `advance` ends after about this many characters. A full latch alone can have more. */
+const SLICE_LENGTH = 262_144;
+
 /**
  * Computes a hash of the state as it was when this object was made, in slices, while the table goes on. Equal replicas get equal hashes: the hashes of the
  * records are added up, because each replica reads the records in its own order.
@@ -20,14 +23,17 @@ export class StateSum {
 
   /** Looks at up to `count` records. Returns the hash once all are added up. */
   advance(count: number): string | undefined {
-    for (let looked = 0; looked < count; looked++) {
+    let length = 0;
+    for (let looked = 0; looked < count && length < SLICE_LENGTH; looked++) {
       if (this.#frozen.isDone) {
         this.cancel();
         return hex(this.#high) + hex(this.#low);
       }
       const record = this.#frozen.next();
       if (record === undefined) continue;
-      const hash = hashOf([JSON.stringify(record)]);
+      const line = JSON.stringify(record);
+      length += line.length;
+      const hash = hashOf([line]);
       this.#high = (this.#high + Number.parseInt(hash.slice(0, 8), 16)) >>> 0;
       this.#low = (this.#low + Number.parseInt(hash.slice(8), 16)) >>> 0;
     }

@@ -1,6 +1,7 @@
 import type { ErrorCode, ErrorDetail } from '@lockd/client/protocol';
 import { DONE } from './answers.ts';
 import { EndedNonces } from './ended-nonces.ts';
+import { BYTES, type Footprint, sessionBytes } from './footprint.ts';
 import { FIRST_LEVEL } from './levels.ts';
 import type { TableLimits } from './limits.ts';
 import { LockRequest } from './lock-request.ts';
@@ -15,6 +16,7 @@ import {
   sessionRecords,
 } from './records.ts';
 import type { Session } from './session.ts';
+import { ShardedMap } from './sharded-map.ts';
 import type { TableSink } from './sink.ts';
 import { TimeNotes } from './time-notes.ts';
 import { WorkQueue } from './work-queue.ts';
@@ -88,27 +90,30 @@ export const SILENT_SINK: TableSink = {
 export class TableState {
   readonly limits: TableLimits;
   /** Includes ended sessions until their last request is cleared away. */
-  readonly sessions: Map<number, Session> = new Map();
+  readonly sessions: ShardedMap<number, Session> = new ShardedMap();
   /** Live sessions only. */
-  readonly byNonce: Map<string, Session> = new Map();
+  readonly byNonce: ShardedMap<string, Session> = new ShardedMap();
   readonly endedNonces: EndedNonces;
   /** For each name with holders or waiters its record, or the request that holds it alone. `recordOf` hides the difference. */
   readonly names: NameMap<NameRecord | LockRequest> = new NameMap();
   /** Grants with a reservation that the leader has yet to end, by number of the grant. Includes what remains of released grants. */
-  readonly reserved: Map<number, LockRequest> = new Map();
+  readonly reserved: ShardedMap<number, LockRequest> = new ShardedMap();
   /** Holds that their owner has released while re-entries still share them. */
   readonly orphans: Set<LockRequest> = new Set();
   /** Waits that can be part of a deadlock: those of callers that hold something. */
   readonly entangled: Set<LockRequest> = new Set();
   /** Waiters with a key of `once`, by the key of its completion, in the order of their arrival. */
   readonly onceWaiters: Map<string, Set<LockRequest>> = new Map();
-  readonly completions: Map<string, Completion> = new Map();
+  readonly completions: ShardedMap<string, Completion> = new ShardedMap();
   readonly work: WorkQueue = new WorkQueue();
   /**
    * Sessions that listen again, but whose waiters have not all been visited since. While there is one, queues are searched from the front, because
    * `WaitQueue.candidate` may be behind such a waiter.
    */
   readonly returning: Set<Session> = new Set();
+  /** How often a session was added to `returning` on this replica. */
+  returnCount = 0;
+  readonly footprint: Footprint = { bytes: 0 };
   /** Grants made so far. Each grant is numbered with it. */
   grantCount = 0;
   /** Minutes that leaders have counted while there were completions. They tell the next leader how old each completion is at least. */
@@ -163,6 +168,35 @@ export class TableState {
   /** Stamp for a new record. It keeps the record out of a running snapshot, which shows an earlier state. */
   get freshStamp(): number {
     return this.aside === undefined ? 0 : this.aside.id;
+  }
+
+  /** Estimated heap bytes of this state: see footprint.ts. */
+  get estimatedBytes(): number {
+    return (
+      this.footprint.bytes +
+      this.names.nameBytes +
+      this.names.size * BYTES.name +
+      (this.heldCount + this.waitingCount + this.orphans.size) * BYTES.request +
+      this.waitingCount * BYTES.wait +
+      this.reserved.size * BYTES.reservation
+    );
+  }
+
+  addSession(session: Session): void {
+    this.sessions.set(session.id, session);
+    this.footprint.bytes += sessionBytes(session);
+  }
+
+  /** Deletes an ended session that has no requests. Call `touchSession` first. */
+  deleteSession(session: Session): void {
+    this.sessions.delete(session.id);
+    this.footprint.bytes -= sessionBytes(session);
+    session.answers.clear();
+  }
+
+  noteReturning(session: Session): void {
+    this.returning.add(session);
+    this.returnCount++;
   }
 
   touchSession(session: Session): void {
@@ -222,7 +256,9 @@ export class TableState {
 
   /** The first waiter that can be granted anything. Waiters whose connection is closed are skipped. */
   firstListening(record: NameRecord): LockRequest | undefined {
-    return record.queue === undefined ? undefined : record.firstListening(this.returning.size === 0);
+    return record.queue === undefined
+      ? undefined
+      : record.firstListening(this.returning.size === 0 ? undefined : this.returnCount);
   }
 
   /** Has the queue of `record` looked at before this entry is done. */

@@ -33,24 +33,25 @@ function step(state: TableState, item: WorkItem): boolean {
       }
       if (session.requests.size > 0) return false;
       state.touchSession(session);
-      state.sessions.delete(session.id);
+      state.deleteSession(session);
       return true;
     }
     case 'revisit': {
       const { session } = item;
       // If the session died meanwhile, a work item of its own clears it.
       if (session.isDead) return true;
-      const visited = session.next(item.after, state.budget, waits);
+      const found = session.next(item.after, state.budget, waits);
+      const visited = withinBudget(state, found);
       // Do this for all of them before any is granted, because some may be over when it is their turn.
       if (session.isListening)
         for (const request of visited) for (const part of partsOf(request)) part.record.listensAgain(part);
       // No waiter is left after these. Their queues need not be searched from the front any more, past all waiters that are still away.
-      if (visited.length < state.budget) state.returning.delete(session);
+      if (found.length < state.budget && visited.length === found.length) state.returning.delete(session);
       for (const request of visited) {
         if (state.budget <= 0) return false;
         if (request.handle > item.upTo) return true;
         item.after = request.handle;
-        state.budget--;
+        state.budget -= costOfVisiting(state, request);
         if (request.isGranted) continue;
         const isWaiting = session.requests.get(request.handle) === request;
         if (state.level >= 3 && isWaiting && session.isListening && isDone(state, request))
@@ -71,4 +72,17 @@ function step(state: TableState, item: WorkItem): boolean {
       pump(state, item.record);
       return true;
   }
+}
+
+/** Below level 3 an acquire-all counts once, although each of its names is visited. */
+function costOfVisiting(state: TableState, request: LockRequest): number {
+  return state.level < 3 ? 1 : partsOf(request).length;
+}
+
+/** Returns the first requests, up to the one that uses up the entry's budget. */
+function withinBudget(state: TableState, requests: readonly LockRequest[]): readonly LockRequest[] {
+  let count = 0;
+  for (let left = state.budget; left > 0 && count < requests.length; count++)
+    left -= costOfVisiting(state, requests[count] as LockRequest);
+  return requests.slice(0, count);
 }

@@ -33,6 +33,7 @@ import { NodeStartError } from './node-error.ts';
 import { NodeService } from './node-service.ts';
 import { connectionShares, openFilesLimit, turnedAwayLog } from './open-files.ts';
 import { publicFiles } from './public-files.ts';
+import { tableBudgetBytes } from './table-budget.ts';
 
 export interface NodeEnvironment {
   /** Receives the node's log. Default: silent. */
@@ -112,6 +113,7 @@ export class LockNode {
       clientTokens,
       problem: () => peerTls?.problem(clock.wallMs()) ?? clientTls?.problem(clock.wallMs()),
       pid: process.pid,
+      tableBudgetBytes: tableBudgetBytes(),
       isEmbedded: environment.isEmbedded,
       upgradedSince: (start) => upgradedSince(configuration.dataDir, LATEST_LEVEL, start, clock.wallMs()),
       onFatal: (reason) => environment.onFatal?.(reason),

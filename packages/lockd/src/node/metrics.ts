@@ -66,12 +66,18 @@ export function nodeMetrics(node: NodeParts): string {
     gauge('held', 'Grants that stand.', held),
     gauge('waiting', 'Requests that wait.', waiting),
     gauge('completions', 'Completion records of once.', completions),
+    gauge('table_bytes', 'Estimated heap memory of the lock table.', table.estimatedBytes),
+    gauge('table_budget_bytes', 'Memory that the smallest member has for the lock table.', gateway.memory.budgetBytes),
     gauge('connections', 'Client connections of this node.', gateway.counters.connections),
     counter('grants', 'Grants told by the lock table, repeated answers included.', sink.grants),
     counter('frames_received', 'Frames received from clients.', gateway.counters.framesReceived),
     counter('frames_sent', 'Frames sent to clients.', gateway.counters.framesSent),
     counter('requests', 'Messages received from clients.', gateway.counters.requests),
-    counter('refused_overloaded', 'Acquires refused because of load.', gateway.counters.refusedOverloaded),
+    counter(
+      'refused_overloaded',
+      'Requests refused because of load or lack of memory.',
+      gateway.counters.refusedOverloaded,
+    ),
     counter(
       'refused_unauthorized',
       'Connections refused for want of the right token or certificate, or as pages of an unknown web site.',
@@ -136,7 +142,7 @@ function renderMetrics(metrics: readonly Metric[]): string {
   return metrics
     .map(
       ({ name, type, help, labels = '', value }) =>
-        `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${name}${labels} ${value}\n`,
+        `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${name}${labels} ${value === Number.POSITIVE_INFINITY ? '+Inf' : value}\n`,
     )
     .join('');
 }

@@ -71,6 +71,8 @@ export interface ServiceEnvironment {
   readonly firstIndexMin?: number;
   /** Time between two comparisons of all members' states, in milliseconds. Default: an hour. */
   readonly compareEveryMs?: number;
+  /** Bytes of the heap for the lock table. Default: no bound. */
+  readonly tableBudgetBytes?: number | undefined;
   /** Whether the node runs inside an application. */
   readonly isEmbedded?: boolean | undefined;
   /**
@@ -182,6 +184,7 @@ export async function openParts(
     health,
     operations,
     peers: transport,
+    tableBudgetOf: (member) => (member === self ? software : transport.versionOf(member))?.tableBudgetBytes,
     mayGather: environment.mayGather,
     clientTokens: environment.clientTokens ?? ClientTokens.of(configuration, clock, log),
   });
@@ -238,11 +241,17 @@ function driverOptions(
 /** Returns what this node tells the others about its program. */
 async function softwareOf(
   { clusterLevel = LATEST_LEVEL }: ServiceConfiguration,
-  { clock, storage, upgradedSince, isEmbedded = false }: ServiceEnvironment,
+  { clock, storage, upgradedSince, isEmbedded = false, tableBudgetBytes }: ServiceEnvironment,
   driver: ManualDriver,
 ): Promise<NodeVersion> {
   const sinceMs = (await upgradedSince?.(driver.identity()?.incarnation ?? 0)) ?? clock.wallMs();
-  return { software: VERSION, level: Math.min(clusterLevel, LATEST_LEVEL, storage.latestFormat), sinceMs, isEmbedded };
+  return {
+    software: VERSION,
+    level: Math.min(clusterLevel, LATEST_LEVEL, storage.latestFormat),
+    sinceMs,
+    isEmbedded,
+    tableBudgetBytes,
+  };
 }
 
 /** Names and addresses that the node was started with: the initial cluster, or the members to join. */

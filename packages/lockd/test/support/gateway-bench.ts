@@ -98,6 +98,7 @@ export class BenchNode {
       log: createLogger({ level: 'info', format: 'human', clock, write: (line) => this.lines.push(line) }),
       electionTimeoutMs: 500,
       mayGather: false,
+      tableBudgetOf: (member) => bench.budgets.get(member),
       clientTokens: undefined,
       peers: {
         sendApp: (to, payload) => {
@@ -213,6 +214,8 @@ export class GatewayBench {
   readonly nodes = new Map<string, BenchNode>();
   /** What single nodes believe, where that is not the truth. */
   readonly views = new Map<string, Partial<View>>();
+  /** Bytes that each connected node has for the table. Nodes read them in `follow`. */
+  readonly budgets = new Map<string, number>();
   /** Of reads. */
   round = 1;
   leader: NodeId | undefined;

@@ -1,0 +1,165 @@
+import { randomBytes } from 'node:crypto';
+import { LIMITS, type RawMessage } from '@lockd/client/protocol';
+import { RawConnection } from './raw-sessions.ts';
+
+/** Long enough that no session needs a renewal during a measurement. */
+const TTL_MS = 3_600_000;
+const OPERATIONS_PER_FRAME = 1000;
+const FRAME_BYTES = 3_000_000;
+const ANSWERS: ReadonlySet<string> = new Set(['ok', 'error', 'granted', 'waiting', 'ended']);
+
+/** A message of a session without its session, `seq` and `acked`. */
+export type Operation = readonly [type: string, ...args: unknown[]];
+
+export interface ProtocolSession {
+  readonly id: number;
+  readonly nonce: string;
+  connection: RawConnection;
+  epoch: number;
+  seq: number;
+  /** If false, the node must keep the answers of all operations. */
+  acknowledges: boolean;
+}
+
+/** A client that speaks the protocol itself, so that it can send full frames for many sessions. Calls must not overlap. */
+export class ProtocolClient {
+  /** Code and message of the first error that ended a call early. */
+  refusal: string | undefined;
+  readonly #endpoint: string;
+  readonly #groups: ProtocolSession[][] = [];
+
+  constructor(endpoint: string) {
+    this.#endpoint = endpoint;
+  }
+
+  /** Opens up to `count` sessions on new connections. Returns fewer if the node refuses. */
+  async open(count: number, metadata: object | null = null): Promise<ProtocolSession[]> {
+    const opened: ProtocolSession[] = [];
+    while (opened.length < count) {
+      const connection = await RawConnection.connect(this.#endpoint);
+      const length = Math.min(count - opened.length, LIMITS.maxSessionsPerConnection);
+      const nonces = Array.from({ length }, () => randomBytes(16).toString('hex'));
+      const { index } = connection.welcome;
+      const opens = nonces.map((nonce, place) => ['open', place + 1, nonce, TTL_MS, index, { metadata }]);
+      const answers = await collect(connection, opens, ['opened', 'error']);
+      const group = answers
+        .filter(([type]) => type === 'opened')
+        .map(([, place, id]) => {
+          const nonce = nonces[(place as number) - 1] as string;
+          return { id: id as number, nonce, connection, epoch: 1, seq: 0, acknowledges: true };
+        });
+      if (group.length === 0) {
+        this.refusal ??= errorText(answers[0]);
+        connection.close();
+        break;
+      }
+      this.#groups.push(group);
+      opened.push(...group);
+    }
+    return opened;
+  }
+
+  /** Sends `count` operations in full frames, or fewer if the node refuses a whole frame. Returns the `seq` of those that it accepted. */
+  async send(session: ProtocolSession, count: number, operationAt: (place: number) => Operation): Promise<number[]> {
+    const accepted: number[] = [];
+    if (count === 0) return accepted;
+    const perFrame = Math.min(OPERATIONS_PER_FRAME, Math.floor(FRAME_BYTES / bytesOf(operationAt(count - 1))));
+    for (let from = 0; from < count; from += perFrame) {
+      const before = session.seq;
+      const frame = Array.from({ length: Math.min(perFrame, count - from) }, (_, place) =>
+        numbered(session, before, operationAt(from + place)),
+      );
+      const refusals = new Map<unknown, RawMessage>();
+      const unanswered = new Set(frame.map((message) => message[2]));
+      await session.connection.exchange<void>(frame, (message, done) => {
+        if (!ANSWERS.has(message[0]) || message[1] !== session.id || !unanswered.delete(message[2])) return;
+        if (message[0] === 'error' && message[3] !== 'LOCKD_BUSY') refusals.set(message[2], message);
+        if (unanswered.size === 0) done();
+      });
+      for (let seq = before + 1; seq <= session.seq; seq++) if (!refusals.has(seq)) accepted.push(seq);
+      if (refusals.size < frame.length) continue;
+      this.refusal ??= errorText(refusals.get(session.seq));
+      break;
+    }
+    return accepted;
+  }
+
+  /** Sends one operation for each session. Returns how many the node accepted. */
+  async sendToAll(operationOf: (session: ProtocolSession) => Operation): Promise<number> {
+    let accepted = 0;
+    for (const group of this.#groups) {
+      const frame = group.map((session) => numbered(session, session.seq, operationOf(session)));
+      const answers = await collect(connectionOf(group), frame, ['ok', 'granted', 'error']);
+      accepted += answers.filter(([type]) => type !== 'error').length;
+    }
+    return accepted;
+  }
+
+  /** Asks for the state of the handles, as a client does after it has reconnected. */
+  async ask(session: ProtocolSession, handles: readonly number[], times: number): Promise<void> {
+    const ask = ['ask', session.id, handles.slice(0, LIMITS.maxHandlesPerAsk)];
+    await collect(
+      session.connection,
+      Array.from({ length: times }, () => ask),
+      ['requests'],
+    );
+  }
+
+  /** Sends `times` reads in one frame, such as `['inspect', name]`. */
+  async read([type, ...args]: Operation, times: number): Promise<void> {
+    const connection = await RawConnection.connect(this.#endpoint);
+    const reads = Array.from({ length: times }, (_, place) => [type, place + 1, ...args]);
+    await collect(connection, reads, ['result', 'error']).finally(() => connection.close());
+  }
+
+  disconnect(): void {
+    for (const group of this.#groups) connectionOf(group).close();
+  }
+
+  /** Attaches all sessions on new connections, or only those that share the connection of `only`. */
+  async reconnect(only?: ProtocolSession): Promise<void> {
+    for (const group of this.#groups) {
+      if (only !== undefined && !group.includes(only)) continue;
+      const connection = await RawConnection.connect(this.#endpoint);
+      const attaches = group.map((session, place) => ['attach', place + 1, session.id, session.nonce, ++session.epoch]);
+      for (const session of group) session.connection = connection;
+      await collect(connection, attaches, ['attached', 'error']);
+    }
+  }
+
+  /** Closes all sessions, which releases their locks. */
+  async closeSessions(): Promise<void> {
+    await this.sendToAll(() => ['close']);
+    this.disconnect();
+    this.#groups.length = 0;
+  }
+}
+
+function connectionOf(group: readonly ProtocolSession[]): RawConnection {
+  return (group[0] as ProtocolSession).connection;
+}
+
+function numbered(session: ProtocolSession, answered: number, [type, ...args]: Operation): unknown[] {
+  const acked = session.acknowledges || type === 'close' ? answered : 0;
+  return [type, session.id, ++session.seq, acked, ...args];
+}
+
+/** Sends one frame, and resolves to one answer of the given types for each message. */
+function collect(
+  connection: RawConnection,
+  frame: readonly (readonly unknown[])[],
+  types: readonly string[],
+): Promise<RawMessage[]> {
+  const answers: RawMessage[] = [];
+  return connection.exchange(frame, (message, done) => {
+    if (types.includes(message[0]) && answers.push(message) === frame.length) done(answers);
+  });
+}
+
+function bytesOf(operation: Operation): number {
+  return Buffer.byteLength(JSON.stringify(operation));
+}
+
+function errorText(error: RawMessage | undefined): string {
+  return `${String(error?.[3])}: ${String(error?.[4])}`;
+}

@@ -1,0 +1,22 @@
+import { expect, test } from 'vitest';
+import { createScratch } from '../src/processes/scratch.ts';
+import { LIMIT_CASES } from '../src/scenarios/limit-cases.ts';
+import { runLimit } from '../src/scenarios/limits.ts';
+
+const HEAP_MIB = 128;
+
+test('with a heap of 128 MiB a greedy client is refused, a bystander keeps its lock, and the node restarts', async () => {
+  const scratch = createScratch(undefined, false);
+  try {
+    const limit = LIMIT_CASES.find(({ name }) => name === 'locks with full metadata')!;
+
+    const result = await runLimit({ scratch, log: () => undefined }, limit, HEAP_MIB);
+
+    expect(result.refusal).toMatch(/^LOCKD_OVERLOADED: .*--max-old-space-size/);
+    expect(result.isBystanderSafe).toBe(true);
+    expect(result.heapBytes).toBeGreaterThan(result.estimatedBytes / 2);
+    expect(result.restoredHeapBytes).toBeLessThan(result.estimatedBytes * 1.25);
+  } finally {
+    scratch.remove();
+  }
+}, 120_000);

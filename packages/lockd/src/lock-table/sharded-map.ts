@@ -1,0 +1,75 @@
+const SHARD_BITS = 8;
+/** Up to this many entries are in one Map. More are spread over the shards. */
+const FEW = 4096;
+/** 2^32 divided by the golden ratio. The highest bits of a product with it depend on all bits of the other factor. */
+const SPREAD = 0x9e3779b1;
+
+/**
+ * A Map for millions of entries. One such Map blocks the thread for 50 ms and more when it grows or compacts its deleted entries, so
+ * this class uses many small Maps. Few entries share one Map, because small Maps that are often empty shrink and grow each time.
+ */
+export class ShardedMap<Key extends string | number, Value> {
+  /** Undefined once there are shards. The shards then stay. */
+  #few: Map<Key, Value> | undefined = new Map();
+  readonly #shards: Map<Key, Value>[] = [];
+  #size = 0;
+
+  get size(): number {
+    return this.#size;
+  }
+
+  get(key: Key): Value | undefined {
+    return this.#mapOf(key).get(key);
+  }
+
+  has(key: Key): boolean {
+    return this.#mapOf(key).has(key);
+  }
+
+  set(key: Key, value: Value): void {
+    if (this.#few !== undefined && this.#size >= FEW) this.#spread(this.#few);
+    const map = this.#mapOf(key);
+    const before = map.size;
+    this.#size += map.set(key, value).size - before;
+  }
+
+  delete(key: Key): boolean {
+    const isDeleted = this.#mapOf(key).delete(key);
+    if (isDeleted) this.#size--;
+    return isDeleted;
+  }
+
+  /**
+   * Yields the values in no particular order. The map may change meanwhile: entries that are there all the time are visited. Entries
+   * that were added, or even deleted, may be visited.
+   */
+  *values(): Generator<Value, void, void> {
+    for (const map of this.maps()) yield* map.values();
+  }
+
+  /** All Maps, for callers to whom a generator is too slow. They may change meanwhile, as `values` describes. */
+  maps(): readonly ReadonlyMap<Key, Value>[] {
+    return this.#few === undefined ? this.#shards : [this.#few];
+  }
+
+  #spread(few: Map<Key, Value>): void {
+    // Do not clear the old Map: an iterator may still be reading it.
+    this.#few = undefined;
+    for (let shard = 0; shard < 2 ** SHARD_BITS; shard++) this.#shards.push(new Map());
+    for (const [key, value] of few) this.#mapOf(key).set(key, value);
+  }
+
+  #mapOf(key: Key): Map<Key, Value> {
+    if (this.#few !== undefined) return this.#few;
+    const hash = typeof key === 'number' ? key : hashOf(key);
+    return this.#shards[Math.imul(hash, SPREAD) >>> (32 - SHARD_BITS)] as Map<Key, Value>;
+  }
+}
+
+/** Reads every character, because names often share both their start and their end. */
+function hashOf(text: string): number {
+  let hash = 0;
+  for (let position = 0; position < text.length; position++)
+    hash = (Math.imul(hash, 31) + text.charCodeAt(position)) | 0;
+  return hash;
+}

@@ -1,0 +1,39 @@
+import { getHeapStatistics } from 'node:v8';
+import { resourceLimits } from 'node:worker_threads';
+
+const MIB = 1024 * 1024;
+/** The heap limit includes the young generation, which holds no lasting state. This is its usual size. */
+const YOUNG_BYTES = 48 * MIB;
+/** Code, connections, and the nonces of ended sessions. */
+const BASE_BYTES = 32 * MIB;
+/** A node that installs a snapshot has two tables for a while, and the garbage collector needs room too. */
+const HEAP_SHARE = 1 / 3;
+const BUDGET_MIN_BYTES = 4 * MIB;
+const OLD_SPACE_FLAG = /--max[-_]old[-_]space[-_]size[= ]"?(\d+)/g;
+
+/** What limits the heap of a thread. */
+export interface HeapLimits {
+  /** `heap_size_limit` of V8. */
+  readonly totalBytes: number;
+  /** NODE_OPTIONS, followed by Node's command-line flags. */
+  readonly flags: string;
+  /** Limit of the old generation of a worker thread. Undefined on the main thread. */
+  readonly workerOldMib: number | undefined;
+}
+
+function ownHeapLimits(): HeapLimits {
+  return {
+    totalBytes: getHeapStatistics().heap_size_limit,
+    flags: [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' '),
+    workerOldMib: resourceLimits?.maxOldGenerationSizeMb,
+  };
+}
+
+/** Returns how many bytes of the heap the lock table may use. */
+export function tableBudgetBytes({ totalBytes, flags, workerOldMib }: HeapLimits = ownHeapLimits()): number {
+  // V8 does not report the limit of the old generation, and the young one can be much larger than usual.
+  const flagMib = Number([...flags.matchAll(OLD_SPACE_FLAG)].at(-1)?.[1] ?? 0);
+  const oldMib = flagMib || workerOldMib || Number.POSITIVE_INFINITY;
+  const oldBytes = Math.min(oldMib * MIB, totalBytes - YOUNG_BYTES);
+  return Math.max(BUDGET_MIN_BYTES, Math.floor((oldBytes - BASE_BYTES) * HEAP_SHARE));
+}

@@ -1,0 +1,175 @@
+import { describe, expect, test } from 'vitest';
+import { tableBudgetBytes } from '../../src/node/table-budget.ts';
+import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts';
+
+const BUDGET = 200_000;
+const MIB = 1024 * 1024;
+const OPTIONS = { metadata: { note: 'x'.repeat(1000) } };
+
+class Caller {
+  readonly connection: BenchConnection;
+  readonly session: number | undefined;
+  seq = 0;
+  readonly #bench: GatewayBench;
+
+  constructor(bench: GatewayBench, nonce: string, node = 'n1', client = 'test') {
+    this.#bench = bench;
+    this.connection = bench.connect(node, undefined, { client });
+    this.connection.say(['open', 1, nonce, 15_000, 0, null]);
+    bench.turn();
+    this.session = this.connection.all('opened')[0]?.[2];
+  }
+
+  send(type: string, ...args: unknown[]): void {
+    this.connection.say([type, this.session, ++this.seq, 0, ...args]);
+  }
+
+  /** Returns the type of the answer, or the code of an error. */
+  call(type: string, ...args: unknown[]): unknown {
+    this.send(type, ...args);
+    this.#bench.turn();
+    const answer = this.connection.received.findLast((message) => message[2] === this.seq);
+    return answer?.[0] === 'error' ? answer[3] : answer?.[0];
+  }
+
+  /** Acquires until not even a plain lock fits. */
+  fill(): void {
+    for (const options of [OPTIONS, null])
+      while (this.seq < 1000 && this.call('acquire', `greedy ${this.seq + 1}`, 0, null, options) === 'granted');
+  }
+}
+
+function benchWith(budgets: Readonly<Record<string, number>>): GatewayBench {
+  const bench = new GatewayBench();
+  for (const [member, bytes] of Object.entries(budgets)) bench.budgets.set(member, bytes);
+  bench.elect('n1');
+  return bench;
+}
+
+describe('when the table is at the budget of the smallest member', () => {
+  function full() {
+    const bench = benchWith({ n1: 100 * BUDGET, n2: BUDGET });
+    const [bystander, greedy] = [new Caller(bench, 'bystander'), new Caller(bench, 'greedy')];
+    bench.node('n1').table.raiseLevel(2, bench.lastIndex, bench.term);
+    bystander.call('acquire', 'job', 0, 60_000, { onceKey: 'monday' });
+    bystander.call('acquire', 'greedy', 0);
+    greedy.call('acquire', 'greedy', 60_000);
+    greedy.fill();
+    return { bench, bystander, greedy };
+  }
+
+  test('new state is refused with a retryable error that names the member, and logged once', () => {
+    const { bench, greedy } = full();
+    const { table, lines } = bench.node('n1');
+    expect(table.estimatedBytes).toBeGreaterThan(0.95 * BUDGET);
+    expect(table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
+    expect(greedy.connection.all('error')[0]?.slice(3, 7)).toEqual([
+      'LOCKD_OVERLOADED',
+      expect.stringContaining('NODE_OPTIONS of n2'),
+      'not-applied',
+      true,
+    ]);
+    expect(greedy.call('acquire-all', ['a', 'b'], 0)).toBe('LOCKD_OVERLOADED');
+    expect(greedy.call('count-down', 'latch', 'key', 1000)).toBe('LOCKD_OVERLOADED');
+    expect(new Caller(bench, 'newcomer').connection.all('error')).toMatchObject([{ 3: 'LOCKD_OVERLOADED', 6: true }]);
+    expect(lines.filter((line) => line.includes('refuses new locks'))).toHaveLength(1);
+  });
+
+  test('holders go on, and releases make room again', () => {
+    const { bench, bystander, greedy } = full();
+    expect(bystander.call('extend', 1, 60_000)).toBe('ok');
+    expect(bystander.call('confirm', 1)).toBe('ok');
+    expect(bystander.call('complete', 1, 'monday', 60_000)).toBe('ok');
+    expect(new Caller(bench, 'bystander').session, 'a repeated open').toBe(bystander.session);
+    expect(greedy.call('cancel', 1)).toBe('ok');
+    for (const handle of [2, 3]) expect(greedy.call('release', handle)).toBe('ok');
+    expect(greedy.call('acquire', 'more', 0)).toBe('granted');
+  });
+
+  test('a repeated acquire gets its grant again', () => {
+    const { bench, bystander } = full();
+    const connection = bench.connect('n2');
+    connection.say(['attach', 1, bystander.session, 'bystander', 2]);
+    bench.turn();
+    connection.say(['acquire', bystander.session, 2, 0, 'greedy', 0]);
+    bench.turn();
+    expect(connection.all('granted')).toHaveLength(1);
+  });
+
+  test('operators and forced releases use a reserve, which is bounded too', () => {
+    const { bench, bystander } = full();
+    expect(bystander.call('acquire', 'free name', 0, null, { steal: true })).toBe('LOCKD_OVERLOADED');
+    expect(bystander.call('acquire', 'greedy 2', 0, null, { steal: true })).toBe('granted');
+    const operator = new Caller(bench, 'operator', 'n1', 'lockd-cli');
+    expect(operator.call('acquire', 'greedy 3', 0, null, { steal: true, minHoldMs: 1000 })).toBe('granted');
+    operator.seq = 500;
+    operator.fill();
+    expect(bench.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET);
+    expect(bench.node('n1').table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
+  });
+
+  test('its budget counts while it is down, until it is removed', () => {
+    const { bench, greedy } = full();
+    bench.budgets.delete('n2');
+    bench.node('n1').follow();
+    expect(greedy.call('acquire', 'more', 0)).toBe('LOCKD_OVERLOADED');
+    bench.views.set('n1', { members: ['n1'] });
+    bench.node('n1').follow();
+    expect(greedy.call('acquire', 'more', 0)).toBe('granted');
+  });
+});
+
+describe('requests in flight', () => {
+  test('count before they are applied, so bursts at all nodes stay within the budget', () => {
+    const bench = benchWith({ n1: BUDGET, n2: BUDGET });
+    const callers = [new Caller(bench, 'a', 'n1'), new Caller(bench, 'b', 'n2')];
+    for (const caller of callers)
+      for (let place = 0; place < 500; place++) caller.send('acquire', `${caller.session}/${place}`, 0, null, OPTIONS);
+    bench.turn();
+    expect(bench.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET / 2);
+    expect(bench.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
+  });
+
+  test('include opens', () => {
+    const bench = benchWith({ n1: BUDGET });
+    bench.connect('n1').say(...Array.from({ length: 250 }, (_, id) => ['open', id + 1, `${id}`, 15_000, 0, OPTIONS]));
+    bench.turn();
+    expect(bench.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET / 2);
+    expect(bench.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
+  });
+
+  test('stop counting when they are answered, also if their session always has another one', () => {
+    const bench = benchWith({ n1: BUDGET });
+    const caller = new Caller(bench, 'busy');
+    for (let round = 0; round < 200; round++) {
+      caller.send('acquire', 'first', 0, null, OPTIONS);
+      caller.send('release', caller.seq);
+      caller.send('acquire', 'second', 0, null, OPTIONS);
+      caller.send('release', caller.seq);
+      bench.turn();
+    }
+    expect(caller.connection.all('error')).toEqual([]);
+  });
+
+  test('stop counting when their connection closes', () => {
+    const bench = benchWith({ n1: BUDGET });
+    const [lost, next] = [new Caller(bench, 'lost', 'n2'), new Caller(bench, 'next', 'n2')];
+    bench.isCut = true;
+    for (let place = 0; place < 200; place++) lost.send('acquire', `${place}`, 0, null, OPTIONS);
+    lost.connection.break();
+    bench.turn();
+    bench.isCut = false;
+    bench.advance(1000);
+    expect(next.call('acquire', 'name', 0, null, { metadata: { note: 'x'.repeat(4000) } })).toBe('granted');
+  });
+});
+
+test.each([
+  ['the default heap', 4144, '', undefined, 1354],
+  ['a flag, with a large young generation', 320, '--max-old-space-size=128', undefined, 32],
+  ['the last of two flags', 560, '--max-old-space-size=128 --max_old_space_size=512', undefined, 160],
+  ['the limit of a worker', 4144, '', 128, 32],
+  ['a tiny heap', 80, '--max-old-space-size=32', undefined, 4],
+])('the budget follows from %s', (_, totalMib, flags, workerOldMib, budgetMib) => {
+  expect(Math.floor(tableBudgetBytes({ totalBytes: totalMib * MIB, flags, workerOldMib }) / MIB)).toBe(budgetMib);
+});

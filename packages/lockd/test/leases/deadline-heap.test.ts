@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest';
+import { DeadlineHeap, type Timed } from '../../src/leases/deadline-heap.ts';
+
+const COUNT = 60_000;
+const isKept = ({ dueMs }: Timed): boolean => dueMs % 3 === 0;
+
+test('a large heap is cleaned up in several calls, and stays ordered in between', () => {
+  const heap = new DeadlineHeap<Timed>();
+  for (let place = 0; place < COUNT; place++) {
+    const entry = { dueMs: (place * 7919) % COUNT };
+    heap.add(entry);
+    if (!isKept(entry)) heap.noteEnded();
+  }
+  let checked = 0;
+  heap.cleanUp((entry) => ++checked > 0 && isKept(entry));
+  expect(checked).toBeLessThan(COUNT / 2);
+
+  const taken = Array.from({ length: 1000 }, () => heap.takeFirst() as Timed);
+  for (let call = 0; call < 2; call++) heap.cleanUp(isKept);
+  expect(heap.size).toBeLessThanOrEqual(COUNT / 3);
+  while (heap.size > 0) taken.push(heap.takeFirst() as Timed);
+  expect(taken.filter(isKept).map(({ dueMs }) => dueMs)).toEqual(Array.from({ length: COUNT / 3 }, (_, n) => 3 * n));
+});

@@ -1,0 +1,71 @@
+import { expect, test } from 'vitest';
+import { OP } from '../../src/lock-table/command.ts';
+import { LimitTally } from '../../src/lock-table/limit-tally.ts';
+import { TABLE_LIMITS } from '../../src/lock-table/limits.ts';
+import { ShardedMap } from '../../src/lock-table/sharded-map.ts';
+import { Bench } from './bench-client.ts';
+
+const LIMITS = { ...TABLE_LIMITS, maxWorkPerEntry: 4 };
+
+test.each([
+  [2, 10],
+  [3, 4],
+])(
+  'at level %i, the entry that lowers a limit refuses %i of 10 waiters, and later entries the rest',
+  (level, count) => {
+    const bench = new Bench(LIMITS, level);
+    const client = bench.open('client');
+    for (let request = 0; request <= 10; request++) client.acquire('pool', 1000, { permits: 2, count: 2 });
+    client.setLimit('pool', 1);
+    expect(bench.count('refused')).toBe(count);
+    bench.finishWork();
+    expect(bench.waiters('pool')).toEqual([]);
+  },
+);
+
+test.each([
+  [2, 0],
+  [3, 3],
+])('at level %i, a session with three waits for four names each takes %i more entries to return', (level, entries) => {
+  const bench = new Bench(LIMITS, level);
+  const [holder, waiter] = [bench.open('holder'), bench.open('waiter')];
+  const held = holder.acquire('d');
+  const first = waiter.acquireAll(['a', 'b', 'c', 'd']);
+  for (let more = 0; more < 2; more++) waiter.acquireAll(['a', 'b', 'c', 'd']);
+  waiter.detach();
+  bench.finishWork();
+  waiter.attach();
+  expect(bench.finishWork()).toBe(entries);
+  holder.release(held.handle);
+  expect(bench.holders('a')).toEqual([`${waiter.id}/${first.handle}`]);
+});
+
+test('the state hash of large records takes several steps', () => {
+  const bench = new Bench(undefined, 2);
+  bench.checkedCount = 0;
+  const client = bench.open('client');
+  for (let name = 0; name < 100; name++) client.acquire(`${name}`, 0, { metadata: ['note', 'x'.repeat(4000)] });
+  bench.apply([OP.compareState]);
+  expect(bench.table.sum?.advance(1000)).toBeUndefined();
+  expect(bench.table.sum?.advance(1000)).toBeDefined();
+});
+
+test.each([
+  ['names with a common start and end', (place: number) => `user:${place}:profile-lock`],
+  ['log indexes at a fixed distance', (place: number) => 1_800_000_000_000_000 + 256 * place],
+])('%s are spread evenly over the shards', (_, keyAt) => {
+  const map = new ShardedMap<string | number, number>();
+  for (let place = 0; place < 25_600; place++) map.set(keyAt(place), place);
+  expect([map.size, map.get(keyAt(7))]).toEqual([25_600, 7]);
+  expect(Math.max(...map.maps().map(({ size }) => size))).toBeLessThan(200);
+});
+
+test('the smallest limit follows the permits that are taken', () => {
+  const tally = new LimitTally();
+  for (const limit of [5, 3, 9, 3, 7]) tally.add(limit, 1);
+  const smallest = [7, 3, 3, 5, 9].map((limit) => {
+    tally.remove(limit, 1);
+    return tally.smallest;
+  });
+  expect(smallest).toEqual([3, 3, 5, 9, Number.POSITIVE_INFINITY]);
+});

@@ -1,0 +1,78 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { type Command, encodeCommand, OP } from '../../src/lock-table/command.ts';
+import { commandBytes } from '../../src/lock-table/footprint.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import { TABLE_LIMITS } from '../../src/lock-table/limits.ts';
+import { Bench, type Client, chunksOf, restored, tableAt } from './bench-client.ts';
+import { LeaderBooks } from './leader-books.ts';
+import { script, story } from './scripts.ts';
+
+const LEVELS = Array.from({ length: LATEST_LEVEL }, (_, below) => below + 1);
+
+test.each(LEVELS)('level %i: after each entry, the running estimate equals that of a restored table', (level) => {
+  fc.assert(
+    fc.property(fc.oneof(script(60), story), fc.constantFrom(2, 1000), (steps, maxWorkPerEntry) => {
+      const limits = { ...TABLE_LIMITS, maxWorkPerEntry };
+      const books = new LeaderBooks(tableAt(level, limits));
+      const { table } = books;
+      const writer = books.writer();
+      for (const step of steps) {
+        const command = writer.next(step);
+        if (command === undefined) continue;
+        table.applyEntry(encodeCommand(command), writer.index, writer.term, books.sink);
+        books.note(books.sink.take());
+        expect(table.estimatedBytes).toBe(restored(chunksOf(table.beginSnapshot()), limits).estimatedBytes);
+      }
+    }),
+    { numRuns: 100 },
+  );
+});
+
+const TEXT = 'x'.repeat(500);
+const NAMES = Array.from({ length: 100 }, (_, place) => `${place}${TEXT}`);
+
+const GROWTH: readonly (readonly [what: string, leastBytes: number, act: (client: Client) => unknown])[] = [
+  ['a long name', 500, (client) => client.acquire(TEXT)],
+  [
+    'text that needs two bytes for each character',
+    1000,
+    (client) => client.acquire('a', 0, { metadata: ['k', '鍵'.repeat(500)] }),
+  ],
+  ['an acquire-all', 50_000, (client) => client.acquireAll(NAMES, 0, { minHoldMs: 1000 })],
+  ['many permits', 8000, (client) => client.acquire('a', 0, { permits: 1000, count: 1000 })],
+  ['a key of a latch', 500, (client) => client.countDown('latch', TEXT)],
+  ['a session', 500, ({ bench }) => bench.apply([OP.open, 'other', 15_000, 0, 0, ['k', TEXT]])],
+];
+
+test.each(GROWTH)('%s counts, and the gateway expects at least as much', (_, leastBytes, act) => {
+  const bench = new Bench(undefined, LATEST_LEVEL);
+  const client = bench.open('client');
+  const before = bench.table.estimatedBytes;
+  const apply = bench.apply.bind(bench);
+  let expectedBytes = 0;
+  bench.apply = (command: Command) => {
+    expectedBytes += commandBytes(command);
+    return apply(command);
+  };
+
+  act(client);
+
+  expect(bench.table.estimatedBytes - before).toBeGreaterThan(leastBytes);
+  expect(bench.table.estimatedBytes - before).toBeLessThanOrEqual(expectedBytes);
+});
+
+test('refusals count until they are acknowledged, and nothing remains of closed sessions', () => {
+  const bench = new Bench(undefined, LATEST_LEVEL);
+  const [holder, other] = [bench.open('holder'), bench.open('other')];
+  holder.acquire('name', 0, { metadata: ['k', TEXT] });
+  const before = bench.table.estimatedBytes;
+  for (let tries = 0; tries < 20; tries++) other.acquire('name', 0);
+  expect(bench.table.estimatedBytes - before).toBeGreaterThan(20 * TEXT.length);
+  other.acked = other.seq;
+  other.acquire('name', 0);
+  expect(bench.table.estimatedBytes - before).toBeLessThan(5 * TEXT.length);
+  holder.close();
+  other.close();
+  expect(bench.table.estimatedBytes).toBe(0);
+});
