@@ -36,6 +36,21 @@ describe('a call under a lock that asks for the same lock', () => {
     expect([cluster.holder('a'), cluster.waiters('a')]).toEqual([undefined, 0]);
   });
 
+  test('is a deadlock also if the cluster answers later than `deadlockAfter`', async () => {
+    const { world, client } = await connected({ deadlockAfter: 100 });
+    world.delayMs = 100;
+    const running = outcome(client.withLock('a', () => client.acquire('a', { wait: Number.POSITIVE_INFINITY })));
+    await world.advance(1000);
+    expect(running.error).toMatchObject({ code: 'LOCKD_SELF_DEADLOCK' });
+  });
+
+  test('is a deadlock for a try without an end', async () => {
+    const { world, client } = await connected();
+    const running = outcome(client.withLock('a', () => client.tryAcquire('a', { wait: Number.POSITIVE_INFINITY })));
+    await world.advance(3100);
+    expect(running.error).toMatchObject({ code: 'LOCKD_SELF_DEADLOCK' });
+  });
+
   test('acquireAll is one of them, and a try only finds the name busy', async () => {
     const { world, client } = await connected();
     const all = outcome(client.withLock('b', () => client.acquireAll(['a', 'b'])));

@@ -276,6 +276,18 @@ describe('close({ force: true })', () => {
     expect(request.error).toMatchObject({ name: 'AbortError', cause: { reason: 'client-closed' } });
   });
 
+  test('does not prolong an earlier close() if the cluster is silent', async () => {
+    const { world, cluster, client } = await connected({ onReleaseError: () => {} });
+    void client.withLock('a', work().body);
+    await world.settle();
+    for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
+    const first = outcome(client.close());
+    await world.advance(3000);
+    void client.close({ force: true });
+    await world.advance(2000);
+    expect(first.state).toBe('fulfilled');
+  });
+
   test('with `drain`, takes effect when the drain is over', async () => {
     const { world, cluster, client } = await connected();
     const job = work();

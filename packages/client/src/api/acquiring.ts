@@ -1,6 +1,6 @@
 import type { ClientCore } from '../core/client-core.ts';
 import { rejection, settledAs } from '../errors/deferred.ts';
-import { invalid } from '../errors/errors.ts';
+import { invalid, type LockdError } from '../errors/errors.ts';
 import { type AcquireOptions, LIMITS } from '../protocol/index.ts';
 import type { Answers } from '../requests/answers.ts';
 import type { Hold } from '../requests/hold.ts';
@@ -155,13 +155,16 @@ export class Acquiring {
     if (stealAfterMs > 0 && waitMs === 0)
       throw invalid('`steal` with a duration waits for the holders: leave out `wait: 0`, or steal at once with `true`');
     const isEndless = given.wait === Number.POSITIVE_INFINITY;
-    const ask = (): Promise<Answer | undefined> => {
+    let asked = given;
+    const ask = (failure?: LockdError): Promise<Answer | undefined> => {
+      // A request steals once. Two that steal again after each loss would take the lock from each other for ever.
+      if (failure?.code === 'LOCKD_LOST') asked = { ...given, steal: false };
       // Build this again for each attempt, because it names the caller's locks in the present session.
       const { wire, ownHold } = this.#context(
         name,
         wireNames,
         given,
-        waitMs > 0 && !isTry && extra?.latch === undefined,
+        waitMs > 0 && (!isTry || isEndless) && extra?.latch === undefined,
         extra?.permits !== undefined,
       );
       const spec: RequestSpec = {
@@ -171,7 +174,7 @@ export class Acquiring {
         isEndless,
         answerMs: given.timeout === undefined ? undefined : checkDuration(given.timeout, '`timeout`', 1),
         leaseMs: checkLease(given.lease),
-        options: wireOptions(given, extra === undefined && wire === undefined ? undefined : { ...extra, ...wire }),
+        options: wireOptions(asked, extra === undefined && wire === undefined ? undefined : { ...extra, ...wire }),
         signal: checkSignal(given.signal),
         isInside,
         ownHold,

@@ -11,18 +11,19 @@ const HAS_LEFT_QUEUE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'LOCKD_LOST',
 ]);
 
-/** Asks again, behind the others, until there is an answer or `signal` aborts. */
+/** Asks again, behind the others, until there is an answer or `signal` aborts. `ask` is told the last failure. */
 export async function askUntilAnswered<Result>(
   signal: AbortSignal | null | undefined,
-  ask: () => Promise<Result>,
+  ask: (failure?: LockdError) => Promise<Result>,
 ): Promise<Result> {
-  for (;;) {
+  for (let failure: LockdError | undefined; ; ) {
     try {
-      return await ask();
+      return await ask(failure);
     } catch (error) {
       // Its reason may be the loss of another lock.
       if (signal?.aborted === true) throw signal.reason;
       if (!(error instanceof LockdError && error.retryable && HAS_LEFT_QUEUE.has(error.code))) throw error;
+      failure = error;
     }
   }
 }

@@ -71,7 +71,7 @@ export class Shutdown {
     const now = this.#core.timetable.now();
     this.#isForced ||= isForced;
     if (this.#stage === 'open') this.#begin();
-    if (this.#stage === 'stopping' && isForced) this.#stop(now);
+    if (this.#stage === 'stopping' && isForced) this.#finish(now);
     if (this.#stage === 'draining') {
       this.#isDrained = drainMs > 0;
       if (drainMs > 0) this.#endStageIn(drainMs, now, (later) => this.#stop(later));

@@ -163,6 +163,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#state = 'waiting';
     this.#session.requests.set(this.seq, this);
     this.spec.onWaiting?.();
+    // The check for a self-deadlock finds nothing if it is due before this answer.
+    if (this.#stuckFromMs < this.dueMs && !this.#isCancelled) this.#lookAt(this.#stuckFromMs);
     const maxHoldMs = this.spec.options?.maxHoldMs;
     const { renewer } = this.#session;
     if (maxHoldMs !== undefined && renewer !== undefined && !this.#isCancelled)
