@@ -23,3 +23,4 @@ export { Internet, type Listening, type Party, type StreamShape } from './testin
 export { ClientClock, clientRandom, simulatedTransport } from './testing/sdk-parts.ts';
 export { addressesOf, clientUrlOf, openNode, peerAddressOf, startNode } from './testing/simulated-node.ts';
 export { SimulatedSocket } from './testing/simulated-socket.ts';
+export { type OpenTestCluster, TestCluster } from './testing/test-cluster.ts';

@@ -13,7 +13,7 @@ import type { Belief } from './belief.ts';
 import { ClientStory } from './client-story.ts';
 import type { LatchBook } from './mixed/latch-book.ts';
 import { MixedLane } from './mixed/mixed-lane.ts';
-import { runPrograms } from './mixed/run-programs.ts';
+import { runLane } from './mixed/run-lane.ts';
 import type { ServiceProfile } from './profile.ts';
 import { workloadTime } from './workload-time.ts';
 
@@ -300,7 +300,6 @@ export class SimClient {
     this.#recorder = recorder;
     const mixed = new MixedLane({
       name,
-      host: this.host,
       client,
       time: workloadTime(world, process, () => 1),
       random: Random.split(seed, `${name} mixed`),
@@ -312,7 +311,7 @@ export class SimClient {
     });
     this.#mixed = mixed;
     await Promise.all([
-      profile.isMixed ? runPrograms(mixed) : undefined,
+      profile.isMixed ? runLane(mixed) : undefined,
       ...this.#lanes.map(async (lane, position) => {
         const context: LaneContext = {
           client: name,

@@ -13,6 +13,8 @@ export interface ClusterParts {
   readonly internet: Internet;
   readonly seed: number;
   readonly names: readonly string[];
+  /** The highest cluster level; undefined for the latest. */
+  readonly clusterLevel: number | undefined;
 }
 
 /** One node of a test cluster: its disk, and its process while that is alive. */
@@ -62,13 +64,13 @@ export class ClusterNode {
   }
 
   async #open(process: SimulatedProcess): Promise<void> {
-    const { time, internet, names } = this.#parts;
+    const { time, internet, names, clusterLevel } = this.#parts;
     const chance = this.#chance;
     const party: Party = { host: this.#name, process, usesPromises: false };
     const service = await openNode(
       internet,
       party,
-      { initialCluster: addressesOf(names), join: undefined },
+      { initialCluster: addressesOf(names), join: undefined, clusterLevel },
       {
         log: silentLogger,
         random: chance.below,

@@ -24,6 +24,16 @@ export interface TestClusterOptions {
 /** Options of the SDK's `connect`, without those that the cluster sets. */
 export type TestConnectOptions = Omit<ConnectOptions, 'endpoints' | 'transport' | 'tls' | 'clock' | 'random'>;
 
+/** A test cluster with its network exposed, for lockd's own tests. */
+export interface OpenTestCluster {
+  readonly cluster: TestCluster;
+  readonly internet: Internet;
+  /** The hosts of the nodes. */
+  readonly nodes: readonly string[];
+  readonly hostOf: (client: LockClient) => string;
+  readonly nowMs: () => number;
+}
+
 const NODES: readonly string[] = ['n1', 'n2', 'n3'];
 const ENDPOINTS: readonly string[] = NODES.map(clientUrlOf);
 /** Messages take no time, so a wait of five seconds ends exactly after five seconds. */
@@ -42,8 +52,9 @@ export class TestCluster {
   readonly #internet: Internet;
   readonly #nodes: readonly ClusterNode[];
   /** The simulated process in which all clients run. */
-  readonly #application: Party;
-  readonly #clients: LockClient[] = [];
+  readonly #application: SimulatedProcess;
+  /** The clients, each with a host of its own. */
+  readonly #clients = new Map<LockClient, string>();
   #connects = 0;
   /** The client that steals locks in `loseLock`, and takes them first in `delayGrant`. */
   #rival: Promise<LockClient> | undefined;
@@ -56,14 +67,13 @@ export class TestCluster {
     (message) => process.emitWarning(message, { type: 'LockdWarning' }),
   );
 
-  private constructor(seed: number) {
+  private constructor(seed: number, clusterLevel?: number) {
     this.#seed = seed;
     const time = this.#time;
     const internet = new Internet(time, Chance.of(seed, 'internet'), AT_ONCE, { add: () => {} });
     this.#internet = internet;
-    const process = new SimulatedProcess('application', time, { originMs: 0, ratePpm: 0 });
-    this.#application = { host: 'application', process, usesPromises: true };
-    this.#nodes = NODES.map((name) => new ClusterNode(name, { time, internet, seed, names: NODES }));
+    this.#application = new SimulatedProcess('application', time, { originMs: 0, ratePpm: 0 });
+    this.#nodes = NODES.map((name) => new ClusterNode(name, { time, internet, seed, names: NODES, clusterLevel }));
   }
 
   /** Starts a cluster for a test. Resolves when the cluster serves clients. */
@@ -79,22 +89,36 @@ export class TestCluster {
     return cluster;
   }
 
+  /** Starts a cluster at this level, or the latest. `lockd/testing` exports only the type of this class, not this method. */
+  static async open(clusterLevel?: number): Promise<OpenTestCluster> {
+    const cluster = new TestCluster(1, clusterLevel);
+    await cluster.restartNodes();
+    return {
+      cluster,
+      internet: cluster.#internet,
+      nodes: NODES,
+      hostOf: (client) => cluster.#clients.get(client) as string,
+      nowMs: () => cluster.#application.nowMs(),
+    };
+  }
+
   /** Connects a client of the SDK that uses the cluster's time. */
   async connect(options: TestConnectOptions = {}): Promise<LockClient> {
     if (this.#closing !== undefined) throw new Error('the test cluster is closed');
     this.#connects += 1;
+    const party: Party = { host: `client-${this.#connects}`, process: this.#application, usesPromises: true };
     const client = await connect({
       // Time does not pass by itself, so report deadlocks at once.
       deadlockAfter: 0,
       ...options,
       endpoints: ENDPOINTS,
-      transport: simulatedTransport(this.#internet, this.#application, [SUBPROTOCOL_MSGPACK]),
-      clock: Object.assign(new ClientClock(this.#time, this.#application.process), {
+      transport: simulatedTransport(this.#internet, party, [SUBPROTOCOL_MSGPACK]),
+      clock: Object.assign(new ClientClock(this.#time, this.#application), {
         afterStandstill: (callback: () => void) => afterStandstill(() => this.#time.nowUs, callback),
       }),
       random: clientRandom(Chance.of(this.#seed, `client ${this.#connects}`)),
     });
-    this.#clients.push(client);
+    this.#clients.set(client, party.host);
     // Let the client send all that it has to say now. Otherwise its first request could overtake earlier requests of
     // other clients.
     await this.#time.settle();
@@ -215,7 +239,7 @@ export class TestCluster {
     this.#notice.stop();
     // The test may have restored the real timers by now.
     this.#time.passElsewhere = undefined;
-    await this.advanceUntil(Promise.all(this.#clients.map((client) => client.close())));
+    await this.advanceUntil(Promise.all([...this.#clients.keys()].map((client) => client.close())));
     for (const node of this.#nodes) node.kill();
   }
 
@@ -230,7 +254,7 @@ export class TestCluster {
    */
   async #untilServed(): Promise<void> {
     await this.#connectRival();
-    const reads = this.#clients.map((client) => client.list('', { limit: 1 }).catch(() => {}));
+    const reads = [...this.#clients.keys()].map((client) => client.list('', { limit: 1 }).catch(() => {}));
     await this.advanceUntil(Promise.all(reads));
   }
 }

@@ -8,8 +8,6 @@ import type { LatchBook } from './latch-book.ts';
 
 export interface MixedSurroundings {
   readonly name: string;
-  /** The client's machine. A client that is started again has the same one. */
-  readonly host: string;
   readonly client: LockClient;
   readonly time: Time;
   readonly random: Random;
@@ -21,9 +19,6 @@ export interface MixedSurroundings {
   readonly level: () => number;
 }
 
-/** The reason with which programs cancel their own waits. */
-export const CANCELLED: Error = new Error('cancelled by the program');
-
 /** What the programs of one client share, and what the client believes to hold because of them. */
 export class MixedLane {
   readonly beliefs: Set<Belief> = new Set();
@@ -31,6 +26,13 @@ export class MixedLane {
 
   constructor(around: MixedSurroundings) {
     this.around = around;
+  }
+
+  /** Adds the lock to `beliefs`. */
+  believe(lock: HeldLock): Belief {
+    const belief = { owner: `${this.around.name}/${lock.session}/${lock.handle}`, lock };
+    this.beliefs.add(belief);
+    return belief;
   }
 
   /** Works under a lock, and releases it. */
@@ -46,8 +48,7 @@ export class MixedLane {
 
   /** Works under a lock that somebody else releases. */
   async within(lock: HeldLock, work: () => Promise<void>): Promise<void> {
-    const belief = { owner: `${this.around.name}/${lock.session}/${lock.handle}`, lock };
-    this.beliefs.add(belief);
+    const belief = this.believe(lock);
     try {
       await work();
     } finally {

@@ -1,7 +1,8 @@
 import { LockdError } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
-import { CANCELLED, type MixedLane } from './mixed-lane.ts';
-import { PROGRAMS, RING_PROGRAM } from './programs.ts';
+import { PROGRAMS, RING_PROGRAM } from './lane-programs.ts';
+import { LaneStage } from './lane-stage.ts';
+import type { MixedLane } from './mixed-lane.ts';
 
 /** Now and then all clients make deadlocks at the same time. */
 const RING_EVERY_NS = 15e9;
@@ -13,15 +14,32 @@ const NEVER: ReadonlySet<string> = new Set([
   'LOCKD_PROTOCOL',
   'LOCKD_UNAUTHORIZED',
   'LOCKD_SELF_DEADLOCK',
-  // All programs lock in the same order. The one that makes deadlocks expects this refusal itself.
+  // Fixed programs lock in one order. The one that makes deadlocks expects this refusal itself.
   'LOCKD_DEADLOCK',
 ]);
 
+/** Generated steps often wait long, so each client runs several at a time. */
+const GENERATED_AT_ONCE = 2;
+
 /**
- * Runs programs that use all features of the SDK on the same few names, one after another. Other lanes have one feature
- * each, on names of their own.
+ * Runs programs that use all features of the SDK on the same few names. Other lanes have one feature each, on names of
+ * their own.
  */
-export async function runPrograms(lane: MixedLane): Promise<void> {
+export async function runLane(lane: MixedLane): Promise<void> {
+  const generated = Array.from({ length: GENERATED_AT_ONCE }, () => runGenerated(lane));
+  await Promise.all([runFixed(lane), ...generated]);
+}
+
+async function runGenerated(lane: MixedLane): Promise<void> {
+  const { random, time, stop } = lane.around;
+  const stage = new LaneStage(lane);
+  while (!stop.aborted) {
+    await stage.runNext();
+    await time.sleep(random.between(20, 260), stop);
+  }
+}
+
+async function runFixed(lane: MixedLane): Promise<void> {
   const { random, time, stop, counters, level } = lane.around;
   while (!stop.aborted) {
     const isRingTime = time.nowNs() % RING_EVERY_NS < RING_LASTS_NS;
@@ -38,7 +56,6 @@ export async function runPrograms(lane: MixedLane): Promise<void> {
 }
 
 function judge({ around }: MixedLane, error: unknown, what: string, level: number): void {
-  if (error === CANCELLED) return;
   if (!(error instanceof LockdError)) throw error;
   const { code, message } = error;
   // From level 2 on, each request has its own kind and limit.

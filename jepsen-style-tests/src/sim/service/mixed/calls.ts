@@ -1,0 +1,498 @@
+/**
+ * The steps of generated programs. To add a call of the SDK, add an entry here and name it in `surface.ts`. A call that
+ * takes a lock goes through `underLock`, and is then checked like all others.
+ */
+import { type HeldLock, LockdError, LockLost } from '@lockd/client';
+import { Violation } from '../../world/violation.ts';
+import * as OPTIONS from './options.ts';
+import type { Step } from './program.ts';
+import { asJob, underLock } from './requests.ts';
+import { clusterName, type Grant, type Scope, THROWN, withSignal } from './scope.ts';
+
+export interface Call<Args extends OPTIONS.Table = OPTIONS.Table, Options extends OPTIONS.Table = OPTIONS.Table> {
+  /** Relative frequency. */
+  readonly weight: number;
+  /** Arguments that every step has. */
+  readonly args: Args;
+  /** Options that a step may have. */
+  readonly options: Options;
+  /** Whether the step has a `body` of steps, and whether those run under a new lock. */
+  readonly body?: 'locked' | 'plain';
+  /** Whether the step makes sense only under a lock. */
+  readonly needsLock?: boolean;
+  run(scope: Scope, step: StepOf<Args, Options>): Promise<unknown>;
+}
+
+type StepOf<Args extends OPTIONS.Table, Options extends OPTIONS.Table> = OPTIONS.Drawn<Args> & {
+  readonly options?: Partial<OPTIONS.Drawn<Options>>;
+  readonly body?: readonly Step[];
+};
+
+function call<const Args extends OPTIONS.Table, const Options extends OPTIONS.Table>(
+  definition: Call<Args, Options>,
+): Call<Args, Options> {
+  return definition;
+}
+
+const NAME = { name: ['a', 'b', 'c'] } as const;
+const NAMES = { names: [['a', 'b'], ['b', 'a'], ['b', 'c'], ['c', 'a', 'b'], ['a']] } as const;
+const WORK = { workMs: [0, 100, 200, 300, 1000], handOver: [false, true] } as const;
+const LOCK = { ...NAME, ...WORK } as const;
+const BARE = { end: ['release', 'dispose'] } as const;
+const LIMIT = { limit: [2, 1, 3] } as const;
+const JOB = { ...LOCK, key: ['monday', 'tuesday'] } as const;
+/** Selects an enclosing lock: 0 is the innermost one. */
+const ENCLOSING = { up: [0, 0, 1] } as const;
+/** One latch has the name of a lock, which must not affect it. */
+const LATCH = {
+  latch: [
+    { name: 'a', count: 2, keep: 3_600_000 },
+    { name: 'brief', count: 1, keep: 2000 },
+  ],
+} as const;
+
+const DEFAULT_RELEASE_TIMEOUT_MS = 5000;
+
+/** Runs `body` under a lock that the program has to release itself. */
+async function using(
+  lock: HeldLock | undefined,
+  end: 'release' | 'dispose',
+  body: (lock: HeldLock) => Promise<void>,
+): Promise<void> {
+  if (lock === undefined) return;
+  try {
+    await body(lock);
+  } finally {
+    await (end === 'release' ? lock.release() : lock[Symbol.asyncDispose]());
+  }
+}
+
+function enclosing({ grants }: Scope, up: number): Grant | undefined {
+  return grants[Math.min(up, grants.length - 1)];
+}
+
+/** Calls `action` with an enclosing lock, unless that is a Web Lock or a permit. */
+async function onLock(scope: Scope, up: number, action: (lock: HeldLock, grant: Grant) => unknown): Promise<void> {
+  const grant = enclosing(scope, up);
+  if (grant?.lock !== undefined && grant.lock.slot === undefined) await action(grant.lock, grant);
+}
+
+function permitsWithin<Options extends { readonly permits?: number }>(limit: number, options: Options): Options {
+  return options.permits === undefined ? options : { ...options, permits: Math.min(options.permits, limit) };
+}
+
+function isCode(error: unknown, code: string): boolean {
+  return error instanceof LockdError && error.code === code;
+}
+
+const LOCKS = {
+  withLock: call({
+    weight: 8,
+    args: LOCK,
+    options: OPTIONS.ACQUIRE,
+    body: 'locked',
+    run: (scope, step) =>
+      underLock(scope, step, { names: [step.name], style: 'body' }, ({ name, options, body }) =>
+        scope.actor.client.withLock(name, options, body),
+      ),
+  }),
+  acquire: call({
+    weight: 3,
+    args: { ...LOCK, ...BARE },
+    options: OPTIONS.ACQUIRE,
+    body: 'locked',
+    run: (scope, step) =>
+      underLock(scope, step, { names: [step.name], style: 'bare' }, async ({ name, options, body }) =>
+        using(await scope.actor.client.acquire(name, options), step.end, body),
+      ),
+  }),
+  tryAcquire: call({
+    weight: 1,
+    args: { ...LOCK, ...BARE },
+    options: OPTIONS.ACQUIRE,
+    body: 'locked',
+    run: (scope, step) =>
+      underLock(scope, step, { names: [step.name], style: 'bare' }, async ({ name, options, body }) => {
+        const result = await scope.actor.client.tryAcquire(name, options);
+        if (result.ok) await using(result.lock, step.end, body);
+      }),
+  }),
+  tryLock: call({
+    weight: 1,
+    args: { ...LOCK, ...BARE },
+    options: OPTIONS.ACQUIRE,
+    body: 'locked',
+    run: (scope, step) =>
+      underLock(scope, step, { names: [step.name], style: 'bare' }, async ({ name, options, body }) =>
+        using(await scope.actor.client.tryLock(name, options), step.end, body),
+      ),
+  }),
+  withAll: call({
+    weight: 3,
+    args: { ...NAMES, ...WORK },
+    options: OPTIONS.ACQUIRE_ALL,
+    body: 'locked',
+    run: (scope, step) =>
+      underLock(scope, step, { names: step.names, style: 'body' }, ({ options, body }) =>
+        scope.actor.client.withAll(step.names, options, body),
+      ),
+  }),
+  acquireAll: call({
+    weight: 2,
+    args: { ...NAMES, ...WORK, ...BARE },
+    options: OPTIONS.ACQUIRE_ALL,
+    body: 'locked',
+    run: (scope, step) =>
+      underLock(scope, step, { names: step.names, style: 'bare' }, async ({ options, body }) =>
+        using(await scope.actor.client.acquireAll(step.names, options), step.end, body),
+      ),
+  }),
+  withPermit: call({
+    weight: 3,
+    args: { ...LOCK, ...LIMIT },
+    options: OPTIONS.PERMIT,
+    body: 'locked',
+    run: (scope, { limit, ...step }) =>
+      underLock(scope, step, { names: [step.name], style: 'body', limit }, ({ name, options, body }) =>
+        scope.actor.client.semaphore(name, { limit }).withPermit(body, permitsWithin(limit, options)),
+      ),
+  }),
+  acquirePermit: call({
+    weight: 1,
+    args: { ...LOCK, ...LIMIT, ...BARE },
+    options: OPTIONS.PERMIT,
+    body: 'locked',
+    run: (scope, { limit, ...step }) =>
+      underLock(scope, step, { names: [step.name], style: 'bare', limit }, async ({ name, options, body }) => {
+        const semaphore = scope.actor.client.semaphore(name, { limit });
+        await using(await semaphore.acquire(permitsWithin(limit, options)), step.end, body);
+      }),
+  }),
+  tryPermit: call({
+    weight: 1,
+    args: { ...LOCK, ...LIMIT, ...BARE },
+    options: OPTIONS.PERMIT,
+    body: 'locked',
+    run: (scope, { limit, ...step }) =>
+      underLock(scope, step, { names: [step.name], style: 'bare', limit }, async ({ name, options, body }) => {
+        const result = await scope.actor.client.semaphore(name, { limit }).tryAcquire(permitsWithin(limit, options));
+        if (result.ok) await using(result.lock, step.end, body);
+      }),
+  }),
+  once: call({
+    weight: 2,
+    args: JOB,
+    options: OPTIONS.JOB,
+    body: 'locked',
+    run: (scope, step) =>
+      asJob(scope, step, false, ({ name, options, body }) =>
+        scope.actor.client.once(name, { ...options, key: step.key }, body),
+      ),
+  }),
+  cronJob: call({
+    weight: 2,
+    args: JOB,
+    options: OPTIONS.JOB,
+    body: 'locked',
+    run: (scope, step) =>
+      asJob(scope, step, true, ({ name, options, body }) =>
+        scope.actor.client.cronJob(name, { ...options, key: step.key }, body),
+      ),
+  }),
+  elect: call({
+    weight: 2,
+    args: LOCK,
+    options: OPTIONS.CANDIDATE,
+    body: 'locked',
+    run: (scope, step) =>
+      underLock(scope, step, { names: [step.name], style: 'body', isEndless: true }, async (prepared) => {
+        const { client, isClosing, name: who } = scope.actor;
+        const election = client.election(prepared.name);
+        let terms = 0;
+        await election.run(async (term) => {
+          if (term.held && !election.isLeader)
+            scope.stage.fail(new Violation('elections', `${who} leads without isLeader`));
+          // A body that always loses its lock would be elected again for ever.
+          if (++terms === 1) await prepared.body(term);
+        }, prepared.options);
+        if (isClosing) throw new Violation('elections', `a candidacy of ${who} that began after close() has resolved`);
+      }),
+  }),
+  webLock: call({
+    weight: 2,
+    args: LOCK,
+    options: OPTIONS.WEB_LOCK,
+    body: 'locked',
+    run(scope, step) {
+      // The standard allows only one of `steal`, `ifAvailable` and `signal`, and no shared steal.
+      const { steal, ifAvailable, ...waiting } = step.options ?? {};
+      const options: NonNullable<typeof step.options> = steal
+        ? { steal }
+        : ifAvailable
+          ? { ifAvailable, mode: waiting.mode ?? 'exclusive' }
+          : waiting;
+      const wanted = { names: [step.name], style: 'web', isEndless: options === waiting } as const;
+      return underLock(scope, { ...step, options }, wanted, ({ name, options: real, body }) =>
+        scope.actor.client.locks.request(name, real, async (lock) => {
+          if (lock === null) return;
+          // The callback goes on after a loss, although the request has rejected.
+          const running = body(lock);
+          scope.stage.spawn(running.catch(() => {}));
+          await running;
+        }),
+      );
+    },
+  }),
+};
+
+const UNDER_A_LOCK = {
+  /** A `withLock` that always re-enters the innermost lock. */
+  reenter: call({
+    weight: 8,
+    args: { ...LOCK, mode: OPTIONS.ACQUIRE.mode },
+    options: OPTIONS.ACQUIRE,
+    body: 'locked',
+    needsLock: true,
+    run: (scope, { mode, ...step }) =>
+      LOCKS.withLock.run(scope, { ...step, options: { ...step.options, mode, reentrant: 'enclosing' } }),
+  }),
+  /** A `withLock` on a name that the caller does not hold, if there is one. Deadlocks need these. */
+  nest: call({
+    weight: 12,
+    args: LOCK,
+    options: OPTIONS.ACQUIRE,
+    body: 'locked',
+    needsLock: true,
+    run(scope, step) {
+      const isFree = (name: string): boolean => !scope.grants.some(({ lock }) => lock?.names.includes(name) === true);
+      return LOCKS.withLock.run(scope, { ...step, name: [step.name, ...NAME.name].find(isFree) ?? step.name });
+    },
+  }),
+  release: call({
+    weight: 3,
+    args: ENCLOSING,
+    options: OPTIONS.CALL,
+    needsLock: true,
+    async run(scope, { up, options = {} }) {
+      // With an aborted signal nothing is released, and the end of the body does it.
+      await enclosing(scope, up)?.lock?.release(withSignal(scope, options));
+    },
+  }),
+  upgrade: call({
+    weight: 6,
+    args: ENCLOSING,
+    options: OPTIONS.CALL,
+    needsLock: true,
+    run: (scope, { up, options = {} }) =>
+      onLock(scope, up, async (lock, grant) => {
+        const [change, { token }] = [++grant.modeChanges, lock];
+        await lock.upgrade(withSignal(scope, options));
+        if (change !== grant.modeChanges) return;
+        grant.mode = 'exclusive';
+        scope.stage.witness.upgraded?.(grant, token);
+      }),
+  }),
+  downgrade: call({
+    weight: 4,
+    args: ENCLOSING,
+    options: OPTIONS.CALL,
+    needsLock: true,
+    run: (scope, { up, options = {} }) =>
+      onLock(scope, up, async (lock, grant) => {
+        // A job that shares its lock lets the next machine start it.
+        if (scope.jobs.length > 0) return;
+        const [change, { mode }] = [++grant.modeChanges, grant];
+        grant.mode = 'shared';
+        try {
+          await lock.downgrade(withSignal(scope, options));
+        } catch (error) {
+          if (isCode(error, 'LOCKD_CONFLICT') && change === grant.modeChanges) grant.mode = mode;
+          throw error;
+        }
+      }),
+  }),
+  extend: call({
+    weight: 2,
+    args: { ...ENCLOSING, leaseMs: OPTIONS.ACQUIRE.lease },
+    options: OPTIONS.CALL,
+    needsLock: true,
+    async run(scope, { up, leaseMs, options = {} }) {
+      const grant = enclosing(scope, up);
+      if (grant?.request.options.lease !== undefined) await grant.lock?.extend(leaseMs, withSignal(scope, options));
+    },
+  }),
+  assertHeld: call({
+    weight: 1,
+    args: ENCLOSING,
+    options: {},
+    needsLock: true,
+    async run(scope, { up }) {
+      const lock = enclosing(scope, up)?.lock;
+      if (lock === undefined) return;
+      const { held, remaining, holdCount, state } = lock;
+      if ([remaining > 0, holdCount > 0, state === 'held' || state === 'suspect'].includes(!held))
+        throw new Violation('one state', `held is ${held} with ${JSON.stringify({ remaining, holdCount, state })}`);
+      lock.assertHeld();
+      if (!held) throw new Violation('one state', `assertHeld() passes for a lock that is ${state}`);
+    },
+  }),
+  /** Works until a signal of an enclosing lock aborts. */
+  follow: call({
+    weight: 4,
+    args: { ...ENCLOSING, ms: [500, 2000, 7000], until: ['signal', 'wanted'] },
+    options: {},
+    needsLock: true,
+    async run(scope, { up, ms, until }) {
+      const grant = enclosing(scope, up);
+      if (grant === undefined) return;
+      if (until === 'wanted') return scope.stage.sleep(ms, grant.lock?.wanted);
+      const { signal } = grant.view;
+      await scope.stage.sleep(ms, signal);
+      if (grant.lock?.state === 'lost' && !signal.aborted && scope.stage.hasExactTimers)
+        throw new Violation('told before lost', `${grant.lock.name} is lost, and its signal has not aborted`);
+      const isClosed = signal.reason instanceof LockLost && signal.reason.reason === 'client-closed';
+      for (const job of scope.jobs) if (isClosed || (signal.aborted && job.grant === grant)) job.isCutShort = true;
+    },
+  }),
+  throw: call({ weight: 1, args: {}, options: {}, needsLock: true, run: () => Promise.reject(THROWN) }),
+};
+
+const OTHERS = {
+  /** Works without regard to any signal. */
+  sleep: call({
+    weight: 2,
+    args: { ms: [100, 500, 2000, 7000] },
+    options: {},
+    run: ({ stage }, { ms }) => stage.sleep(ms),
+  }),
+  /** Runs the steps of its body concurrently, and waits for all. */
+  parallel: call({
+    weight: 2,
+    args: {},
+    options: {},
+    body: 'plain',
+    run: (scope, { body = [] }) => Promise.allSettled(body.map((step) => scope.run(scope, [step]))),
+  }),
+  /** Starts its body without waiting for it. */
+  spawn: call({
+    weight: 2,
+    args: {},
+    options: {},
+    body: 'plain',
+    run: async (scope, { body }) => scope.stage.spawn(scope.run({ ...scope, jobs: [] }, body).catch(() => {})),
+  }),
+  close: call({
+    weight: 1,
+    args: { afterMs: [0, 300, 1000] },
+    options: OPTIONS.CLOSE,
+    async run({ stage, actor }, { afterMs, options }) {
+      await stage.sleep(afterMs);
+      const startMs = stage.nowMs();
+      actor.isClosing = true;
+      await (options === undefined ? actor.client[Symbol.asyncDispose]() : actor.client.close(options));
+      const limitMs = (options?.drain ?? 0) + (actor.options.releaseTimeout ?? DEFAULT_RELEASE_TIMEOUT_MS);
+      const tookMs = stage.nowMs() - startMs;
+      if (tookMs > limitMs + 1) throw new Violation('every wait settles', `close() of ${actor.name} took ${tookMs} ms`);
+    },
+  }),
+  inspect: call({
+    weight: 1,
+    args: NAME,
+    options: OPTIONS.CALL,
+    async run(scope, { name, options = {} }) {
+      const { holders } = await scope.actor.client.inspect(name, withSignal(scope, options));
+      const sessions = holders.map(({ session }) => session);
+      for (const grant of scope.grants)
+        scope.stage.witness.inspected?.(grant, clusterName(scope.actor, name), sessions);
+    },
+  }),
+  list: call({
+    weight: 0.5,
+    args: {},
+    options: OPTIONS.LIST,
+    run: (scope, { options = {} }) => scope.actor.client.list('', withSignal(scope, options)),
+  }),
+  status: call({
+    weight: 0.25,
+    args: {},
+    options: OPTIONS.CALL,
+    run: (scope, { options = {} }) => scope.actor.client.status(withSignal(scope, options)),
+  }),
+  leader: call({
+    weight: 0.25,
+    args: NAME,
+    options: OPTIONS.CALL,
+    run: (scope, { name, options = {} }) => scope.actor.client.election(name).leader(withSignal(scope, options)),
+  }),
+  queryWebLocks: call({ weight: 0.25, args: {}, options: {}, run: ({ actor }) => actor.client.locks.query() }),
+  unreserve: call({
+    weight: 0.5,
+    args: NAME,
+    options: OPTIONS.CALL,
+    run(scope, { name, options = {} }) {
+      scope.stage.witness.unreserving?.(clusterName(scope.actor, name));
+      return scope.actor.client.unreserve(name, withSignal(scope, options));
+    },
+  }),
+  setLimit: call({
+    weight: 1,
+    args: { ...NAME, ...LIMIT },
+    options: OPTIONS.CALL,
+    run(scope, { name, limit, options = {} }) {
+      scope.stage.witness.settingLimit?.(clusterName(scope.actor, name), limit);
+      return scope.actor.client.semaphore(name, { limit }).setLimit(limit, withSignal(scope, options));
+    },
+  }),
+  countDown: call({
+    weight: 1,
+    args: { ...LATCH, part: ['one', 'two'] },
+    options: OPTIONS.CALL,
+    async run(scope, { latch: { name, count, keep }, part, options = {} }) {
+      const { stage, actor } = scope;
+      const [known, askedNs] = [clusterName(actor, name), stage.nowMs() * 1e6];
+      stage.latches.counts(known, count, keep, part, askedNs);
+      const missing = await actor.client.latch(name, { count, keep }).countDown(part, withSignal(scope, options));
+      if (missing === 0) stage.latches.isOpen(known, stage.nowMs() * 1e6);
+      else stage.latches.isClosed(known, askedNs, stage.nowMs() * 1e6);
+    },
+  }),
+  awaitLatch: call({
+    weight: 1,
+    args: LATCH,
+    options: OPTIONS.WAIT,
+    async run(scope, { latch: { name, count, keep }, options }) {
+      const { stage, actor } = scope;
+      const [known, askedNs] = [clusterName(actor, name), stage.nowMs() * 1e6];
+      try {
+        // Perhaps nobody counts, so a signal ends every wait.
+        await actor.client.latch(name, { count, keep }).wait(withSignal(scope, { signal: 3000, ...options }));
+        stage.latches.isOpen(known, stage.nowMs() * 1e6);
+      } catch (error) {
+        if (isCode(error, 'LOCKD_BUSY')) stage.latches.isClosed(known, askedNs, stage.nowMs() * 1e6);
+        throw error;
+      }
+    },
+  }),
+};
+
+export const CALLS = { ...LOCKS, ...UNDER_A_LOCK, ...OTHERS };
+
+/** Runs steps in order. A step that fails does not stop the next one, except for `throw`, which ends the body. */
+export async function runSteps(scope: Scope, steps: readonly Step[] = []): Promise<void> {
+  const { stage, actor } = scope;
+  for (const step of steps) {
+    const definition = (CALLS as unknown as Readonly<Record<string, Call>>)[step.call] as Call;
+    let failure: unknown;
+    try {
+      await definition.run(scope, step as never);
+    } catch (error) {
+      if (step.call === 'throw') throw error;
+      failure = error;
+    }
+    try {
+      stage.witness.stepEnded(actor, step, failure);
+    } catch (violation) {
+      stage.fail(violation);
+    }
+  }
+}

@@ -1,0 +1,110 @@
+/** Programs of the simulator's mixed lane whose outcome is known in advance, unlike that of generated steps. */
+import { type HeldLock, LockdError } from '@lockd/client';
+import { Violation } from '../../world/violation.ts';
+import type { MixedLane } from './mixed-lane.ts';
+
+type Program = (lane: MixedLane) => Promise<void>;
+type NamedProgram = readonly [what: string, program: Program];
+
+/** These are always locked in this order, so no wait for them is ever a deadlock. */
+const NAMES = ['mixed:1', 'mixed:2', 'mixed:3', 'mixed:4'] as const;
+/** These are locked in any order, so that deadlocks come about. */
+const RING = ['ring:1', 'ring:2', 'ring:3'] as const;
+
+/** A deadlock is broken if it lasts this long. A node's clock may run fast by a twelfth. */
+const DEADLOCK_MS = 3000;
+const SOONEST_DEADLOCK_MS = (DEADLOCK_MS * 11) / 12;
+/** So long that only the search for deadlocks can end such a wait. */
+const ENDLESS_MS = 3_600_000;
+const KEEP_MS = 3_600_000;
+
+/** Holds a lock while it waits for the next, always in the same order. */
+const inOrder: Program = (lane) => nest(lane, 0);
+
+async function nest(lane: MixedLane, from: number): Promise<void> {
+  const { client, random } = lane.around;
+  const at = random.between(from, Math.min(from + 1, NAMES.length - 1));
+  const name = NAMES[at] as string;
+  const rest = NAMES.slice(at);
+  const body = (lock: HeldLock): Promise<void> =>
+    lane.within(lock, async () => {
+      await lane.work(lock);
+      const next = at + lock.names.length;
+      if (next < NAMES.length && random.chance(0.8)) await nest(lane, next);
+    });
+  const wait = { wait: random.between(500, 8000) };
+  const kind = random.between(1, 6);
+  if (kind === 1) await client.semaphore(name, { limit: 2 }).withPermit(body, wait);
+  else if (kind === 2 && rest.length > 1) {
+    const lock = await client.acquireAll(rest, wait);
+    await lane.keep(lock, () => lane.work(lock));
+  } else await client.withLock(name, { ...wait, ...(kind === 3 ? { mode: 'shared' } : {}) }, body);
+}
+
+/** Holds a lock while it waits for the next, in any order. One of those who wait for each other is refused. */
+const inAnyOrder: Program = async (lane) => {
+  const { client, random, time, level, counters } = lane.around;
+  const [first, second] = random.shuffle(RING) as [string, string];
+  await client.withLock(first, { wait: random.between(500, 8000) }, (lock) =>
+    lane.within(lock, async () => {
+      await time.sleep(random.between(0, 500), lock.signal);
+      const sinceNs = time.nowNs();
+      // Nodes of the first level find no deadlocks.
+      const wait = level() < 2 ? random.between(500, 8000) : ENDLESS_MS;
+      try {
+        await client.withLock(second, { wait }, (inner) => lane.within(inner, () => lane.work(inner)));
+      } catch (error) {
+        if (!(error instanceof LockdError && error.code === 'LOCKD_DEADLOCK')) throw error;
+        const waitedMs = (time.nowNs() - sinceNs) / 1e6;
+        if (waitedMs < SOONEST_DEADLOCK_MS)
+          throw new Violation('deadlocks', `a wait for ${second} was refused as a deadlock after ${waitedMs} ms`);
+        counters.add('mixed: deadlock broken');
+      }
+    }),
+  );
+};
+
+/** Readers, and writers that downgrade within a re-entry. The outer section relies on being alone, so no reader may get in. */
+const innerDowngrade: Program = async (lane) => {
+  const { client, random } = lane.around;
+  const isReader = random.chance(0.5);
+  const lock = await client.acquire(NAMES[0], { wait: 5000, mode: isReader ? 'shared' : 'exclusive' });
+  await lane.keep(lock, async () => {
+    await lane.work(lock);
+    if (isReader) return;
+    const inner = await client.acquire(NAMES[0], { wait: 2000, reentrant: lock });
+    await lane.keep(inner, async () => {
+      try {
+        await inner.downgrade();
+      } finally {
+        await lane.work(inner);
+      }
+    });
+  });
+};
+
+/** A job that all clients want to do once, under a lock that generated steps steal. */
+const once: Program = async (lane) => {
+  const { client, time, report } = lane.around;
+  const key = `mixed job ${Math.floor(time.nowNs() / 2e9)}`;
+  let start: number | undefined;
+  let isCompleted = false;
+  try {
+    const result = await client.once('a', { key, wait: 8000, keep: KEEP_MS }, (lock) => {
+      start = time.nowNs();
+      return lane.within(lock, () => lane.work(lock));
+    });
+    isCompleted = result.ran;
+  } finally {
+    const end = time.nowNs();
+    if (start !== undefined) report({ type: 'once', key, start, end, completed: isCompleted ? end : null });
+  }
+};
+
+export const RING_PROGRAM: NamedProgram = ['names in any order', inAnyOrder];
+
+export const PROGRAMS: readonly NamedProgram[] = [
+  ['names in order', inOrder],
+  ['downgrade in a re-entry', innerDowngrade],
+  ['once', once],
+];

@@ -1,0 +1,102 @@
+import fc from 'fast-check';
+import { FIRST_LEVEL } from 'lockd/service';
+import type { Belief } from '../belief.ts';
+import { type CALLS, runSteps } from './calls.ts';
+import { steps } from './generator.ts';
+import type { LatchBook } from './latch-book.ts';
+import type { MixedLane } from './mixed-lane.ts';
+import type { Step } from './program.ts';
+import { refusalOf } from './refusals.ts';
+import type { Actor, Grant, Stage, Witness } from './scope.ts';
+
+/** The calls that the simulator's model of the log (`truth.ts`) can judge. */
+const JUDGED: readonly (keyof typeof CALLS)[] = [
+  'withLock',
+  'acquire',
+  'tryAcquire',
+  'withAll',
+  'acquireAll',
+  'withPermit',
+  'acquirePermit',
+  'reenter',
+  'nest',
+  'release',
+  'upgrade',
+  'downgrade',
+  'extend',
+  'follow',
+  'throw',
+  'parallel',
+  'unreserve',
+  'setLimit',
+  'countDown',
+  'awaitLatch',
+];
+/** The lane selects new calls and options after this many steps. */
+const STEPS_PER_SEED = 4;
+/** Most work is this much shorter than on a test cluster, so that many locks change hands during each fault. */
+const HASTE = 10;
+
+/** Runs generated steps in a client of the simulator, which compares the locks that they hold with the log. */
+export class LaneStage implements Stage, Witness {
+  readonly witness: Witness = this;
+  readonly latches: LatchBook;
+  /** The simulator also upgrades clusters. */
+  readonly level = FIRST_LEVEL;
+  readonly hasExactTimers = false;
+  readonly #lane: MixedLane;
+  readonly #beliefs = new Map<Grant, Belief>();
+  readonly #failures: unknown[] = [];
+  #steps: Step[] = [];
+
+  constructor(lane: MixedLane) {
+    this.#lane = lane;
+    this.latches = lane.around.latches;
+  }
+
+  /** Runs the next generated step, with all steps in its body. */
+  async runNext(): Promise<void> {
+    const { name, client, random } = this.#lane.around;
+    if (this.#steps.length === 0) {
+      const seed = random.between(0, 2 ** 30);
+      this.#steps = fc.sample(steps(seed, JUDGED), { seed, numRuns: STEPS_PER_SEED, unbiased: true });
+    }
+    const actor: Actor = { name, client, options: {}, isClosing: false };
+    await runSteps({ stage: this, actor, grants: [], jobs: [], run: runSteps }, this.#steps.splice(0, 1));
+    if (this.#failures.length > 0) throw this.#failures[0];
+  }
+
+  nowMs(): number {
+    return this.#lane.around.time.nowNs() / 1e6;
+  }
+
+  sleep(ms: number, signal?: AbortSignal): Promise<void> {
+    const { time, random, stop } = this.#lane.around;
+    return time.sleep(
+      random.chance(0.1) ? ms : ms / HASTE,
+      signal === undefined ? stop : AbortSignal.any([stop, signal]),
+    );
+  }
+
+  spawn(work: Promise<void>): void {
+    work.catch((error: unknown) => this.fail(error));
+  }
+
+  fail(error: unknown): void {
+    this.#failures.push(error);
+  }
+
+  granted(grant: Grant): void {
+    if (grant.lock !== undefined) this.#beliefs.set(grant, this.#lane.believe(grant.lock));
+  }
+
+  left(grant: Grant): void {
+    const belief = this.#beliefs.get(grant);
+    if (belief !== undefined) this.#lane.beliefs.delete(belief);
+    this.#beliefs.delete(grant);
+  }
+
+  stepEnded(actor: Actor, step: Step, error?: unknown): void {
+    this.#lane.around.counters.add(`mixed: ${refusalOf(actor, step, error)?.code ?? step.call}`);
+  }
+}

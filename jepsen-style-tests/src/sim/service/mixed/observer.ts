@@ -1,0 +1,398 @@
+import { LockdError, LockLost } from '@lockd/client';
+import { Violation } from '../../world/violation.ts';
+import type { Step } from './program.ts';
+import { refusalOf } from './refusals.ts';
+import { type Actor, type Grant, type JobRun, jobOf, type Request, type Witness } from './scope.ts';
+
+/** Clocks count whole milliseconds. */
+const ROUNDING_MS = 2;
+/** A grant reaches its caller within two messages: the grant, and the answer to its confirmation. */
+const MESSAGES_PER_GRANT = 2;
+const DEFAULT_TTL_MS = 15_000;
+
+/** What the observer remembers of a grant. */
+interface Seen {
+  readonly grant: Grant;
+  /** The grant whose hold a re-entry shares; otherwise the grant itself. */
+  root: Seen | undefined;
+  /** The tokens that the grant has had, and when the program learnt of each. */
+  readonly tokens: { readonly token: number; readonly atMs: number }[];
+  /** The cluster did not grant it before this time. */
+  readonly notBeforeMs: number;
+  lastHeldMs: number;
+  isInBody: boolean;
+  /** Whether it has ever let readers in. */
+  wasShared: boolean;
+  /** When `close()` stopped waiting for its body. */
+  abandonedMs: number | undefined;
+}
+
+export interface ObserverParts {
+  nowMs(): number;
+  lagOf(actor: Actor): number;
+  trace(line: string): void;
+}
+
+/** Checks the guarantees that an application can observe, across all clients of a program. */
+export class Observer implements Witness {
+  /** Whether a fault has begun. Sessions may be lost from then on. */
+  isDisturbed = false;
+  /** When a program last did anything. */
+  lastEventMs: number;
+  readonly #parts: ObserverParts;
+  /** When each request was answered. Infinity while it waits, and for a failed steal, which may still take effect. */
+  readonly #requests = new Map<Request, number>();
+  readonly #waiting = new Set<Request>();
+  readonly #seen = new Map<Grant, Seen>();
+  readonly #runs = new Map<JobRun, { recordedMs?: number }>();
+  readonly #unreserved = new Set<string>();
+  readonly #highestLimits = new Map<string, number>();
+
+  constructor(parts: ObserverParts) {
+    this.#parts = parts;
+    this.lastEventMs = parts.nowMs();
+  }
+
+  /** Describes the requests that have no answer. */
+  get waiting(): string {
+    return [...this.#waiting].map(describe).join('; ');
+  }
+
+  asked(request: Request): void {
+    this.#event(`${describe(request)} is asked`);
+    this.#requests.set(request, Number.POSITIVE_INFINITY);
+    this.#waiting.add(request);
+    // A shared re-entry makes its hold shared when the writer leaves, even if its caller never hears of the grant.
+    if (request.options.reentrant === undefined || request.options.mode !== 'shared') return;
+    for (const grant of request.enclosing) {
+      const seen = this.#seen.get(grant) as Seen;
+      if (grant.request.names.includes(request.names[0] as string)) (seen.root ?? seen).wasShared = true;
+    }
+  }
+
+  answered(request: Request, error?: unknown): void {
+    const nowMs = this.#event(`${describe(request)} is answered${suffixOf(error)}`);
+    this.#waiting.delete(request);
+    if (request.options.steal === undefined) this.#requests.set(request, nowMs);
+    const waitedMs = nowMs - request.askedMs;
+    if (nowMs > request.dueMs + ROUNDING_MS)
+      throw new Violation('every wait settles', `${describe(request)} is answered after ${waitedMs} ms`);
+    if (!(error instanceof LockdError)) return;
+    if (error.code === 'LOCKD_WAIT_TIMEOUT' && waitedMs < (request.options.wait ?? 0) - ROUNDING_MS)
+      throw new Violation('waits last', `${describe(request)} times out after ${waitedMs} ms`);
+    if (error.code === 'LOCKD_DEADLOCK' && !this.#isInCycle(request))
+      throw new Violation('no false deadlock', `${describe(request)} is refused, and is in no cycle of waits`);
+  }
+
+  granted(grant: Grant): void {
+    const { request, view } = grant;
+    const nowMs = this.#event(`${describe(request)} holds with token ${view.token}`);
+    this.#requests.set(request, nowMs);
+    const travelMs = MESSAGES_PER_GRANT * this.#parts.lagOf(request.actor);
+    const seen: Seen = {
+      grant,
+      root: this.#rootOf(grant),
+      tokens: [{ token: view.token, atMs: nowMs }],
+      notBeforeMs: this.isDisturbed ? request.askedMs : Math.max(request.askedMs, nowMs - travelMs),
+      lastHeldMs: nowMs,
+      isInBody: true,
+      wasShared: grant.mode === 'shared',
+      abandonedMs: undefined,
+    };
+    this.#seen.set(grant, seen);
+    this.#check(seen, request.askedMs);
+  }
+
+  upgraded(grant: Grant, formerToken: number): void {
+    const { token } = grant.view;
+    const nowMs = this.#event(`${describe(grant.request)} is upgraded to token ${token}`);
+    const seen = this.#seen.get(grant) as Seen;
+    if (token < formerToken) throw new Violation('tokens rise', `an upgrade turns ${formerToken} into ${token}`);
+    seen.tokens.push({ token, atMs: nowMs });
+    this.#check(seen, grant.request.askedMs);
+  }
+
+  left(grant: Grant): void {
+    this.#event(`${describe(grant.request)} ends its body as ${grant.lock?.state ?? 'a Web Lock'}`);
+    (this.#seen.get(grant) as Seen).isInBody = false;
+  }
+
+  /** `close()` of this client no longer waits for its bodies. Their locks must stay for now. */
+  abandoned(actor: Actor): void {
+    const nowMs = this.#event(`${actor.name} abandons its bodies`);
+    for (const seen of this.#seen.values())
+      if (seen.grant.request.actor === actor && isHeld(seen)) seen.abandonedMs = nowMs;
+  }
+
+  jobStarted(run: JobRun): void {
+    const { request } = run.grant;
+    const job = jobOf(request, run.key);
+    const nowMs = this.#parts.nowMs();
+    const seen = this.#seen.get(run.grant) as Seen;
+    const isAlone = request.options.reentrant === undefined && this.#isCertain(seen, request.names[0] as string);
+    for (const [earlier, { recordedMs }] of this.#runsOf(job)) {
+      if (recordedMs === undefined || (!isAlone && recordedMs >= request.askedMs)) continue;
+      // A later completion of the same job replaces the record, and may have a shorter `keep`.
+      const keepMs = Math.min(...this.#runsOf(job).map(([each]) => each.keepMs));
+      if (nowMs < (earlier.finishedMs ?? 0) + keepMs - ROUNDING_MS)
+        throw new Violation('a recorded job never reruns', `${describe(request)} runs ${job} again`);
+    }
+    this.#runs.set(run, {});
+  }
+
+  jobEnded(job: string, run: JobRun | undefined, ran: boolean | undefined): void {
+    const nowMs = this.#event(`job ${job} ends with ran: ${ran}`);
+    if (ran === true && run !== undefined) this.#runs.set(run, { recordedMs: nowMs });
+    const isFinished =
+      ran === true ? run?.finishedMs !== undefined : this.#runsOf(job).some(([each]) => each.finishedMs !== undefined);
+    if (ran !== undefined && !isFinished)
+      throw new Violation('an unfinished job is never recorded', `${job} resolves with ran: ${ran}`);
+  }
+
+  inspected(grant: Grant, name: string, sessions: readonly number[]): void {
+    const { lock, request } = grant;
+    if (lock === undefined || !request.names.includes(name) || sessions.includes(lock.session)) return;
+    const seen = this.#seen.get(grant) as Seen;
+    if (isHeld(seen) && (seen.root ?? seen).grant.request.names.every((each) => this.#isCertain(seen, each)))
+      throw new Violation('reads are current', `inspect does not show ${describe(request)} as a holder`);
+  }
+
+  unreserving(name: string): void {
+    this.#unreserved.add(name);
+  }
+
+  settingLimit(name: string, limit: number): void {
+    this.#highestLimits.set(name, Math.max(limit, this.#highestLimits.get(name) ?? 0));
+  }
+
+  stepEnded(actor: Actor, step: Step, error?: unknown): void {
+    this.#event(`${actor.name}: ${step.call} ends${suffixOf(error)}`);
+    const cause = refusalOf(actor, step, error);
+    if (cause === undefined) return;
+    const isJustified =
+      cause instanceof LockLost ? this.#mayLose(actor, cause) : this.#mayFail(actor, cause.code, step);
+    if (!isJustified) throw new Violation('no undue refusal', `${actor.name} gets from ${step.call}: ${String(cause)}`);
+  }
+
+  /** Notes which locks are still held. To be called often. */
+  sample(): void {
+    const nowMs = this.#parts.nowMs();
+    for (const seen of this.#seen.values()) {
+      if (isHeld(seen)) seen.lastHeldMs = nowMs;
+      if (seen.grant.mode === 'shared') (seen.root ?? seen).wasShared = seen.wasShared = true;
+    }
+  }
+
+  #event(line: string): number {
+    this.#parts.trace(line);
+    this.sample();
+    this.lastEventMs = this.#parts.nowMs();
+    return this.lastEventMs;
+  }
+
+  #runsOf(job: string): [JobRun, { recordedMs?: number }][] {
+    return [...this.#runs].filter(([run]) => jobOf(run.grant.request, run.key) === job);
+  }
+
+  #rootOf({ request, lock }: Grant): Seen | undefined {
+    if (request.options.reentrant === undefined) return undefined;
+    const outer = request.enclosing.find(
+      (each) =>
+        each.lock?.session === lock?.session &&
+        each.lock?.token === lock?.token &&
+        each.request.names.includes(request.names[0] as string),
+    );
+    const seen = outer && this.#seen.get(outer);
+    return seen?.root ?? seen;
+  }
+
+  /** Compares a new or upgraded grant with all others on its names. */
+  #check(seen: Seen, askedMs: number): void {
+    for (const name of seen.grant.request.names) {
+      const others = [...this.#seen.values()].filter(
+        (other) => other.grant.request.names.includes(name) && (other.root ?? other) !== (seen.root ?? seen),
+      );
+      for (const other of others) {
+        this.#checkExclusion(seen, other, name);
+        // A re-entry has the token of its hold, which may be older than the reservations of other readers.
+        if (seen.root !== undefined && seen.tokens.length === 1) continue;
+        this.#checkToken(seen, other, name, askedMs);
+        this.#checkReservation(seen, other, name);
+      }
+      if (seen.grant.mode === 'permit') this.#checkLimit([seen, ...others], name);
+    }
+  }
+
+  #checkExclusion(seen: Seen, other: Seen, name: string): void {
+    if (!isHeld(seen) || !conflicts(seen.grant, other.grant)) return;
+    if (!this.#isCertain(seen, name) || !this.#isCertain(other, name)) return;
+    const both = `${describe(seen.grant.request)} gets ${name} beside ${describe(other.grant.request)}`;
+    if (isHeld(other)) throw new Violation('never two holders', both);
+    if (other.abandonedMs === undefined || !other.isInBody || this.isDisturbed) return;
+    if (this.#familyOf(other).some((each) => hasDeadline(each) || this.#wasRobbed(each))) return;
+    // The last renewal was at most half a TTL before.
+    const safeMs = (other.grant.request.actor.options.sessionTtl ?? DEFAULT_TTL_MS) / 2;
+    if (this.#parts.nowMs() < other.abandonedMs + safeMs)
+      throw new Violation('close() keeps the locks of running bodies', both);
+  }
+
+  #checkToken(seen: Seen, other: Seen, name: string, askedMs: number): void {
+    const { grant } = seen;
+    if (grant.mode === 'permit' && other.grant.mode === 'permit' && !conflicts(grant, other.grant)) return;
+    // A lock that is certainly held now is later than every conflicting grant that is known.
+    const isLatest = isHeld(seen) && this.#isCertain(seen, name) && !mayShare(seen, other);
+    for (const { token, atMs } of other.tokens) {
+      if (!isLatest && atMs >= askedMs) continue;
+      if (grant.view.token > token || (grant.view.token === token && mayShare(seen, other))) continue;
+      const what = `${describe(grant.request)} has token ${grant.view.token} after ${token} of ${describe(other.grant.request)}`;
+      throw new Violation('tokens rise', what);
+    }
+  }
+
+  #checkReservation(seen: Seen, other: Seen, name: string): void {
+    const { minHold, lockDelay } = other.grant.request.options;
+    if (minHold === undefined && lockDelay === undefined) return;
+    const isLater = seen.grant.view.token > other.grant.view.token;
+    if (!isLater || !conflicts(seen.grant, other.grant) || (seen.grant.mode === 'shared' && other.wasShared)) return;
+    if (this.#unreserved.has(name) || this.#isStolenSince(name, (other.root ?? other).grant.request.askedMs)) return;
+    const isExpired = other.root === undefined && EXPIRIES.has(lossOf(other.grant)?.reason ?? '');
+    const untilMs = Math.max(other.notBeforeMs + (minHold ?? 0), isExpired ? other.lastHeldMs + (lockDelay ?? 0) : 0);
+    const earlyMs = untilMs - this.#parts.nowMs();
+    if (earlyMs > ROUNDING_MS) {
+      const what = `${describe(seen.grant.request)} gets ${name} ${earlyMs} ms before the reservation of ${describe(other.grant.request)} ends`;
+      throw new Violation('reservations last', what);
+    }
+  }
+
+  #checkLimit(grants: readonly Seen[], name: string): void {
+    const held = grants.filter((each) => each.grant.mode === 'permit' && isHeld(each) && this.#isCertain(each, name));
+    const permits = held.reduce((sum, { grant }) => sum + (grant.lock?.slots.length ?? 0), 0);
+    const stated = Math.min(...held.map(({ grant }) => grant.request.limit ?? 1));
+    const limit = Math.max(stated, this.#highestLimits.get(name) ?? 0);
+    if (permits > limit)
+      throw new Violation('limits of semaphores', `${permits} permits of ${name} are held, of ${limit}`);
+  }
+
+  /**
+   * Whether the cluster still has the grant if its `held` is true. The documented exceptions are a steal, and a broken
+   * connection with `onDisconnect: 'release'`.
+   */
+  #isCertain({ grant: { request } }: Seen, name: string): boolean {
+    if (this.isDisturbed && request.actor.options.onDisconnect === 'release') return false;
+    return !this.#isStolenSince(name, request.askedMs, request);
+  }
+
+  #isStolenSince(name: string, sinceMs: number, except?: Request): boolean {
+    for (const [request, answeredMs] of this.#requests)
+      if (
+        request.options.steal !== undefined &&
+        request !== except &&
+        answeredMs >= sinceMs &&
+        request.names.includes(name)
+      )
+        return true;
+    return false;
+  }
+
+  #wasRobbed({ grant: { request } }: Seen): boolean {
+    return request.names.some((name) => this.#isStolenSince(name, request.askedMs, request));
+  }
+
+  #familyOf(seen: Seen): Seen[] {
+    return [...this.#seen.values()].filter((each) => (each.root ?? each) === (seen.root ?? seen));
+  }
+
+  #mayLose(actor: Actor, { reason }: LockLost): boolean {
+    const requests = [...this.#requests.keys()];
+    const own = requests.filter((request) => request.actor === actor);
+    const causes: Readonly<Record<string, boolean>> = {
+      'client-closed': actor.isClosing,
+      'session-expired': this.isDisturbed,
+      'session-ended': this.isDisturbed || actor.isClosing,
+      'lease-expired': own.some(({ options }) => options.lease !== undefined),
+      'max-hold': own.some(({ options }) => options.maxHold !== undefined),
+      stolen: requests.some(({ options }) => options.steal !== undefined),
+    };
+    return reason === 'unknown' ? Object.values(causes).includes(true) : causes[reason] === true;
+  }
+
+  #mayFail(actor: Actor, code: LockdError['code'], step: Step): boolean {
+    switch (code) {
+      case 'LOCKD_CLOSED':
+        return actor.isClosing;
+      case 'LOCKD_OVERLOADED':
+        return actor.options.maxPending !== undefined;
+      case 'LOCKD_SESSION_EXPIRED':
+        return this.isDisturbed;
+      case 'LOCKD_NO_QUORUM':
+        return this.isDisturbed || this.#parts.lagOf(actor) > 0;
+      case 'LOCKD_KIND_MISMATCH':
+        // A lock cannot re-enter a permit.
+        return step.call === 'reenter' || 'reentrant' in (step.options ?? {});
+      default:
+        return true;
+    }
+  }
+
+  /**
+   * Whether the names that `refused` waits for lead back to a lock of its caller. This is necessary for a deadlock, but
+   * not sufficient: it ignores modes and limits.
+   */
+  #isInCycle(refused: Request): boolean {
+    const heldBy = ({ enclosing }: Request): string[] =>
+      enclosing.flatMap((grant) => {
+        const seen = this.#seen.get(grant) as Seen;
+        return (seen.root ?? seen).grant.request.names;
+      });
+    const waits = [...this.#requests].flatMap(([request, answeredMs]) =>
+      this.isDisturbed || answeredMs >= refused.askedMs ? [request] : [],
+    );
+    const reached = new Set(refused.names);
+    for (const name of reached)
+      for (const wait of waits)
+        if (wait.names.includes(name) || heldBy(wait).includes(name)) for (const next of wait.names) reached.add(next);
+    return heldBy(refused).some((name) => reached.has(name));
+  }
+}
+
+/** Losses after which a `lockDelay` begins. */
+const EXPIRIES: ReadonlySet<string> = new Set(['lease-expired', 'max-hold', 'session-expired']);
+
+function isHeld({ grant, isInBody }: Seen): boolean {
+  return grant.isHeld() && (isInBody || grant.lock !== undefined);
+}
+
+function hasDeadline({ grant: { request } }: Seen): boolean {
+  return (request.options.lease ?? request.options.maxHold) !== undefined;
+}
+
+function conflicts(one: Grant, other: Grant): boolean {
+  if (one.mode === 'permit' && other.mode === 'permit')
+    return one.lock?.slots.some((slot) => other.lock?.slots.includes(slot)) === true;
+  return one.mode !== 'shared' || other.mode !== 'shared';
+}
+
+/** Whether the two may belong to one group of readers, which has one token. */
+function mayShare(one: Seen, other: Seen): boolean {
+  return (one.root ?? one).wasShared && (other.root ?? other).wasShared;
+}
+
+function lossOf({ lock }: Grant): LockLost | undefined {
+  try {
+    lock?.assertHeld();
+    return undefined;
+  } catch (error) {
+    return error instanceof LockLost ? error : undefined;
+  }
+}
+
+function suffixOf(error: unknown): string {
+  return error instanceof Error ? `: ${error.message}` : '';
+}
+
+function describe({ actor, names, options, limit, askedMs }: Request): string {
+  const details = Object.entries({ ...options, limit }).flatMap(([key, value]) =>
+    value === undefined || key === 'metadata' ? [] : [`${key}: ${value as string | number | boolean}`],
+  );
+  return `${actor.name}'s ${names.join('+')} (${[`at ${askedMs}`, ...details].join(', ')})`;
+}

@@ -1,0 +1,189 @@
+/** What all steps that take a lock have in common. */
+import type { HeldLock, OnceResult, WebLock } from '@lockd/client';
+import type { RealOptions, RequestOptions } from './options.ts';
+import type { Step } from './program.ts';
+import { clusterName, type Grant, type JobRun, jobOf, type Request, type Scope, withSignal } from './scope.ts';
+
+const DEFAULT_WAIT_MS = 30_000;
+const DEFAULT_REQUEST_TIMEOUT_MS = 10_000;
+/** After its wait a request may wait this long for the answer to its cancel. An election pauses as long. */
+const LATE_MS = 1000;
+/** An endless wait that could be part of an undetectable deadlock is cancelled after this time. */
+const GIVE_UP_MS = 6000;
+
+export interface LockStep<Options> {
+  readonly options?: Options;
+  /** Time that the body works before its steps, and again after them. */
+  readonly workMs: number;
+  /** Whether the body releases the enclosing lock after its steps, and goes on under its own lock alone. */
+  readonly handOver?: boolean;
+  readonly body?: readonly Step[];
+}
+
+export interface Wanted {
+  readonly names: readonly string[];
+  /** `body`: the SDK runs the body. `bare`: the program releases the lock. */
+  readonly style: 'body' | 'bare' | 'web';
+  /** The limit of the semaphore, for permits. */
+  readonly limit?: number;
+  /** Whether the call waits without end if it has no `wait`. */
+  readonly isEndless?: boolean;
+  /** Wraps the body. `run` runs its steps as part of these jobs. */
+  readonly around?: (grant: Grant, run: (jobs: readonly JobRun[]) => Promise<void>) => Promise<void>;
+}
+
+export interface Prepared<Options> {
+  /** The first name. It differs from the wanted one for a re-entry. */
+  readonly name: string;
+  readonly options: RealOptions<Options>;
+  readonly body: (lock: HeldLock | WebLock) => Promise<void>;
+}
+
+/** Makes a request with `call`, runs the body of `step` under the lock, and tells the witness of both. */
+export async function underLock<Options extends RequestOptions, Result>(
+  scope: Scope,
+  step: LockStep<Options>,
+  wanted: Wanted,
+  call: (prepared: Prepared<Options>) => Promise<Result>,
+): Promise<Result> {
+  const { stage, actor } = scope;
+  const outer = step.options?.reentrant === 'enclosing' ? scope.grants[0]?.lock : undefined;
+  const ownNames =
+    outer === undefined ? wanted.names : [outer.names.find((each) => each === wanted.names[0]) ?? outer.name];
+  const names = ownNames.map((name) => clusterName(actor, wanted.style === 'web' ? `web-locks:${name}` : name));
+  const options = validOptions(scope, step.options ?? ({} as Options), wanted, names);
+  const askedMs = stage.nowMs();
+  const request: Request = {
+    actor,
+    names,
+    options,
+    limit: wanted.limit,
+    isTracked: wanted.style === 'body' && actor.options.trackHolding !== false,
+    enclosing: scope.grants,
+    askedMs,
+    dueMs: askedMs + longestWaitMs(scope, options, wanted) + LATE_MS,
+  };
+  let isAnswered = false;
+  let isSettled = false;
+  const answer = (error?: unknown): void => {
+    if (isAnswered) return;
+    isAnswered = true;
+    stage.witness.answered?.(request, error);
+  };
+  const body = async (view: HeldLock | WebLock): Promise<void> => {
+    const lock = 'held' in view ? view : undefined;
+    const grant: Grant = {
+      request,
+      lock,
+      view,
+      // The request of a Web Lock rejects when the lock is lost.
+      isHeld: () => lock?.held ?? !isSettled,
+      mode: wanted.limit === undefined ? (options.mode ?? 'exclusive') : 'permit',
+      modeChanges: 0,
+    };
+    const run = async (jobs: readonly JobRun[]): Promise<void> => {
+      if (step.workMs > 0) await stage.sleep(step.workMs);
+      await scope.run({ ...scope, grants: [grant, ...scope.grants], jobs }, step.body);
+      if (step.handOver === true && scope.grants.length > 0) await scope.run(scope, [{ call: 'release', up: 0 }]);
+      if (step.workMs > 0) await stage.sleep(step.workMs);
+    };
+    try {
+      answer();
+      stage.witness.granted(grant);
+    } catch (violation) {
+      // The SDK might hide it behind the loss of the lock.
+      stage.fail(violation);
+    }
+    try {
+      await (wanted.around?.(grant, run) ?? run(scope.jobs));
+    } finally {
+      stage.witness.left(grant);
+    }
+  };
+  const { reentrant, ...others } = withSignal(scope, options);
+  const real = { ...others, ...(reentrant !== undefined && { reentrant: outer ?? true }) };
+  stage.witness.asked?.(request);
+  try {
+    const result = await call({ name: ownNames[0] as string, options: real as unknown as RealOptions<Options>, body });
+    answer();
+    return result;
+  } catch (error) {
+    answer(error);
+    throw error;
+  } finally {
+    isSettled = true;
+  }
+}
+
+/** Runs a `once` or a `cronJob`, and tells the witness whether its body did all its work. */
+export async function asJob<Options extends RequestOptions & { readonly keep?: number }>(
+  scope: Scope,
+  step: LockStep<Options> & { readonly name: string; readonly key: string },
+  isEndless: boolean,
+  call: (prepared: Prepared<Options>) => Promise<OnceResult<void>>,
+): Promise<void> {
+  const { stage, actor } = scope;
+  let run: JobRun | undefined;
+  let ran: boolean | undefined;
+  let job = '';
+  const around: Wanted['around'] = async (grant, runSteps) => {
+    const keepMs = step.options?.keep ?? Number.POSITIVE_INFINITY;
+    run = { grant, key: step.key, keepMs, isCutShort: false, finishedMs: undefined };
+    try {
+      stage.witness.jobStarted?.(run);
+    } catch (violation) {
+      stage.fail(violation);
+    }
+    await runSteps([run, ...scope.jobs]);
+    if (!run.isCutShort) run.finishedMs = stage.nowMs();
+  };
+  try {
+    ({ ran } = await underLock(scope, step, { names: [step.name], style: 'body', isEndless, around }, (prepared) => {
+      job = jobOf({ names: [clusterName(actor, prepared.name)] }, step.key);
+      return call(prepared);
+    }));
+  } finally {
+    stage.witness.jobEnded?.(job, run, ran);
+  }
+}
+
+/** Removes the combinations that the SDK documents as invalid, and bounds waits that nothing else would end. */
+function validOptions<Options extends RequestOptions>(
+  scope: Scope,
+  given: Options,
+  wanted: Wanted,
+  names: readonly string[],
+): Options {
+  const options: { -readonly [Key in keyof RequestOptions]: RequestOptions[Key] } = { ...given };
+  const canReenter =
+    options.reentrant === true ? scope.actor.options.trackHolding !== false : scope.grants[0]?.lock !== undefined;
+  if (!canReenter) delete options.reentrant;
+  if (options.mode === 'shared') delete options.steal;
+  if (options.wait === 0 && options.steal !== undefined) options.steal = true;
+  // The SDK warns of `timeout` without `wait`.
+  if (options.wait === undefined) delete options.timeout;
+  const isEndless = options.wait === undefined ? wanted.isEndless : options.wait === Number.POSITIVE_INFINITY;
+  if (isEndless === true && !isDeadlockDetectable(scope, options, wanted, names))
+    return { signal: GIVE_UP_MS, ...options } as Options;
+  return options as Options;
+}
+
+/** Whether the documentation promises to break every deadlock that this wait can be part of. */
+function isDeadlockDetectable(
+  { stage, grants }: Scope,
+  { background }: RequestOptions,
+  { style, limit }: Wanted,
+  names: readonly string[],
+): boolean {
+  if (stage.level < 2) return false;
+  if (grants.length > 0 && (background === true || style === 'web')) return false;
+  const isNestedPermit = ({ mode, request }: Grant): boolean =>
+    limit !== undefined && mode === 'permit' && request.names[0] === names[0];
+  return grants.every((grant) => grant.request.isTracked && (stage.level >= 3 || !isNestedPermit(grant)));
+}
+
+function longestWaitMs({ actor }: Scope, { wait, steal, signal }: RequestOptions, { isEndless }: Wanted): number {
+  const usualMs = isEndless === true ? Number.POSITIVE_INFINITY : DEFAULT_WAIT_MS + Number(steal ?? 0);
+  const waitMs = wait === 0 ? (actor.options.requestTimeout ?? DEFAULT_REQUEST_TIMEOUT_MS) : (wait ?? usualMs);
+  return Math.min(waitMs, signal ?? Number.POSITIVE_INFINITY);
+}

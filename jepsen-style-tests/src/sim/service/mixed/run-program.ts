@@ -1,0 +1,161 @@
+/** Runs one generated program on the test cluster of `lockd/testing`. */
+import { type LockClient, LockdError } from '@lockd/client';
+import { LATEST_LEVEL, type OpenTestCluster, TestCluster } from 'lockd/service';
+import { Violation } from '../../world/violation.ts';
+import { runSteps } from './calls.ts';
+import { LatchBook } from './latch-book.ts';
+import { Observer } from './observer.ts';
+import type { Fault, Program, ProgramClient } from './program.ts';
+import type { Actor, Stage } from './scope.ts';
+
+const TICK_MS = 250;
+/** Longer than any finite wait, and than the expiry of any session with its reservations. */
+const STUCK_MS = 45_000;
+
+export interface RunSettings {
+  /** The cluster level. @default the latest */
+  readonly level?: number | undefined;
+  readonly trace?: ((line: string) => void) | undefined;
+}
+
+/** Resolves if the program keeps all guarantees. Rejects with a `Violation`, or with an error of the code under test. */
+export async function runProgram(program: Program, settings: RunSettings = {}): Promise<void> {
+  const opened = await TestCluster.open(settings.level);
+  try {
+    await new ProgramRun(opened, settings).run(program);
+  } finally {
+    await opened.cluster.close();
+  }
+}
+
+class ProgramRun implements Stage {
+  readonly witness: Observer;
+  readonly latches = new LatchBook();
+  readonly level: number;
+  readonly hasExactTimers = true;
+  readonly #opened: OpenTestCluster;
+  readonly #trace: (line: string) => void;
+  readonly #lags = new Map<Actor, number>();
+  readonly #failures: unknown[] = [];
+  readonly #originMs: number;
+  #running = 0;
+
+  constructor(opened: OpenTestCluster, { trace, level = LATEST_LEVEL }: RunSettings) {
+    this.level = level;
+    this.#opened = opened;
+    this.#originMs = opened.nowMs();
+    this.#trace = (line) => trace?.(`${String(this.nowMs()).padStart(7)}  ${line}`);
+    this.witness = new Observer({
+      nowMs: () => this.nowMs(),
+      lagOf: (actor) => this.#lags.get(actor) ?? 0,
+      trace: this.#trace,
+    });
+  }
+
+  nowMs(): number {
+    return this.#opened.nowMs() - this.#originMs;
+  }
+
+  sleep(ms: number, signal?: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      if (signal?.aborted === true) resolve();
+      signal?.addEventListener('abort', () => resolve());
+      void this.#opened.cluster.sleep(ms).then(resolve);
+    });
+  }
+
+  spawn(work: Promise<void>): void {
+    this.#running++;
+    void work.catch((error: unknown) => this.fail(error)).then(() => this.#running--);
+  }
+
+  fail(error: unknown): void {
+    this.#failures.push(error);
+  }
+
+  async run({ clients, tasks, faults }: Program): Promise<void> {
+    const { cluster } = this.#opened;
+    const auditor = await cluster.connect();
+    const sessionsBefore = (await auditor.status()).sessions;
+    const actors: Actor[] = [];
+    for (const client of clients) actors.push(await this.#connect(`client ${actors.length}`, client));
+    const actorAt = (position: number): Actor => actors[position % actors.length] as Actor;
+
+    for (const { client, atMs, steps } of tasks) {
+      const scope = { stage: this, actor: actorAt(client), grants: [], jobs: [], run: runSteps };
+      this.spawn(this.sleep(atMs).then(() => runSteps(scope, steps)));
+    }
+    const injectAll = async (): Promise<void> => {
+      for (const fault of faults) await this.#inject(fault, actorAt(fault.client).client);
+    };
+    this.spawn(injectAll());
+    await this.#until('every wait settles', async () =>
+      this.#running === 0 ? undefined : `nothing happens, and these wait: ${this.witness.waiting}`,
+    );
+
+    // First with open sessions, because closing them would hide a leaked grant.
+    await this.#until('nothing is left behind', async () => {
+      const rows = await cluster.advanceUntil(auditor.list());
+      return rows.length === 0 ? undefined : `all bodies have ended, and the cluster has ${JSON.stringify(rows)}`;
+    });
+    for (const actor of actors) actor.isClosing = true;
+    await cluster.advanceUntil(Promise.all(actors.map(({ client }) => client.close())));
+    await this.#until('nothing is left behind', async () => {
+      const { sessions, held, waiting } = await cluster.advanceUntil(auditor.status());
+      const left = { sessions: sessions - sessionsBefore, held, waiting };
+      return left.sessions + held + waiting === 0 ? undefined : `all clients are closed: ${JSON.stringify(left)}`;
+    });
+  }
+
+  async #connect(name: string, { options, lagMs }: ProgramClient): Promise<Actor> {
+    const { cluster, internet, hostOf } = this.#opened;
+    const client = await cluster.connect({
+      ...options,
+      onListenerError: (error) => this.fail(error),
+      onReleaseError: (error) => {
+        if (error instanceof LockdError && error.code === 'LOCKD_CLOSED') this.witness.abandoned(actor);
+      },
+    });
+    const actor: Actor = { name, client, options, isClosing: false };
+    client.on('lost', ({ reason }) => {
+      this.#trace(`${name} loses its session: ${reason}`);
+      if (!this.witness.isDisturbed) this.fail(new Violation('no undue loss', `${name} loses its session: ${reason}`));
+    });
+    this.#lags.set(actor, lagMs);
+    internet.lag(hostOf(client), 'in', 1000 * lagMs);
+    return actor;
+  }
+
+  async #inject({ fault, afterMs, forMs }: Fault, client: LockClient): Promise<void> {
+    const { cluster, internet, hostOf, nodes } = this.#opened;
+    await this.sleep(afterMs);
+    this.#trace(`fault: ${fault}`);
+    this.witness.isDisturbed = true;
+    const host = hostOf(client);
+    if (fault === 'leader dies' || fault === 'quorum lost') await cluster.killLeader();
+    if (fault === 'quorum lost') await cluster.killLeader();
+    for (const node of nodes) {
+      if (fault === 'connection reset') internet.reset(host, node);
+      if (fault === 'client deaf' || fault === 'client cut off') internet.cut(node, host);
+      if (fault === 'client cut off') internet.cut(host, node);
+    }
+    await this.sleep(forMs);
+    internet.mendHost(host);
+    await cluster.restartNodes();
+    this.#trace('the fault is over');
+    this.witness.lastEventMs = this.nowMs();
+  }
+
+  /** Lets time pass until `problem` returns undefined. Fails with the problem if programs stand still for too long. */
+  async #until(promise: string, problem: () => Promise<string | undefined>): Promise<void> {
+    const sinceMs = this.nowMs();
+    for (;;) {
+      const what = await problem();
+      if (this.#failures.length > 0) throw this.#failures[0];
+      if (what === undefined) return;
+      if (this.nowMs() > Math.max(sinceMs, this.witness.lastEventMs) + STUCK_MS) throw new Violation(promise, what);
+      await this.#opened.cluster.advance(TICK_MS);
+      this.witness.sample();
+    }
+  }
+}

@@ -1,0 +1,126 @@
+/** What the steps of a program run in, and what they report. */
+import type { HeldLock, LockClient } from '@lockd/client';
+import type { LatchBook } from './latch-book.ts';
+import type { RequestOptions } from './options.ts';
+import type { ClientOptions, Step } from './program.ts';
+
+/** A client of a program. */
+export interface Actor {
+  readonly name: string;
+  readonly client: LockClient;
+  readonly options: ClientOptions;
+  isClosing: boolean;
+}
+
+export interface Request {
+  readonly actor: Actor;
+  /** Names as the cluster has them, with the client's prefix. */
+  readonly names: readonly string[];
+  readonly options: RequestOptions;
+  /** The limit of the semaphore, for permits. */
+  readonly limit: number | undefined;
+  /** Whether the SDK tells the cluster that calls in the body hold this lock. */
+  readonly isTracked: boolean;
+  /** The locks under which the request is made, innermost first. */
+  readonly enclosing: readonly Grant[];
+  readonly askedMs: number;
+  /** The wait must be over by then. */
+  readonly dueMs: number;
+}
+
+/** A lock whose body runs. */
+export interface Grant {
+  readonly request: Request;
+  /** Undefined for a Web Lock. */
+  readonly lock: HeldLock | undefined;
+  /** The lock or the Web Lock. Only programs may read its `signal`, because that changes what `close()` does to jobs. */
+  readonly view: Pick<HeldLock, 'token' | 'signal'>;
+  isHeld(): boolean;
+  /** The mode that the program relies on. */
+  mode: 'exclusive' | 'shared' | 'permit';
+  /** Number of upgrades and downgrades that have begun. */
+  modeChanges: number;
+}
+
+/** One execution of the body of a `once` or `cronJob`. */
+export interface JobRun {
+  readonly grant: Grant;
+  readonly key: string;
+  readonly keepMs: number;
+  /** Whether the body left out work because its lock was lost or its client closed. */
+  isCutShort: boolean;
+  /** When the body returned with all its work done. */
+  finishedMs: number | undefined;
+}
+
+/** Checks what programs observe. A method that finds a broken guarantee throws a `Violation`. */
+export interface Witness {
+  asked?(request: Request): void;
+  /** The wait has ended, with a lock, a result or `error`. */
+  answered?(request: Request, error?: unknown): void;
+  granted(grant: Grant): void;
+  upgraded?(grant: Grant, formerToken: number): void;
+  /** The body under the lock has ended, and the lock is about to be released. */
+  left(grant: Grant): void;
+  jobStarted?(run: JobRun): void;
+  /** `ran` is undefined if the call rejected; `run` is undefined if the body never started. */
+  jobEnded?(job: string, run: JobRun | undefined, ran: boolean | undefined): void;
+  /** A read that began while `grant` was held has shown the sessions that hold `name`. */
+  inspected?(grant: Grant, name: string, sessions: readonly number[]): void;
+  unreserving?(name: string): void;
+  settingLimit?(name: string, limit: number): void;
+  /** A step has ended, or failed with `error`. */
+  stepEnded(actor: Actor, step: Step, error?: unknown): void;
+}
+
+/** The place where programs run: a test cluster, or a client of the simulator. */
+export interface Stage {
+  readonly witness: Witness;
+  readonly latches: LatchBook;
+  /** The lowest level that the cluster may have. It decides which deadlocks the cluster detects. */
+  readonly level: number;
+  /** Whether timers are never late, because no process stalls. */
+  readonly hasExactTimers: boolean;
+  nowMs(): number;
+  /** Resolves after `ms`, or when `signal` aborts. */
+  sleep(ms: number, signal?: AbortSignal): Promise<void>;
+  /** Adds work that no step awaits to the work that must end. */
+  spawn(work: Promise<void>): void;
+  /** Ends the run with this error. */
+  fail(error: unknown): void;
+}
+
+export interface Scope {
+  readonly stage: Stage;
+  readonly actor: Actor;
+  /** The enclosing locks, innermost first. */
+  readonly grants: readonly Grant[];
+  /** The jobs that wait for the present step. */
+  readonly jobs: readonly JobRun[];
+  run(scope: Scope, steps: readonly Step[] | undefined): Promise<void>;
+}
+
+/** The reason with which programs abort their own calls. */
+export const CANCELLED: Error = new Error('cancelled by the program');
+/** The error that bodies throw. It ends the innermost body. */
+export const THROWN: Error = new Error('thrown by the program');
+
+export function clusterName({ options }: Actor, name: string): string {
+  return `${options.prefix ?? ''}${name}`;
+}
+
+export function jobOf({ names }: Pick<Request, 'names'>, key: string): string {
+  return `${names.join()} ${key}`;
+}
+
+/** Replaces the `signal` of generated options by a real one. */
+export function withSignal<Options extends { readonly signal?: number | undefined }>(
+  { stage }: Scope,
+  { signal: afterMs, ...others }: Options,
+): Omit<Options, 'signal'> & { readonly signal?: AbortSignal } {
+  if (afterMs === undefined) return others;
+  const controller = new AbortController();
+  if (afterMs === 0) controller.abort(CANCELLED);
+  else void stage.sleep(afterMs).then(() => controller.abort(CANCELLED));
+  return { ...others, signal: controller.signal };
+}

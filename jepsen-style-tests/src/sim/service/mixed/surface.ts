@@ -1,0 +1,110 @@
+/**
+ * Every public member of the SDK, with the step that calls it. Nothing here runs: a member or an option that the
+ * generator does not know is a compile error in this file.
+ */
+import type * as sdk from '@lockd/client';
+import { CALLS } from './calls.ts';
+import { CONNECT, type Skipped, skipped } from './options.ts';
+
+/** The parameters of all overloads of a function, for up to four. */
+type Parameter<Member> = Member extends {
+  (...args: infer First): unknown;
+  (...args: infer Second): unknown;
+  (...args: infer Third): unknown;
+  (...args: infer Fourth): unknown;
+}
+  ? (First | Second | Third | Fourth)[number]
+  : never;
+
+type KeysOfOptions<Value> = Value extends string | number | readonly unknown[] | ((...args: never) => unknown)
+  ? never
+  : keyof Value;
+
+type OptionOf<Member> = KeysOfOptions<NonNullable<Parameter<Member>>>;
+
+/** Resolves to an error that names the options which `Known` lacks. */
+type Covering<Member, Known> = Known extends Skipped
+  ? Known
+  : Known extends { readonly options: infer Options; readonly args?: infer Args }
+    ? [Exclude<OptionOf<Member>, keyof Options | keyof Args>] extends [never]
+      ? Known
+      : { readonly addToTheTableInOptionsTs: Exclude<OptionOf<Member>, keyof Options | keyof Args> }
+    : never;
+
+function members<Api>(): <Known>(
+  known: Known & { readonly [Key in keyof Api]: Key extends keyof Known ? Covering<Api[Key], Known[Key]> : Skipped },
+) => unknown {
+  return (known) => known;
+}
+
+/** A property that steps or the observer read. */
+const READ = { options: {} };
+const DESCRIPTIVE = skipped('returns what the program has passed');
+
+members<typeof sdk>()({
+  connect: { options: CONNECT },
+  webSocketTransport: skipped('the test cluster has no sockets'),
+  LockdError: READ,
+  LockLost: READ,
+});
+
+members<sdk.LockClient>()({
+  acquire: CALLS.acquire,
+  tryAcquire: CALLS.tryAcquire,
+  tryLock: CALLS.tryLock,
+  withLock: CALLS.withLock,
+  acquireAll: CALLS.acquireAll,
+  withAll: CALLS.withAll,
+  once: CALLS.once,
+  cronJob: CALLS.cronJob,
+  semaphore: { options: {}, args: CALLS.withPermit.args },
+  latch: { options: {}, args: CALLS.countDown.args.latch[0] },
+  election: READ,
+  locks: READ,
+  inspect: CALLS.inspect,
+  list: CALLS.list,
+  unreserve: CALLS.unreserve,
+  status: CALLS.status,
+  close: CALLS.close,
+  [Symbol.asyncDispose]: CALLS.close,
+  session: READ,
+  on: READ,
+});
+
+members<sdk.HeldLock>()({
+  release: CALLS.release,
+  extend: CALLS.extend,
+  upgrade: CALLS.upgrade,
+  downgrade: CALLS.downgrade,
+  assertHeld: CALLS.assertHeld,
+  [Symbol.asyncDispose]: READ,
+  signal: CALLS.follow,
+  wanted: CALLS.follow,
+  held: READ,
+  remaining: READ,
+  holdCount: READ,
+  state: READ,
+  token: READ,
+  slot: READ,
+  slots: READ,
+  session: READ,
+  handle: READ,
+  name: READ,
+  names: READ,
+  toJSON: skipped('repeats the properties above'),
+});
+
+members<sdk.Semaphore>()({
+  acquire: CALLS.acquirePermit,
+  tryAcquire: CALLS.tryPermit,
+  withPermit: CALLS.withPermit,
+  setLimit: CALLS.setLimit,
+  name: DESCRIPTIVE,
+  limit: DESCRIPTIVE,
+});
+
+members<sdk.Latch>()({ countDown: CALLS.countDown, wait: CALLS.awaitLatch, name: DESCRIPTIVE, count: DESCRIPTIVE });
+
+members<sdk.Election>()({ run: CALLS.elect, leader: CALLS.leader, isLeader: READ, name: DESCRIPTIVE });
+
+members<sdk.WebLocks>()({ request: CALLS.webLock, query: CALLS.queryWebLocks });

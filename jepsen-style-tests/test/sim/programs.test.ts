@@ -1,0 +1,81 @@
+import { LockTable } from 'lockd/service';
+import { describe, expect, test, vi } from 'vitest';
+import { checkSeed } from '../../src/sim/service/mixed/check-seed.ts';
+import type { Program, ProgramClient, Step, Task } from '../../src/sim/service/mixed/program.ts';
+import { runProgram } from '../../src/sim/service/mixed/run-program.ts';
+
+const SEEDS = 4;
+const ENDLESS = { wait: Number.POSITIVE_INFINITY };
+
+test(`the generated programs of ${SEEDS} seeds keep all guarantees`, async () => {
+  const first = Math.abs(Number(process.env['FC_SEED']));
+  for (let seed = first; seed < first + SEEDS; seed++)
+    expect(await checkSeed(seed, { limitMs: 30_000 })).toBeUndefined();
+}, 150_000);
+
+function withLock(name: string, workMs: number, options: object = {}, ...body: Step[]): Step {
+  return { call: 'withLock', name, workMs, options, body };
+}
+
+/** Each step runs in a client of its own, from the given time on. The first client has `lagMs`. */
+function program(lagMs: number, ...steps: readonly [atMs: number, step: Step][]): Program {
+  const tasks = steps.map(([atMs, step], client): Task => ({ client, atMs, steps: [step] }));
+  const clients = steps.map((_, client): ProgramClient => ({ options: {}, lagMs: client === 0 ? lagMs : 0 }));
+  return { tasks, clients, faults: [] };
+}
+
+const reentry = { call: 'reenter', name: 'b', workMs: 100, handOver: true };
+
+/** Level 2 has to keep these faults, because its logs must replay unchanged. So they show that the checks can fail. */
+describe.each([
+  [
+    'an upgraded re-entry that outlives its outer lock',
+    'never two holders',
+    program(
+      0,
+      [0, withLock('b', 0, {}, { ...reentry, mode: 'shared', body: [{ call: 'upgrade', up: 0 }] })],
+      [50, withLock('b', 100, { mode: 'shared' })],
+    ),
+  ],
+  [
+    'a re-entry into several names, of which another one is stolen',
+    'never two holders',
+    program(
+      200,
+      [0, { call: 'withAll', names: ['a', 'b'], workMs: 0, body: [{ ...reentry, mode: 'exclusive' }] }],
+      [100, withLock('b', 500)],
+      [400, withLock('a', 500, { steal: true })],
+    ),
+  ],
+])('%s', (_what, promise, faulty) => {
+  test(`breaks "${promise}" at level 2`, async () => {
+    await expect(runProgram(faulty, { level: 2 })).rejects.toMatchObject({ promise });
+  });
+
+  test('keeps all guarantees at the latest level', async () => {
+    await expect(runProgram(faulty)).resolves.toBeUndefined();
+  });
+});
+
+test('two endless steals that leave reservations do not take the lock from each other for ever', async () => {
+  const thief = withLock('a', 100, { ...ENDLESS, steal: true, minHold: 1000 });
+  await expect(runProgram(program(0, [0, thief], [0, thief]))).resolves.toBeUndefined();
+});
+
+describe('a deadlock of endless waits', () => {
+  const deadlock = program(
+    0,
+    [0, withLock('a', 300, { mode: 'shared' }, withLock('c', 0, ENDLESS))],
+    [100, withLock('a', 0, ENDLESS)],
+    [0, withLock('c', 200, {}, withLock('a', 0, { mode: 'shared', ...ENDLESS }))],
+  );
+
+  test('is broken, also through a waiter that holds nothing', async () => {
+    await expect(runProgram(deadlock)).resolves.toBeUndefined();
+  });
+
+  test('breaks "every wait settles" if the cluster does not search for it', async () => {
+    vi.spyOn(LockTable.prototype, 'mayDeadlock', 'get').mockReturnValue(false);
+    await expect(runProgram(deadlock)).rejects.toMatchObject({ promise: 'every wait settles' });
+  });
+});
