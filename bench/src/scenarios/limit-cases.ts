@@ -283,7 +283,8 @@ export const LIMIT_CASES: readonly LimitCase[] = [
   },
   {
     name: 'messages in one frame',
-    maximum: 200_000,
+    // The answers to more would exceed what a client may leave unread.
+    maximum: 150_000,
     grow: async (client, maximum) => ({ count: maximum, use: () => client.read(['inspect', 'name'], maximum) }),
   },
 ];

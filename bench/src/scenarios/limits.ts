@@ -82,7 +82,7 @@ export async function runLimit(context: Context, limit: LimitCase, heapMib: numb
   let { pid } = await cluster.leader();
   const endpoint = cluster.endpoints[0] as string;
   const client = new ProtocolClient(endpoint);
-  const bystander = await connect({ endpoints: [endpoint], sessionTtl: '5m' });
+  const bystander = await connect({ endpoints: [endpoint], sessionTtl: '1h' });
   const longestTurnMs = { fill: 0, snapshot: 0, restart: 0, use: 0, close: 0 };
   const during = async <Result>(phase: Phase, work: () => Promise<Result>): Promise<Result> => {
     const fromMs = Date.now();

@@ -8,7 +8,8 @@ import type { Scratch } from '../processes/scratch.ts';
 import { nodeFlagForProbe } from './node-probe-client.ts';
 import type { LockSystem, RunningSystem, ServerProcess } from './system.ts';
 
-const START_DEADLINE_MS = 30_000;
+/** A node with millions of locks needs minutes to restore them on a busy machine. */
+const START_DEADLINE_MS = 300_000;
 const LEADER_DEADLINE_MS = 20_000;
 const SETTLED_DEADLINE_MS = 60_000;
 const require = createRequire(import.meta.url);

@@ -37,8 +37,8 @@ const INITIAL_SLOTS = 8;
 function answerBytes(answer: Answer | undefined): number {
   if (answer?.type === 'done') return answer.value === null ? 0 : BYTES.result;
   if (answer?.type !== 'refused') return 0;
-  const metadata = answer.detail?.holder?.metadata;
-  const metadataBytes = metadata === undefined ? 0 : textsBytes(Object.entries(metadata).flat(), BYTES.metadataEntry);
+  const metadata = answer.detail?.holder?.metadata ?? {};
+  const metadataBytes = textsBytes([...Object.keys(metadata), ...Object.values(metadata)], BYTES.metadataEntry);
   return (
     BYTES.refusal + textBytes(answer.message) + metadataBytes + (answer.detail?.cycle?.length ?? 0) * BYTES.refusal
   );

@@ -244,12 +244,8 @@ function hold(state: TableState, part: LockRequest): void {
     crowd.limits ??= new LimitTally();
     const extra = part.extra as RequestExtra;
     crowd.limits.add(limitOf(part), extra.count);
-    extra.slot = crowd.slots.takeLowest();
-    if (extra.count > 1) {
-      const more: number[] = [];
-      while (more.length < extra.count - 1) more.push(crowd.slots.takeLowest());
-      extra.moreSlots = more;
-    }
+    extra.slot = crowd.slots.takeLowest(1)[0] as number;
+    if (extra.count > 1) extra.moreSlots = crowd.slots.takeLowest(extra.count - 1);
   }
   record.addHolder(part);
 }
@@ -592,7 +588,7 @@ function dropGhost(state: TableState, part: LockRequest): void {
 
 function freePermit(part: LockRequest): void {
   const { crowd } = part.record;
-  for (const slot of slotsOf(part)) crowd?.slots?.free(slot);
+  crowd?.slots?.free(slotsOf(part));
   crowd?.limits?.remove(limitOf(part), part.extra?.count ?? 1);
 }
 

@@ -239,7 +239,7 @@ export class Restoration {
       record.addHolder(holder);
       if (holder.mode === MODE.permit) {
         crowd.slots ??= new Slots();
-        for (const slot of slotsOf(holder)) crowd.slots.take(slot);
+        crowd.slots.take(slotsOf(holder));
         crowd.limits ??= new LimitTally();
         crowd.limits.add(limitOf(holder), holder.extra?.count ?? 1);
       } else if (!holder.isGhost) {
