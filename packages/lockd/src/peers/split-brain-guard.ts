@@ -13,7 +13,7 @@ export interface SplitBrainGuardDependencies {
   readonly self: NodeId;
   /** Names in this node's `--initial-cluster`. */
   readonly initialCluster: readonly string[];
-  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly clock: Pick<Clock, 'nowMs' | 'after'>;
   readonly log: Logger;
   readonly driver: Pick<OpenDriver, 'status' | 'identity' | 'standing' | 'activate' | 'quarantine'>;
   readonly transport: Pick<PeerTransport, 'inquire' | 'initialClusterOf'>;
@@ -22,6 +22,9 @@ export interface SplitBrainGuardDependencies {
 
 /** Number of other clusters that are remembered. The one that was seen longest ago is forgotten first. */
 const CLUSTERS_MAX = 8;
+/** A member of another cluster that has no leader may be in an election. It is probed again, at this interval and for this long. */
+const PROBE_INTERVAL_MS = 200;
+const PROBING_MS = 1800;
 
 /**
  * Acts on contact with nodes of other clusters: quarantines this node if `split-brain.ts` requires it, and otherwise
@@ -33,6 +36,8 @@ export class SplitBrainGuard {
   readonly #contacts = new Map<string, { readonly alarm: string; readonly atMs: number }>();
   /** Members whose answer a pending node waits for. Undefined unless it is probing. */
   #awaited: Set<string> | undefined;
+  /** Awaited members that last reported another cluster without a leader. */
+  readonly #leaderless = new Set<string>();
 
   constructor(dependencies: SplitBrainGuardDependencies) {
     this.#dependencies = dependencies;
@@ -43,15 +48,31 @@ export class SplitBrainGuard {
    * later one then reaches the earlier one, so a refused connection needs no retry.
    */
   probeIfPending(): void {
-    const { self, driver, transport, addresses } = this.#dependencies;
-    if (this.#awaited !== undefined || driver.standing()?.recovery?.state !== 'pending') return;
+    const { self, clock, driver, addresses } = this.#dependencies;
+    if (this.#awaited !== undefined || !this.#isPending) return;
     const members = membersOf(driver.status().configuration);
     this.#awaited = new Set(members);
     for (const member of members) {
       const address = member === self ? undefined : addresses.peerAddressOf(member);
       if (address === undefined) this.#answered(member);
-      else transport.inquire(address, () => this.#answered(member));
+      else this.#probe(member, address, clock.nowMs() + PROBING_MS);
     }
+  }
+
+  get #isPending(): boolean {
+    return this.#dependencies.driver.standing()?.recovery?.state === 'pending';
+  }
+
+  #probe(member: NodeId, address: string, untilMs: number): void {
+    const { clock, transport } = this.#dependencies;
+    transport.inquire(address, () => {
+      if (!this.#leaderless.delete(member) || clock.nowMs() >= untilMs) this.#answered(member);
+      else
+        clock.after(PROBE_INTERVAL_MS, () => {
+          if (this.#isPending) this.#probe(member, address, untilMs);
+          else this.#answered(member);
+        });
+    });
   }
 
   /** Handles the hello of an authenticated node of the other cluster `clusterId`. */
@@ -74,7 +95,10 @@ export class SplitBrainGuard {
       return;
     }
     this.#raiseAlarm(clusterId, hello);
-    this.#answered(name);
+    if (this.#awaited?.has(name) !== true) return;
+    // A pending node that has not stopped this one stops itself.
+    if (hello.standing === undefined || hello.standing.recovery?.state === 'pending') this.#answered(name);
+    else this.#leaderless.add(name);
   }
 
   /** Returns one text for each other cluster that this node had contact with in the last `alarmMs`. */
