@@ -14,7 +14,7 @@ export const RESERVED_FOR_TOO_LONG: PlantedBug = {
       replace: "dueMs: nowMs + keptMs + (kind === 'reserve' ? 4000 : 0),",
     },
   ],
-  shownBy: { world: 'service', seed: 54, limits: { untilMs: 8000 } },
+  shownBy: { world: 'service', seed: 73, limits: { untilMs: 8000 } },
 };
 
 /** Bugs in who may end a session or a grant, and when. */

@@ -19,7 +19,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     const spreadUs = chance.pick([1, 5_000, 100_000, 3_000_000]);
     for (const machine of machines) site.start(machine, chance.below(spreadUs));
     await site.pass(3 + MEET_SECONDS);
-    const winner = site.onlyLeader();
+    const winner = await site.onlyLeader();
     // The quarantine must hold even if the other cluster is out of sight at the next start.
     winner.takeOut(chance.oneIn(2));
     for (const machine of machines) if (machine !== winner) await site.restartQuarantined(machine);
@@ -82,7 +82,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
       mend();
       await site.pass(MEET_SECONDS);
     });
-    site.onlyLeader();
+    await site.onlyLeader();
   },
 
   'old disk put back': async (site, [founder, victim, third], chance) => {

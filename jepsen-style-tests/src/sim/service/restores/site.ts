@@ -16,6 +16,7 @@ export const MEMBERS: readonly NodeId[] = ['n1', 'n2', 'n3'].map(nodeId);
 /** Clusters begin at least a second apart, which is a million indexes, and no run has half as many entries. */
 const CLUSTER_INDEXES = 500_000;
 const REPAIR_SECONDS = 40;
+const ELECTION_US = 5 * SECOND_US;
 
 interface RecoverOptions {
   readonly isSuccessor: boolean;
@@ -119,8 +120,9 @@ export class Site {
     this.#operator.tend();
   }
 
-  /** Returns the machine that leads. Throws unless there is exactly one. */
-  onlyLeader(): Machine {
+  /** Resolves to the machine that leads, after an election if one is under way. Rejects unless there is exactly one. */
+  async onlyLeader(): Promise<Machine> {
+    await this.#world.run(this.#world.nowUs + ELECTION_US, () => this.machines.some(({ isLeader }) => isLeader));
     const [leader, ...more] = this.machines.filter(({ isLeader }) => isLeader);
     if (leader !== undefined && more.length === 0) return leader;
     throw new Violation(leader === undefined ? 'liveness' : 'one cluster', this.#describe());
@@ -138,14 +140,18 @@ export class Site {
     }
   }
 
-  /** Checks that the cluster that leads now keeps all its nodes and goes on granting. */
+  /** Checks that the cluster that leads now keeps its nodes and goes on granting, with no election unless the network loses segments. */
   async staysHealthy(seconds: number): Promise<void> {
-    const clusterId = clusterOf(this.onlyLeader());
+    const leader = await this.onlyLeader();
+    const clusterId = clusterOf(leader);
+    const termNow = (): number | undefined => leader.running?.service.driver.status().term;
+    const term = termNow();
     const nodes = this.machines.filter((machine) => clusterOf(machine) === clusterId);
     await this.pass(seconds);
     const { grants } = this.history;
     await this.#world.run(this.#world.nowUs + REPAIR_SECONDS * SECOND_US, () => this.history.grants > grants);
-    if (this.history.grants === grants || nodes.some((machine) => clusterOf(machine) !== clusterId))
+    const isDisturbed = this.internet.shape.retransmitPerMille === 0 && termNow() !== term;
+    if (isDisturbed || this.history.grants === grants || nodes.some((machine) => clusterOf(machine) !== clusterId))
       throw new Violation('strays stop no cluster', this.#describe());
   }
 
