@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { readRepository } from './architecture/repository.ts';
+import { pages } from './documentation/pages.ts';
 
 const texts = readRepository();
 
@@ -58,7 +59,15 @@ test('the protocol names every operation on a cluster, and why one may be refuse
   expect(terms.filter((term) => !page.includes(`\`${term}\``))).toEqual([]);
 });
 
-test('the README installs the archive of this version', () => {
+test('the pages install the archive of this version', () => {
   const { version } = JSON.parse(textOf('package.json')) as { readonly version: string };
-  expect(found(textOf('README.md'), /\/lockd-([\d.]+)\.tgz/g)).toEqual([version]);
+  expect(found([...pages.values()].join('\n'), /\blockd-([\d.]+)\.tgz/g)).toEqual([version]);
+});
+
+test('the figures in the README are saved benchmark results', () => {
+  const table = /^## Performance$(.*?)^## /ms.exec(textOf('README.md'))?.[1] ?? '';
+  const figures = found(table, /\| ([\d,]+)(?= (?:ms )?\|)/g);
+  expect(figures.length).toBeGreaterThan(10);
+  const saved = found(textOf('bench/results/peers.md'), /\| +([\d,]+)(?= \|)/g);
+  expect(figures.filter((figure) => !saved.includes(figure))).toEqual([]);
 });

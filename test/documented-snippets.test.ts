@@ -69,12 +69,7 @@ test('JavaScript on the pages uses what there is', async () => {
     .flatMap(([page, text]) => snippetsOf(page, text))
     .filter(({ page, language }) => language === 'js' && page !== 'packages/raft/README.md');
   expect(snippets.length).toBeGreaterThan(14);
-  const programs = new Map(
-    snippets.map(({ page, text }, at) => [
-      `${page.replaceAll(/\W/g, '-')}-${at}.mjs`,
-      text.replace('./packages/client/dist/index.js', 'lockd/client'),
-    ]),
-  );
+  const programs = new Map(snippets.map(({ page, text }, at) => [`${page.replaceAll(/\W/g, '-')}-${at}.mjs`, text]));
   programs.set('mistaken.mjs', "await client.withLocks('a', work)");
   expect(await errorsIn(programs)).toEqual([expect.stringMatching(/mistaken\.mjs.*withLocks/)]);
 }, 60_000);

@@ -5,7 +5,7 @@ import { execute } from './execute.mjs';
 
 /**
  * The installed npm, and the other package managers from the registry. `install` adds lockd to a project with the
- * commands of the README. Yarn 4 accepts a repository only by a network address.
+ * commands of docs/install.md. Yarn 4 accepts a repository only by a network address.
  */
 export async function managers(folder) {
   const { packageManager } = readJson('tools', 'package.json');
@@ -47,18 +47,14 @@ export async function managers(folder) {
   ];
 }
 
+/**
+ * pnpm builds a git dependency with the package manager that its `packageManager` names. If that field had a version,
+ * pnpm would download it and demand a registry signature, which many mirrors do not serve. Yarn 4 needs the field.
+ */
 async function installWithPnpm(pnpm, project, from) {
-  const isRepository = from.startsWith('git+');
-  if (isRepository) {
+  if (from.startsWith('git+')) {
     writeFileSync(join(project, 'pnpm-workspace.yaml'), JSON.stringify({ allowBuilds: { [`lockd@${from}`]: true } }));
   }
-  try {
-    await execute(pnpm, ['add', from], project);
-    await execute(pnpm, ['install', '--frozen-lockfile'], project);
-  } catch (error) {
-    // pnpm does not run a package manager whose signature it cannot check, and some mirrors of the registry have no
-    // signatures.
-    if (!isRepository || !/registry signature/.test(error.message)) throw error;
-    throw Object.assign(new Error('pnpm refuses to build it: this registry has no signatures'), { isNotShown: true });
-  }
+  await execute(pnpm, ['add', from], project);
+  await execute(pnpm, ['install', '--frozen-lockfile'], project);
 }

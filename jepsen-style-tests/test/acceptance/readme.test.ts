@@ -23,12 +23,11 @@ describe('the README, as written', () => {
         /endpoints: \[[^\]]*\]/,
         `endpoints: ${JSON.stringify(endpoints)}`,
       );
-      const file = join(ROOT, `try-${process.pid}.mjs`);
+      const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
       writeFileSync(file, snippet);
       try {
         const { stdout } = await execute(process.execPath, [file]);
-        expect(stdout).toMatch(/holding invoice:7 with token \d+/);
-        expect(stdout).toMatch(/got it for another \d+ s/);
+        expect(stdout).toMatch(/holding invoice:7 with fencing token \d+/);
       } finally {
         rmSync(file);
       }
@@ -37,12 +36,11 @@ describe('the README, as written', () => {
       const commands = block(README, 'sh', 'lockd.js run').trim().split('\n');
       const said: string[] = [];
       for (const command of commands) {
-        const { stdout } = await execute('sh', ['-c', command.replace('sleep 5', 'sleep 0')], { cwd: ROOT, env });
+        const { stdout } = await execute('sh', ['-c', command], { cwd: ROOT, env });
         said.push(stdout);
       }
       expect(said[0]).toMatch(/leads in term \d+/);
-      expect(said[1]).toMatch(/I hold nightly-report with token \d+/);
-      expect(said[2]).toBe('nobody else does\n');
+      expect(said[1]).toMatch(/holding nightly-report with fencing token \d+/);
     });
   }, 60_000);
 
