@@ -15,17 +15,20 @@ export interface LivingPeer {
   readonly isCertain: boolean;
 }
 
-/** A port that speaks TLS, or demands a certificate, ends a plain connection in one of these ways. */
-const TLS_FAILURE = /socket hang up|ECONNRESET|EPIPE/;
+interface Network {
+  readonly dial: (address: string) => FrameSocket;
+  readonly speaksTls: (address: string) => Promise<boolean>;
+  readonly clock: Clock;
+}
+
+/** A port that speaks TLS ends a plain connection in one of these ways. So does a proxy in front of a dead node. */
+const DROPPED = /socket hang up|ECONNRESET|EPIPE/;
 
 /**
  * Resolves to the peer addresses at which a node may be running with data. A node that reports an empty data directory
- * is left out. Never rejects, and takes at most `PEER_LIMITS.handshakeTimeoutMs`.
+ * is left out. Never rejects, and takes at most twice `PEER_LIMITS.handshakeTimeoutMs`.
  */
-export async function livingPeers(
-  members: readonly NamedAddress[],
-  network: { readonly dial: (address: string) => FrameSocket; readonly clock: Clock },
-): Promise<LivingPeer[]> {
+export async function livingPeers(members: readonly NamedAddress[], network: Network): Promise<LivingPeer[]> {
   const names = new Map(members.map(([name, address]) => [address, name]));
   const results = [...names].map(async ([address, name]): Promise<LivingPeer[]> => {
     // Versions before 0.3.0 answer only to the name of another member.
@@ -37,7 +40,8 @@ export async function livingPeers(
       return result.hello.identity.clusterId === undefined
         ? []
         : [{ name: result.hello.name, address, isCertain: true }];
-    return result.type === 'connected' || TLS_FAILURE.test(result.reason) ? [{ name, address, isCertain: false }] : [];
+    const isThere = result.type === 'connected' || (DROPPED.test(result.reason) && (await network.speaksTls(address)));
+    return isThere ? [{ name, address, isCertain: false }] : [];
   });
   return (await Promise.all(results)).flat();
 }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
-import { withoutSecrets } from '@lockd/client/protocol';
+import { tlsProblem, withoutSecrets } from '@lockd/client/protocol';
 import { StorageError } from '@lockd/raft/node';
 import { firstIndex } from '../backup/first-index.ts';
 import { livingPeers, type NamedAddress } from '../backup/living-peers.ts';
@@ -11,7 +11,7 @@ import { isoTime, pause, realClock } from '../clock.ts';
 import { ConfigurationError, parseInitialCluster } from '../config.ts';
 import { closeNewFiles, isInUse } from '../node/data-directory.ts';
 import { ownerOf } from '../node/directory-owner.ts';
-import { dialPeer } from '../peers/dial.ts';
+import { dialPeer, speaksTls } from '../peers/dial.ts';
 import { type Access, accessOf } from './access.ts';
 import { durationSetting } from './duration.ts';
 import { CommandFailure, EXIT } from './exit-codes.ts';
@@ -129,13 +129,16 @@ function oldAddresses(source: RecoverySource, { members }: Target, settings: Set
 
 /** Fails if a node with data still runs, because two clusters would grant the same locks. */
 async function refuseLiving({ clients, peers }: OldAddresses, access: Access): Promise<void> {
-  const ask = async (url: string): Promise<readonly [string, NodeAnswer]> => [
-    withoutSecrets(url),
-    await askNode(url, { ...access, clusterId: undefined }, ANSWER_TIMEOUT_MS, realClock),
-  ];
+  const ask = async (url: string): Promise<readonly [string, NodeAnswer]> => {
+    const answer = await askNode(url, { ...access, clusterId: undefined }, ANSWER_TIMEOUT_MS, realClock);
+    if (answer.isReachable || answer.reason !== tlsProblem('socket hang up', url)) return [withoutSecrets(url), answer];
+    // A load balancer without live nodes drops a plain connection just as a TLS port does.
+    const { hostname, port } = new URL(url);
+    return [withoutSecrets(url), { ...answer, isThere: await speaksTls(`${hostname}:${port || 80}`) }];
+  };
   const [answers, atPeerPorts] = await Promise.all([
     Promise.all([...clients].map(ask)),
-    livingPeers(peers, { dial: dialPeer, clock: realClock }),
+    livingPeers(peers, { dial: dialPeer, speaksTls, clock: realClock }),
   ]);
   const living: string[] = [];
   const empty = new Set<string>();

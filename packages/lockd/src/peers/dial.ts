@@ -1,8 +1,9 @@
 import { lookup } from 'node:dns';
 import type { LookupFunction } from 'node:net';
+import { connect } from 'node:tls';
 import { oneAtATime } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
-import { hostPortProblem } from '../addresses.ts';
+import { hostPortProblem, splitHostPort } from '../addresses.ts';
 import type { Pem } from '../certificates.ts';
 import type { FrameSocket } from '../frame-socket.ts';
 import { PEER_LIMITS } from './limits.ts';
@@ -32,6 +33,24 @@ export function dialPeer(address: string, pem?: Pem): FrameSocket {
   });
   socket.on('error', pem === undefined ? sayThatTlsMayBeMissing : sayWhatTlsHides);
   return socket;
+}
+
+/**
+ * Resolves to whether a server at `host:port` answers a TLS handshake, with whatever certificate. No data is sent. Never
+ * rejects, and gives up after `PEER_LIMITS.handshakeTimeoutMs` of silence.
+ */
+export function speaksTls(address: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ ...splitHostPort(address), lookup: lookUp, rejectUnauthorized: false });
+    const end = (isTls: boolean): void => {
+      resolve(isTls);
+      socket.destroy();
+    };
+    socket.setTimeout(PEER_LIMITS.handshakeTimeoutMs, () => end(false));
+    socket.on('secureConnect', () => end(true));
+    socket.on('error', (error) => end(/alert/i.test(error.message)));
+    socket.on('close', () => end(false));
+  });
 }
 
 /**

@@ -2,6 +2,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createServer as createTlsServer } from 'node:tls';
 import { connect } from '@lockd/client';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { NodeConfiguration } from '../../src/config.ts';
@@ -79,12 +80,20 @@ describe('split-brain protection, as built', { timeout: 90_000 }, () => {
     expect(existsSync(at('refused'))).toBe(false);
   });
 
-  test('recover takes a listed peer port that drops plain connections, as one with TLS does, for a live node', async () => {
-    const server = createServer((socket) => socket.once('data', () => socket.destroy()));
+  test.each([
+    ['refuses if a port speaks TLS', () => createTlsServer(), 1],
+    ['ignores a proxy without a node behind it', () => createServer((socket) => socket.destroy()), 0],
+  ])('recover %s, as a peer address or an endpoint', async (_, serverOf, code) => {
+    const server = serverOf();
     await new Promise<void>((resolve) => server.listen(ports.n3, '127.0.0.1', resolve));
-    const refused = await recover('n2', 'refused', ['n2', 'n3']);
+    const asPeer = await recover('n2', `peer-${code}`, ['n2', 'n3']);
+    const asEndpoint = await recover('n2', `endpoint-${code}`, ['n2'], '--endpoints', `127.0.0.1:${ports.n3}`);
     await new Promise((resolve) => server.close(resolve));
-    expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining(`n3 at 127.0.0.1:${ports.n3}`) });
+    const stderr = code === 0 ? '' : (expect.stringContaining(`127.0.0.1:${ports.n3} answers`) as string);
+    expect([asPeer, asEndpoint]).toMatchObject([
+      { code, stderr },
+      { code, stderr },
+    ]);
   });
 
   test('recover ignores an empty node; after a recovery on two machines one serves, and the other names the remedy', async () => {

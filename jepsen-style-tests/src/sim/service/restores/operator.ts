@@ -152,7 +152,8 @@ export class Operator {
     const party = { host: 'operator', process: this.#process, usesPromises: true };
     const dial = (address: string): FrameSocket =>
       internet.dial(party, address.slice(0, address.indexOf(':')), address);
-    const living = await this.#done(livingPeers([...peerAddresses], { dial, clock: this.#clockOf(this.#process) }));
+    const network = { dial, speaksTls: async () => false, clock: this.#clockOf(this.#process) };
+    const living = await this.#done(livingPeers([...peerAddresses], network));
     return (living ?? []).map(({ name }) => name);
   }
 
