@@ -10,6 +10,7 @@ import { inChromium } from './installs/chromium.mjs';
 import { execute } from './installs/execute.mjs';
 import { managers } from './installs/managers.mjs';
 import { programs, TOOLS } from './installs/programs.mjs';
+import { freePorts } from './lib/free-ports.mjs';
 import { readJson, root } from './lib/root.mjs';
 
 const everything = process.argv.includes('--all');
@@ -107,22 +108,5 @@ async function withCluster(folder, body) {
   } finally {
     cluster.kill('SIGTERM');
     await ended;
-  }
-}
-
-/** Finds six consecutive ports on which nobody listens, and returns the first. */
-async function freePorts() {
-  for (let first = 20_000 + (process.pid % 10_000); ; first += 6) {
-    const free = await Promise.all(
-      [0, 1, 2, 3, 4, 5].map(
-        (at) =>
-          new Promise((resolve) => {
-            const probe = createServer();
-            probe.once('error', () => resolve(false));
-            probe.listen(first + at, '127.0.0.1', () => probe.close(() => resolve(true)));
-          }),
-      ),
-    );
-    if (free.every(Boolean)) return first;
   }
 }

@@ -22,6 +22,7 @@ const LOCKD = 'packages/lockd/bin/lockd.js';
 /** Other programs that a page may tell a reader to run. */
 const PROGRAMS = new Set([
   'apt-get',
+  'cd',
   'chmod',
   'docker',
   'kill',

@@ -14,6 +14,7 @@ const execute = promisify(execFile);
 /** What the snippets take from the program around them. */
 const SURROUNDINGS = `
 declare module '@opentelemetry/api' { export const metrics: any; }
+declare module 'node-sqlite3-wasm';
 declare const connect: typeof import('lockd/client').connect;
 declare const client: import('lockd/client').LockClient;
 declare const lock: import('lockd/client').HeldLock;
