@@ -15,7 +15,7 @@ describe('flags of the command', () => {
   const sources = [...texts].flatMap(([path, text]) => (path.startsWith('packages/lockd/src/cli/') ? [text] : []));
   const definitions = found(sources.join('\n'), /\b(?:option|Option|addSpelling)\((?:\w+, )?\s*'([^']+)'/g).join('\n');
   const flags = found(definitions, /--[a-z][a-z-]+/g);
-  const flagsOfOthers = ['--entrypoint', '--help', '--max-old-space-size', '--patch', '--replicas', '--rm'];
+  const flagsOfOthers = ['--entrypoint', '--help', '--json', '--max-old-space-size', '--patch', '--replicas', '--rm'];
   const flagsOn = (page: string): string[] =>
     found(textOf(page), /(?<![\w-])--[a-z][a-z-]+/g).filter((flag) => !flagsOfOthers.includes(flag));
 
@@ -24,10 +24,11 @@ describe('flags of the command', () => {
     expect(flagsOn('docs/cli.md')).toEqual(flags);
   });
 
-  test.each(['backup', 'fencing', 'guarantees', 'operate', 'security', 'session-ttl', 'upgrade'])(
-    'docs/%s.md names none that does not exist',
+  // docs/testing.md is about the flags of the test tools.
+  test.each([...pages.keys()].filter((page) => page.startsWith('docs/') && page !== 'docs/testing.md'))(
+    '%s names none that does not exist',
     (page) => {
-      expect(flagsOn(`docs/${page}.md`).filter((flag) => !flags.includes(flag))).toEqual([]);
+      expect(flagsOn(page).filter((flag) => !flags.includes(flag))).toEqual([]);
     },
   );
 });
@@ -70,4 +71,11 @@ test('the figures in the README are saved benchmark results', () => {
   expect(figures.length).toBeGreaterThan(10);
   const saved = found(textOf('bench/results/peers.md'), /\| +([\d,]+)(?= \|)/g);
   expect(figures.filter((figure) => !saved.includes(figure))).toEqual([]);
+});
+
+test('the README links to every page under docs/', () => {
+  const unlisted = [...pages.keys()].filter(
+    (page) => page.startsWith('docs/') && !textOf('README.md').includes(`](${page})`),
+  );
+  expect(unlisted).toEqual([]);
 });

@@ -19,7 +19,7 @@ declare const connect: typeof import('lockd/client').connect;
 declare const client: import('lockd/client').LockClient;
 declare const lock: import('lockd/client').HeldLock;
 declare const isRetryable: typeof import('lockd/fencing').isRetryable;
-declare const db: any, pg: any, tx: any, sql: any, server: any, seat: any;
+declare const pool: any, pg: any, tx: any, sql: any, server: any, seat: any;
 declare function hostname(): string;
 declare function save(...values: any[]): Promise<void>;
 declare function sendInvoices(): Promise<void>;

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path/posix';
 import { describe, expect, test } from 'vitest';
 import { readRepository } from './architecture/repository.ts';
@@ -94,4 +95,14 @@ describe('links between pages', () => {
     ]);
     expect(deadLinks(texts)).toEqual(['README.md: docs/a.md', 'README.md: docs/b.md#two', 'README.md: #gone']);
   });
+});
+
+test('the images on pages exist', () => {
+  const images = [...readRepository()]
+    .filter(([page]) => page.endsWith('.md'))
+    .flatMap(([page, text]) =>
+      [...text.matchAll(/!\[[^\]]*\]\((?!\w+:)([^)\s]+)\)/g)].map(([, path]) => join(dirname(page), path as string)),
+    );
+  expect(images.length).toBeGreaterThan(2);
+  expect(images.filter((path) => !existsSync(new URL(`../${path}`, import.meta.url)))).toEqual([]);
 });

@@ -1,12 +1,13 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path/posix';
 import { root } from '../lib/root.mjs';
 
 const LINK = /(?<!!)\[(?<text>[^\]]*)\]\((?!\w+:|#)(?<path>[^)\s#]+)(?<heading>#[^)\s]*)?\)/g;
+const IMAGE = /!\[[^\]]*\]\((?!\w+:)(?<path>[^)\s]+)\)/g;
 
 /**
- * Copies a README and the pages of docs/ that it links into a package. If a link leads to a page that is not in the
- * package, only its text stays.
+ * Copies a README and the pages of docs/ that it links into a package, with their images. If a link leads to a page
+ * that is not in the package, only its text stays.
  */
 export function writePages(readme, folder) {
   const linked = [...readFileSync(join(root, readme), 'utf8').matchAll(LINK)].map(({ groups }) =>
@@ -21,19 +22,19 @@ export function writePages(readme, folder) {
     });
     mkdirSync(dirname(join(folder, place)), { recursive: true });
     writeFileSync(join(folder, place), text);
+    for (const { groups } of text.matchAll(IMAGE)) {
+      cpSync(join(root, dirname(page), groups.path), join(folder, dirname(place), groups.path));
+    }
   }
 }
 
 /** Finds links in the pages of an unpacked package that lead to missing files. */
 export function deadLinks(folder) {
   const pages = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((path) => path.endsWith('.md'));
-  return pages.flatMap((page) =>
-    [
-      ...readFileSync(join(folder, page), 'utf8')
-        .replaceAll(/^```[^]*?^```/gm, '')
-        .matchAll(LINK),
-    ]
+  return pages.flatMap((page) => {
+    const text = readFileSync(join(folder, page), 'utf8').replaceAll(/^```[^]*?^```/gm, '');
+    return [...text.matchAll(LINK), ...text.matchAll(IMAGE)]
       .filter(({ groups }) => !existsSync(join(folder, dirname(page), groups.path)))
-      .map(({ groups }) => `${page}: ${groups.path}`),
-  );
+      .map(({ groups }) => `${page}: ${groups.path}`);
+  });
 }

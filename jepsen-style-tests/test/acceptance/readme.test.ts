@@ -10,12 +10,11 @@ import { block, ROOT, readPage } from '../support/pages.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
 
 const README = readPage('README.md');
-const NODE_README = readPage('packages/lockd/README.md');
 
 // Not the synchronous form: the links between the nodes run in this process.
 const execute = promisify(execFile);
 
-describe('the README, as written', () => {
+describe('the README and the guides, as written', () => {
   test('its SDK snippet and its commands work against a running cluster', async () => {
     await withRealCluster(async ({ endpoints }) => {
       // Only the addresses differ: a test cannot count on the default ports.
@@ -44,12 +43,12 @@ describe('the README, as written', () => {
     });
   }, 60_000);
 
-  test('a node inside an application, as the page of the package shows it, serves a client', async () => {
+  test('a node inside an application, as the guide shows it, serves a client', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-embedded-'));
     const ports = await freePorts(6, new Random(process.pid * 31));
     // Only addresses and directory differ. Beside the package's own sources both imports mean what they mean to a user.
     const written = new Map(['7101', '7102', '7103', '7201', '7202', '7203'].map((port, at) => [port, `${ports[at]}`]));
-    const snippet = block(NODE_README, 'js', 'createNode')
+    const snippet = block(readPage('docs/guides/embedding.md'), 'js', 'createNode')
       .replaceAll(/\b7[12]0[123]\b/g, (port) => written.get(port) as string)
       .replace('./data', directory);
     const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
@@ -63,9 +62,9 @@ describe('the README, as written', () => {
     }
   }, 60_000);
 
-  test('tests of an application, as the page of the package shows them, pass', async () => {
+  test('tests of an application, as the guide shows them, pass', async () => {
     const file = join(ROOT, `packages/lockd/try-${process.pid}.test.mjs`);
-    writeFileSync(file, block(NODE_README, 'js', 'testCluster'));
+    writeFileSync(file, block(readPage('docs/guides/testing.md'), 'js', 'testCluster'));
     try {
       const { stdout } = await execute(process.execPath, ['--test-reporter=tap', file]);
       expect(stdout).toMatch(/^# pass 2$/m);

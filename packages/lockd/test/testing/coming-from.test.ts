@@ -4,9 +4,8 @@ import type { Election, HeldLock, LockClient, Semaphore } from '@lockd/client';
 import { type TestCluster, testCluster } from 'lockd/testing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
-const README = readFileSync(new URL('../../../client/README.md', import.meta.url), 'utf8');
-const [SECTION = ''] = /^## If you come from\n.*?^## /ms.exec(README) ?? [];
-const LINES = [...SECTION.matchAll(/^\|([^|]*)\| `([^`]*)` \|/gm)].map(([, there = '', here = '']) => [
+const PAGE = readFileSync(new URL('../../../../docs/guides/migrating.md', import.meta.url), 'utf8');
+const LINES = [...PAGE.matchAll(/^\|([^|]*)\| `([^`]*)` \|/gm)].map(([, there = '', here = '']) => [
   there.trim(),
   here,
 ]);
@@ -23,7 +22,7 @@ afterEach(() => cluster.close());
 /** What the lines of the table call their things. */
 const names = { name: 'x', a: 'a', b: 'b' };
 
-/** Runs a line as it stands in the README. */
+/** Runs a line as it stands in the guide. */
 function run<Result>(code: string, more: object = {}): Result {
   const connect = (options: object): unknown => cluster.connect(options);
   return runInNewContext(`(${code})`, { ...names, client, connect, ...more }) as Result;
