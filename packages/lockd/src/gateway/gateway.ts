@@ -120,6 +120,9 @@ export class Gateway {
   readonly #events: ConnectionEvents;
   readonly #connections = new Set<Connection>();
   #dirty: Connection[] = [];
+  /** Closed connections whose sessions are not detached yet, and how many sessions were detached in this turn. */
+  readonly #closed = new Set<Connection>();
+  #detachedInTurn = 0;
   /** Why requests for more locks are refused now, or undefined. */
   #overload: string | undefined;
   #isStopping = false;
@@ -247,6 +250,8 @@ export class Gateway {
   answer(): void {
     this.route.onTurnEnd();
     this.memory.onApplied();
+    this.#detachedInTurn = 0;
+    if (this.#closed.size > 0) this.#detachSome();
     this.#renewals.onTurnEnd();
     this.#reads.onApplied(this.#dependencies.table.index);
     if (this.#queries.answerSome()) this.#dependencies.turns.wake();
@@ -580,7 +585,21 @@ export class Gateway {
   #onClosed(connection: Connection): void {
     this.#connections.delete(connection);
     this.counters.connections = this.#connections.size;
-    this.sessions.connectionClosed(connection);
+    this.#closed.add(connection);
+    this.#detachSome();
+  }
+
+  /** When a network fails, all connections close at once. Handling some of them later is like noticing the close later. */
+  #detachSome(): void {
+    for (const connection of this.#closed) {
+      if (this.#detachedInTurn >= GATEWAY_LIMITS.maxDetachesPerTurn) {
+        this.#dependencies.turns.wake();
+        return;
+      }
+      this.#closed.delete(connection);
+      this.#detachedInTurn += connection.sessions.size;
+      this.sessions.connectionClosed(connection);
+    }
   }
 
   #onOutgoing(connection: Connection): void {

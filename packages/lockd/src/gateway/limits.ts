@@ -13,6 +13,8 @@ export const GATEWAY_LIMITS = {
   maxBufferedBytes: 16_777_216,
   /** Time for the messages of one frame in one turn. The rest waits for the next turn. */
   maxFrameMs: 10,
+  /** Sessions of closed connections that are detached in one turn. Further connections wait for the next turn. */
+  maxDetachesPerTurn: 2000,
   /** Messages in one outgoing frame. */
   maxMessagesPerFrame: 8192,
   /** Operations of one session without an answer. The next one is refused. */

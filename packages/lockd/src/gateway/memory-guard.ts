@@ -94,7 +94,7 @@ export class MemoryGuard {
     const { clock, log, table } = this.#dependencies;
     const [usedMib, budgetMib] = [table.estimatedBytes, this.budgetBytes].map((bytes) => Math.round(bytes / MIB));
     const member = this.#smallest?.member;
-    const message = `the lock table is full: it uses ${usedMib} of the ${budgetMib} MiB that ${member} has for it, and requests in flight need the rest. Release locks, or raise --max-old-space-size in NODE_OPTIONS of ${member}`;
+    const message = `the lock table has no room: it uses ${usedMib} of the ${budgetMib} MiB that ${member} has for it, not counting requests in flight. Release locks, or raise --max-old-space-size in NODE_OPTIONS of ${member}`;
     if (clock.nowMs() - this.#warnedMs >= WARN_EVERY_MS) {
       this.#warnedMs = clock.nowMs();
       log.warn('refuses new locks and sessions', { reason: message });

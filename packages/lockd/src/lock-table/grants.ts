@@ -588,7 +588,9 @@ function dropGhost(state: TableState, part: LockRequest): void {
 
 function freePermit(part: LockRequest): void {
   const { crowd } = part.record;
-  crowd?.slots?.free(slotsOf(part));
+  const { slot = 0, moreSlots = [] } = part.extra ?? {};
+  crowd?.slots?.free([slot]);
+  crowd?.slots?.free(moreSlots);
   crowd?.limits?.remove(limitOf(part), part.extra?.count ?? 1);
 }
 

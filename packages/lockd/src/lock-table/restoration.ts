@@ -10,6 +10,7 @@ import { answerFrom, checkRecord, RECORD, type RequestRecord, type StateRecord, 
 import { NOBODY, Session } from './session.ts';
 import { beginsWithShape, hasShape } from './shape.ts';
 import { Slots } from './slots.ts';
+import { sortedInSteps } from './sorted-in-steps.ts';
 import { TableState } from './state.ts';
 import { TimeNotes } from './time-notes.ts';
 
@@ -134,11 +135,12 @@ export class Restoration {
     for (const { record, requests } of this.#crowds.values()) yield* this.#line(record, requests);
     for (const { record, requests } of this.#waiters.values()) yield* this.#queue(record, requests);
     yield* this.#joinReentries();
-    for (const reservation of this.#believed.sort(byOrder)) yield addBelieved(state, reservation);
-    this.#nonces.sort((a, b) => a[1] - b[1]);
-    for (const [nonce, endedAt] of this.#nonces) yield void state.endedNonces.add(nonce, endedAt);
+    for (const reservation of yield* sortedInSteps(this.#believed, byOrder)) yield addBelieved(state, reservation);
+    for (const [nonce, endedAt] of yield* sortedInSteps(this.#nonces, (a, b) => a[1] - b[1]))
+      yield void state.endedNonces.add(nonce, endedAt);
     state.endedNonces.watermark = this.#watermark;
-    for (const record of this.#work.sort((a, b) => (a[1] as number) - (b[1] as number))) yield this.#addWork(record);
+    for (const record of yield* sortedInSteps(this.#work, (a, b) => (a[1] as number) - (b[1] as number)))
+      yield this.#addWork(record);
   }
 
   #addAnswer(session: Session, record: StateRecord): void {
@@ -234,7 +236,7 @@ export class Restoration {
 
   *#line(record: NameRecord, holders: LockRequest[]): Generator<void, void, void> {
     const crowd = record.crowdOf(0);
-    for (const holder of holders.sort(byOrder)) {
+    for (const holder of yield* sortedInSteps(holders, byOrder)) {
       yield;
       record.addHolder(holder);
       if (holder.mode === MODE.permit) {
@@ -250,7 +252,7 @@ export class Restoration {
   }
 
   *#queue(record: NameRecord, waiters: LockRequest[]): Generator<void, void, void> {
-    for (const waiter of waiters.sort(byOrder)) {
+    for (const waiter of yield* sortedInSteps(waiters, byOrder)) {
       yield;
       const { order } = waiter;
       // `addWaiter` puts each negative order in front. These waiters are sorted already, so each must go to the end.
@@ -259,12 +261,12 @@ export class Restoration {
       waiter.order = order;
     }
     const indexed = waiters.filter((waiter) => waiter.extra !== undefined && waiter.main === waiter);
-    for (const waiter of indexed.sort((a, b) => Math.abs(a.order) - Math.abs(b.order)))
+    for (const waiter of yield* sortedInSteps(indexed, (a, b) => Math.abs(a.order) - Math.abs(b.order)))
       yield indexWaiter(this.#state, waiter);
   }
 
   *#joinReentries(): Generator<void, void, void> {
-    for (const { request, root } of this.#reentries.sort((a, b) => byOrder(a.request, b.request))) {
+    for (const { request, root } of yield* sortedInSteps(this.#reentries, (a, b) => byOrder(a.request, b.request))) {
       yield;
       const holder = this.#roots.get(root);
       if (holder?.extra === undefined || request.extra === undefined)

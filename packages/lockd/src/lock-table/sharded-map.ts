@@ -1,4 +1,4 @@
-const SHARD_BITS = 8;
+const SHARDS = 256;
 /** Up to this many entries are in one Map. More are spread over the shards. */
 const FEW = 4096;
 /** 2^32 divided by the golden ratio. The highest bits of a product with it depend on all bits of the other factor. */
@@ -55,14 +55,16 @@ export class ShardedMap<Key extends string | number, Value> {
   #spread(few: Map<Key, Value>): void {
     // Do not clear the old Map: an iterator may still be reading it.
     this.#few = undefined;
-    for (let shard = 0; shard < 2 ** SHARD_BITS; shard++) this.#shards.push(new Map());
+    for (let shard = 0; shard < SHARDS; shard++) this.#shards.push(new Map());
     for (const [key, value] of few) this.#mapOf(key).set(key, value);
   }
 
   #mapOf(key: Key): Map<Key, Value> {
     if (this.#few !== undefined) return this.#few;
     const hash = typeof key === 'number' ? key : hashOf(key);
-    return this.#shards[Math.imul(hash, SPREAD) >>> (32 - SHARD_BITS)] as Map<Key, Value>;
+    const share = (Math.imul(hash, SPREAD) >>> 8) / 2 ** 24;
+    // The last shard gets twice as many keys as the first. Equal shards would all grow within a few entries.
+    return this.#shards[Math.floor((SHARDS * share * (4 - share)) / 3)] as Map<Key, Value>;
   }
 }
 

@@ -17,6 +17,23 @@ function connected() {
   return { bench, client, session, refusals };
 }
 
+test('sessions of connections that close together are detached over several turns', () => {
+  const bench = new GatewayBench(['n1']);
+  const perConnection = LIMITS.maxSessionsPerConnection;
+  const clients = upTo(10).map(() => bench.connect('n1'));
+  for (const [place, client] of clients.entries())
+    client.say(...upTo(perConnection).map((id) => ['open', id, `${place}/${id}`, 15_000, 0, null]));
+  bench.turn();
+  const before = bench.lastIndex;
+
+  for (const client of clients) client.break();
+
+  bench.node('n1').gateway.propose();
+  expect(bench.lastIndex - before).toBeLessThan(GATEWAY_LIMITS.maxDetachesPerTurn + perConnection);
+  bench.turn();
+  expect(bench.lastIndex - before).toBe(10 * perConnection);
+});
+
 describe('what one client may have under way', () => {
   test('256 sessions on one connection, opened or attached', () => {
     const { bench, client, session, refusals } = connected();

@@ -1,8 +1,10 @@
+import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/command.ts';
 import { LimitTally } from '../../src/lock-table/limit-tally.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/limits.ts';
 import { ShardedMap } from '../../src/lock-table/sharded-map.ts';
+import { sortedInSteps } from '../../src/lock-table/sorted-in-steps.ts';
 import { Bench } from './bench-client.ts';
 
 const LIMITS = { ...TABLE_LIMITS, maxWorkPerEntry: 4 };
@@ -53,7 +55,7 @@ test('the state hash of large records takes several steps', () => {
 test.each([
   ['names with a common start and end', (place: number) => `user:${place}:profile-lock`],
   ['log indexes at a fixed distance', (place: number) => 1_800_000_000_000_000 + 256 * place],
-])('%s are spread evenly over the shards', (_, keyAt) => {
+])('%s are spread over all the shards', (_, keyAt) => {
   const map = new ShardedMap<string | number, number>();
   for (let place = 0; place < 25_600; place++) map.set(keyAt(place), place);
   expect([map.size, map.get(keyAt(7))]).toEqual([25_600, 7]);
@@ -68,4 +70,18 @@ test('the smallest limit follows the permits that are taken', () => {
     return tally.smallest;
   });
   expect(smallest).toEqual([3, 3, 5, 9, Number.POSITIVE_INFINITY]);
+});
+
+test('sorting in steps gives the result of a stable sort', () => {
+  fc.assert(
+    fc.property(fc.array(fc.nat(50), { maxLength: 500, size: 'max' }), (keys) => {
+      const items = keys.map((key, place) => ({ key, place }));
+      const compare = (a: { key: number }, b: { key: number }): number => a.key - b.key;
+      const steps = sortedInSteps([...items], compare);
+      let step = steps.next();
+      while (step.done !== true) step = steps.next();
+      expect(step.value).toEqual(items.sort(compare));
+    }),
+    { numRuns: 50 },
+  );
 });
