@@ -20,6 +20,23 @@ describe('docs/protocol.md', () => {
     expect(new Set(headings)).toEqual(new Set(ERROR_CODES));
   });
 
+  test('shows every message, end reason and acquire option', () => {
+    const namesIn = (declaration: string, pattern: RegExp): string[] => {
+      const [body = ''] = new RegExp(`^export ${declaration}\\b.*?\\n\\n`, 'ms').exec(messages) ?? [];
+      return [...body.matchAll(pattern)].map(([, name]) => name as string);
+    };
+    const messageName = /\| readonly \[\s*'([\w-]+)'/g;
+    const expected = [
+      ...['type ClientMessage', 'type ServerMessage']
+        .flatMap((type) => namesIn(type, messageName))
+        .map((name) => `\`["${name}"`),
+      ...namesIn('type EndReason', /'([\w-]+)'/g).map((name) => `\`${name}\``),
+      ...namesIn('interface AcquireOptions', /^ {2}readonly (\w+)/gm).map((name) => `\`${name}\``),
+    ];
+    expect(expected.length).toBeGreaterThan(60);
+    expect(expected.filter((text) => !page.includes(text))).toEqual([]);
+  });
+
   test('its worked example is what both sides accept', () => {
     const lines = [...page.matchAll(/^([→←]) (\[\[.*\]\])/gm)].map(
       (match) =>
