@@ -69,7 +69,7 @@ test('the figures in the README are saved benchmark results', () => {
   const table = /^## Performance$(.*?)^## /ms.exec(textOf('README.md'))?.[1] ?? '';
   const figures = found(table, /\| ([\d,]+)(?= (?:ms )?\|)/g);
   expect(figures.length).toBeGreaterThan(10);
-  const saved = found(textOf('bench/results/peers.md'), /\| +([\d,]+)(?= \|)/g);
+  const saved = found(textOf('bench/results/comparison.md'), /\| +([\d,]+)(?= \|)/g);
   expect(figures.filter((figure) => !saved.includes(figure))).toEqual([]);
 });
 
