@@ -79,3 +79,24 @@ test('the README links to every page under docs/', () => {
   );
   expect(unlisted).toEqual([]);
 });
+
+test.each([
+  ['audit', 'docs/operate.md'],
+  ['backpressure', 'docs/limits.md'],
+  ['bootstrap', 'docs/operate.md'],
+  ['corrupt', 'docs/operate.md'],
+  ['environment variable', 'docs/cli.md'],
+  ['FIFO', 'docs/guarantees.md'],
+  ['graceful', 'docs/guides/graceful-shutdown.md'],
+  ['group commit', 'docs/decisions.md'],
+  ['high availability', 'docs/operate.md'],
+  ['leader election', 'docs/guides/leader-election.md'],
+  ['liveness', 'docs/operate.md'],
+  ['mTLS', 'docs/operate.md'],
+  ['readiness', 'docs/operate.md'],
+  ['rolling', 'docs/upgrade.md'],
+  ['rotate', 'docs/operate.md'],
+  ['split brain', 'docs/guarantees.md'],
+])('a search for "%s" finds %s', (term, page) => {
+  expect(textOf(page).toLowerCase()).toContain(term.toLowerCase());
+});

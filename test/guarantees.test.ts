@@ -29,7 +29,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'of the leader, five times under load: tokens rise, holders never overlap, grants resume',
     ],
   },
-  '2. Tokens never go back': {
+  '2. Fencing tokens never decrease': {
     'packages/lockd/test/lock-table/modes.test.ts': [
       'the token is the index of the granting entry, also after the name was forgotten',
       'shared grants that overlap carry the token of the entry that opened their phase',
@@ -38,14 +38,14 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'of all nodes at once under load: what was granted is still held, later tokens are larger, everyone gets an answer',
     ],
   },
-  "3. A release touches only the caller's own grant": {
+  "3. A release affects only the caller's own grant": {
     'packages/lockd/test/lock-table/sessions.test.ts': ['another session, an old handle, a waiter: not held'],
     'packages/lockd/test/gateway/attachments.test.ts': [
       'releases nothing of it behind an attach that will be refused',
       'nor at a node that has not heard of the session yet',
     ],
   },
-  '4. At most once': {
+  '4. Operations take effect at most once': {
     'packages/lockd/test/lock-table/sessions.test.ts': [
       'a repeated operation gets the answer of the one that took effect',
       'a cancel that overtakes its acquire leaves a tombstone',
@@ -62,7 +62,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a run in which clients use everything together is clean, and enough happens in it',
     ],
   },
-  '5. First come, first served': {
+  '5. Waiters are served in FIFO order': {
     'packages/lockd/test/lock-table/modes.test.ts': [
       'a waiter whose connection is closed is passed over and keeps its place',
       'shared requests behind an exclusive one wait for it',
@@ -74,7 +74,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a run in which clients use everything together is clean, and enough happens in it',
     ],
   },
-  '6. Leases have bounds': {
+  '6. Leases are bounded': {
     'packages/lockd/test/leases/lease-manager.test.ts': [
       'no session ends by itself sooner than its TTL after the sending of an acknowledged renewal',
       'a renewal that waits when its expiry is proposed is held back, and dies with the session',
@@ -94,7 +94,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a run in which clients use everything together is clean, and enough happens in it',
     ],
   },
-  '7. Told before it is gone': {
+  '7. The holder is notified first': {
     'packages/client/test/lease-renewer.test.ts': [
       'ends before the server’s, for any clocks that chrony corrects and any delay: %s',
     ],
@@ -118,7 +118,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a run in which clients use everything together is clean, and enough happens in it',
     ],
   },
-  '8. Consistent rather than available': {
+  '8. Consistency comes before availability': {
     'packages/lockd/test/testing/test-cluster.test.ts': [
       'loses everything when no majority is left, and goes on when there is one again',
     ],
@@ -129,7 +129,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'of the leader, five times under load: tokens rise, holders never overlap, grants resume',
     ],
   },
-  '9. Durable': {
+  '9. Acknowledged operations are durable': {
     'jepsen-style-tests/test/acceptance/synced-writes.test.ts': [
       'with one worker, each operation is synced on two nodes before it is acknowledged',
     ],
