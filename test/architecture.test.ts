@@ -62,7 +62,7 @@ describe('the rules', () => {
         'packages/lockd/src/cli/main.ts': `import '@lockd/client';\nimport '../server.ts';\n`,
         'packages/lockd/src/embedded/transport.ts': `import '@lockd/client';\nimport '../server.ts';\n`,
         'packages/lockd/src/testing/streams.ts': `import '@lockd/client';\nimport '@lockd/raft/testing';\n`,
-        'packages/lockd/src/clock.ts': `export const now = () => Date.now();\n`,
+        'packages/lockd/src/support/clock.ts': `export const now = () => Date.now();\n`,
         'packages/lockd/test/server.test.ts': `import 'lockd';\nimport '@lockd/client';\nimport '../src/server.ts';\nsetTimeout(() => {}, 1);\n`,
         'packages/lockd/test/support/bench.ts': '',
         'packages/client/test/support/cluster.ts': `import '../../../lockd/test/support/bench.ts';\n`,
@@ -187,13 +187,13 @@ describe('the rules', () => {
   });
 
   test('a package has one clock', () => {
-    expect(check({ 'packages/lockd/src/clock.ts': '', 'packages/lockd/src/cli/clock.ts': '' })).toEqual([
+    expect(check({ 'packages/lockd/src/support/clock.ts': '', 'packages/lockd/src/cli/clock.ts': '' })).toEqual([
       'one-clock packages/lockd/src/cli/clock.ts',
     ]);
   });
 
   test('a simulated clock is not a second one', () => {
-    expect(check({ 'packages/lockd/src/clock.ts': '', 'packages/lockd/src/testing/clock.ts': '' })).toEqual([]);
+    expect(check({ 'packages/lockd/src/support/clock.ts': '', 'packages/lockd/src/testing/clock.ts': '' })).toEqual([]);
   });
 });
 

@@ -6,11 +6,11 @@ import { codeSpansOf, pages, snippetsOf } from './documentation/pages.ts';
 import { commandsOf } from './documentation/shell.ts';
 
 // The real parser runs, and the commands behind it do nothing.
-vi.mock('../packages/lockd/src/cli/commands.ts', async (original) =>
+vi.mock('../packages/lockd/src/cli/commands/lazy.ts', async (original) =>
   Object.fromEntries(Object.keys(await original<object>()).map((name) => [name, () => Promise.resolve(0)])),
 );
-vi.mock('../packages/lockd/src/cli/status-check.ts', () => ({ statusCheck: () => Promise.resolve(0) }));
-vi.mock('../packages/lockd/src/cli/status.ts', () => ({
+vi.mock('../packages/lockd/src/cli/commands/status-check.ts', () => ({ statusCheck: () => Promise.resolve(0) }));
+vi.mock('../packages/lockd/src/cli/commands/status.ts', () => ({
   clusterStatus: () => Promise.resolve({}),
   describeStatus: () => '',
   statusExitCode: () => 0,

@@ -12,7 +12,7 @@ test('all packages, the command, the SDK and the image tags say the same version
     'packages/raft/package.json',
   ];
   const versions = manifests.map((path) => (JSON.parse(textOf(path)) as { readonly version: string }).version);
-  const command = /VERSION = '(.*)'/.exec(textOf('packages/lockd/src/version.ts'))?.[1];
+  const command = /VERSION = '(.*)'/.exec(textOf('packages/lockd/src/support/version.ts'))?.[1];
   const sdk = /lockd-client-js\/([\d.]+)/.exec(textOf('packages/client/src/api/connect.ts'))?.[1];
   const images = ['Dockerfile', 'compose.yaml', 'kubernetes.yaml'].map(
     (name) => / lockd:([\d.]+)/.exec(textOf(`deploy/${name}`))?.[1],

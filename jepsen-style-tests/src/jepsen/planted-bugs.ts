@@ -14,9 +14,9 @@ export interface PlantedInNodes {
   readonly seconds: number;
 }
 
-const NAME_RECORD = 'lockd/dist/lock-table/name-record';
-const SESSION_COMMANDS = 'lockd/dist/lock-table/session-commands';
-const GRANTS = 'lockd/dist/lock-table/grants';
+const NAME_RECORD = 'lockd/dist/lock-table/state/name-record';
+const SESSION_COMMANDS = 'lockd/dist/lock-table/apply/session-commands';
+const GRANTS = 'lockd/dist/lock-table/apply/grants';
 const LEASES = 'lockd/dist/leases/lease-manager';
 
 export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [

@@ -78,7 +78,7 @@ if (directory !== undefined && process.argv.includes('start')) {
   const load = async (module: string): Promise<Record<string, { prototype: Record<string, Running> }>> =>
     (await import(new URL(`../../../packages/${module}`, import.meta.url).href)) as never;
   const { SnapshotMaker } = await load('raft/dist/snapshots/snapshot-maker.js');
-  const { LockStateMachine } = await load('lockd/dist/node/lock-state-machine.js');
+  const { LockStateMachine } = await load('lockd/dist/storage/lock-state-machine.js');
   const { LogStore } = await load('raft/dist/log/log-store.js');
   if (SnapshotMaker === undefined || LockStateMachine === undefined || LogStore === undefined)
     throw new Error('the probe fits no such build');

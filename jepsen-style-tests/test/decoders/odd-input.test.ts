@@ -38,10 +38,10 @@ interface Table {
 async function decodersOf(load: (path: string) => Promise<unknown>): Promise<Decoders> {
   return {
     protocol: (await load('@lockd/client/dist/protocol/index.js')) as Decoders['protocol'],
-    commands: (await load('lockd/dist/lock-table/command.js')) as Decoders['commands'],
+    commands: (await load('lockd/dist/lock-table/commands/command.js')) as Decoders['commands'],
     peers: (await load('lockd/dist/peers/peer-codec.js')) as Decoders['peers'],
     tables: (await load('lockd/dist/lock-table/lock-table.js')) as Decoders['tables'],
-    sinks: (await load('lockd/dist/lock-table/state.js')) as Decoders['sinks'],
+    sinks: (await load('lockd/dist/lock-table/state/state.js')) as Decoders['sinks'],
   };
 }
 

@@ -1,5 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { clientUrlProblem, formatHostPort, hostPortProblem, isLoopback, splitHostPort } from '../src/addresses.ts';
+import {
+  clientUrlProblem,
+  formatHostPort,
+  hostPortProblem,
+  isLoopback,
+  splitHostPort,
+} from '../src/config/addresses.ts';
 
 /** Hosts, and what of them the error has to name. */
 const WRONG: readonly (readonly [host: string, named: RegExp])[] = [

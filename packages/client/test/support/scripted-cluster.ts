@@ -7,9 +7,9 @@ import {
   type ServerMessage,
   type Succession,
 } from '@lockd/client/protocol';
-import { type Command, encodeCommand, OP } from '../../../lockd/src/lock-table/command.ts';
-import { LATEST_LEVEL } from '../../../lockd/src/lock-table/levels.ts';
-import { SILENT_SINK } from '../../../lockd/src/lock-table/state.ts';
+import { type Command, encodeCommand, OP } from '../../../lockd/src/lock-table/commands/command.ts';
+import { LATEST_LEVEL } from '../../../lockd/src/lock-table/commands/levels.ts';
+import { SILENT_SINK } from '../../../lockd/src/lock-table/state/state.ts';
 import { tableAt } from '../../../lockd/test/lock-table/bench-client.ts';
 import { GatewayBench } from '../../../lockd/test/support/gateway-bench.ts';
 import { ScriptedConnection } from './scripted-connection.ts';

@@ -1,7 +1,7 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
 import type { LogStorage, NodeCondition, SnapshotSource } from '@lockd/raft/node';
-import type { Clock } from '../clock.ts';
-import { refused } from '../operations/operation.ts';
+import { refused } from '../admin/operation.ts';
+import type { Clock } from '../support/clock.ts';
 
 /** Number of backups that may be open on one node at a time. */
 const MAX_OPEN = 4;

@@ -1,4 +1,4 @@
-import { FIRST_INDEX_MIN } from '../lock-table/levels.ts';
+import { FIRST_INDEX_MIN } from '../lock-table/commands/levels.ts';
 
 /** A clock is believed only between 1 January 2026 and 1 January 2076. */
 const CLOCK_MIN_MS = FIRST_INDEX_MIN / 1000;

@@ -1,9 +1,9 @@
-import type { Clock } from '../clock.ts';
-import type { FrameSocket } from '../frame-socket.ts';
-import { LATEST_LEVEL } from '../lock-table/levels.ts';
+import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { PEER_PROTOCOL_VERSION, type PeerHello } from '../peers/handshake.ts';
 import { type InquiryResult, inquire } from '../peers/inquiry.ts';
-import { VERSION } from '../version.ts';
+import type { Clock } from '../support/clock.ts';
+import type { FrameSocket } from '../support/frame-socket.ts';
+import { VERSION } from '../support/version.ts';
 
 /** A member's name and one of its peer addresses. */
 export type NamedAddress = readonly [name: string, address: string];

@@ -2,11 +2,11 @@ import { mkdir, mkdtemp, rename, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { configurationOf, type LogIndex, nodeId, type Term } from '@lockd/raft';
 import { beginLog, type LogStorage, levelStorage, toStorageError } from '@lockd/raft/node';
-import type { Clock } from '../clock.ts';
-import { LATEST_LEVEL } from '../lock-table/levels.ts';
+import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
-import { logDirectory } from '../node/data-directory.ts';
-import { asOwnerOf, giveDirectories, type Owner } from '../node/directory-owner.ts';
+import { logDirectory } from '../storage/data-directory.ts';
+import { asOwnerOf, giveDirectories, type Owner } from '../storage/directory-owner.ts';
+import type { Clock } from '../support/clock.ts';
 import type { RecoverySource } from './recovery-source.ts';
 import { remainsOf } from './remains.ts';
 

@@ -1,6 +1,6 @@
 import { withGrace } from '@lockd/client/protocol';
-import { durationText } from '../duration-text.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import { durationText } from '../support/duration-text.ts';
 
 /** Sessions opened after the backup may have a longer TTL than any that the backup knows. */
 const PAUSE_MIN_MS = 60_000;

@@ -1,11 +1,11 @@
 import { stat } from 'node:fs/promises';
 import { type Disk, type ReplayedLog, replayDisk, replayLog, replayStoppedNode, StorageError } from '@lockd/raft/node';
-import { LATEST_LEVEL } from '../lock-table/levels.ts';
+import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { LockTable } from '../lock-table/lock-table.ts';
-import { SILENT_SINK } from '../lock-table/state.ts';
-import { directoriesNear, logDirectory } from '../node/data-directory.ts';
-import { asOwnerOf } from '../node/directory-owner.ts';
-import { LockStateMachine } from '../node/lock-state-machine.ts';
+import { SILENT_SINK } from '../lock-table/state/state.ts';
+import { directoriesNear, logDirectory } from '../storage/data-directory.ts';
+import { asOwnerOf } from '../storage/directory-owner.ts';
+import { LockStateMachine } from '../storage/lock-state-machine.ts';
 import { BackupFileError, type BackupHeader, openBackup } from './backup-file.ts';
 
 /** What is known of a cluster from a backup, or from the data directory of one of its members. */

@@ -1,5 +1,5 @@
-import { FLAG, LockRequest, partsOf, RequestExtra } from '../lock-table/lock-request.ts';
 import { LockTable, type TableCounters } from '../lock-table/lock-table.ts';
+import { FLAG, LockRequest, partsOf, RequestExtra } from '../lock-table/state/lock-request.ts';
 import {
   completionRecord,
   globalsRecord,
@@ -7,10 +7,10 @@ import {
   limitRecord,
   requestRecord,
   type StateRecord,
-} from '../lock-table/records.ts';
-import { NOBODY } from '../lock-table/session.ts';
-import type { TableState } from '../lock-table/state.ts';
-import { restMs } from '../lock-table/steps.ts';
+} from '../lock-table/state/records.ts';
+import { NOBODY } from '../lock-table/state/session.ts';
+import type { TableState } from '../lock-table/state/state.ts';
+import { restMs } from '../lock-table/state/steps.ts';
 
 /**
  * Returns the table with which a recovered cluster starts at `index` and `term`. It has the `once` records, latches and reservations

@@ -1,6 +1,6 @@
 import { ContentHash } from '@lockd/raft/node';
-import { RECORD, type StateRecord } from '../lock-table/records.ts';
-import { BLOCK_HEADER_BYTES, decodeBlock, encodeBlock, MAX_BLOCK_BYTES } from '../lock-table/snapshot-format.ts';
+import { BLOCK_HEADER_BYTES, decodeBlock, encodeBlock, MAX_BLOCK_BYTES } from '../lock-table/snapshot/format.ts';
+import { RECORD, type StateRecord } from '../lock-table/state/records.ts';
 import { BackupFileError, type BackupHeader, backupOf, verified } from './backup-file.ts';
 
 /** Position of the secret in each kind of record that has one. Recovery never uses these fields. */

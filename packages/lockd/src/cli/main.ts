@@ -1,7 +1,7 @@
 import { printable } from '@lockd/client/protocol';
 import { Command, CommanderError, Option } from 'commander';
-import { DEFAULTS } from '../config.ts';
-import { VERSION } from '../version.ts';
+import { DEFAULTS } from '../config/config.ts';
+import { VERSION } from '../support/version.ts';
 import {
   addMember,
   backup,
@@ -20,7 +20,7 @@ import {
   transferLeader,
   verify,
   why,
-} from './commands.ts';
+} from './commands/lazy.ts';
 import { CommandFailure, EXIT, EXIT_CODES_HELP } from './exit-codes.ts';
 import { note, sayJson } from './output.ts';
 import { DEFAULT_ENDPOINTS, endpointsOf, OUTPUTS, Settings, usage } from './settings.ts';
@@ -144,12 +144,13 @@ ${EXIT_CODES_HELP}`,
     .addOption(outputOption())
     .action(
       finish(async (settings: Settings) => {
-        const { realClock } = await import('../clock.ts');
-        const { accessOf } = await import('./access.ts');
-        const { clusterStatus, describeStatus, statusExitCode } = await import('./status.ts');
+        const { realClock } = await import('../support/clock.ts');
+        const { accessOf } = await import('./client/access.ts');
+        const { clusterStatus, describeStatus, statusExitCode } = await import('./commands/status.ts');
         const areGuessed = settings.text('endpoints') === undefined;
         const status = await clusterStatus(endpointsOf(settings), accessOf(settings), realClock, areGuessed);
-        if (settings.flag('check')) return await (await import('./status-check.ts')).statusCheck(status, settings);
+        if (settings.flag('check'))
+          return await (await import('./commands/status-check.ts')).statusCheck(status, settings);
         if (settings.isJson) sayJson(status);
         else process.stdout.write(describeStatus(status));
         return statusExitCode(status);

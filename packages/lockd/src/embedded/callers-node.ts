@@ -1,6 +1,6 @@
-import type { NodeConfiguration } from '../config.ts';
+import type { NodeConfiguration } from '../config/config.ts';
 import { LockNode } from '../node/lock-node.ts';
-import { NodeStoppedError } from '../node/node-error.ts';
+import { NodeStoppedError } from '../storage/node-error.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './embedded-node.ts';
 import { localTransport } from './local-transport.ts';
 import { PortSocket, portSocketEnds } from './port-socket.ts';

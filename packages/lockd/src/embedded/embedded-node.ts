@@ -1,6 +1,6 @@
 import type { Transport, WebSocketTransportOptions } from '@lockd/client';
 import type { NodeStatus } from '@lockd/client/protocol';
-import type { Logger } from '../log.ts';
+import type { Logger } from '../support/log.ts';
 
 /** Options of `createNode` besides the configuration. */
 export interface EmbeddingOptions {

@@ -6,9 +6,9 @@ import {
   webSocketTransport,
 } from '@lockd/client';
 import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
-import type { TokenSettings } from '../config.ts';
+import type { TokenSettings } from '../config/config.ts';
 import { ownCredentials } from '../gateway/credentials.ts';
-import { GATEWAY_LIMITS } from '../gateway/limits.ts';
+import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import { PortSocket, type PortSocketEnd } from './port-socket.ts';
 
 export interface LocalNode {

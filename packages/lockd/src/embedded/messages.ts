@@ -1,8 +1,8 @@
 /** Messages between the application's thread and the node's thread. */
 import type { NodeStatus } from '@lockd/client/protocol';
-import type { NodeConfiguration } from '../config.ts';
-import type { LogFields, LogLevel } from '../log.ts';
-import type { StartErrorCode } from '../node/node-error.ts';
+import type { NodeConfiguration } from '../config/config.ts';
+import type { StartErrorCode } from '../storage/node-error.ts';
+import type { LogFields, LogLevel } from '../support/log.ts';
 import type { PortSocketEnd } from './port-socket.ts';
 
 /** Data with which the node's thread is started. */

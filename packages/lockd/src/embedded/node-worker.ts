@@ -1,9 +1,9 @@
 /** The file that runs in the node's own thread. The application ends the thread after `refused` or `stopped`. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { assertNever, invariant } from '@lockd/raft';
-import { type Logger, silentLogger } from '../log.ts';
 import { LockNode } from '../node/lock-node.ts';
-import { NodeStartError } from '../node/node-error.ts';
+import { NodeStartError } from '../storage/node-error.ts';
+import { type Logger, silentLogger } from '../support/log.ts';
 import type { MessageFromNode, MessageToNode, ThreadData } from './messages.ts';
 import { PortSocket } from './port-socket.ts';
 

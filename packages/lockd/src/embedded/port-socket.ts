@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { invariant } from '@lockd/raft';
-import { type FrameSocket, SOCKET_OPEN } from '../frame-socket.ts';
+import { type FrameSocket, SOCKET_OPEN } from '../support/frame-socket.ts';
 
 /**
  * One end of a connection. The thread that uses it makes a {@link PortSocket} from it. `port` is transferred to that

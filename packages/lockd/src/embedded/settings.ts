@@ -1,7 +1,7 @@
 /** The settings of a node as an application writes them. Messages of nodes call them by the flags of the command. */
-import type { NodeConfiguration } from '../config.ts';
-import { newPathProblem } from '../new-path.ts';
-import { NodeStartError } from '../node/node-error.ts';
+import type { NodeConfiguration } from '../config/config.ts';
+import { newPathProblem } from '../config/new-path.ts';
+import { NodeStartError } from '../storage/node-error.ts';
 import type { EmbeddingOptions } from './embedded-node.ts';
 
 /** The flag of each setting, without `--`. Those of TLS have a flag for each file, such as `peer-tls-ca`. */

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import { type Member, printable } from '@lockd/client/protocol';
-import { isLoopback, withoutLastDot } from '../addresses.ts';
+import { isLoopback, withoutLastDot } from '../config/addresses.ts';
 
 export interface KnownOrigins {
   /** Host and port by which the page reached this node. */

@@ -1,9 +1,9 @@
 import type { Codec, ErrorCode, ErrorDetail, Outcome, RawMessage, ServerMessage } from '@lockd/client/protocol';
 import { LIMITS, ProtocolError } from '@lockd/client/protocol';
-import type { FrameSocket } from '../frame-socket.ts';
+import { GATEWAY_LIMITS } from '../requests/limits.ts';
+import type { LocalSession, PendingOpen } from '../requests/local-session.ts';
+import type { FrameSocket } from '../support/frame-socket.ts';
 import type { Caller } from './arrival.ts';
-import { GATEWAY_LIMITS } from './limits.ts';
-import type { LocalSession, PendingOpen } from './local-session.ts';
 
 /** How a connection reports to the gateway. */
 export interface ConnectionEvents {

@@ -1,10 +1,10 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { fileFailure, shortened, type TokenLine, tokenLinesIn } from '@lockd/client/protocol';
-import type { Clock } from '../clock.ts';
-import { asksForToken, bareToken, ConfigurationError, type TokenSettings } from '../config.ts';
-import type { Logger } from '../log.ts';
-import { GATEWAY_LIMITS } from './limits.ts';
+import { asksForToken, bareToken, ConfigurationError, type TokenSettings } from '../config/config.ts';
+import { GATEWAY_LIMITS } from '../requests/limits.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Logger } from '../support/log.ts';
 
 const LOOK_EVERY_MS = 60_000;
 /** After an unknown token the node reads the files again at once, but not more often than this. */

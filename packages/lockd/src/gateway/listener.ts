@@ -4,9 +4,9 @@ import { createServer as createTlsServer, type Server as TlsServer } from 'node:
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { formatHostPort, type HostPort, hostPortProblem, isLoopback } from '../addresses.ts';
-import type { Pem } from '../certificates.ts';
-import { GATEWAY_LIMITS } from './limits.ts';
+import { formatHostPort, type HostPort, hostPortProblem, isLoopback } from '../config/addresses.ts';
+import { GATEWAY_LIMITS } from '../requests/limits.ts';
+import type { Pem } from '../tls/certificates.ts';
 import { Streams } from './streams.ts';
 
 /** The system probes a connection that has been silent for this long, and closes it if nothing answers. */

@@ -1,5 +1,5 @@
-import type { Clock } from '../clock.ts';
-import type { Logger } from '../log.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Logger } from '../support/log.ts';
 
 const LINES_PER_MINUTE = 10;
 const MINUTE_MS = 60_000;

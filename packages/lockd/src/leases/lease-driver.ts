@@ -1,9 +1,9 @@
 import { ENTRY_KIND, type RaftStatus } from '@lockd/raft';
 import type { TurnSchedule } from '@lockd/raft/node';
-import type { Clock } from '../clock.ts';
-import { encodeCommand } from '../lock-table/command.ts';
+import { encodeCommand } from '../lock-table/commands/command.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
-import type { Proposer } from '../proposer.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Proposer } from '../support/proposer.ts';
 import type { LeaseManager } from './lease-manager.ts';
 
 export interface LeaseDriverDependencies {

@@ -1,10 +1,10 @@
 import { withGrace } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
-import { type Command, OP } from '../lock-table/command.ts';
-import { MINUTE_MS } from '../lock-table/completions.ts';
-import { ShardedMap } from '../lock-table/sharded-map.ts';
-import type { DeadlineKind } from '../lock-table/sink.ts';
-import { STEP_MS } from '../lock-table/steps.ts';
+import { type Command, OP } from '../lock-table/commands/command.ts';
+import { MINUTE_MS } from '../lock-table/state/completions.ts';
+import { ShardedMap } from '../lock-table/state/sharded-map.ts';
+import type { DeadlineKind } from '../lock-table/state/sink.ts';
+import { STEP_MS } from '../lock-table/state/steps.ts';
 import { DeadlineHeap } from './deadline-heap.ts';
 import type { Deadline, GrantDeadline, LeaseTable, Proposal, RenewalAck, SessionLease } from './lease-types.ts';
 import { RenewalQueue } from './renewal-queue.ts';

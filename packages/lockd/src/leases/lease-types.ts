@@ -1,7 +1,7 @@
 import type { NodeId } from '@lockd/raft';
-import type { Command } from '../lock-table/command.ts';
-import type { DeadlineVisitor } from '../lock-table/deadlines.ts';
-import type { DeadlineKind } from '../lock-table/sink.ts';
+import type { DeadlineVisitor } from '../lock-table/apply/deadlines.ts';
+import type { Command } from '../lock-table/commands/command.ts';
+import type { DeadlineKind } from '../lock-table/state/sink.ts';
 
 /** The part of the applied state that deadlines need. `LockTable` implements it. */
 export interface LeaseTable {

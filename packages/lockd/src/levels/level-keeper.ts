@@ -1,10 +1,10 @@
 import { formatEntry, membersOf, type NodeId } from '@lockd/raft';
-import type { Clock } from '../clock.ts';
-import { FIRST_LEVEL, LATEST_LEVEL } from '../lock-table/levels.ts';
+import { FIRST_LEVEL, LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
-import type { Logger } from '../log.ts';
-import type { Proposer } from '../proposer.ts';
-import type { NodeVersion } from './node-version.ts';
+import type { NodeVersion } from '../peers/node-version.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Logger } from '../support/log.ts';
+import type { Proposer } from '../support/proposer.ts';
 
 /**
  * The level rises this long after the last member was upgraded. Until then the cluster can go back to the earlier

@@ -1,10 +1,10 @@
 import type { NodeId } from '@lockd/raft';
-import type { Clock } from '../clock.ts';
-import { OP } from '../lock-table/command.ts';
+import { OP } from '../lock-table/commands/command.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
-import type { Logger } from '../log.ts';
 import type { AppSender } from '../peers/app-sender.ts';
-import { type Proposer, proposeCommand } from '../proposer.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Logger } from '../support/log.ts';
+import { type Proposer, proposeCommand } from '../support/proposer.ts';
 
 /** Time between two comparisons. */
 const INTERVAL_MS = 3600 * 1000;

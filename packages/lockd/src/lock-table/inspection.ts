@@ -1,11 +1,11 @@
 import type { HolderInfo, NameInfo, RequestState, ReservationInfo } from '@lockd/client/protocol';
-import { limitInUse, metadataOf } from './acquire.ts';
-import { grantDetail } from './grants.ts';
-import { LATCH_QUEUE_PREFIX } from './latches.ts';
-import { type LockRequest, modeName, partsOf } from './lock-request.ts';
-import { type NameRecord, POSITIONS_COUNTED } from './name-record.ts';
-import { reservationInfo } from './reservation-info.ts';
-import type { TableState } from './state.ts';
+import { limitInUse, metadataOf } from './apply/acquire.ts';
+import { grantDetail } from './apply/grants.ts';
+import { reservationInfo } from './apply/reservation-info.ts';
+import { LATCH_QUEUE_PREFIX } from './state/latches.ts';
+import { type LockRequest, modeName, partsOf } from './state/lock-request.ts';
+import { type NameRecord, POSITIONS_COUNTED } from './state/name-record.ts';
+import type { TableState } from './state/state.ts';
 import { waitsOf } from './waits-of.ts';
 
 /** Most holders, and most waiters, that are shown of one name. A list of names shows fewer of each. */
@@ -98,7 +98,7 @@ function atOnce<Result>(steps: Generator<void, Result, void>): Result {
   }
 }
 
-export function byCodeUnits(a: string, b: string): number {
+function byCodeUnits(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 

@@ -1,7 +1,5 @@
 import type { HolderInfo, NameInfo, RequestState } from '@lockd/client/protocol';
-import { acquire, acquireAll } from './acquire.ts';
-import { type Command, decodeCommand, MODE, OP, type SessionCommand } from './command.ts';
-import { completionKey } from './completions.ts';
+import { acquire, acquireAll } from './apply/acquire.ts';
 import {
   type DeadlineVisitor,
   deadlineStands,
@@ -12,13 +10,9 @@ import {
   endReserve,
   endWait,
   standingDeadlines,
-} from './deadlines.ts';
-import { type Deadlock, searchDeadlocks } from './deadlock-search.ts';
-import { breakDeadlock } from './deadlocks.ts';
-import { settleDue } from './grants.ts';
-import { firstHolderOf, inspectName, listNames, requestState } from './inspection.ts';
-import { awaitLatch, countDown } from './latch-operations.ts';
-import { MAX_OVERTAKING_STEPS, TABLE_LIMITS, type TableLimits } from './limits.ts';
+} from './apply/deadlines.ts';
+import { settleDue } from './apply/grants.ts';
+import { awaitLatch, countDown } from './apply/latch-operations.ts';
 import {
   cancel,
   completeOnce,
@@ -29,18 +23,24 @@ import {
   setLimit,
   unreserve,
   upgrade,
-} from './operations.ts';
-import type { StateRecord } from './records.ts';
-import { Restoration } from './restoration.ts';
-import type { Session } from './session.ts';
-import { admit, attach, detach, endSession, expireSession, liveSession, open } from './session-commands.ts';
-import type { DeadlineKind, TableSink } from './sink.ts';
-import { TableSnapshotReader } from './snapshot-reader.ts';
-import { TableSnapshotWriter } from './snapshot-writer.ts';
-import { SILENT_SINK, TableState } from './state.ts';
-import { hashOf, quickHashOf, stateLines } from './state-hash.ts';
-import { StateSum } from './state-sum.ts';
-import { continueWork } from './work-left.ts';
+} from './apply/operations.ts';
+import { admit, attach, detach, endSession, expireSession, liveSession, open } from './apply/session-commands.ts';
+import { continueWork } from './apply/work-left.ts';
+import { type Command, decodeCommand, MODE, OP, type SessionCommand } from './commands/command.ts';
+import { breakDeadlock } from './deadlocks/check.ts';
+import { type Deadlock, searchDeadlocks } from './deadlocks/search.ts';
+import { firstHolderOf, inspectName, listNames, requestState } from './inspection.ts';
+import { TableSnapshotReader } from './snapshot/reader.ts';
+import { Restoration } from './snapshot/restoration.ts';
+import { hashOf, quickHashOf, stateLines } from './snapshot/state-hash.ts';
+import { StateSum } from './snapshot/state-sum.ts';
+import { TableSnapshotWriter } from './snapshot/writer.ts';
+import { completionKey } from './state/completions.ts';
+import { MAX_OVERTAKING_STEPS, TABLE_LIMITS, type TableLimits } from './state/limits.ts';
+import type { StateRecord } from './state/records.ts';
+import type { Session } from './state/session.ts';
+import type { DeadlineKind, TableSink } from './state/sink.ts';
+import { SILENT_SINK, TableState } from './state/state.ts';
 
 /** Counts for status and metrics. The last three are of this replica only, since it started. */
 export interface TableCounters {

@@ -1,5 +1,5 @@
 import type { BlockedBy } from '@lockd/client/protocol';
-import type { LockRequest } from './lock-request.ts';
+import type { LockRequest } from './state/lock-request.ts';
 
 /** Most requests of a session that are looked at, and most waits that are shown. */
 const LOOKS = 10_000;

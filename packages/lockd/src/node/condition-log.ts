@@ -1,5 +1,5 @@
 import type { NodeCondition } from '@lockd/raft/node';
-import type { Logger } from '../log.ts';
+import type { Logger } from '../support/log.ts';
 import { STALL_REMEDY } from './remedies.ts';
 
 /**

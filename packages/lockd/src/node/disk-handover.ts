@@ -1,6 +1,6 @@
 import type { MemberProgress, NodeId, RaftStatus } from '@lockd/raft';
 import type { NodeCondition } from '@lockd/raft/node';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../support/clock.ts';
 
 export interface DiskHandoverDependencies {
   readonly self: NodeId;

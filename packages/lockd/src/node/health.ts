@@ -1,14 +1,14 @@
 import type { Member, NodeStatus } from '@lockd/client/protocol';
 import type { NodeId, RaftStatus } from '@lockd/raft';
 import type { NodeCondition, OpenDriver } from '@lockd/raft/node';
-import { durationText } from '../duration-text.ts';
-import type { StatusSource } from '../gateway/queries.ts';
-import type { NodeVersion } from '../levels/node-version.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import type { NodeVersion } from '../peers/node-version.ts';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
 import { quarantineRemedy } from '../peers/split-brain.ts';
 import type { SplitBrainGuard } from '../peers/split-brain-guard.ts';
+import type { StatusSource } from '../requests/queries.ts';
+import { durationText } from '../support/duration-text.ts';
 import type { ServiceConfiguration } from './node-parts.ts';
 import { damageRemedy, describeCopy, emptyRemedy, FOUNDING_REMEDY, movedRemedy, STALL_REMEDY } from './remedies.ts';
 

@@ -2,10 +2,8 @@ import { randomInt, randomUUID } from 'node:crypto';
 import { codecFor, LIMITS, type NodeStatus, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
 import { levelStorage, StorageError } from '@lockd/raft/node';
-import { clientUrlProblem, formatHostPort, isLoopback } from '../addresses.ts';
 import { firstIndexAt } from '../backup/first-index.ts';
-import { Certificates } from '../certificates.ts';
-import { type Clock, realClock } from '../clock.ts';
+import { clientUrlProblem, formatHostPort, isLoopback } from '../config/addresses.ts';
 import {
   asksForToken,
   ConfigurationError,
@@ -13,23 +11,25 @@ import {
   type NodeConfiguration,
   siteOf,
   type TlsFiles,
-} from '../config.ts';
-import type { FrameSocket } from '../frame-socket.ts';
+} from '../config/config.ts';
 import { originProblem } from '../gateway/browser-origin.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
 import { type HttpViews, handleHttp } from '../gateway/http.ts';
-import { GATEWAY_LIMITS } from '../gateway/limits.ts';
 import { ListenError, Listener, type ListenerOptions } from '../gateway/listener.ts';
 import { upgradedSince } from '../levels/upgrade-record.ts';
-import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../lock-table/levels.ts';
-import { type Logger, silentLogger } from '../log.ts';
+import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { dialPeer } from '../peers/dial.ts';
 import { PEER_LIMITS } from '../peers/limits.ts';
 import { PeerLog } from '../peers/peer-log.ts';
-import { dataDirectoryError, isOpenToAll, logDirectory, makeDataDirectory } from './data-directory.ts';
-import { ownerOf } from './directory-owner.ts';
+import { GATEWAY_LIMITS } from '../requests/limits.ts';
+import { dataDirectoryError, isOpenToAll, logDirectory, makeDataDirectory } from '../storage/data-directory.ts';
+import { ownerOf } from '../storage/directory-owner.ts';
+import { NodeStartError } from '../storage/node-error.ts';
+import { type Clock, realClock } from '../support/clock.ts';
+import type { FrameSocket } from '../support/frame-socket.ts';
+import { type Logger, silentLogger } from '../support/log.ts';
+import { Certificates } from '../tls/certificates.ts';
 import { certificateMetrics } from './metrics.ts';
-import { NodeStartError } from './node-error.ts';
 import { NodeService } from './node-service.ts';
 import { connectionShares, openFilesLimit, turnedAwayLog } from './open-files.ts';
 import { publicFiles } from './public-files.ts';

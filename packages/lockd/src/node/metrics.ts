@@ -1,4 +1,4 @@
-import type { Certificates } from '../certificates.ts';
+import type { Certificates } from '../tls/certificates.ts';
 import type { NodeParts } from './node-parts.ts';
 
 /** One metric of the exposition format. */

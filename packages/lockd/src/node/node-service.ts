@@ -1,9 +1,9 @@
 import { codecFor, type NodeStatus } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
-import { DEFAULTS } from '../config.ts';
-import type { FrameSocket } from '../frame-socket.ts';
+import { DEFAULTS } from '../config/config.ts';
 import type { Arrival } from '../gateway/arrival.ts';
+import type { FrameSocket } from '../support/frame-socket.ts';
 import { nodeMetrics } from './metrics.ts';
 import { type NodeParts, openParts, type ServiceConfiguration, type ServiceEnvironment } from './node-parts.ts';
 import { followLeader, turn } from './turn.ts';

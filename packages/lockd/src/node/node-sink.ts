@@ -1,9 +1,9 @@
 import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
-import type { Clock } from '../clock.ts';
-import type { Sessions } from '../gateway/sessions.ts';
 import type { LeaseManager } from '../leases/lease-manager.ts';
-import type { DeadlineKind, TableSink } from '../lock-table/sink.ts';
-import type { StateMachineEvents } from './lock-state-machine.ts';
+import type { DeadlineKind, TableSink } from '../lock-table/state/sink.ts';
+import type { Sessions } from '../requests/sessions.ts';
+import type { StateMachineEvents } from '../storage/lock-state-machine.ts';
+import type { Clock } from '../support/clock.ts';
 
 /**
  * Passes on the reports of the lock table. The gateway's sessions get what clients must hear, and the lease manager

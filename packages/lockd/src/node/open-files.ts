@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
-import type { Clock } from '../clock.ts';
-import { GATEWAY_LIMITS } from '../gateway/limits.ts';
-import type { Logger } from '../log.ts';
+import { GATEWAY_LIMITS } from '../requests/limits.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Logger } from '../support/log.ts';
 
 /** Number of files that are reserved for the log and its snapshots. Half as many are reserved for other nodes. */
 const RESERVED = 256;

@@ -1,5 +1,5 @@
 import type { RaftStatus } from '@lockd/raft';
-import type { Logger } from '../log.ts';
+import type { Logger } from '../support/log.ts';
 
 type Office = Pick<RaftStatus, 'role' | 'term' | 'leader' | 'isReady' | 'transferringTo'>;
 

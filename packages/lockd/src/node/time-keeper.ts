@@ -1,7 +1,7 @@
-import type { Clock } from '../clock.ts';
-import { OP } from '../lock-table/command.ts';
+import { OP } from '../lock-table/commands/command.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
-import { type Proposer, proposeCommand } from '../proposer.ts';
+import type { Clock } from '../support/clock.ts';
+import { type Proposer, proposeCommand } from '../support/proposer.ts';
 
 /** Precision of the times since when locks are held. A leader notes the time in the log no more often than this. */
 const INTERVAL_MS = 5000;

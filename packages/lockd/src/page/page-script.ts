@@ -1,5 +1,5 @@
 import { originalName, printable, withoutSecrets } from '@lockd/client/protocol';
-import { durationText } from '../duration-text.ts';
+import { durationText } from '../support/duration-text.ts';
 
 /**
  * The page's script. It asks the node that served it for the members and the names, and each member for its status. It must be plain JavaScript, because the

@@ -3,9 +3,9 @@ import type { LookupFunction } from 'node:net';
 import { connect } from 'node:tls';
 import { oneAtATime } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
-import { hostPortProblem, splitHostPort } from '../addresses.ts';
-import type { Pem } from '../certificates.ts';
-import type { FrameSocket } from '../frame-socket.ts';
+import { hostPortProblem, splitHostPort } from '../config/addresses.ts';
+import type { FrameSocket } from '../support/frame-socket.ts';
+import type { Pem } from '../tls/certificates.ts';
 import { PEER_LIMITS } from './limits.ts';
 
 const systemLookUp: LookupFunction = lookup;

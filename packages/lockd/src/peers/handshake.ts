@@ -1,9 +1,9 @@
 import { printable } from '@lockd/client/protocol';
 import type { PeerIdentity, RecoveryStanding, Standing } from '@lockd/raft/node';
-import { clientUrlProblem, hostPortProblem } from '../addresses.ts';
-import { isNodeName } from '../config.ts';
-import { type NodeVersion, nodeVersionIn } from '../levels/node-version.ts';
-import { VERSION } from '../version.ts';
+import { clientUrlProblem, hostPortProblem } from '../config/addresses.ts';
+import { isNodeName } from '../config/config.ts';
+import { VERSION } from '../support/version.ts';
+import { type NodeVersion, nodeVersionIn } from './node-version.ts';
 
 export const PEER_PROTOCOL_VERSION = 1;
 /** Number of members in one hello. */

@@ -1,5 +1,5 @@
-import type { Clock } from '../clock.ts';
-import type { FrameSocket } from '../frame-socket.ts';
+import type { Clock } from '../support/clock.ts';
+import type { FrameSocket } from '../support/frame-socket.ts';
 import type { PeerHello } from './handshake.ts';
 import { PeerLink } from './peer-link.ts';
 

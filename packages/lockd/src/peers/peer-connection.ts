@@ -1,5 +1,5 @@
 import type { NodeId } from '@lockd/raft';
-import type { FrameSocket } from '../frame-socket.ts';
+import type { FrameSocket } from '../support/frame-socket.ts';
 import type { PeerHello } from './handshake.ts';
 import { PEER_LIMITS } from './limits.ts';
 import type { PeerLink } from './peer-link.ts';

@@ -1,5 +1,5 @@
-import type { Clock } from '../clock.ts';
-import { type FrameSocket, SOCKET_OPEN } from '../frame-socket.ts';
+import type { Clock } from '../support/clock.ts';
+import { type FrameSocket, SOCKET_OPEN } from '../support/frame-socket.ts';
 import { decodeText, encodeText, type PeerHello } from './handshake.ts';
 import { PEER_LIMITS } from './limits.ts';
 

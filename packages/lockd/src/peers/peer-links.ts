@@ -1,7 +1,7 @@
 import type { NodeId } from '@lockd/raft';
-import { isNodeName } from '../config.ts';
-import type { FrameSocket } from '../frame-socket.ts';
-import { FIRST_LEVEL } from '../lock-table/levels.ts';
+import { isNodeName } from '../config/config.ts';
+import { FIRST_LEVEL } from '../lock-table/commands/levels.ts';
+import type { FrameSocket } from '../support/frame-socket.ts';
 import { areRivals, otherClusterOf, PEER_PROTOCOL_VERSION, type PeerHello, refusalOf } from './handshake.ts';
 import { INQUIRY, inquire } from './inquiry.ts';
 import { PEER_LIMITS } from './limits.ts';

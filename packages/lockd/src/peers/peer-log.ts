@@ -1,4 +1,4 @@
-import type { Logger } from '../log.ts';
+import type { Logger } from '../support/log.ts';
 
 /**
  * Number of messages that are remembered for each peer, and for all strangers together. Beyond this all are forgotten,

@@ -1,11 +1,11 @@
 import type { Message, NodeId } from '@lockd/raft';
 import type { JoinProbe, SnapshotTransfer, Transport } from '@lockd/raft/node';
-import type { FrameSocket } from '../frame-socket.ts';
-import type { NodeVersion } from '../levels/node-version.ts';
-import { FIRST_LEVEL } from '../lock-table/levels.ts';
+import { FIRST_LEVEL } from '../lock-table/commands/levels.ts';
+import type { FrameSocket } from '../support/frame-socket.ts';
 import type { AppPayload } from './app-payload.ts';
 import type { AppSender } from './app-sender.ts';
 import { PEER_LIMITS } from './limits.ts';
+import type { NodeVersion } from './node-version.ts';
 import {
   encodeApp,
   encodeMessage,

@@ -1,8 +1,8 @@
 import { printable } from '@lockd/client/protocol';
 import { membersOf, type NodeId, votersOf } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
-import type { Clock } from '../clock.ts';
-import type { Logger } from '../log.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Logger } from '../support/log.ts';
 import type { PeerHello } from './handshake.ts';
 import { PEER_LIMITS } from './limits.ts';
 import type { PeerAddresses } from './peer-addresses.ts';

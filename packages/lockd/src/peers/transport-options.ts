@@ -1,11 +1,11 @@
 import type { NodeId, Random } from '@lockd/raft';
 import type { PeerIdentity, Standing, TransportHandler, TurnSchedule } from '@lockd/raft/node';
-import type { Clock } from '../clock.ts';
-import type { FrameSocket } from '../frame-socket.ts';
-import type { NodeVersion } from '../levels/node-version.ts';
-import type { Logger } from '../log.ts';
+import type { Clock } from '../support/clock.ts';
+import type { FrameSocket } from '../support/frame-socket.ts';
+import type { Logger } from '../support/log.ts';
 import type { AppPayload } from './app-payload.ts';
 import type { PeerHello } from './handshake.ts';
+import type { NodeVersion } from './node-version.ts';
 
 export interface PeerTransportOptions {
   readonly name: NodeId;

@@ -1,8 +1,8 @@
 import { LogStore } from '@lockd/raft/node';
 import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
-import { LATEST_LEVEL } from '../lock-table/levels.ts';
-import { silentLogger } from '../log.ts';
+import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import type { NodeService } from '../node/node-service.ts';
+import { silentLogger } from '../support/log.ts';
 import type { Internet, Party } from './internet.ts';
 import { addressesOf, openNode, startNode } from './simulated-node.ts';
 import type { VirtualTime } from './virtual-time.ts';

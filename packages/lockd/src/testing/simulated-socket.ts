@@ -1,4 +1,4 @@
-import { type FrameSocket, SOCKET_OPEN } from '../frame-socket.ts';
+import { type FrameSocket, SOCKET_OPEN } from '../support/frame-socket.ts';
 import type { Direction, Internet, Party } from './internet.ts';
 
 /** Bytes that the kernel takes before the sender notices that nobody reads. */

@@ -1,4 +1,4 @@
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../support/clock.ts';
 
 /** The notice comes if nothing happens for this long, in real time. A test that only computes seldom takes longer. */
 const PATIENCE_MS = 1000;

@@ -1,7 +1,7 @@
 import { type ConnectOptions, connect, type Duration, type LockClient, LockdError } from '@lockd/client';
 import { DURATION_UNITS, durationMs, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
-import { realClock } from '../clock.ts';
+import { realClock } from '../support/clock.ts';
 import { afterStandstill } from './clock.ts';
 import { ClusterNode } from './cluster-node.ts';
 import { Internet, type Party } from './internet.ts';

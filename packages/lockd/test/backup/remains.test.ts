@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { remainsOf } from '../../src/backup/remains.ts';
-import { OP } from '../../src/lock-table/command.ts';
-import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import { OP } from '../../src/lock-table/commands/command.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { Bench } from '../lock-table/bench-client.ts';
 

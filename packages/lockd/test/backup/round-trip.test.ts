@@ -9,12 +9,12 @@ import { type BackupHeader, backupOf, writeBackup } from '../../src/backup/backu
 import { readSource } from '../../src/backup/recovery-source.ts';
 import { rehearseRecovery, remainsOf } from '../../src/backup/remains.ts';
 import { backupWithoutSecrets } from '../../src/backup/secrets.ts';
-import { type Command, encodeCommand, OP } from '../../src/lock-table/command.ts';
-import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
-import { FLAG } from '../../src/lock-table/lock-request.ts';
+import { type Command, encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
-import { RECORD, type RequestRecord } from '../../src/lock-table/records.ts';
-import { SILENT_SINK } from '../../src/lock-table/state.ts';
+import { FLAG } from '../../src/lock-table/state/lock-request.ts';
+import { RECORD, type RequestRecord } from '../../src/lock-table/state/records.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { Bench, chunksOf, restored, tableAt } from '../lock-table/bench-client.ts';
 import { LeaderBooks } from '../lock-table/leader-books.ts';
 import { acquireOf, type Step, script, story } from '../lock-table/scripts.ts';

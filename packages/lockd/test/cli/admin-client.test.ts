@@ -1,7 +1,7 @@
 import { jsonCodec } from '@lockd/client/protocol';
 import { afterEach, expect, test } from 'vitest';
 import { type WebSocket, WebSocketServer } from 'ws';
-import { askCluster } from '../../src/cli/admin-client.ts';
+import { askCluster } from '../../src/cli/client/admin-client.ts';
 import { Settings } from '../../src/cli/settings.ts';
 import { freePorts } from '../support/ports.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { jsonCodec } from '@lockd/client/protocol';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
-import { backup } from '../../src/cli/backup.ts';
+import { backup } from '../../src/cli/commands/backup.ts';
 import { Settings } from '../../src/cli/settings.ts';
 
 let directory: string;

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { cluster } from '../../src/cli/cluster.ts';
+import { cluster } from '../../src/cli/commands/cluster.ts';
 import { Settings } from '../../src/cli/settings.ts';
 import { neighbouringPorts } from '../support/ports.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { backup } from '../../src/cli/backup.ts';
-import { recover } from '../../src/cli/recover.ts';
-import { run } from '../../src/cli/run.ts';
+import { backup } from '../../src/cli/commands/backup.ts';
+import { recover } from '../../src/cli/commands/recover.ts';
+import { run } from '../../src/cli/run/run.ts';
 import { Settings } from '../../src/cli/settings.ts';
 
 type Command = (word: string, settings: Settings) => Promise<number>;

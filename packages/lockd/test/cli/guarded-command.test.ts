@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { HeldLock, LockClient } from '@lockd/client';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { FORWARDED, runGuarded } from '../../src/cli/guarded-command.ts';
+import { FORWARDED, runGuarded } from '../../src/cli/run/guarded-command.ts';
 import { until } from '../support/until.ts';
 
 const SIGNALS = [...FORWARDED, 'SIGTSTP', 'SIGCONT'] as const;

@@ -1,10 +1,10 @@
 import { jsonCodec } from '@lockd/client/protocol';
 import { afterEach, expect, test } from 'vitest';
 import { WebSocketServer } from 'ws';
-import { askCluster } from '../../src/cli/admin-client.ts';
+import { askCluster } from '../../src/cli/client/admin-client.ts';
+import { clusterStatus, describeStatus, statusExitCode } from '../../src/cli/commands/status.ts';
 import { Settings } from '../../src/cli/settings.ts';
-import { clusterStatus, describeStatus, statusExitCode } from '../../src/cli/status.ts';
-import { realClock } from '../../src/clock.ts';
+import { realClock } from '../../src/support/clock.ts';
 import { freePorts } from '../support/ports.ts';
 
 const servers: WebSocketServer[] = [];

@@ -1,10 +1,10 @@
 import { connect, type LockClient } from '@lockd/client';
 import { afterEach, expect, test, vi } from 'vitest';
+import { release } from '../../src/cli/commands/release.ts';
+import { explain } from '../../src/cli/commands/why.ts';
 import { main } from '../../src/cli/main.ts';
-import { release } from '../../src/cli/release.ts';
 import { Settings } from '../../src/cli/settings.ts';
-import { explain } from '../../src/cli/why.ts';
-import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 

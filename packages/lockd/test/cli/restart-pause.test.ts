@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { RestartPause } from '../../src/cli/restart-pause.ts';
+import { RestartPause } from '../../src/cli/commands/restart-pause.ts';
 
 test('a node that dies soon after each start is started a few times a minute, and at once after it has lived', () => {
   const pause = new RestartPause();

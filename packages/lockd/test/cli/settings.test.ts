@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { accessOf } from '../../src/cli/access.ts';
+import { accessOf } from '../../src/cli/client/access.ts';
 import { clientUrl, dataDirectory, Settings, tokenSettings } from '../../src/cli/settings.ts';
 import {
   checkConfiguration,
@@ -10,7 +10,7 @@ import {
   parseHostPort,
   parseInitialCluster,
   siteOf,
-} from '../../src/config.ts';
+} from '../../src/config/config.ts';
 
 describe('where a setting comes from', () => {
   test('the flag wins, then the variable, then the file', () => {

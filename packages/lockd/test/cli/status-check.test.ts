@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
+import { describeStatus, type StatusRow } from '../../src/cli/commands/status.ts';
+import { judge } from '../../src/cli/commands/status-check.ts';
 import { main } from '../../src/cli/main.ts';
-import { describeStatus, type StatusRow } from '../../src/cli/status.ts';
-import { judge } from '../../src/cli/status-check.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 

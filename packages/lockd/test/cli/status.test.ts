@@ -3,9 +3,9 @@ import { type AddressInfo, createServer } from 'node:net';
 import { jsonCodec, type Member } from '@lockd/client/protocol';
 import { afterEach, expect, test } from 'vitest';
 import { WebSocketServer } from 'ws';
-import { allowedBy } from '../../src/cli/node-client.ts';
-import { clusterStatus, describeStatus } from '../../src/cli/status.ts';
-import { type Clock, realClock } from '../../src/clock.ts';
+import { allowedBy } from '../../src/cli/client/node-client.ts';
+import { clusterStatus, describeStatus } from '../../src/cli/commands/status.ts';
+import { type Clock, realClock } from '../../src/support/clock.ts';
 import { freePorts } from '../support/ports.ts';
 
 /** Without credentials. */

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import type { StatusRow } from '../../src/cli/status.ts';
-import { describeUpgrade } from '../../src/cli/upgrade-state.ts';
-import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
-import { VERSION } from '../../src/version.ts';
+import type { StatusRow } from '../../src/cli/commands/status.ts';
+import { describeUpgrade } from '../../src/cli/commands/upgrade-state.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { VERSION } from '../../src/support/version.ts';
 
 const SILENT = { reachable: false, version: null, level: null, latestLevel: null };
 const FIRST_RELEASE = { reachable: true, version: null, level: null, latestLevel: null };

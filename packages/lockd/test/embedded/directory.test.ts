@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import type { NodeConfiguration } from '../../src/index.ts';
-import { isOpenToAll } from '../../src/node/data-directory.ts';
+import { isOpenToAll } from '../../src/storage/data-directory.ts';
 import { builtPackage, configurations, PACKAGE } from '../support/embedded.ts';
 import { lockd, Process } from '../support/processes.ts';
 

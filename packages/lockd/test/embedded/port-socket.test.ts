@@ -2,7 +2,7 @@ import type { ConnectionHandler } from '@lockd/client';
 import { expect, test } from 'vitest';
 import { localTransport } from '../../src/embedded/local-transport.ts';
 import { PortSocket, portSocketEnds } from '../../src/embedded/port-socket.ts';
-import { GATEWAY_LIMITS } from '../../src/gateway/limits.ts';
+import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
 import { until } from '../support/until.ts';
 
 /** Two ends, and what happened at the second one. */

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, type MockInstance, test, vi } from 'vitest';
-import { checkConfiguration, parseInitialCluster } from '../../src/config.ts';
+import { checkConfiguration, parseInitialCluster } from '../../src/config/config.ts';
 import { createNode, type NodeConfiguration } from '../../src/index.ts';
 
 const CONFIGURATION: NodeConfiguration = {

@@ -2,8 +2,8 @@ import { EventEmitter } from 'node:events';
 import { jsonCodec, withGrace } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import { describe, expect, test, vi } from 'vitest';
-import type { FrameSocket } from '../../src/frame-socket.ts';
-import { GATEWAY_LIMITS } from '../../src/gateway/limits.ts';
+import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
+import type { FrameSocket } from '../../src/support/frame-socket.ts';
 import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts';
 
 const TTL_MS = 15_000;

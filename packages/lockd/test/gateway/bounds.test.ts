@@ -1,6 +1,6 @@
 import { LIMITS } from '@lockd/client/protocol';
 import { describe, expect, test, vi } from 'vitest';
-import { GATEWAY_LIMITS } from '../../src/gateway/limits.ts';
+import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
 import { GatewayBench } from '../support/gateway-bench.ts';
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, position) => position + 1);

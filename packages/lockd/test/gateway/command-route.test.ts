@@ -1,9 +1,9 @@
 import { ENTRY_KIND, type NodeId, type ProposeResult, type RaftStatus } from '@lockd/raft';
 import { describe, expect, test } from 'vitest';
-import { CommandRoute } from '../../src/gateway/command-route.ts';
-import { GATEWAY_LIMITS } from '../../src/gateway/limits.ts';
-import { type Command, decodeCommand, encodeCommand, OP } from '../../src/lock-table/command.ts';
+import { type Command, decodeCommand, encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
 import type { AppPayload } from '../../src/peers/app-payload.ts';
+import { CommandRoute } from '../../src/requests/command-route.ts';
+import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { takeTurns } from '../support/turns.ts';
 

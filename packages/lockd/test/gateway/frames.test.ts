@@ -1,8 +1,8 @@
 import { jsonCodec, LIMITS, msgpackCodec, type RawMessage, type ServerMessage } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
-import type { FrameSocket } from '../../src/frame-socket.ts';
 import { Connection } from '../../src/gateway/connection.ts';
-import { GATEWAY_LIMITS } from '../../src/gateway/limits.ts';
+import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
+import type { FrameSocket } from '../../src/support/frame-socket.ts';
 
 describe.each([msgpackCodec, jsonCodec])('frames to a client in $subprotocol', (codec) => {
   function connected(bufferedAmount = 0) {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Gathering } from '../../src/gateway/gathering.ts';
-import { GATEWAY_LIMITS } from '../../src/gateway/limits.ts';
+import { Gathering } from '../../src/requests/group-commit.ts';
+import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
 
 const { gatherMs } = GATEWAY_LIMITS;
 

@@ -5,10 +5,10 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { realClock } from '../../src/clock.ts';
 import { Listener, type ListenerOptions } from '../../src/gateway/listener.ts';
-import { createLogger } from '../../src/log.ts';
 import { connectionShares, turnedAwayLog } from '../../src/node/open-files.ts';
+import { realClock } from '../../src/support/clock.ts';
+import { createLogger } from '../../src/support/log.ts';
 import { freePorts } from '../support/ports.ts';
 import { until } from '../support/until.ts';
 

@@ -1,8 +1,8 @@
 import type { NodeId, RaftStatus, ReadRound } from '@lockd/raft';
 import { describe, expect, test, vi } from 'vitest';
-import { GATEWAY_LIMITS } from '../../src/gateway/limits.ts';
-import { type ReadDependencies, Reads } from '../../src/gateway/reads.ts';
 import type { AppPayload } from '../../src/peers/app-payload.ts';
+import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
+import { type ReadDependencies, Reads } from '../../src/requests/reads.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { GatewayBench } from '../support/gateway-bench.ts';
 

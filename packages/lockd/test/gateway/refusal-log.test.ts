@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest';
 import { RefusalLog } from '../../src/gateway/refusal-log.ts';
-import { createLogger } from '../../src/log.ts';
+import { createLogger } from '../../src/support/log.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { RawClient } from '../support/raw-client.ts';

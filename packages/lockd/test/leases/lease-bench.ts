@@ -1,11 +1,11 @@
 import { withGrace } from '@lockd/client/protocol';
 import { DEFAULT_LEASE_OPTIONS, LeaseManager } from '../../src/leases/lease-manager.ts';
 import type { Proposal } from '../../src/leases/lease-types.ts';
-import { type Command, encodeCommand, OP } from '../../src/lock-table/command.ts';
-import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import { type Command, encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
-import type { TableSink } from '../../src/lock-table/sink.ts';
-import { SILENT_SINK } from '../../src/lock-table/state.ts';
+import type { TableSink } from '../../src/lock-table/state/sink.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { tableAt } from '../lock-table/bench-client.ts';
 
 export const TTL_MS = 15_000;

@@ -4,9 +4,9 @@ import { SimulatedProcess, World } from '@lockd/raft/testing';
 import { describe, expect, test } from 'vitest';
 import { LeaseDriver, type LeaseDriverDependencies } from '../../src/leases/lease-driver.ts';
 import { LeaseManager } from '../../src/leases/lease-manager.ts';
-import { decodeCommand, OP } from '../../src/lock-table/command.ts';
+import { decodeCommand, OP } from '../../src/lock-table/commands/command.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
-import { SILENT_SINK } from '../../src/lock-table/state.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { takeTurns } from '../support/turns.ts';
 

@@ -1,10 +1,10 @@
 import type { NodeId, ProposeResult, RaftStatus } from '@lockd/raft';
 import { expect, test } from 'vitest';
 import { LevelKeeper } from '../../src/levels/level-keeper.ts';
-import type { NodeVersion } from '../../src/levels/node-version.ts';
-import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
-import { silentLogger } from '../../src/log.ts';
+import type { NodeVersion } from '../../src/peers/node-version.ts';
+import { silentLogger } from '../../src/support/log.ts';
 import { Bench } from '../lock-table/bench-client.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { upgradedSince } from '../../src/levels/upgrade-record.ts';
-import { FIRST_LEVEL, LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import { FIRST_LEVEL, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { askAdmin } from '../support/ask-admin.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { RawClient } from '../support/raw-client.ts';

@@ -1,12 +1,12 @@
 import type { NodeId, ProposeResult, RaftStatus } from '@lockd/raft';
 import { describe, expect, test } from 'vitest';
 import { StateComparison } from '../../src/levels/state-comparison.ts';
-import { type Command, encodeCommand, OP } from '../../src/lock-table/command.ts';
-import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import { type Command, encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
-import { SILENT_SINK } from '../../src/lock-table/state.ts';
-import { silentLogger } from '../../src/log.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import type { StatePayload } from '../../src/peers/app-payload.ts';
+import { silentLogger } from '../../src/support/log.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 
 const NAMES = ['n1', 'n2', 'n3'] as NodeId[];

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect, type LockClient, type NameInfo } from '@lockd/client';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
 import { askAdmin } from '../support/ask-admin.ts';
 import { freePorts } from '../support/ports.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { type Command, encodeCommand, OP, type Options } from '../../src/lock-table/command.ts';
+import { type Command, encodeCommand, OP, type Options } from '../../src/lock-table/commands/command.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { type Call, recordingSink } from './recording-sink.ts';
 

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import { acquire } from '../../src/lock-table/acquire.ts';
-import { TABLE_LIMITS } from '../../src/lock-table/limits.ts';
-import { NameRecord } from '../../src/lock-table/name-record.ts';
-import { release } from '../../src/lock-table/operations.ts';
-import { Restoration } from '../../src/lock-table/restoration.ts';
-import { Session } from '../../src/lock-table/session.ts';
-import { TableState } from '../../src/lock-table/state.ts';
-import { walk } from '../../src/lock-table/walk.ts';
+import { acquire } from '../../src/lock-table/apply/acquire.ts';
+import { release } from '../../src/lock-table/apply/operations.ts';
+import { Restoration } from '../../src/lock-table/snapshot/restoration.ts';
+import { walk } from '../../src/lock-table/snapshot/walk.ts';
+import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
+import { NameRecord } from '../../src/lock-table/state/name-record.ts';
+import { Session } from '../../src/lock-table/state/session.ts';
+import { TableState } from '../../src/lock-table/state/state.ts';
 
 function stateWith(...sessions: readonly Session[]): TableState {
   const state = new TableState(TABLE_LIMITS);

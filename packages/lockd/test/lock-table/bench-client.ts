@@ -1,10 +1,10 @@
 import { deepStrictEqual } from 'node:assert';
 import type { ErrorDetail, GrantDetail, NameInfo } from '@lockd/client/protocol';
 import type { SnapshotReader } from '@lockd/raft/node';
-import { type Command, encodeCommand, OP, type Options } from '../../src/lock-table/command.ts';
-import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
-import type { TableLimits } from '../../src/lock-table/limits.ts';
+import { type Command, encodeCommand, OP, type Options } from '../../src/lock-table/commands/command.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
+import type { TableLimits } from '../../src/lock-table/state/limits.ts';
 import { type Call, recordingSink } from './recording-sink.ts';
 
 /** Options by name, for tests. */

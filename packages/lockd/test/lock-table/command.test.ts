@@ -1,10 +1,10 @@
 import { canonicalName } from '@lockd/client/protocol';
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { isProblem, toCommand } from '../../src/gateway/to-command.ts';
-import { type Command, decodeCommand, encodeCommand, OP } from '../../src/lock-table/command.ts';
+import { type Command, decodeCommand, encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
-import { SILENT_SINK } from '../../src/lock-table/state.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
+import { isProblem, toCommand } from '../../src/requests/validation.ts';
 
 // Thousands of executions, on machines that are busy with other things.
 vi.setConfig({ testTimeout: 120_000 });

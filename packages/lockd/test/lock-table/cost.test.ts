@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
-import { OP } from '../../src/lock-table/command.ts';
-import { LockRequest } from '../../src/lock-table/lock-request.ts';
+import { OP } from '../../src/lock-table/commands/command.ts';
+import { LockRequest } from '../../src/lock-table/state/lock-request.ts';
 import { Bench } from './bench-client.ts';
 
 const namesOf = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, n) => `${prefix}${n}`);

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { EndedNonces } from '../../src/lock-table/ended-nonces.ts';
+import { EndedNonces } from '../../src/lock-table/state/ended-nonces.ts';
 
 test('the oldest is forgotten first, and found without stepping over all that were forgotten before', () => {
   const nonces = new EndedNonces(3);

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { Packr, Unpackr } from 'msgpackr';
 import { describe, expect, test } from 'vitest';
-import { decodeFlat, FLAT_BYTES_MAX, writeFlat } from '../../src/lock-table/flat-tuple.ts';
+import { decodeFlat, FLAT_BYTES_MAX, writeFlat } from '../../src/lock-table/commands/flat-tuple.ts';
 
 const packr = new Packr({ useRecords: false });
 const unpackr = new Unpackr({ useRecords: false });

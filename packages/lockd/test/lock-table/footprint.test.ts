@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { type Command, encodeCommand, OP } from '../../src/lock-table/command.ts';
-import { commandBytes } from '../../src/lock-table/footprint.ts';
-import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
-import { TABLE_LIMITS } from '../../src/lock-table/limits.ts';
+import { type Command, encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { commandBytes } from '../../src/lock-table/state/footprint.ts';
+import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { Bench, type Client, chunksOf, restored, tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';
 import { script, story } from './scripts.ts';

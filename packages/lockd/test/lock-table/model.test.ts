@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { type Command, MODE, OP } from '../../src/lock-table/command.ts';
-import { TABLE_LIMITS, type TableLimits } from '../../src/lock-table/limits.ts';
+import { type Command, MODE, OP } from '../../src/lock-table/commands/command.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
+import { TABLE_LIMITS, type TableLimits } from '../../src/lock-table/state/limits.ts';
 import { LEVELS, tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';
 import { Model } from './model.ts';

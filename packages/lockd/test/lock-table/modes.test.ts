@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from 'vitest';
-import { OP } from '../../src/lock-table/command.ts';
+import { OP } from '../../src/lock-table/commands/command.ts';
 import { SHOWN_METADATA_LENGTH } from '../../src/lock-table/inspection.ts';
-import { LockRequest } from '../../src/lock-table/lock-request.ts';
-import { Session } from '../../src/lock-table/session.ts';
+import { LockRequest } from '../../src/lock-table/state/lock-request.ts';
+import { Session } from '../../src/lock-table/state/session.ts';
 import { Bench, Client } from './bench-client.ts';
 
 const shared = { mode: 'shared' } as const;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { NameMap } from '../../src/lock-table/name-map.ts';
+import { NameMap } from '../../src/lock-table/state/name-map.ts';
 
 /** Enough to be spread over many maps, from one map on. */
 const MANY = 10_000;

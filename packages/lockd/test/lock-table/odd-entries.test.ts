@@ -1,11 +1,11 @@
 /** What a log or a snapshot says, however it came there: a node goes on with it, or says what is wrong. */
 import { describe, expect, test } from 'vitest';
-import { isProblem, toCommand } from '../../src/gateway/to-command.ts';
-import { type Command, decodeCommand, encodeCommand, MODE, OP } from '../../src/lock-table/command.ts';
+import { type Command, decodeCommand, encodeCommand, MODE, OP } from '../../src/lock-table/commands/command.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
-import { RECORD, type StateRecord } from '../../src/lock-table/records.ts';
-import { encodeBlock } from '../../src/lock-table/snapshot-format.ts';
-import { SILENT_SINK } from '../../src/lock-table/state.ts';
+import { encodeBlock } from '../../src/lock-table/snapshot/format.ts';
+import { RECORD, type StateRecord } from '../../src/lock-table/state/records.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
+import { isProblem, toCommand } from '../../src/requests/validation.ts';
 import { chunksOf, restored as fromSnapshot } from './bench-client.ts';
 
 const MOST = Number.MAX_SAFE_INTEGER;

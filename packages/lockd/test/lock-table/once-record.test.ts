@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { OP } from '../../src/lock-table/command.ts';
-import { TABLE_LIMITS } from '../../src/lock-table/limits.ts';
+import { OP } from '../../src/lock-table/commands/command.ts';
+import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { Bench } from './bench-client.ts';
 
 test('a next leader keeps a record of once for its whole time, where the minute of its beginning was almost over', () => {

@@ -6,9 +6,9 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { encodeCommand, OP } from '../../src/lock-table/command.ts';
+import { encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
-import { SILENT_SINK } from '../../src/lock-table/state.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { LeaderBooks } from './leader-books.ts';
 import { script } from './scripts.ts';
 

@@ -1,4 +1,4 @@
-import type { TableSink } from '../../src/lock-table/sink.ts';
+import type { TableSink } from '../../src/lock-table/state/sink.ts';
 
 export type Call = readonly [name: keyof TableSink, ...args: readonly unknown[]];
 

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { encodeCommand, MODE, OP } from '../../src/lock-table/command.ts';
-import { LockRequest } from '../../src/lock-table/lock-request.ts';
+import { encodeCommand, MODE, OP } from '../../src/lock-table/commands/command.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
-import { NameRecord } from '../../src/lock-table/name-record.ts';
-import { RequestMap } from '../../src/lock-table/request-map.ts';
-import { NOBODY } from '../../src/lock-table/session.ts';
-import { SILENT_SINK } from '../../src/lock-table/state.ts';
+import { LockRequest } from '../../src/lock-table/state/lock-request.ts';
+import { NameRecord } from '../../src/lock-table/state/name-record.ts';
+import { RequestMap } from '../../src/lock-table/state/request-map.ts';
+import { NOBODY } from '../../src/lock-table/state/session.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 
 function request(handle: number): LockRequest {
   return new LockRequest(NOBODY, handle, new NameRecord(`${handle}`), 0, 0, 0, undefined, 0);

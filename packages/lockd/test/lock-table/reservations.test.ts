@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { OP } from '../../src/lock-table/command.ts';
-import { STEP_MS } from '../../src/lock-table/steps.ts';
+import { OP } from '../../src/lock-table/commands/command.ts';
+import { STEP_MS } from '../../src/lock-table/state/steps.ts';
 import { Bench } from './bench-client.ts';
 
 function two() {

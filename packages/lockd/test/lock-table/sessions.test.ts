@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
-import { OP, OPEN_FLAG } from '../../src/lock-table/command.ts';
-import { TABLE_LIMITS } from '../../src/lock-table/limits.ts';
+import { OP, OPEN_FLAG } from '../../src/lock-table/commands/command.ts';
+import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { Bench } from './bench-client.ts';
 
 function two() {

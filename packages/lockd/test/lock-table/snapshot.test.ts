@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { type Command, encodeCommand, MODE, OP, type Options } from '../../src/lock-table/command.ts';
-import { completionKey } from '../../src/lock-table/completions.ts';
-import { TABLE_LIMITS, type TableLimits } from '../../src/lock-table/limits.ts';
+import { type Command, encodeCommand, MODE, OP, type Options } from '../../src/lock-table/commands/command.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
-import { SILENT_SINK } from '../../src/lock-table/state.ts';
+import { completionKey } from '../../src/lock-table/state/completions.ts';
+import { TABLE_LIMITS, type TableLimits } from '../../src/lock-table/state/limits.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { restored, tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';
 import { type Step, script } from './scripts.ts';

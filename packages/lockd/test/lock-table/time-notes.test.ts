@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { OP } from '../../src/lock-table/command.ts';
-import { TimeNotes } from '../../src/lock-table/time-notes.ts';
+import { OP } from '../../src/lock-table/commands/command.ts';
+import { TimeNotes } from '../../src/lock-table/state/time-notes.ts';
 import { Bench } from './bench-client.ts';
 
 test('an entry is as old as the first note after it, and a newer one has none', () => {

@@ -3,9 +3,9 @@
  * `npm run setup && node --expose-gc packages/lockd/test/measure/lock-table.mjs`
  * Times are CPU time of the whole process, garbage collection included, because the machine is rarely alone.
  */
-import { encodeCommand } from '../../dist/lock-table/command.js';
+import { encodeCommand } from '../../dist/lock-table/commands/command.js';
 import { LockTable } from '../../dist/lock-table/lock-table.js';
-import { SILENT_SINK } from '../../dist/lock-table/state.js';
+import { SILENT_SINK } from '../../dist/lock-table/state/state.js';
 
 const LOCKS = 1_000_000;
 const SESSIONS = 10;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { silentLogger } from '../../src/log.ts';
 import { ConditionLog } from '../../src/node/condition-log.ts';
+import { silentLogger } from '../../src/support/log.ts';
 
 test('two nodes that say in turn that this one was removed are logged once each, until something else is the matter', () => {
   const lines: unknown[] = [];

@@ -1,7 +1,7 @@
 import type { NodeId, Term } from '@lockd/raft';
 import { expect, test } from 'vitest';
-import { silentLogger } from '../../src/log.ts';
 import { RoleLog } from '../../src/node/role-log.ts';
+import { silentLogger } from '../../src/support/log.ts';
 
 const [n1, n2] = ['n1', 'n2'] as [NodeId, NodeId];
 const [first, second] = [1, 2] as [Term, Term];

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createNode, type NodeConfiguration } from '../../src/index.ts';
-import { createLogger } from '../../src/log.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
+import { createLogger } from '../../src/support/log.ts';
 import { until } from '../support/until.ts';
 
 test('a node does not start with the directory of another member, and leaves it free for that one', async () => {

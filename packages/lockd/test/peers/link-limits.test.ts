@@ -1,9 +1,9 @@
 import { EventEmitter } from 'node:events';
 import { ENTRY_KIND, logIndex, type Message, type NodeId, runOf, term } from '@lockd/raft';
 import { expect, test } from 'vitest';
-import { FIRST_RELEASE } from '../../src/levels/node-version.ts';
 import { encodeText, PEER_PROTOCOL_VERSION } from '../../src/peers/handshake.ts';
 import { PEER_LIMITS } from '../../src/peers/limits.ts';
+import { FIRST_RELEASE } from '../../src/peers/node-version.ts';
 import { PING, packFrame } from '../../src/peers/peer-codec.ts';
 import { PeerTransport } from '../../src/peers/peer-transport.ts';
 import { FakeClock } from '../support/fake-clock.ts';

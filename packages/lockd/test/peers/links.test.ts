@@ -3,13 +3,13 @@ import { type AppendRequest, logIndex, type Message, type NodeId, runOf, term } 
 import type { PeerIdentity, PeerVerdict, TransportHandler } from '@lockd/raft/node';
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
-import { type Clock, realClock } from '../../src/clock.ts';
 import { Listener } from '../../src/gateway/listener.ts';
-import { FIRST_RELEASE } from '../../src/levels/node-version.ts';
-import type { Logger } from '../../src/log.ts';
 import { dialPeer } from '../../src/peers/dial.ts';
 import { PEER_LIMITS } from '../../src/peers/limits.ts';
+import { FIRST_RELEASE } from '../../src/peers/node-version.ts';
 import { PeerTransport } from '../../src/peers/peer-transport.ts';
+import { type Clock, realClock } from '../../src/support/clock.ts';
+import type { Logger } from '../../src/support/log.ts';
 import { freePorts } from '../support/ports.ts';
 import { takeTurns } from '../support/turns.ts';
 import { until } from '../support/until.ts';

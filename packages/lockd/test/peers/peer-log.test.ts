@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { silentLogger } from '../../src/log.ts';
 import { PeerLog } from '../../src/peers/peer-log.ts';
+import { silentLogger } from '../../src/support/log.ts';
 
 test('two nodes that refuse each other in turn are logged once each, until their link comes or goes', () => {
   const lines: string[] = [];

@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { TlsFiles } from '../../src/config.ts';
+import type { TlsFiles } from '../../src/config/config.ts';
 
 /** As `TestAuthority` makes them. */
 type SignedFiles = TlsFiles & { readonly ca: string };

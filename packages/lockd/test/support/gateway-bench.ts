@@ -9,17 +9,17 @@ import {
 } from '@lockd/client/protocol';
 import type { NodeId, ProposeResult, RaftStatus, ReadRound } from '@lockd/raft';
 import { type NodeCondition, TurnSchedule } from '@lockd/raft/node';
-import type { FrameSocket } from '../../src/frame-socket.ts';
 import type { Arrival } from '../../src/gateway/arrival.ts';
 import { Gateway } from '../../src/gateway/gateway.ts';
 import { LeaseDriver } from '../../src/leases/lease-driver.ts';
 import { LeaseManager } from '../../src/leases/lease-manager.ts';
-import { LATEST_LEVEL } from '../../src/lock-table/levels.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
-import type { TableSink } from '../../src/lock-table/sink.ts';
-import { createLogger } from '../../src/log.ts';
+import type { TableSink } from '../../src/lock-table/state/sink.ts';
 import { NodeSink } from '../../src/node/node-sink.ts';
 import type { GatewayPayload } from '../../src/peers/app-payload.ts';
+import type { FrameSocket } from '../../src/support/frame-socket.ts';
+import { createLogger } from '../../src/support/log.ts';
 import { tableAt } from '../lock-table/bench-client.ts';
 import { FakeClock } from './fake-clock.ts';
 

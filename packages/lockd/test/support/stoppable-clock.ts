@@ -1,4 +1,4 @@
-import { type Clock, realClock } from '../../src/clock.ts';
+import { type Clock, realClock } from '../../src/support/clock.ts';
 
 /**
  * Real time that a test can stop: no heartbeat, no timer, nothing that happens only because time passes. What the nodes then

@@ -1,5 +1,5 @@
 import { TurnSchedule } from '@lockd/raft/node';
-import type { Clock } from '../../src/clock.ts';
+import type { Clock } from '../../src/support/clock.ts';
 
 /** Calls `take` at the end of each turn in which something woke the schedule. */
 export function takeTurns(clock: Clock, take: () => void): TurnSchedule {

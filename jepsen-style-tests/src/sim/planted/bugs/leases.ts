@@ -43,7 +43,7 @@ export const LEASES_BUGS: readonly PlantedBug[] = [
         } })`,
       },
       {
-        module: 'lockd/dist/lock-table/session-commands',
+        module: 'lockd/dist/lock-table/apply/session-commands',
         find: 'term !== state.term || session.attachment',
         replace: 'session.attachment',
       },

@@ -1,6 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-const SESSIONS = 'lockd/dist/lock-table/session-commands';
+const SESSIONS = 'lockd/dist/lock-table/apply/session-commands';
 
 /** Bugs in how the log's requests change the lock table. */
 export const LOCK_TABLE_BUGS: readonly PlantedBug[] = [
@@ -34,7 +34,7 @@ export const LOCK_TABLE_BUGS: readonly PlantedBug[] = [
     what: 'a cancel that overtakes its acquire leaves nothing behind for it to find',
     edits: [
       {
-        module: 'lockd/dist/lock-table/operations',
+        module: 'lockd/dist/lock-table/apply/operations',
         find: "session.answers.set(handle, endedAnswer('cancelled'));",
         replace: '',
       },
@@ -47,7 +47,7 @@ export const LOCK_TABLE_BUGS: readonly PlantedBug[] = [
     edits: [
       { module: 'client/dist/api/held-lock', find: 'if (this.holdCount > 1)', replace: 'if (this.holdCount > 1000)' },
       {
-        module: 'lockd/dist/lock-table/operations',
+        module: 'lockd/dist/lock-table/apply/operations',
         find: 'if (state.level >= 2 && holdCount(holder) > 1)',
         replace: 'if (holdCount(holder) > 1000)',
       },
@@ -77,7 +77,7 @@ export const LOCK_TABLE_BUGS: readonly PlantedBug[] = [
     what: 'the entries of one block are applied under one index, so their grants share a token',
     edits: [
       {
-        module: 'lockd/dist/node/lock-state-machine',
+        module: 'lockd/dist/storage/lock-state-machine',
         find: 'this.#table.applyEntry(bytes, index, term, this.#sink, start + 1, end);',
         replace: 'this.#table.applyEntry(bytes, firstIndex, term, this.#sink, start + 1, end);',
       },

@@ -1,0 +1,66 @@
+import { readFileSync } from 'node:fs';
+import { fileFailure, passwordIn, SUBPROTOCOL_JSON, tokensIn } from '@lockd/client/protocol';
+import { WebSocket } from 'ws';
+import { pemProblem, readPem } from '../../tls/pem-files.ts';
+import { endpointsOf, type Settings, usage } from '../settings.ts';
+
+/** What commands need to get into a cluster. */
+export interface Access {
+  readonly credentials: string | undefined;
+  /** The file that `credentials` came from. A command that runs for long reads it again for each connection. */
+  readonly credentialsFile?: string | undefined;
+  /** Nodes of another cluster refuse this id. Undefined if any cluster will do. */
+  readonly clusterId?: string | undefined;
+  /** PEM texts. Without `ca`, the authorities that Node knows are trusted. */
+  readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string } | undefined;
+}
+
+export function accessOf(settings: Settings): Access {
+  const [ca, cert, key] = (['tls-ca', 'tls-cert', 'tls-key'] as const).map((name) => pemFile(settings, name));
+  if ((cert === undefined) !== (key === undefined)) throw usage('--tls-cert and --tls-key go together');
+  const files = { ca: settings.text('tls-ca'), cert: settings.text('tls-cert'), key: settings.text('tls-key') };
+  const problem = pemProblem(files, { ca, cert, key });
+  if (problem !== undefined) throw usage(`--tls-${problem.part}: ${problem.text}`);
+  return {
+    ...credentialsOf(settings),
+    clusterId: settings.text('cluster-id')?.trim(),
+    tls:
+      ca === undefined && cert === undefined
+        ? undefined
+        : { ...(ca === undefined ? {} : { ca }), ...(cert === undefined || key === undefined ? {} : { cert, key }) },
+  };
+}
+
+function credentialsOf(settings: Settings): Pick<Access, 'credentials' | 'credentialsFile'> {
+  const credentials = settings.text('credentials');
+  const credentialsFile = settings.text('credentials-file');
+  const isFileMeant =
+    credentials === undefined || settings.strength('credentials-file') > settings.strength('credentials');
+  if (credentialsFile === undefined || !isFileMeant)
+    return { credentials: credentials ?? passwordIn(endpointsOf(settings)) };
+  try {
+    return { credentials: tokensIn(readFileSync(credentialsFile, 'utf8'))[0], credentialsFile };
+  } catch (error) {
+    throw usage(`--credentials-file ${fileFailure(credentialsFile, error)}`);
+  }
+}
+
+/** Opens a connection to one node, which says hello when it is open. Throws if `url` is no WebSocket address. */
+export function openTo(url: string, { credentials, clusterId, tls }: Access): WebSocket {
+  const socket = new WebSocket(url, SUBPROTOCOL_JSON, { perMessageDeflate: false, ...tls });
+  socket.on('open', () => {
+    const hello = { version: 1, client: 'lockd-cli', credentials: credentials ?? null, clusterId: clusterId ?? null };
+    socket.send(JSON.stringify([['hello', hello]]));
+  });
+  return socket;
+}
+
+function pemFile(settings: Settings, name: string): string | undefined {
+  const path = settings.text(name);
+  if (path === undefined) return undefined;
+  try {
+    return readPem(readFileSync(path)).pem;
+  } catch (error) {
+    throw usage(`--${name}: ${fileFailure(path, error)}`);
+  }
+}

@@ -1,0 +1,59 @@
+import { type ConnectOptions, connect, type LockClient, LockdError } from '@lockd/client';
+import { keepAlive } from '../../support/clock.ts';
+import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { endpointsOf, type Settings } from '../settings.ts';
+import { accessOf } from './access.ts';
+
+/** Connects a client for one command. Rejects with a {@link CommandFailure}. */
+export async function connectFor(settings: Settings, more: Partial<ConnectOptions> = {}): Promise<LockClient> {
+  const { credentials, credentialsFile, clusterId, tls } = accessOf(settings);
+  try {
+    return await connect({
+      endpoints: endpointsOf(settings),
+      clusterId,
+      clientName: 'lockd-cli',
+      ...(credentialsFile === undefined ? { credentials } : { credentialsFile }),
+      tls,
+      ...more,
+    });
+  } catch (error) {
+    throw failureOf(error);
+  }
+}
+
+/** Connects a client for as long as `use` takes. Rejects with a {@link CommandFailure}. */
+export async function withClient<Value>(
+  settings: Settings,
+  use: (client: LockClient) => Promise<Value>,
+): Promise<Value> {
+  const release = keepAlive();
+  try {
+    const client = await connectFor(settings);
+    try {
+      return await use(client);
+    } catch (error) {
+      throw failureOf(error);
+    } finally {
+      await client.close();
+    }
+  } finally {
+    release();
+  }
+}
+
+/** Turns an error of the SDK into the failure of a command. Returns other errors unchanged. */
+export function failureOf(error: unknown): unknown {
+  if (!(error instanceof LockdError)) return error;
+  switch (error.code) {
+    case 'LOCKD_INVALID':
+      return new CommandFailure(error.message, EXIT.usage);
+    case 'LOCKD_NO_QUORUM':
+    case 'LOCKD_OUTCOME_UNKNOWN':
+    case 'LOCKD_UNAUTHORIZED':
+    case 'LOCKD_PROTOCOL':
+    case 'LOCKD_OVERLOADED':
+      return new CommandFailure(`${error.message} (${error.code})`, EXIT.unavailable);
+    default:
+      return new CommandFailure(`${error.message} (${error.code})`, EXIT.failed);
+  }
+}

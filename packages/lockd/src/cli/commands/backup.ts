@@ -1,0 +1,194 @@
+import { type AdminAnswer, withoutSecrets } from '@lockd/client/protocol';
+import { BackupFileError, type BackupHeader, writeBackup } from '../../backup/backup-file.ts';
+import { pauseAfter } from '../../backup/pause.ts';
+import { readSource } from '../../backup/recovery-source.ts';
+import { rehearseRecovery } from '../../backup/remains.ts';
+import { backupWithoutSecrets } from '../../backup/secrets.ts';
+import { newPathProblem } from '../../config/new-path.ts';
+import type { LockTable } from '../../lock-table/lock-table.ts';
+import { isoTime, realClock } from '../../support/clock.ts';
+import { durationText } from '../../support/duration-text.ts';
+import { shellWord } from '../../support/shell-word.ts';
+import { accessOf } from '../client/access.ts';
+import { AdminConnection } from '../client/admin-connection.ts';
+import { toOneCluster } from '../client/one-cluster.ts';
+import { statementOf } from '../client/statement.ts';
+import { CommandFailure, EXIT, exitCodeFor } from '../exit-codes.ts';
+import { note, say, sayJson } from '../output.ts';
+import { endpointsOf, type Settings, usage } from '../settings.ts';
+import { sourceFailure } from './source-failure.ts';
+
+const PROGRESS_MS = 1000;
+/** In place of a file, as for other commands. */
+const STDOUT = '-';
+const INTERRUPTIONS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+/** Number of times that the command asks for a snapshot. Even that of the largest lock table is made by then. */
+const SNAPSHOT_TRIES = 60;
+
+/** `lockd backup FILE`: writes what the cluster has now. With --inspect it describes a file, and checks that it can be recovered. */
+export async function backup(path: string | undefined, settings: Settings): Promise<number> {
+  if (path === undefined || path === '') throw usage('say where the backup goes, as in: lockd backup locks.backup');
+  if (settings.flag('inspect')) return inspectBackup(path, settings);
+  if (path === STDOUT && (settings.isJson || process.stdout.isTTY))
+    throw usage(`the backup itself goes to stdout: ${settings.isJson ? 'leave out -o json' : 'lockd backup - > FILE'}`);
+  const problem = newPathProblem(path, 'file');
+  // It may be meant, and a backup is worth more than its name.
+  if (problem !== undefined) note(`lockd: ${problem}`);
+  const endpoints = endpointsOf(settings);
+  const access = await toOneCluster(endpoints, accessOf(settings), realClock);
+  const reasons: string[] = [];
+  for (const url of endpoints) {
+    let connection: AdminConnection | undefined;
+    try {
+      connection = await AdminConnection.open(url, access);
+      const header = await download(connection, path, settings);
+      const place = path === STDOUT ? 'the backup' : path;
+      const words = `${place} has everything up to entry ${header.index}: ${sizeOf(header.byteLength)}, from ${header.node}.`;
+      if (settings.isJson) sayJson({ ok: true, file: path, ...header });
+      else if (path === STDOUT) note(words);
+      else say(words);
+      return EXIT.ok;
+    } catch (error) {
+      if (error instanceof CommandFailure) throw error;
+      reasons.push(`${withoutSecrets(url)}: ${(error as Error).message}`);
+    } finally {
+      connection?.close();
+    }
+  }
+  throw new CommandFailure(
+    `no node gives a backup (${reasons.join('; ')}). If a majority is lost, use the data directory of a node that is left: lockd recover --help`,
+    EXIT.unavailable,
+  );
+}
+
+/** Downloads a backup from one node. Rejects with a {@link CommandFailure} if another node would do no better. */
+async function download(connection: AdminConnection, path: string, settings: Settings): Promise<BackupHeader> {
+  const asked = async (op: string, args: Readonly<Record<string, unknown>>): Promise<AdminAnswer> => {
+    const answer = await connection.ask(op, args);
+    if (!answer.ok) throw new Error(answer.message);
+    return answer;
+  };
+  // The leader knows what has been acknowledged; the node that is asked may be behind.
+  const { lastIndex } = await asked('member-list', {});
+  const opened = await openWhenReady(connection, { ...statementOf(settings), atLeast: lastIndex });
+  const snapshot = headerIn(opened);
+  const { byteLength } = snapshot;
+  let header = snapshot;
+  const { id } = opened;
+  let interruption: NodeJS.Signals | undefined;
+  // Closing the connection ends the download, and then the unfinished file is removed.
+  const interrupt = (signal: NodeJS.Signals): void => {
+    interruption = signal;
+    connection.close();
+  };
+  let saidMs = realClock.nowMs();
+  let downloadedBytes = 0;
+  async function* content(): AsyncGenerator<Uint8Array, void, void> {
+    for (let offset = 0; offset < byteLength; ) {
+      const answer = await asked('backup-read', { id, offset });
+      const chunk = Buffer.from(String(answer['content']), 'base64');
+      if (chunk.length === 0) throw new Error('the backup ended early');
+      yield chunk;
+      offset += chunk.length;
+      downloadedBytes += chunk.length;
+      if (realClock.nowMs() - saidMs < PROGRESS_MS) continue;
+      saidMs = realClock.nowMs();
+      // The snapshot is downloaded twice.
+      const bytes = Math.floor(downloadedBytes / 2);
+      if (settings.isJson) sayJson({ event: 'progress', bytes, byteLength });
+      else note(`${sizeOf(bytes)} of ${sizeOf(byteLength)}`);
+    }
+  }
+  const parts = backupWithoutSecrets(snapshot, content, (written) => {
+    header = written;
+  });
+  for (const signal of INTERRUPTIONS) process.once(signal, interrupt);
+  const isStdout = path === STDOUT;
+  const remains = isStdout ? 'What was written is no whole backup' : 'What was there before is unchanged';
+  try {
+    await (isStdout ? writeToStdout(parts) : writeBackup(path, parts));
+  } catch (error) {
+    if (interruption !== undefined) throw new CommandFailure(`interrupted. ${remains}`, exitCodeFor(interruption));
+    const { code, message } = error as NodeJS.ErrnoException;
+    // Another node would begin anew, and stdout has the first part already.
+    if (code === undefined && !(error instanceof BackupFileError) && !isStdout) throw error;
+    const reason = code === 'ENOSPC' ? 'the disk is full' : message;
+    throw new CommandFailure(`${isStdout ? 'the backup' : path} cannot be written: ${reason}. ${remains}`, EXIT.failed);
+  } finally {
+    for (const signal of INTERRUPTIONS) process.off(signal, interrupt);
+  }
+  await connection.ask('backup-close', { id }).catch(() => undefined);
+  return header;
+}
+
+/** Rejects if the reader is gone, or the disk behind stdout is full. */
+async function writeToStdout(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  for await (const chunk of chunks)
+    await new Promise<void>((resolve, reject) => {
+      process.stdout.write(chunk, (error) => (error ? reject(error) : resolve()));
+    });
+}
+
+async function openWhenReady(
+  connection: AdminConnection,
+  args: Readonly<Record<string, unknown>>,
+): Promise<AdminAnswer> {
+  for (let tries = 1; ; tries++) {
+    const answer = await connection.ask('backup-open', args);
+    if (answer.ok) return answer;
+    const isUnknown = answer.reason === 'unknown-operation';
+    if (answer.reason !== 'not-yet' || tries === SNAPSHOT_TRIES)
+      throw new Error(
+        isUnknown ? 'this node is of an earlier version, and makes no backups: upgrade it' : answer.message,
+      );
+  }
+}
+
+function headerIn(answer: AdminAnswer): BackupHeader {
+  const { clusterId, index, term, madeMs, node, version, byteLength, contentHash } = answer as unknown as BackupHeader;
+  return { clusterId, index, term, madeMs, node, version, byteLength, contentHash };
+}
+
+async function inspectBackup(path: string, settings: Settings): Promise<number> {
+  const { header, table, clientAddresses } = await readSource(path).catch(sourceFailure);
+  const { sessions, held, waiting, completions } = table.counters();
+  if (header === undefined)
+    throw usage(`${path} is a directory: lockd verify --data-dir ${shellWord(path)} says what is in it`);
+  const reservations = recoverableReservations(path, table);
+  const pauseMs = pauseAfter(table);
+  if (settings.isJson) {
+    sayJson({
+      ...header,
+      level: table.level,
+      sessions,
+      held,
+      waiting,
+      completions,
+      reservations,
+      pauseMs,
+      members: [...clientAddresses.keys()],
+    });
+    return EXIT.ok;
+  }
+  say(
+    `Whole: ${path}, ${sizeOf(header.byteLength)}, made at ${isoTime(header.madeMs)} by ${header.node} (lockd ${header.version}).`,
+    `  cluster ${header.clusterId ?? '(not known)'} at level ${table.level}, up to entry ${header.index} of term ${header.term}`,
+    `  then ${sessions} sessions, ${held} locks held, ${waiting} requests waiting`,
+    `  ${completions} records of finished \`once\` work`,
+    `It can be recovered, with ${reservations} reservations and after a pause of ${durationText(pauseMs)}.`,
+  );
+  return EXIT.ok;
+}
+
+function recoverableReservations(path: string, table: LockTable): number {
+  try {
+    return rehearseRecovery(table).reservations;
+  } catch (error) {
+    const message = `${path} is whole, but cannot be recovered: ${(error as Error).message}. Make a new backup`;
+    throw new CommandFailure(message, EXIT.dataDirectory);
+  }
+}
+
+function sizeOf(bytes: number): string {
+  return bytes < 1_048_576 ? `${Math.ceil(bytes / 1024)} KiB` : `${(bytes / 1_048_576).toFixed(1)} MiB`;
+}

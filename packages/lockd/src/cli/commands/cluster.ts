@@ -1,0 +1,325 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { createServer } from 'node:net';
+import { join, relative, resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import { type NodeStatus, variableName } from '@lockd/client/protocol';
+import { DEFAULTS } from '../../config/config.ts';
+import { ownCredentials } from '../../gateway/credentials.ts';
+import { makeDataDirectory } from '../../storage/data-directory.ts';
+import { pause, realClock } from '../../support/clock.ts';
+import { shellWord } from '../../support/shell-word.ts';
+import { askNode } from '../client/node-client.ts';
+import { LOCKD } from '../executable.ts';
+import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { note, say, sayJson } from '../output.ts';
+import { dataDirectory, type Settings, tokenSettings, usage } from '../settings.ts';
+import { RestartPause } from './restart-pause.ts';
+
+const HOST = '127.0.0.1';
+const READY_TIMEOUT_MS = 60_000;
+const KILL_AFTER_MS = 15_000;
+
+interface ClusterNode {
+  readonly name: string;
+  readonly clientPort: number;
+  readonly peerPort: number;
+  readonly dataDir: string;
+  readonly restartPause: RestartPause;
+  child: ChildProcess | undefined;
+  isReady: boolean;
+}
+
+/** `lockd cluster`: runs N node processes on this machine. Resolves to the exit code when all of them have stopped. */
+export async function cluster(settings: Settings): Promise<number> {
+  const run = new ClusterRun(settings);
+  return await run.run();
+}
+
+class ClusterRun {
+  readonly #settings: Settings;
+  /** Returns a token that clients of this cluster may show. */
+  readonly #credentials: () => string | undefined;
+  readonly #isJson: boolean;
+  readonly #restarts: boolean;
+  readonly #nodes: ClusterNode[] = [];
+  readonly #initialCluster: string;
+  readonly #dataDir: string;
+  #isStopping = false;
+  #isAnnounced = false;
+  #failure: CommandFailure | undefined;
+  #onChange: () => void = () => {};
+
+  constructor(settings: Settings) {
+    this.#settings = settings;
+    this.#credentials = ownCredentials(tokenSettings(settings));
+    this.#isJson = settings.isJson;
+    this.#restarts = settings.flag('restart');
+    const count = settings.integer('nodes') ?? 3;
+    if (count < 1 || count > 9) throw usage(`--nodes ${count}: from 1 to 9`);
+    const clientPort = settings.integer('client-port') ?? DEFAULTS.clientPort;
+    const peerPort = settings.integer('peer-port') ?? DEFAULTS.peerPort;
+    if (Math.max(clientPort, peerPort) + count > 65_536 || Math.min(clientPort, peerPort) < 1) {
+      throw usage('--client-port and --peer-port: from 1 on, and all of the cluster below 65536');
+    }
+    if (Math.abs(clientPort - peerPort) < count) throw usage('the ports of --client-port and --peer-port overlap');
+    this.#dataDir = resolve(dataDirectory(settings.text('data-dir') ?? DEFAULTS.dataDir));
+    for (let i = 0; i < count; i++) {
+      const name = `n${i + 1}`;
+      this.#nodes.push({
+        name,
+        clientPort: clientPort + i,
+        peerPort: peerPort + i,
+        dataDir: join(this.#dataDir, name),
+        restartPause: new RestartPause(),
+        child: undefined,
+        isReady: false,
+      });
+    }
+    this.#initialCluster = this.#nodes.map(({ name, peerPort: port }) => `${name}=${HOST}:${port}`).join(',');
+  }
+
+  async run(): Promise<number> {
+    for (const node of this.#nodes) {
+      for (const port of [node.clientPort, node.peerPort]) await checkPort(port, node.name);
+    }
+    await Promise.all(this.#nodes.map((node) => makeDataDirectory(node.dataDir))).catch((error: unknown) => {
+      throw new CommandFailure(error instanceof Error ? error.message : String(error), EXIT.dataDirectory);
+    });
+    let isImpatient = false;
+    const onSignal = (signal: string): void => {
+      if (isImpatient) for (const { child } of this.#nodes) child?.kill('SIGKILL');
+      isImpatient = this.#isStopping;
+      this.#stop(signal);
+    };
+    for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => onSignal(signal));
+    for (const node of this.#nodes) this.#spawn(node);
+    void this.#announce();
+    await new Promise<void>((done) => {
+      this.#onChange = () => {
+        const areAllGone = this.#nodes.every((node) => node.child === undefined);
+        if (areAllGone && (this.#isStopping || !this.#restarts)) done();
+      };
+    });
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#isStopping) return EXIT.ok;
+    throw new CommandFailure('all nodes have ended', EXIT.failed);
+  }
+
+  #spawn(node: ClusterNode): void {
+    const settings = this.#settings;
+    const passed = ['election-timeout', 'heartbeat', 'allow-origin', 'log-format'].flatMap((name) => {
+      const value = settings.text(name);
+      return value === undefined ? [] : [`--${name}`, value];
+    });
+    const secrets = ['client-token', 'second-client-token', 'client-token-file'].flatMap((name) => {
+      const value = settings.secret(name);
+      return value === undefined ? [] : [[variableName(name), value] as const];
+    });
+    const child = spawn(
+      process.execPath,
+      [
+        ...process.execArgv,
+        LOCKD,
+        'start',
+        ...['--name', node.name, '--data-dir', node.dataDir],
+        ...['--listen-client', `${HOST}:${node.clientPort}`, '--listen-peer', `${HOST}:${node.peerPort}`],
+        ...['--initial-cluster', this.#initialCluster, '--output', 'json'],
+        ...['--log-level', settings.text('log-level') ?? 'warn'],
+        ...passed,
+      ],
+      {
+        // Through this channel the node notices when this process is gone.
+        stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
+        // Pass secrets in variables, because everybody can see flags in the process list.
+        env: { ...withoutSettings(process.env), ...Object.fromEntries(secrets) },
+      },
+    );
+    node.child = child;
+    node.restartPause.started(realClock.nowMs());
+    node.isReady = false;
+    if (child.stdout !== null) {
+      createInterface({ input: child.stdout }).on('line', (line) => {
+        if (!line.includes('"ready"')) return;
+        node.isReady = true;
+        if (this.#isAnnounced)
+          this.#say(
+            { event: 'node-started', name: node.name, pid: child.pid },
+            `${node.name} is back (pid ${child.pid}).`,
+          );
+      });
+    }
+    child.on('error', (error) => {
+      this.#say({ event: 'node-failed', name: node.name, reason: error.message }, error.message);
+      // A process that could not be started never exits.
+      if (child.pid === undefined) this.#onGone(node, this.#isAnnounced ? undefined : EXIT.failed);
+    });
+    child.on('exit', (code, signal) => this.#onExit(node, child, code, signal));
+  }
+
+  #onExit(node: ClusterNode, child: ChildProcess, code: number | null, signal: NodeJS.Signals | null): void {
+    const isHopeless = !this.#isAnnounced && signal === null && code !== 0;
+    if (!this.#isStopping) {
+      const how = signal === null ? `ended with exit code ${code}` : `was killed by ${signal}`;
+      const next = isHopeless
+        ? ''
+        : this.#restarts
+          ? ' It is started again.'
+          : ' It is not started again (--restart does).';
+      this.#say(
+        { event: 'node-exited', name: node.name, pid: child.pid, code, signal },
+        `${node.name} (pid ${child.pid}) ${how}.${next}`,
+      );
+    }
+    this.#onGone(node, isHopeless ? (code ?? EXIT.failed) : undefined);
+  }
+
+  /** A node has no process any more. `failure` is an exit code if it makes no sense to start the node again. */
+  #onGone(node: ClusterNode, failure: number | undefined): void {
+    node.child = undefined;
+    node.isReady = false;
+    if (!this.#isStopping) {
+      if (failure !== undefined) {
+        this.#fail('a node could not be started', `${node.name} could not be started (see above)`, failure);
+      } else if (this.#restarts) {
+        void pause(node.restartPause.afterDeath(realClock.nowMs())).then(() => {
+          if (!this.#isStopping) this.#spawn(node);
+        });
+      }
+    }
+    this.#onChange();
+  }
+
+  #fail(reason: string, message: string, exitCode: number): void {
+    this.#failure ??= new CommandFailure(message, exitCode);
+    this.#stop(reason);
+  }
+
+  #stop(reason: string): void {
+    if (this.#isStopping) return;
+    this.#isStopping = true;
+    if (!this.#isJson) process.stderr.write(`\nStopping (${reason}) …\n`);
+    for (const { child } of this.#nodes) child?.kill('SIGTERM');
+    realClock.after(KILL_AFTER_MS, () => {
+      for (const { child } of this.#nodes) child?.kill('SIGKILL');
+    });
+    this.#onChange();
+  }
+
+  /** Prints what runs and what to try, when a leader serves. */
+  async #announce(): Promise<void> {
+    const endMs = realClock.nowMs() + READY_TIMEOUT_MS;
+    let leader: string | undefined;
+    while (!this.#isStopping && leader === undefined) {
+      await pause(30);
+      leader = await this.#servingLeader();
+      if (leader === undefined && realClock.nowMs() > endMs)
+        this.#fail('no leader', `no leader within ${READY_TIMEOUT_MS / 1000} s`, EXIT.unavailable);
+    }
+    if (leader === undefined || this.#isStopping) return;
+    this.#isAnnounced = true;
+    const nodes = this.#nodes.map((node) => ({
+      name: node.name,
+      pid: node.child?.pid ?? null,
+      client: clientUrl(node),
+      peer: `${HOST}:${node.peerPort}`,
+      dataDir: node.dataDir,
+    }));
+    this.#say({ event: 'ready', leader, nodes }, ...this.#welcome(leader));
+  }
+
+  async #servingLeader(): Promise<string | undefined> {
+    if (!this.#nodes.every((node) => node.isReady)) return undefined;
+    const access = { credentials: this.#credentials(), tls: undefined };
+    const answers = await Promise.all(this.#nodes.map((node) => askNode(clientUrl(node), access, 1000, realClock)));
+    for (const answer of answers) {
+      if (!answer.isReachable) continue;
+      this.#checkMembers(answer.status, answer.welcome.isLeader);
+      if (answer.welcome.isLeader) return answer.welcome.node;
+    }
+    return undefined;
+  }
+
+  /** Checks the members, because the data may belong to a cluster with more or fewer nodes than are started now. */
+  #checkMembers({ leader, members }: NodeStatus, isLeader: boolean): void {
+    const names = this.#nodes.map((node) => node.name);
+    const whose = `the data in ${this.#dataDir} is of a cluster of ${members.map((member) => member.name).join(', ')}`;
+    const voters = members.filter((member) => member.role === 'voter');
+    if (leader === null && voters.filter((voter) => names.includes(voter.name)).length * 2 <= voters.length) {
+      this.#fail(
+        'no majority',
+        `${whose}: run as many nodes (--nodes), or choose another --data-dir`,
+        EXIT.unavailable,
+      );
+    }
+    const strangers = names.filter((other) => !members.some((member) => member.name === other));
+    if (isLeader && strangers.length > 0) {
+      const whatToDo = 'add them with lockd member add, or choose another --data-dir';
+      note(`lockd: ${strangers.join(', ')} take no part: ${whose}; ${whatToDo}`);
+    }
+  }
+
+  #welcome(leader: string): readonly string[] {
+    const [first] = this.#nodes;
+    const isDefault = first?.clientPort === DEFAULTS.clientPort && this.#nodes.length === 3;
+    const endpoints = this.#nodes.map(clientUrl).join(',');
+    const command = howThisWasStarted();
+    const hasToken = this.#credentials() !== undefined;
+    const flag = isDefault ? '' : ` --endpoints ${endpoints}`;
+    const lines = this.#nodes.map(
+      (node) => `  ${node.name}  ${clientUrl(node)}  pid ${node.child?.pid}${node.name === leader ? '  (leader)' : ''}`,
+    );
+    return [
+      `lockd: ${this.#nodes.length} nodes run, ${leader} leads.`,
+      ...lines,
+      '',
+      `Try, in another terminal${hasToken ? ', with the token of clients in LOCKD_CREDENTIALS' : ''}:`,
+      `  ${command} status${flag}`,
+      `  ${command} run${flag} nightly -- sh -c 'echo "I hold $LOCKD_NAME, token $LOCKD_TOKEN"; sleep 10'`,
+      `  ${command} run${flag} -n nightly -- echo "not while somebody else does"`,
+      '',
+      `Who holds what, in a browser: http://${HOST}:${first?.clientPort}`,
+      '',
+      `Data is in ${this.#dataDir}. Ctrl-C stops all of them.`,
+    ];
+  }
+
+  #say(event: Readonly<Record<string, unknown>>, ...lines: readonly string[]): void {
+    if (this.#isJson) sayJson(event);
+    else say(...lines);
+  }
+}
+
+function clientUrl(node: ClusterNode): string {
+  return `ws://${HOST}:${node.clientPort}`;
+}
+
+/** Leaves out this command's own settings. Its nodes get theirs as flags. */
+function withoutSettings(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  return Object.fromEntries(Object.entries(environment).filter(([name]) => !name.startsWith('LOCKD_')));
+}
+
+/** Checks that a node can listen on the port. Otherwise rejects with a {@link CommandFailure} that names the port. */
+function checkPort(port: number, node: string): Promise<void> {
+  return new Promise((done, reject) => {
+    const server = createServer();
+    server.once('error', (error: NodeJS.ErrnoException) => {
+      const reason = error.code === 'EADDRINUSE' ? 'is in use' : `cannot be used (${error.message})`;
+      reject(
+        new CommandFailure(
+          `port ${port} for ${node} ${reason}: is a cluster running already? Choose others with --client-port and --peer-port`,
+          EXIT.listen,
+        ),
+      );
+    });
+    server.listen(port, HOST, () => server.close(() => done()));
+  });
+}
+
+/**
+ * Returns the command with which this program can be started again. In a clone, `npx lockd` would fetch whatever the
+ * registry has under that name.
+ */
+function howThisWasStarted(): string {
+  const script = process.argv[1] ?? '';
+  return script.endsWith('.js') ? `node ${shellWord(relative(process.cwd(), script) || script)}` : 'npx lockd';
+}

@@ -1,0 +1,87 @@
+import type { HolderInfo, NameInfo } from '@lockd/client';
+import { metadataWords, printable } from '@lockd/client/protocol';
+import { realClock } from '../../support/clock.ts';
+import { durationText } from '../../support/duration-text.ts';
+import { withClient } from '../client/connection.ts';
+import { EXIT } from '../exit-codes.ts';
+import { note, say, sayJson } from '../output.ts';
+import type { Settings } from '../settings.ts';
+import { noteCopiedName } from './copied-name.ts';
+
+const PAGE_ROWS = 1000;
+
+const REASONS = {
+  minHold: 'minHold',
+  delay: 'lockDelay',
+  break: 'another name of this lock was stolen, and time to hear of it is given to the holder',
+} as const;
+
+/** `lockd inspect NAME`: shows who holds a name and who waits for it. */
+export async function inspect(name: string, settings: Settings): Promise<number> {
+  const info = await withClient(settings, async (client) => {
+    const found = await client.inspect(name);
+    await noteCopiedName(client, found);
+    return found;
+  });
+  if (settings.isJson) sayJson(info);
+  else say(...describe(info));
+  return EXIT.ok;
+}
+
+/** `lockd ls [PREFIX]`: shows the names in use, page by page. */
+export async function list(prefix: string | undefined, settings: Settings): Promise<number> {
+  await withClient(settings, async (client) => {
+    let rows: readonly NameInfo[] = [];
+    do {
+      const after = rows.at(-1)?.name;
+      rows = await client.list(prefix, { limit: PAGE_ROWS, ...(after === undefined ? {} : { after }) });
+      for (const row of rows) {
+        if (settings.isJson) sayJson(row);
+        else say(`${printable(row.name, 'name')}  ${stateOf(row)}, ${row.waiterCount} waiting`);
+      }
+    } while (rows.length === PAGE_ROWS);
+    if (rows.length === 0 && prefix?.endsWith('*') === true)
+      note(`lockd: no name begins with ${printable(prefix, 'name')}: give the beginning without the star`);
+  });
+  return EXIT.ok;
+}
+
+/** Says in a few words whether a name is free, reserved or held. */
+function stateOf({ holders, holderCount, reservations = [] }: NameInfo): string {
+  if (holders.length === 0) {
+    const [first] = reservations;
+    return first === undefined ? 'free' : `reserved for ${durationText(first.restMs)}`;
+  }
+  const tokens = holders.map((holder) => holder.token).join(', ');
+  const rest = holderCount > holders.length ? ', …' : '';
+  return `${holderCount} held (token ${tokens}${rest})`;
+}
+
+function describe(info: NameInfo): readonly string[] {
+  const lines = [
+    `${printable(info.name, 'name')}: ${info.kind}${info.limit === null ? '' : ` with ${info.limit} slots`}`,
+  ];
+  if (info.holders.length === 0) lines.push('  nobody holds it');
+  for (const holder of info.holders) {
+    const how = holder.permits === undefined ? holder.mode : `${holder.permits} permits`;
+    lines.push(`  held (${how}) by session ${holder.session}, token ${holder.token}${more(holder)}`);
+  }
+  for (const { why, token, restMs } of info.reservations ?? []) {
+    lines.push(`  reserved for ${durationText(restMs)}: ${REASONS[why]} of token ${token}`);
+  }
+  for (const waiter of info.waiters)
+    lines.push(`  ${waiter.position}. session ${waiter.session} waits (${waiter.mode})${more(waiter)}`);
+  const holders = info.holderCount - info.holders.length;
+  const waiters = info.waiterCount - info.waiters.length;
+  const reservations = (info.reservationCount ?? 0) - (info.reservations?.length ?? 0);
+  if (holders > 0 || waiters > 0) lines.push(`  not shown: ${holders} more holders, ${waiters} more waiters`);
+  if (reservations > 0) lines.push(`  not shown: ${reservations} more reservations`);
+  return lines;
+}
+
+/** Returns the metadata of a holder or waiter, and for how long it has held or waited. */
+function more({ metadata, since }: Pick<HolderInfo, 'metadata' | 'since'>): string {
+  const words = metadataWords(metadata).map((word) => ` ${word}`);
+  const age = since === undefined ? '' : `, for ${durationText(Math.max(0, realClock.wallMs() - since))}`;
+  return `${words.join('')}${age}`;
+}

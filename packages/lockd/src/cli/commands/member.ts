@@ -1,0 +1,190 @@
+import { type AdminAnswer, printable, printableJson, withoutSecrets } from '@lockd/client/protocol';
+import { clientUrlProblem, hostPortProblem } from '../../config/addresses.ts';
+import { pause, realClock } from '../../support/clock.ts';
+import { askCluster } from '../client/admin-client.ts';
+import { durationSetting } from '../duration.ts';
+import { EXIT } from '../exit-codes.ts';
+import { note, say, sayJson, table } from '../output.ts';
+import { clientUrl, type Settings, usage } from '../settings.ts';
+
+/** A member in the answer to `member-list`. */
+interface Member {
+  readonly name: string;
+  readonly role: 'voter' | 'learner';
+  readonly isLeader: boolean;
+  readonly reachable: boolean;
+  readonly peer: string | null;
+  readonly client: string | null;
+  readonly progress: number;
+  readonly lag: number;
+  /** Absent before 0.3.0, as is `isStalled`. */
+  readonly matchIndex?: number;
+  readonly isStalled?: boolean;
+}
+
+const POLL_MS = 200;
+
+/** `lockd member list` */
+export async function listMembers(settings: Settings): Promise<number> {
+  const answer = await askCluster(settings, 'member-list');
+  if (!answer.ok || settings.isJson) return conclude(settings, answer, '');
+  const members = membersOf(answer);
+  const rows = [
+    ['NODE', 'ROLE', 'STATE', 'LOG', 'PEERS', 'CLIENTS'],
+    ...members.map((member) => [
+      printable(member.name, 'name'),
+      member.isLeader ? 'voter, leads' : member.role,
+      member.isStalled === true ? 'stalled' : member.reachable ? 'connected' : 'not connected',
+      describeLog(member),
+      shownAddress(member.peer),
+      shownAddress(member.client),
+    ]),
+  ];
+  say(...table(rows));
+  if (answer['isChanging'] === true) say('', 'A change of the members is under way.');
+  return EXIT.ok;
+}
+
+function describeLog({ progress, lag, reachable }: Member): string {
+  // The leader knows nothing about the log of a member that has not answered it yet.
+  return lag === 0 ? 'all' : progress === 0 && !reachable ? 'unknown' : `${percent(progress)}, ${lag} behind`;
+}
+
+/** `lockd member add NAME --peer HOST:PORT` */
+export async function addMember(name: string, settings: Settings): Promise<number> {
+  const addresses = addressesOf(settings, settings.required('peer', '127.0.0.1:7204'));
+  const answer = await askCluster(settings, 'member-add', { name, ...addresses });
+  return conclude(
+    settings,
+    answer,
+    answer['role'] === 'voter'
+      ? `${name} was a voter already. The other nodes reach it at ${String(answer['peer'])} from now on.`
+      : `${name} is a ${String(answer['role'])}. If it does not run yet, start it with --join; then: lockd member promote ${name} --wait`,
+  );
+}
+
+/** `lockd member promote NAME [--wait [SECONDS]]` */
+export async function promoteMember(name: string, settings: Settings): Promise<number> {
+  // A number is meant for `lockd run`, which uses the same variable and file.
+  const answer = await promote(name, settings, settings.text('wait') === 'true');
+  return conclude(settings, answer, `${name} has a vote.`);
+}
+
+/** `lockd member remove NAME` */
+export async function removeMember(name: string, settings: Settings): Promise<number> {
+  const answer = await askCluster(settings, 'member-remove', { name, force: settings.flag('force') });
+  const { voters } = answer;
+  const isWithoutReserve = Array.isArray(voters) && voters.length === 2;
+  return conclude(
+    settings,
+    answer,
+    `${name} is no member any more. It says so itself (lockd status), and can be stopped.${isWithoutReserve ? ` Nothing is granted from now on unless both ${voters.join(' and ')} run.` : ''}`,
+  );
+}
+
+/**
+ * `lockd member replace NAME`: removes the member and adds it again under the same name, with an empty data directory.
+ */
+export async function replaceMember(name: string, settings: Settings): Promise<number> {
+  const before = await askCluster(settings, 'member-list');
+  if (!before.ok) return conclude(settings, before, '');
+  const member = membersOf(before).find((candidate) => candidate.name === name);
+  const peer = settings.text('peer') ?? member?.peer ?? undefined;
+  if (peer === undefined)
+    throw usage(`${name} is no member, and nothing says where it is reached: give --peer HOST:PORT`);
+  // Check this before the removal. If the cluster refused the addition afterwards, the member would be missing.
+  const addresses = addressesOf(settings, peer);
+  const other = membersOf(before).find((candidate) => candidate.name !== name && candidate.peer === peer);
+  if (other !== undefined) throw usage(`${peer} is the address of ${other.name}: each node needs one of its own`);
+  if (member !== undefined) {
+    const removed = await askCluster(settings, 'member-remove', { name, force: settings.flag('force') });
+    if (!removed.ok) return conclude(settings, removed, '');
+    progress(settings, { step: 'removed', name });
+  }
+  const added = await askCluster(settings, 'member-add', { name, ...addresses });
+  if (!added.ok) return conclude(settings, added, '');
+  progress(settings, { step: 'added', name });
+  if (settings.flag('learner'))
+    return conclude(settings, added, `${name} is a learner. Give it a vote with: lockd member promote ${name} --wait`);
+  const answer = await promote(name, settings, true);
+  return conclude(settings, answer, `${name} is a voter again, with a data directory of its own.`);
+}
+
+/** `lockd transfer-leader [NAME]` */
+export async function transferLeader(name: string | undefined, settings: Settings): Promise<number> {
+  const answer = await askCluster(settings, 'transfer-leader', { name: name ?? null });
+  return conclude(settings, answer, `${String(answer['leader'])} leads.`);
+}
+
+async function promote(name: string, settings: Settings, waits: boolean): Promise<AdminAnswer> {
+  const timeoutMs = durationSetting(settings, 'timeout') ?? 600_000;
+  const endMs = realClock.nowMs() + timeoutMs;
+  let shown = '';
+  for (;;) {
+    const answer = await askCluster(settings, 'member-promote', { name });
+    if (answer.ok || !waits) return answer;
+    const { reason } = answer;
+    const isWaiting = reason === 'not-caught-up' || reason === 'not-connected' || reason === 'change-pending';
+    if (!isWaiting || realClock.nowMs() >= endMs) return answer;
+    const share = typeof answer['progress'] === 'number' ? answer['progress'] : 0;
+    const words = `${reason} ${percent(share)}`;
+    if (words !== shown)
+      progress(settings, { step: 'catching-up', name, reason, progress: share, lag: answer['lag'] ?? null });
+    shown = words;
+    await pause(POLL_MS);
+  }
+}
+
+/** Returns the addresses for peers and clients, as they were given. */
+function addressesOf(settings: Settings, peer: string): { readonly peer: string; readonly client: string | null } {
+  const given = settings.text('client');
+  const client = given === undefined ? null : clientUrl(given);
+  const refuse = (flag: string, address: string, problem: string | undefined): void => {
+    if (problem !== undefined) throw usage(`${flag} ${printableJson(withoutSecrets(address))}: ${problem}`);
+  };
+  refuse('--peer', peer, hostPortProblem(peer));
+  if (client !== null) refuse('--client', client, clientUrlProblem(client));
+  return { peer, client };
+}
+
+/** Escaped, because older nodes accepted addresses unchecked. */
+function shownAddress(address: string | null): string {
+  return address === null ? '-' : printable(withoutSecrets(address), 'name');
+}
+
+function progress(settings: Settings, event: Readonly<Record<string, unknown>>): void {
+  if (settings.isJson) {
+    sayJson({ event: 'progress', ...event });
+    return;
+  }
+  const { step, name, reason } = event;
+  const what =
+    step === 'catching-up'
+      ? reason === 'not-connected'
+        ? `waiting for ${String(name)} to connect: is it started? The notes in lockd status say what it needs`
+        : `${String(name)} has ${percent(event['progress'] as number)} of the log`
+      : `${String(name)}: ${String(step)}`;
+  note(what);
+}
+
+/** Prints the result of an operation, and returns the exit code. */
+export function conclude(settings: Settings, answer: AdminAnswer, words: string): number {
+  if (settings.isJson) sayJson(answer);
+  else if (answer.ok) say(words);
+  else note(`lockd: ${answer.message}`);
+  if (!settings.isJson && typeof answer['warning'] === 'string') note(`lockd: warning: ${answer['warning']}`);
+  if (answer.ok) return EXIT.ok;
+  return answer.reason === 'no-leader' ? EXIT.unavailable : EXIT.failed;
+}
+
+function membersOf(answer: AdminAnswer): readonly Member[] {
+  const members: unknown = answer['members'];
+  // A server that is no node may send any answer.
+  const isMember = (value: unknown): value is Member =>
+    typeof (value as Partial<Member> | null | undefined)?.name === 'string';
+  return Array.isArray(members) ? members.filter(isMember) : [];
+}
+
+function percent(share: number): string {
+  return `${Math.floor(share * 100)} %`;
+}

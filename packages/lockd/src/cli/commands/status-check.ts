@@ -1,0 +1,123 @@
+import { printable } from '@lockd/client/protocol';
+import { pause, realClock } from '../../support/clock.ts';
+import { askCluster } from '../client/admin-client.ts';
+import { withClient } from '../client/connection.ts';
+import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { say, sayJson } from '../output.ts';
+import type { Settings } from '../settings.ts';
+import { type ClusterStatus, describeStatus, type StatusRow, statusExitCode } from './status.ts';
+
+/** Time that the voters get to store the test write. */
+const STORE_TIMEOUT_MS = 2000;
+const POLL_MS = 100;
+
+interface Check {
+  /** Whether a quorum remains if any one node stops. */
+  readonly ok: boolean;
+  readonly message: string;
+}
+
+/** A member in the answer to `member-list`. `matchIndex` is absent before 0.3.0. */
+interface Replica {
+  readonly name: string;
+  readonly role: string;
+  readonly reachable: boolean;
+  readonly lag: number;
+  readonly matchIndex?: number;
+}
+
+/** A voter as the leader sees it, after the test write. */
+interface Voter {
+  readonly name: string;
+  readonly hasStored: boolean;
+}
+
+/** `lockd status --check`: prints the status and whether one more node may stop. Returns the exit code. */
+export async function statusCheck(status: ClusterStatus, settings: Settings): Promise<number> {
+  let check: Check;
+  let failure: number = EXIT.failed;
+  try {
+    if (statusExitCode(status) !== EXIT.ok || status.leader === null)
+      throw new CommandFailure('the endpoints do not lead to one cluster with a leader', EXIT.unavailable);
+    check = judge(await testWrite(settings), status.nodes);
+  } catch (error) {
+    if (!(error instanceof CommandFailure)) throw error;
+    check = refusal(error.message);
+    failure = error.exitCode;
+  }
+  if (settings.isJson) sayJson({ ...status, check });
+  else {
+    process.stdout.write(describeStatus(status));
+    say(printable(check.message));
+  }
+  return check.ok ? EXIT.ok : failure;
+}
+
+/**
+ * Writes to the log by opening a session, and returns which voters have stored that. An idle cluster writes nothing, so
+ * a hung disk would not show otherwise. Works with nodes of every version.
+ */
+async function testWrite(settings: Settings): Promise<Voter[]> {
+  await withClient(settings, () => Promise.resolve());
+  let target: number | undefined;
+  const endMs = realClock.nowMs() + STORE_TIMEOUT_MS;
+  for (;;) {
+    const isLast = realClock.nowMs() >= endMs;
+    const answer = await askCluster(settings, 'member-list');
+    if (!answer.ok) throw new CommandFailure(answer.message, EXIT.unavailable);
+    if (answer['isChanging'] === true) throw new CommandFailure('a membership change is in progress', EXIT.failed);
+    const lastIndex = Number(answer['lastIndex']);
+    const wanted = (target ??= lastIndex);
+    const hasStored = ({ reachable, lag, matchIndex = lastIndex - lag }: Replica): boolean =>
+      reachable && matchIndex >= wanted;
+    const voters = (answer['members'] as readonly Replica[]).filter(({ role }) => role === 'voter');
+    // A leader before 0.3.0 does not report its own disk, but steps down if that hangs. Give it the time to do so.
+    const isExact = voters.every(({ matchIndex }) => matchIndex !== undefined);
+    if (isLast || (isExact && voters.every(hasStored)))
+      return voters.map((voter) => ({ name: voter.name, hasStored: hasStored(voter) }));
+    await pause(POLL_MS);
+  }
+}
+
+/** Decides whether the healthy voters could still elect a leader and commit after any one of them has stopped. */
+export function judge(voters: readonly Voter[], nodes: readonly StatusRow[]): Check {
+  const quorum = Math.floor(voters.length / 2) + 1;
+  const healthy: StatusRow[] = [];
+  const problems: string[] = [];
+  for (const { name, hasStored } of voters) {
+    // A copy of the data directory has a later row of the same name.
+    const row = nodes.find((node) => node.name === name);
+    const problem = problemOf(row, hasStored);
+    if (problem !== undefined) problems.push(`${name} ${problem}`);
+    else if (row !== undefined) healthy.push(row);
+  }
+  const count = `${healthy.length} of ${voters.length} voters are healthy, and a quorum needs ${quorum}`;
+  const summary = problems.length === 0 ? count : `${count} (${problems.join('; ')})`;
+  if (healthy.length <= quorum) return refusal(summary);
+  const needed = healthy.find((stopped) => {
+    const rest = healthy.filter((node) => node !== stopped);
+    return !rest.some((candidate) => rest.filter((other) => isLinked(candidate, other)).length >= quorum);
+  });
+  return needed === undefined
+    ? { ok: true, message: `One node may stop: ${summary}.` }
+    : refusal(
+        `without ${needed.name}, no voter would be connected to a quorum: check the peer addresses and firewalls`,
+      );
+}
+
+function problemOf(row: StatusRow | undefined, hasStored: boolean): string | undefined {
+  // The leader's view is not enough: a member that may be a copy stores entries, but does not vote.
+  if (row?.reachable !== true) return 'is unreachable';
+  if (row.role !== 'leader' && row.role !== 'follower') return `is ${row.role}`;
+  if (!hasStored) return 'has not stored the latest entries: it is catching up, or its disk is stalled';
+  return row.ready === false ? 'is not ready' : undefined;
+}
+
+/** Nodes before 0.3.0 do not report their connections, and are assumed to have all. */
+function isLinked(a: StatusRow, b: StatusRow): boolean {
+  return a === b || (a.peers?.includes(b.name) !== false && b.peers?.includes(a.name) !== false);
+}
+
+function refusal(reason: string): Check {
+  return { ok: false, message: `Do not stop a node: ${reason}.` };
+}

@@ -1,0 +1,60 @@
+import { stat } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { verifyDirectory } from '@lockd/raft/node';
+import { LATEST_LEVEL } from '../../lock-table/commands/levels.ts';
+import { damageRemedy } from '../../node/remedies.ts';
+import { closeNewFiles, directoriesNear, logDirectory } from '../../storage/data-directory.ts';
+import { asOwnerOf } from '../../storage/directory-owner.ts';
+import { shellWord } from '../../support/shell-word.ts';
+import { EXIT } from '../exit-codes.ts';
+import { say, sayJson } from '../output.ts';
+import { type Settings, usage } from '../settings.ts';
+
+/** `lockd verify --data-dir DIR`: checks the data of a stopped node, as its next start would. */
+export async function verify(settings: Settings): Promise<number> {
+  const dataDir = resolve(settings.required('data-dir', './data/n1'));
+  closeNewFiles();
+  const found = await stat(dataDir).catch(() => undefined);
+  if (found?.isDirectory() === false) throw usage(`--data-dir ${dataDir} is no directory`);
+  const directory = logDirectory(dataDir);
+  const verdict = await asOwnerOf(directory, () => verifyDirectory(directory, LATEST_LEVEL));
+  const near = verdict.type === 'empty' ? await directoriesNear(dataDir) : [];
+  if (near.length > 0)
+    throw usage(`${dataDir} is no data directory of a node. Give --data-dir ${near.map(shellWord).join(' or ')}`);
+  if (settings.isJson) {
+    const { type, ...rest } = verdict;
+    sayJson({ verdict: type, dataDir, ...rest });
+  } else {
+    say(...describe(dataDir, verdict));
+  }
+  switch (verdict.type) {
+    case 'whole':
+    case 'empty':
+      return EXIT.ok;
+    case 'damaged':
+      return EXIT.failed;
+    case 'unknown':
+      return EXIT.dataDirectory;
+  }
+}
+
+function describe(dataDir: string, verdict: Awaited<ReturnType<typeof verifyDirectory>>): readonly string[] {
+  switch (verdict.type) {
+    case 'empty':
+      return [`Empty: no node has kept anything in ${dataDir}.`];
+    case 'whole':
+      return [
+        `Whole: ${dataDir} holds everything that it has acknowledged.`,
+        `  instance ${verdict.instanceId} of cluster ${verdict.clusterId ?? '(not known yet)'}, started ${verdict.starts} times`,
+        `  term ${verdict.term}, log to index ${verdict.lastIndex}, snapshot at ${verdict.snapshotIndex}, ${verdict.entries} entries after it`,
+        `  ${verdict.files} files, ${(verdict.byteLength / 1_048_576).toFixed(1)} MiB`,
+        ...verdict.leftovers.map((name) => `  left over, removed at the next start: ${name}`),
+        ...(verdict.quarantine === undefined ? [] : [`Quarantined, so no node serves with it: ${verdict.quarantine}.`]),
+        'A directory rolled back to an older copy looks whole too: at its next start the leader brings it up to date.',
+      ];
+    case 'damaged':
+      return [`Damaged: ${verdict.reason}.`, `No node will take part with it. ${damageRemedy('NAME', dataDir)}`];
+    case 'unknown':
+      return [`Cannot be judged now: ${verdict.reason}`];
+  }
+}

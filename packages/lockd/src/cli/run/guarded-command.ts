@@ -1,0 +1,225 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import type { HeldLock, LockClient } from '@lockd/client';
+import { pause, realClock } from '../../support/clock.ts';
+import { EXIT, exitCodeFor } from '../exit-codes.ts';
+import { note } from '../output.ts';
+import { type GroupMember, named, ProcessGroup } from './process-group.ts';
+import { Watchdog } from './watchdog.ts';
+
+/** Signals that `lockd run` passes on to the command. */
+export const FORWARDED = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
+
+/** If processes that the command leaves in the background end this soon, nothing is said about them. */
+const BACKGROUND_SILENCE_MS = 1000;
+/** Time that background processes have to end after SIGTERM. */
+const BACKGROUND_GRACE_MS = 5000;
+/**
+ * Time before background processes get SIGTERM, if somebody has asked the command to stop. Shells let background
+ * processes ignore Ctrl-C.
+ */
+const INTERRUPTED_GRACE_MS = 200;
+/** Time that processes have to end after SIGKILL. */
+const KILL_GRACE_MS = 1000;
+const LOOK_EVERY_MS = 100;
+
+export interface GuardOptions {
+  /** Whether to ignore processes that the command leaves in the background. */
+  readonly close: boolean;
+}
+
+/** Runs a command while the lock is held. Resolves to the exit code. */
+export async function runGuarded(
+  client: LockClient,
+  lock: HeldLock,
+  command: readonly string[],
+  options: GuardOptions,
+): Promise<number> {
+  let guarded: GuardedCommand;
+  try {
+    guarded = new GuardedCommand(client, lock, command);
+  } catch (error) {
+    // Some failures cause no event, for example a path that leads through a file, or arguments that are too long.
+    return notStarted(command[0] as string, error as NodeJS.ErrnoException);
+  }
+  return await guarded.ended(options);
+}
+
+function notStarted(program: string, { code, message }: NodeJS.ErrnoException): number {
+  // The system says the same of a script whose first line names a program that is not there.
+  const isScript = program.includes('/') && existsSync(program);
+  const notFound = isScript
+    ? 'the program in its first line is not found. Has the script line ends of Windows?'
+    : 'not found';
+  say(`${program}: ${code === 'ENOENT' ? notFound : message}`);
+  return code === 'ENOENT' ? EXIT.notFound : EXIT.notExecutable;
+}
+
+/**
+ * The command that runs while the lock is held. It is asked to stop when the lock is in doubt, and killed when the lock
+ * is lost.
+ */
+class GuardedCommand {
+  readonly #client: LockClient;
+  readonly #lock: HeldLock;
+  readonly #child: ChildProcess;
+  readonly #watchdog: Watchdog;
+  /** Process group of the command. Undefined if the command could not be started. */
+  readonly #group: ProcessGroup | undefined;
+  #isDoubted = false;
+  #isInterrupted = false;
+  /** Set when the lock is lost. Resolves when the user has been told. */
+  #killing: Promise<void> | undefined;
+
+  constructor(client: LockClient, lock: HeldLock, [program, ...args]: readonly string[]) {
+    this.#client = client;
+    this.#lock = lock;
+    // Do this before the command starts, because somebody who sees it run may want to stop it at once.
+    this.#stopTogether();
+    this.#watchdog = new Watchdog(lock);
+    this.#child = spawn(program as string, args, {
+      stdio: 'inherit',
+      // Give the command a process group of its own, so that everything it starts can be ended with it.
+      detached: true,
+      env: { ...process.env, LOCKD_NAME: lock.name, LOCKD_TOKEN: String(lock.token) },
+    });
+    const { pid } = this.#child;
+    if (pid === undefined) return;
+    this.#watchdog.guard(pid);
+    this.#group = new ProcessGroup(pid);
+  }
+
+  /** Resolves to the exit code. */
+  async ended({ close }: GuardOptions): Promise<number> {
+    const { pid, spawnfile } = this.#child;
+    const group = this.#group;
+    if (pid === undefined || group === undefined) {
+      this.#watchdog.dismiss();
+      const [failure] = (await once(this.#child, 'error')) as [NodeJS.ErrnoException];
+      return notStarted(spawnfile, failure);
+    }
+    for (const signal of FORWARDED)
+      process.on(signal, () => {
+        this.#isInterrupted ||= !signal.startsWith('SIGUSR');
+        void this.#pass(signal, group);
+      });
+    // The service does not give the lock to anybody else yet, so the command has time to end by itself.
+    const stopListening = this.#client.on('suspect', ({ remainingMs }) => {
+      this.#isDoubted = true;
+      const seconds = Math.max(0, Math.round(remainingMs / 100) / 10);
+      say(`no node has answered for a while; the lock is safe for another ${seconds} s. Asking the command to stop.`);
+      void this.#pass('SIGTERM', group);
+    });
+    const onLost = (): void => this.#kill(group);
+    if (this.#lock.signal.aborted) onLost();
+    else this.#lock.signal.addEventListener('abort', onLost, { once: true });
+
+    const [code, signal] = (await once(this.#child, 'exit')) as [number | null, NodeJS.Signals | null];
+    // If this process was frozen, the watchdog has killed the command in time.
+    if (signal === 'SIGKILL' && !this.#lock.held) this.#kill(group);
+    const isStoppedInDoubt = this.#isDoubted && signal === 'SIGTERM';
+    if (!close) await this.#awaitBackground(group);
+    this.#lock.signal.removeEventListener('abort', onLost);
+    stopListening();
+    this.#watchdog.dismiss();
+    await this.#killing;
+    if (this.#killing !== undefined || isStoppedInDoubt) return EXIT.lockLost;
+    return signal === null ? (code ?? EXIT.failed) : exitCodeFor(signal);
+  }
+
+  /** Kills the command, because the lock is lost. */
+  #kill(group: ProcessGroup): void {
+    this.#killing ??= this.#killAndTell(group);
+  }
+
+  async #killAndTell(group: ProcessGroup): Promise<void> {
+    const { reason } = this.#lock.signal;
+    const cause = reason instanceof Error ? reason.message : 'the lock is lost';
+    group.signal('SIGKILL');
+    const strangers = await group.strangers();
+    say(`${cause}. ${strangers.length === 0 ? 'Killing the command.' : unstoppable(strangers)}`);
+  }
+
+  /**
+   * Passes a signal to the command and everything that it has started. Returns whether it has reached all of them, and
+   * names the others to the user.
+   */
+  async #pass(signal: NodeJS.Signals, group: ProcessGroup): Promise<boolean> {
+    group.signal(signal);
+    const strangers = await group.strangers();
+    if (strangers.length === 0) return true;
+    say(
+      `${signal} does not reach processes of another user, which go on: ${named(strangers)}. ${adviceFor(strangers)}`,
+    );
+    return false;
+  }
+
+  /**
+   * Waits for background processes after the command has ended. Processes that it has left in its group keep the lock,
+   * as with flock(1). They are stopped if somebody has asked the command to stop.
+   */
+  async #awaitBackground(group: ProcessGroup): Promise<void> {
+    let left = await this.#remaining(group, this.#isInterrupted ? INTERRUPTED_GRACE_MS : BACKGROUND_SILENCE_MS);
+    if (left.length > 0 && this.#killing === undefined && !this.#isInterrupted) {
+      say(
+        `the command has ended, and what it has left in the background keeps the lock: ${named(left)}. (-o lets it go on without the lock.)`,
+      );
+      left = await this.#remaining(group, Number.POSITIVE_INFINITY);
+    }
+    if (left.length > 0 && this.#killing === undefined) {
+      group.signal('SIGTERM');
+      left = await this.#remaining(group, BACKGROUND_GRACE_MS);
+    }
+    if (left.length === 0) return;
+    group.signal('SIGKILL');
+    left = await this.#remaining(group, KILL_GRACE_MS);
+    if (left.length > 0 && this.#killing === undefined) say(unstoppable(left));
+  }
+
+  /**
+   * Waits until the group has ended, `withinMs` is over, the lock is lost, or a signal asks to stop. Returns the
+   * members that are left.
+   */
+  async #remaining(group: ProcessGroup, withinMs: number): Promise<readonly GroupMember[]> {
+    const untilMs = realClock.nowMs() + withinMs;
+    const killing = this.#killing;
+    const wasInterrupted = this.#isInterrupted;
+    for (;;) {
+      const members = await group.members();
+      const isOver =
+        realClock.nowMs() >= untilMs || this.#killing !== killing || this.#isInterrupted !== wasInterrupted;
+      if (members.length === 0 || isOver) return members;
+      await pause(LOOK_EVERY_MS);
+    }
+  }
+
+  /** Handles Ctrl-Z. The command has a process group of its own, and would go on while nobody renews its lock. */
+  #stopTogether(): void {
+    process.on('SIGTSTP', () => void this.#stop());
+    process.on('SIGCONT', () => {
+      // If the lock was lost in the meantime, the command is killed while it is still stopped.
+      if (this.#lock.held) this.#group?.signal('SIGCONT');
+    });
+  }
+
+  async #stop(): Promise<void> {
+    const group = this.#group;
+    // If some processes cannot be stopped, this one must go on too, to renew the lock.
+    if (group !== undefined && !(await this.#pass('SIGSTOP', group))) group.signal('SIGCONT');
+    else process.kill(process.pid, 'SIGSTOP');
+  }
+}
+
+function unstoppable(strangers: readonly GroupMember[]): string {
+  return `WARNING: these cannot be killed, and go on WITHOUT the lock, which others can take now: ${named(strangers)}. ${adviceFor(strangers)}`;
+}
+
+function adviceFor(strangers: readonly GroupMember[]): string {
+  const pids = strangers.map(({ pid }) => pid).join(' ');
+  return `To end them: sudo kill ${pids}. For a command that needs another user, put sudo in front of lockd: sudo lockd run … -- COMMAND`;
+}
+
+function say(text: string): void {
+  note(`lockd: ${text}`);
+}

@@ -1,0 +1,54 @@
+import type { LockClient, NameInfo } from '@lockd/client';
+import { printable } from '@lockd/client/protocol';
+import { pause, realClock } from '../../support/clock.ts';
+import { note } from '../output.ts';
+
+/** Users who wait no longer than this are not told for whom. */
+const SILENCE_MS = 1000;
+/** If the answer takes longer than this, the message is left out. */
+const ANSWER_MS = 1000;
+
+/**
+ * After a second, tells the user on stderr for whom the command waits. Call the returned function when the wait is
+ * over.
+ */
+export function tellWhileWaiting(client: LockClient, name: string): () => void {
+  let isWaiting = true;
+  const tell = async (): Promise<void> => {
+    const queue = await describeQueue(client, name);
+    if (isWaiting && queue !== undefined) note(`lockd: waiting for ${JSON.stringify(name)}: ${queue}`);
+  };
+  const cancel = realClock.after(SILENCE_MS, () => void tell());
+  return () => {
+    isWaiting = false;
+    cancel();
+  };
+}
+
+/**
+ * Returns a text such as `held by HOST, pid 123 (COMMAND), 2 before you`. Returns undefined if nobody holds the lock,
+ * or no node answers in time.
+ */
+export async function describeQueue(client: LockClient, name: string): Promise<string | undefined> {
+  const info = await Promise.race([client.inspect(name).catch(() => undefined), pause(ANSWER_MS)]);
+  if (!info || info.holders.length === 0) return undefined;
+  const [first, ...others] = info.holders.map(holderName);
+  const more = info.holderCount - 1 - others.length;
+  const own = info.waiters.find(({ session }) => session === client.session);
+  const before = own === undefined ? info.waiterCount : own.position - 1;
+  return [
+    `held by ${[first, ...others].join(' and by ')}`,
+    more > 0 ? ` and ${more} more` : '',
+    before > 0 ? `, ${before} before you` : '',
+  ].join('');
+}
+
+/** Names a holder: host and process if it is `lockd run`, otherwise its session. */
+function holderName({ metadata, session }: NameInfo['holders'][number]): string {
+  const { host, pid, command } = metadata ?? {};
+  const names = [host, pid === undefined ? undefined : `pid ${pid}`]
+    .filter((part) => part !== undefined)
+    .map((part) => printable(part, 'name'));
+  if (names.length === 0) return `session ${session}`;
+  return `${names.join(', ')}${command === undefined ? '' : ` (${printable(command, 'name')})`}`;
+}

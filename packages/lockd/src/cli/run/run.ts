@@ -1,0 +1,120 @@
+import { hostname } from 'node:os';
+import { type HeldLock, type LockClient, LockdError } from '@lockd/client';
+import { LIMITS, shortened } from '@lockd/client/protocol';
+import { keepAlive, realClock } from '../../support/clock.ts';
+import { connectFor, failureOf } from '../client/connection.ts';
+import { durationSetting } from '../duration.ts';
+import { EXIT, exitCodeFor } from '../exit-codes.ts';
+import { note } from '../output.ts';
+import { type Settings, usage } from '../settings.ts';
+import { refusalWithoutNodes } from './answering.ts';
+import { FORWARDED, runGuarded } from './guarded-command.ts';
+import { describeQueue, tellWhileWaiting } from './queue-notice.ts';
+
+/** Bounds of the time to find a node. Even with a short -w there must be time for an election. */
+const SHORTEST_CONNECT_MS = 2000;
+const LONGEST_CONNECT_MS = 10_000;
+
+/** `lockd run NAME … -- COMMAND`: like flock(1), for a cluster. Resolves to the exit code. */
+export async function run(name: string, command: readonly string[], settings: Settings): Promise<number> {
+  const strengthOfFlag = (flag: string): number => (settings.flag(flag) ? settings.strength(flag) : 0);
+  const [shared, exclusive] = [strengthOfFlag('shared'), strengthOfFlag('exclusive')];
+  if (shared > 0 && shared === exclusive) throw usage('-s and -x exclude each other');
+  const isShared = shared > exclusive;
+  const wait = settings.text('wait');
+  const [nonblock, waits] = [strengthOfFlag('nonblock'), wait === undefined ? 0 : settings.strength('wait')];
+  if (nonblock > 0 && nonblock === waits) throw usage('-n and -w exclude each other');
+  const waitMs = nonblock > waits ? 0 : Math.min(durationSetting(settings, 'wait') ?? Infinity, LIMITS.maxDurationMs);
+  const conflictCode = settings.integer('conflict-exit-code') ?? EXIT.failed;
+  if (conflictCode > 255) throw usage(`-E ${conflictCode}: an exit code is from 0 to 255`);
+  const [program] = command;
+  if (program === undefined || program === '') throw usage(`no command: lockd run NAME -- COMMAND ARGUMENTS…`);
+
+  const release = keepAlive();
+  const interrupted = new AbortController();
+  const interruption = new Promise<undefined>((resolve) => {
+    interrupted.signal.addEventListener('abort', () => resolve(undefined), { once: true });
+  });
+  const onSignal = (signal: NodeJS.Signals): void => interrupted.abort(signal);
+  for (const signal of FORWARDED) process.on(signal, onSignal);
+  try {
+    const sessionTtl = durationSetting(settings, 'session-ttl');
+    const connecting = connectFor(settings, {
+      clientName: 'lockd-run',
+      metadata: { host: hostname(), pid: String(process.pid), command: shortened(program, 200) },
+      connectTimeout:
+        waitMs === 0 ? LONGEST_CONNECT_MS : Math.min(Math.max(waitMs, SHORTEST_CONNECT_MS), LONGEST_CONNECT_MS),
+      ...(sessionTtl === undefined ? {} : { sessionTtl }),
+    });
+    const client = await Promise.race([
+      connecting,
+      interruption,
+      ...(waitMs === 0 ? [refusalWithoutNodes(settings)] : []),
+    ]);
+    // The command was interrupted before the client held anything.
+    if (client === undefined) return exitCodeFor(interrupted.signal.reason as NodeJS.Signals);
+    const lock = await acquire(client, name, { waitMs, isShared, conflictCode, interrupted: interrupted.signal });
+    if (typeof lock === 'number') {
+      await client.close();
+      return lock;
+    }
+    for (const signal of FORWARDED) process.off(signal, onSignal);
+    const exitCode = await runGuarded(client, lock, command, { close: settings.flag('close') });
+    // Releases the lock. If the release cannot be confirmed, the client reports that itself.
+    await client.close();
+    return exitCode;
+  } finally {
+    release();
+  }
+}
+
+async function acquire(
+  client: LockClient,
+  name: string,
+  options: {
+    readonly waitMs: number;
+    readonly isShared: boolean;
+    readonly conflictCode: number;
+    readonly interrupted: AbortSignal;
+  },
+): Promise<HeldLock | number> {
+  const giveUpAtMs = realClock.nowMs() + options.waitMs;
+  const stopTelling = process.stderr.isTTY ? tellWhileWaiting(client, name) : undefined;
+  try {
+    for (let waitMs = options.waitMs; ; waitMs = Math.max(0, Math.ceil(giveUpAtMs - realClock.nowMs()))) {
+      const result = await acquireOnce(client, name, waitMs, options);
+      if (result !== undefined) return result;
+    }
+  } finally {
+    stopTelling?.();
+  }
+}
+
+/**
+ * Returns undefined if the request lost its place in the queue and there is time left. This happens if the cluster was
+ * away for so long that the session ended.
+ */
+async function acquireOnce(
+  client: LockClient,
+  name: string,
+  waitMs: number,
+  options: { readonly isShared: boolean; readonly conflictCode: number; readonly interrupted: AbortSignal },
+): Promise<HeldLock | number | undefined> {
+  try {
+    return await client.acquire(name, {
+      wait: waitMs,
+      mode: options.isShared ? 'shared' : 'exclusive',
+      signal: options.interrupted,
+      metadata: { host: hostname(), pid: String(process.pid) },
+    });
+  } catch (error) {
+    if (options.interrupted.aborted) return exitCodeFor(options.interrupted.reason as NodeJS.Signals);
+    if (waitMs > 0 && error instanceof LockdError && error.code === 'LOCKD_SESSION_EXPIRED') return undefined;
+    if (error instanceof LockdError && (error.code === 'LOCKD_BUSY' || error.code === 'LOCKD_WAIT_TIMEOUT')) {
+      const queue = await describeQueue(client, name);
+      note(`lockd: ${queue === undefined ? error.message : `${JSON.stringify(name)} is ${queue}`}`);
+      return options.conflictCode;
+    }
+    throw failureOf(error);
+  }
+}

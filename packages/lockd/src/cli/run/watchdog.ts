@@ -1,0 +1,82 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import type { HeldLock } from '@lockd/client';
+import { realClock } from '../../support/clock.ts';
+
+/**
+ * Script of the watchdog. The first line of its input is the process group. Each further line says for how many seconds the lock is safe. If that time passes
+ * without another line, `lockd run` is frozen: the group is killed. If the input ends, `lockd run` is dead: the group is asked to stop, and killed after 5 s.
+ * `done` ends the watch.
+ */
+const SCRIPT = `
+timer=
+read -r group || exit 0
+stop_timer() {
+  [ -z "$timer" ] || { kill "$timer"; wait "$timer"; }
+}
+while read -r seconds; do
+  stop_timer
+  [ "$seconds" != done ] || exit 0
+  {
+    trap 'kill $!; wait; exit' TERM
+    sleep "$seconds" &
+    wait $! && kill -KILL "-$group"
+  } &
+  timer=$!
+done
+kill -TERM "-$group"
+for _ in 1 2 3 4 5; do
+  kill -0 "-$group" || break
+  sleep 1
+done
+kill -KILL "-$group"
+stop_timer`;
+
+/** The remaining time is sent again when a quarter of it has passed, but not more often than this. */
+const SHORTEST_PAUSE_MS = 250;
+
+/**
+ * A shell that stops the command if `lockd run` is frozen or killed, before anybody else can have the lock. It runs in
+ * a session of its own, so that a signal to either process group does not end it. A machine without `/bin/sh` has no
+ * watchdog.
+ */
+export class Watchdog {
+  readonly #shell: ChildProcess;
+  readonly #lock: HeldLock;
+  #stopTelling = (): void => {};
+
+  /**
+   * Create the watchdog before the command starts. Then it is there even if `lockd run` is frozen right after `guard`.
+   * Before that, it does not know the command: if `lockd run` is frozen in that moment, nothing stops the command.
+   */
+  constructor(lock: HeldLock) {
+    this.#lock = lock;
+    this.#shell = spawn('/bin/sh', ['-c', SCRIPT, 'lockd-watchdog'], {
+      stdio: ['pipe', 'ignore', 'ignore'],
+      detached: true,
+      // In some languages, `sleep` takes a decimal comma and no point.
+      env: { PATH: process.env['PATH'], LC_ALL: 'C' },
+    });
+    this.#shell.on('error', () => {});
+    this.#shell.stdin?.on('error', () => {});
+  }
+
+  /** Begins the watch. `group` is the process group of the command, which has just started. */
+  guard(group: number): void {
+    this.#shell.stdin?.write(`${group}\n`);
+    this.#tell();
+  }
+
+  /** Ends the watch, and leaves the group alone. */
+  dismiss(): void {
+    this.#stopTelling();
+    this.#shell.stdin?.end('done\n');
+  }
+
+  #tell(): void {
+    const { remaining } = this.#lock;
+    // When the lock is lost, `lockd run` kills the command itself.
+    if (remaining <= 0) return;
+    this.#shell.stdin?.write(`${(remaining / 1000).toFixed(3)}\n`);
+    this.#stopTelling = realClock.after(Math.max(SHORTEST_PAUSE_MS, remaining / 4), () => this.#tell());
+  }
+}

@@ -1,0 +1,444 @@
+import type { ErrorDetail, HolderInfo } from '@lockd/client/protocol';
+import { MODE, type Options } from '../commands/command.ts';
+import { LIVE } from '../state/answers.ts';
+import { completionKey } from '../state/completions.ts';
+import { requestBytes } from '../state/footprint.ts';
+import { FLAG, LockRequest, limitOf, modeName, partsOf, RequestExtra } from '../state/lock-request.ts';
+import { NameRecord } from '../state/name-record.ts';
+import type { Session } from '../state/session.ts';
+import type { TableState } from '../state/state.ts';
+import { restMs } from '../state/steps.ts';
+import { grant, grantDetail, indexWaiter, pump, settleDue } from './grants.ts';
+import { Overtaking } from './overtaking.ts';
+import { reservationInfo } from './reservation-info.ts';
+
+/** Acquires one name. The caller has checked that `seq` is new. Without `options` the lock is a plain exclusive one. */
+export function acquire(
+  state: TableState,
+  session: Session,
+  seq: number,
+  name: string,
+  waitMs: number,
+  leaseMs: number,
+  options: Options | undefined,
+): void {
+  if (!hasRoomForRequest(state, session, seq)) return;
+  let record = state.recordOf(name);
+  if (options !== undefined && !passesOptions(state, session, seq, name, record, options)) return;
+  if (record === undefined) {
+    if (!hasRoomForNames(state, session, seq, 1)) return;
+    if (options === undefined && leaseMs === 0) {
+      acquireAlone(state, session, seq, name, waitMs);
+      return;
+    }
+    record = new NameRecord(name);
+    state.names.add(record);
+  }
+  const limit = options === undefined || options[0] !== MODE.permit ? 0 : options[1];
+  if (limit !== record.limit && !fixLimit(state, session, seq, record, limit)) return;
+
+  const mode = options === undefined ? MODE.exclusive : options[0];
+  const isStealing = options !== undefined && options[8] !== 0;
+  const first = state.firstListening(record);
+  const holding = options?.[7];
+  const bypasses = first !== undefined && mode === MODE.shared && sharesAlready(state, session, holding ?? [], record);
+  const isNext =
+    first === undefined ||
+    bypasses ||
+    (holding !== undefined && new Overtaking(state, session, holding).mayOvertake(first));
+  const count = options?.[11] ?? 1;
+  const isFree = isNext && record.hasRoomFor(mode, limit, count);
+  if (!isFree && !isStealing) {
+    if (waitMs === 0) {
+      refuseTaken(state, session, seq, record, obstacle(state, record, mode, limit, count));
+      return;
+    }
+    if (options !== undefined && holdsItself(holdsOf(session, options[7]), record, mode)) {
+      refuseSelfDeadlock(state, session, seq, name);
+      return;
+    }
+    if (!hasRoomToWait(state, session, seq, record)) return;
+  }
+  const extra = leaseMs > 0 || options !== undefined ? extraOf(state, session, leaseMs, options) : undefined;
+  if (extra !== undefined && limit > 0 && state.level >= 2) {
+    extra.limit = limit;
+    extra.count = count;
+    extra.askedAt = state.index;
+  }
+  const asksFirst = (options?.[12] ?? 0) > 0;
+  const flags =
+    mode |
+    (!isStealing ? 0 : asksFirst ? FLAG.asks : FLAG.steal) |
+    (confirms(options) ? FLAG.unconfirmed : 0) |
+    (bypasses && isFree ? FLAG.bypassed : 0);
+  const order = isStealing ? -state.index : state.index;
+  const request = new LockRequest(session, seq, record, flags, order, waitMs, extra, state.freshStamp);
+  session.requests.add(request);
+  session.answers.set(seq, LIVE);
+  if (isFree) {
+    grant(state, request);
+    return;
+  }
+  enqueue(state, request);
+  if (asksFirst) askHolders(state, request, options?.[12] ?? 0);
+  if (isStealing) {
+    // Ending many holders may take further entries. Usually there is one holder, and the request is granted at once.
+    pump(state, record);
+    settleDue(state);
+    if (request.isGranted) return;
+  }
+  if (session.requests.get(seq) === request) state.sink.waiting(session.id, seq, record.positionOf(request));
+}
+
+/** Grants a plain lock on a name that nobody holds or waits for. The name needs no record. */
+function acquireAlone(state: TableState, session: Session, seq: number, name: string, waitMs: number): void {
+  const request = new LockRequest(session, seq, name, MODE.exclusive, 0, waitMs, undefined, state.freshStamp);
+  state.names.add(request);
+  session.requests.add(request);
+  session.answers.set(seq, LIVE);
+  grant(state, request);
+}
+
+/** Acquires all names in one entry, with one token. If one of them is taken, the request waits in the queues of all. */
+export function acquireAll(
+  state: TableState,
+  session: Session,
+  seq: number,
+  names: readonly string[],
+  waitMs: number,
+  leaseMs: number,
+  options: Options,
+): void {
+  if (names.length === 0 || new Set(names).size !== names.length || options[0] !== MODE.exclusive || options[8] !== 0) {
+    state.refuse(session, seq, 'LOCKD_INVALID', 'acquire-all takes different names, exclusively, and does not steal');
+    return;
+  }
+  if (!hasRoomForRequest(state, session, seq)) return;
+  let isFree = true;
+  let missing = 0;
+  const overtaking = new Overtaking(state, session, options[7]);
+  const own = waitMs > 0 ? holdsOf(session, options[7]) : undefined;
+  for (const name of names) {
+    const record = state.recordOf(name);
+    if (record === undefined) {
+      missing++;
+      continue;
+    }
+    if (record.limit > 0 && state.level < 2) {
+      refuseKind(state, session, seq, record);
+      return;
+    }
+    const first = state.firstListening(record);
+    const isNext = first === undefined || overtaking.mayOvertake(first);
+    if (!isNext || !record.hasRoomFor(MODE.exclusive, 0)) {
+      if (own !== undefined) {
+        if (grantsOn(own, record).length > 0) {
+          refuseSelfDeadlock(state, session, seq, name);
+          return;
+        }
+        if (!hasRoomToWait(state, session, seq, record)) return;
+      } else if (isFree) {
+        refuseTaken(state, session, seq, record, obstacle(state, record, MODE.exclusive, 0, 1));
+        return;
+      }
+      isFree = false;
+    }
+  }
+  if (!hasRoomForNames(state, session, seq, missing)) return;
+
+  const extra = extraOf(state, session, leaseMs, options);
+  const parts = names.map((name) => {
+    let record = state.recordOf(name);
+    if (record === undefined) {
+      record = new NameRecord(name);
+      state.names.add(record);
+    }
+    return new LockRequest(session, seq, record, MODE.exclusive, state.index, waitMs, extra, state.freshStamp);
+  });
+  if (parts.length > 1) extra.parts = parts;
+  const main = parts[0] as LockRequest;
+  if (confirms(options)) main.flags |= FLAG.unconfirmed;
+  session.requests.add(main);
+  session.answers.set(seq, LIVE);
+  if (isFree) {
+    grant(state, main);
+    return;
+  }
+  enqueue(state, main);
+  state.sink.waiting(session.id, seq, positionOf(main));
+}
+
+/** Asks those who hold the name now to let go. Later holders are not asked, and the request takes nothing from them. */
+function askHolders(state: TableState, request: LockRequest, stealAfterMs: number): void {
+  const { session, handle, name, record } = request;
+  const extra = request.extra as RequestExtra;
+  extra.stealAfterMs = stealAfterMs;
+  extra.takesUpTo = state.grantCount;
+  extra.countedStep = state.steps;
+  state.sink.deadlineStarted('steal', session.id, handle, name, stealAfterMs, 0);
+  let asked = 0;
+  for (
+    let holder = record.firstHolding;
+    holder !== undefined && asked < state.limits.maxWorkPerEntry;
+    holder = holder.next
+  ) {
+    if (holder.isGhost) continue;
+    asked++;
+    state.sink.wanted(holder.session.id, holder.handle);
+    for (const child of holder.extra?.children ?? []) state.sink.wanted(child.session.id, child.handle);
+  }
+}
+
+export function enqueue(state: TableState, request: LockRequest): void {
+  for (const part of partsOf(request)) part.record.addWaiter(part);
+  request.session.waitingCount++;
+  state.waitingCount++;
+  indexWaiter(state, request);
+  if (request.waitMs > 0) {
+    state.sink.deadlineStarted('wait', request.session.id, request.handle, request.name, request.waitMs, 0);
+  }
+}
+
+/** Position of a waiting request, 1 for the next. For an acquire-all it is the highest of its positions in all queues. */
+export function positionOf(request: LockRequest): number {
+  let position = 0;
+  for (const part of partsOf(request)) position = Math.max(position, part.record.positionOf(part));
+  return position;
+}
+
+/** Answers a repeated acquire: tells whether the request is granted or waits. */
+export function reportRequest(state: TableState, request: LockRequest): void {
+  const session = request.session.id;
+  if (request.isGranted) state.sink.granted(session, request.handle, request.hold.token, grantDetail(request));
+  else state.sink.waiting(session, request.handle, positionOf(request));
+}
+
+/** Checks the options, and handles a re-entry or `once` work that is already done. Returns false if the acquire has been answered. */
+function passesOptions(
+  state: TableState,
+  session: Session,
+  seq: number,
+  name: string,
+  record: NameRecord | undefined,
+  options: Options,
+): boolean {
+  const [mode, permits, , , , , reenter, , steal, onceKey] = options;
+  if ((mode === MODE.permit) !== permits > 0 || (steal !== 0 && mode !== MODE.exclusive)) {
+    state.refuse(
+      session,
+      seq,
+      'LOCKD_INVALID',
+      'permits belong to permit mode, and only an exclusive request can steal',
+    );
+    return false;
+  }
+  if (onceKey !== '' && state.completions.has(completionKey(name, onceKey))) {
+    state.done(session, seq, { done: true });
+    return false;
+  }
+  if (record === undefined) return true;
+  const [held] = reenter.length === 0 ? [] : grantsOn(holdsOf(session, reenter), record);
+  if (held === undefined) return true;
+  reenterHold(state, session, seq, held, options);
+  return false;
+}
+
+/** The holds behind these handles, each once and in the order of the handles. */
+function holdsOf(session: Session, handles: readonly number[]): ReadonlySet<LockRequest> {
+  const holds = new Set<LockRequest>();
+  for (const handle of handles) {
+    const request = session.requests.get(handle);
+    if (request?.isGranted === true) holds.add(request.hold.main);
+  }
+  return holds;
+}
+
+/** The grants that these holds have on `record`, in the order of the holds. An acquire-all has one grant for each of its names. */
+function grantsOn(holds: ReadonlySet<LockRequest>, record: NameRecord): LockRequest[] {
+  const first = record.firstHolding;
+  if (first === undefined) return [];
+  if (first.mode === MODE.exclusive) return holds.has(first.main) ? [first] : [];
+  const grants: LockRequest[] = [];
+  for (const hold of holds) {
+    // A shared acquire-all comes from a downgrade. It was the only holder then, so it is the first one now.
+    if (hold === first.main) grants.push(first);
+    else if (hold.extra?.parts === undefined && hold.name === record.name) grants.push(hold);
+  }
+  return grants;
+}
+
+/**
+ * Whether a request that has to wait for `record` would wait for its own caller, which has `holds`. A shared request can too: it stands behind a waiter that
+ * waits for the caller's shared hold to end. Two permits do not block each other: another one may come free.
+ */
+function holdsItself(holds: ReadonlySet<LockRequest>, record: NameRecord, mode: number): boolean {
+  return grantsOn(holds, record).some((held) => !(mode === MODE.permit && held.mode === MODE.permit));
+}
+
+/**
+ * Whether the caller shares the name by a grant that did not bypass the queue. From level 3 on its further shared requests do bypass it: the waiters wait for
+ * this caller anyway. A grant that bypassed the queue gives no such right, or overlapping readers could starve a writer.
+ */
+function sharesAlready(state: TableState, session: Session, holding: readonly number[], record: NameRecord): boolean {
+  if (state.level < 3 || holding.length === 0) return false;
+  return grantsOn(holdsOf(session, holding), record).some(
+    (held) => held.mode === MODE.shared && (held.flags & FLAG.bypassed) === 0,
+  );
+}
+
+/**
+ * Adds a handle to the hold of `held`, with the same token. The hold ends when its last handle is released. The client itself keeps to the `lease` and
+ * `maxHold` of a re-entry. From level 2 on the longer `minHold` and `lockDelay` count.
+ */
+function reenterHold(state: TableState, session: Session, seq: number, held: LockRequest, options: Options): void {
+  const [mode, , , minHoldMs, lockDelayMs] = options;
+  if (mode === MODE.exclusive && held.mode === MODE.shared) {
+    const message = 'a shared hold cannot be re-entered exclusively: upgrade it';
+    state.refuse(session, seq, 'LOCKD_CONFLICT', message);
+    return;
+  }
+  if ((mode === MODE.permit) !== (held.mode === MODE.permit)) {
+    refuseKind(state, session, seq, held.record);
+    return;
+  }
+  const root = held.main;
+  if ((root.extra?.children.length ?? 0) >= state.limits.maxReentries) {
+    state.refuse(session, seq, 'LOCKD_LIMIT', `at most ${state.limits.maxReentries} re-entries share a hold`);
+    return;
+  }
+  state.touchRequest(root);
+  state.footprint.bytes -= requestBytes(root);
+  root.extra ??= new RequestExtra();
+  root.flags = (root.flags | FLAG.shared) & ~FLAG.unconfirmed;
+  const extra = new RequestExtra();
+  extra.root = root;
+  if (state.level >= 2) {
+    root.extra.lockDelayMs = Math.max(root.extra.lockDelayMs, lockDelayMs);
+    if (minHoldMs > restMs(state, root.extra.innerMinHoldMs, root.extra.innerStep)) {
+      root.extra.innerMinHoldMs = minHoldMs;
+      root.extra.innerStep = state.steps;
+    }
+  }
+  state.footprint.bytes += requestBytes(root);
+  const flags = (state.level >= 2 ? mode : held.mode) | FLAG.granted | FLAG.reentry;
+  const request = new LockRequest(session, seq, held.record, flags, ++state.grantCount, 0, extra, state.freshStamp);
+  request.token = held.token;
+  root.extra.children.push(request);
+  session.requests.add(request);
+  session.answers.set(seq, LIVE);
+  state.heldCount++;
+  state.sink.granted(session.id, seq, held.token, grantDetail(request));
+}
+
+function confirms(options: Options | undefined): boolean {
+  return (options?.[10] ?? 0) !== 0;
+}
+
+function extraOf(state: TableState, session: Session, leaseMs: number, options: Options | undefined): RequestExtra {
+  const extra = new RequestExtra();
+  extra.leaseMs = leaseMs;
+  if (options === undefined) return extra;
+  extra.maxHoldMs = options[2];
+  extra.minHoldMs = options[3];
+  extra.lockDelayMs = options[4];
+  extra.metadata = options[5];
+  const isHeld = (handle: number): boolean => session.requests.get(handle)?.isGranted === true;
+  extra.holding = state.level < 2 ? options[7] : options[7].filter(isHeld);
+  extra.onceKey = options[9];
+  return extra;
+}
+
+/**
+ * Below level 2 the first request makes a name a lock or a semaphore of `limit`. One that does not fit is refused, and this returns false. From level 2 on each
+ * request has its own limit, and all fit.
+ */
+function fixLimit(state: TableState, session: Session, seq: number, record: NameRecord, limit: number): boolean {
+  if (record.isEmpty) {
+    // The name is empty and not dropped yet. Its former limit no longer counts.
+    if (record.crowd !== undefined) state.touchLimit(record, record.crowd);
+    record.crowd = undefined;
+    if (limit > 0 && state.level < 2) record.crowdOf(limit).stamp = state.freshStamp;
+    return true;
+  }
+  if (state.level >= 2) return true;
+  if (limit === 0 || record.limit === 0) {
+    refuseKind(state, session, seq, record);
+    return false;
+  }
+  const message = `${JSON.stringify(record.name)} is a semaphore of ${record.limit}, not ${limit}`;
+  state.refuse(session, seq, 'LOCKD_CONFLICT', message, { limit: record.limit });
+  return false;
+}
+
+/** The smallest limit of those who hold permits, or the first waiter's if nobody holds the name. Undefined if the name is no semaphore now. */
+export function limitInUse({ holder, queue, crowd }: NameRecord): number | undefined {
+  if (holder !== undefined) return holder.mode === MODE.permit ? crowd?.limits?.smallest : undefined;
+  return queue?.head?.mode === MODE.permit ? limitOf(queue.head) : undefined;
+}
+
+export function refuseKind(state: TableState, session: Session, seq: number, record: NameRecord): void {
+  const limit = state.level < 2 ? record.limit : (limitInUse(record) ?? 0);
+  const kind = limit > 0 ? `a semaphore of ${limit}` : 'a lock';
+  state.refuse(
+    session,
+    seq,
+    'LOCKD_KIND_MISMATCH',
+    `${JSON.stringify(record.name)} is ${kind} while anything stands in it`,
+  );
+}
+
+function refuseSelfDeadlock(state: TableState, session: Session, seq: number, name: string): void {
+  const message = `the caller holds ${JSON.stringify(name)} itself and would wait for ever: re-enter it, or do not say it is held`;
+  state.refuse(session, seq, 'LOCKD_SELF_DEADLOCK', message);
+}
+
+export function hasRoomForRequest(state: TableState, session: Session, seq: number): boolean {
+  const { maxRequestsPerSession } = state.limits;
+  if (session.requests.size < maxRequestsPerSession) return true;
+  state.refuse(session, seq, 'LOCKD_LIMIT', `a session holds or waits for at most ${maxRequestsPerSession} locks`);
+  return false;
+}
+
+export function hasRoomForNames(state: TableState, session: Session, seq: number, count: number): boolean {
+  if (state.names.size + count <= state.limits.maxNames) return true;
+  state.refuse(session, seq, 'LOCKD_LIMIT', `at most ${state.limits.maxNames} names are locked at a time`);
+  return false;
+}
+
+export function hasRoomToWait(state: TableState, session: Session, seq: number, record: NameRecord): boolean {
+  const count = record.queue?.count ?? 0;
+  if (count < state.limits.maxWaitersPerName) return true;
+  const message = `at most ${state.limits.maxWaitersPerName} requests wait for one name`;
+  state.refuse(session, seq, 'LOCKD_LIMIT', message);
+  return false;
+}
+
+function refuseTaken(state: TableState, session: Session, seq: number, { name }: NameRecord, why: ErrorDetail): void {
+  state.refuse(session, seq, 'LOCKD_BUSY', `${JSON.stringify(name)} is taken`, why);
+}
+
+/** Tells a request that does not want to wait what blocks it: a waiter, a holder or a reservation. */
+function obstacle(state: TableState, record: NameRecord, mode: number, limit: number, count: number): ErrorDetail {
+  if (record.hasRoomFor(mode, limit, count)) return { because: 'waiter' };
+  const holder = record.firstHolding;
+  if (holder !== undefined) return { because: 'holder', holder: holderInfo(holder) };
+  const reservation = record.holder;
+  if (reservation === undefined) return {};
+  const { why, restMs } = reservationInfo(state, reservation);
+  return state.level < 2 ? { because: why } : { because: why, retryAfterMs: restMs };
+}
+
+export function holderInfo(holder: LockRequest): HolderInfo {
+  const metadata = holder.extra?.metadata ?? [];
+  const info = { session: holder.session.id, handle: holder.handle, token: holder.token, mode: modeName(holder.mode) };
+  return metadata.length === 0 ? info : { ...info, metadata: metadataOf(metadata) };
+}
+
+/** Turns the list key, value, key, value into an object. `fromEntries` defines own properties, so a key `__proto__` is harmless. */
+export function metadataOf(flat: readonly string[]): Readonly<Record<string, string>> {
+  const entries: [string, string][] = [];
+  for (let position = 0; position + 1 < flat.length; position += 2) {
+    entries.push([flat[position] as string, flat[position + 1] as string]);
+  }
+  return Object.fromEntries(entries);
+}

@@ -1,0 +1,164 @@
+import { dropCompletion, restMs as restOfCompletion } from '../state/completions.ts';
+import { FLAG, type LockRequest } from '../state/lock-request.ts';
+import type { DeadlineKind } from '../state/sink.ts';
+import type { TableState } from '../state/state.ts';
+import { restMs, restOfLeaseMs } from '../state/steps.ts';
+import { endHold, endPending, endWaiting, RESERVE, reserveGeneration } from './grants.ts';
+
+/** Whether to ignore an end that a leader decided when a deadline had passed. It is void in another term, as the next leader counts anew. */
+function isVoid(state: TableState, term: number, stands: boolean): boolean {
+  if (term === state.term && stands) return false;
+  state.refusedEnds++;
+  return true;
+}
+
+/** Returns the hold of `handle`, even if its owner has released it and only re-entries still share it. */
+function holdOf(state: TableState, session: number, handle: number): LockRequest | undefined {
+  const owner = state.sessions.get(session);
+  const request = owner?.requests.get(handle);
+  if (request !== undefined) return request.isGranted && request.hold === request ? request : undefined;
+  return owner?.orphans?.get(handle);
+}
+
+export function endLease(state: TableState, session: number, handle: number, term: number, generation: number): void {
+  const request = holdOf(state, session, handle);
+  const extra = request?.extra;
+  const stands = extra !== undefined && extra.leaseMs > 0 && extra.generation === generation;
+  if (isVoid(state, term, stands) || request === undefined) return;
+  endHold(state, request, 'lease-expired', true);
+}
+
+export function endMaxHold(state: TableState, session: number, handle: number, term: number): void {
+  const request = holdOf(state, session, handle);
+  if (isVoid(state, term, (request?.extra?.maxHoldMs ?? 0) > 0) || request === undefined) return;
+  endHold(state, request, 'max-hold', true);
+}
+
+export function endWait(state: TableState, session: number, handle: number, term: number): void {
+  const request = state.sessions.get(session)?.requests.get(handle);
+  if (isVoid(state, term, request?.isGranted === false) || request === undefined) return;
+  endWaiting(state, request, 'wait-timeout');
+}
+
+/** The time that a stealing request gave the holders is over. From now on it may take the lock away. */
+export function endAsking(state: TableState, session: number, handle: number, term: number): void {
+  const request = state.sessions.get(session)?.requests.get(handle);
+  const asks = request !== undefined && (request.flags & FLAG.asks) !== 0;
+  if (isVoid(state, term, asks) || request === undefined) return;
+  state.touchRequest(request);
+  request.flags = (request.flags & ~FLAG.asks) | FLAG.steal;
+  state.sink.deadlineEnded('steal', session, handle, request.name);
+  state.markDue(request.record);
+}
+
+/** `generation` contains the number of the grant and which of its reservations is over. */
+export function endReserve(state: TableState, generation: number, term: number): void {
+  const flag = generation % 4 === RESERVE.minHold ? FLAG.minHoldPending : FLAG.delayPending;
+  const request = state.reserved.get(Math.floor(generation / 4));
+  const stands = request !== undefined && (request.flags & flag) !== 0;
+  if (isVoid(state, term, stands) || request === undefined) return;
+  endPending(state, request, flag);
+}
+
+export function endCompletion(state: TableState, key: string, generation: number, term: number): void {
+  const completion = state.completions.get(key);
+  if (isVoid(state, term, completion?.generation === generation) || completion === undefined) return;
+  dropCompletion(state, completion);
+}
+
+/** Whether a deadline that was started with this `generation` still stands. */
+export function deadlineStands(
+  state: TableState,
+  kind: DeadlineKind,
+  session: number,
+  handle: number,
+  key: string,
+  generation: number,
+): boolean {
+  switch (kind) {
+    case 'wait':
+      return state.sessions.get(session)?.requests.get(handle)?.isGranted === false;
+    case 'steal':
+      return ((state.sessions.get(session)?.requests.get(handle)?.flags ?? 0) & FLAG.asks) !== 0;
+    case 'lease': {
+      const extra = holdOf(state, session, handle)?.extra;
+      return extra !== undefined && extra.leaseMs > 0 && extra.generation === generation;
+    }
+    case 'max-hold':
+      return (holdOf(state, session, handle)?.extra?.maxHoldMs ?? 0) > 0;
+    case 'reserve': {
+      const flag = generation % 4 === RESERVE.minHold ? FLAG.minHoldPending : FLAG.delayPending;
+      return ((state.reserved.get(Math.floor(generation / 4))?.flags ?? 0) & flag) !== 0;
+    }
+    default:
+      return state.completions.get(key)?.generation === generation;
+  }
+}
+
+export type DeadlineVisitor = (
+  kind: DeadlineKind,
+  session: number,
+  handle: number,
+  key: string,
+  lengthMs: number,
+  generation: number,
+) => void;
+
+/**
+ * Visits every deadline that stands, so that a new leader can arm it. Waits come with their full length, the others with what is left of them as far as the
+ * log knows. There may be a million, so each step visits one request, and entries may be applied between steps. Deadlines that begin meanwhile may be visited
+ * too.
+ */
+export function* standingDeadlines(state: TableState, visit: DeadlineVisitor): Generator<void, void, void> {
+  for (const session of state.sessions.values()) {
+    yield;
+    // Most sessions hold only plain locks, without deadlines. There may be a million locks, and a new leader has no time to look at each.
+    if (session.isDead || (session.waitingCount === 0 && session.requests.timedCount === 0)) continue;
+    for (const request of session.requests.values()) {
+      yield;
+      if ((request.flags & FLAG.asks) !== 0) visitAsking(state, request, visit);
+      if (request.isGranted) visitHold(state, request, visit);
+      else if (request.waitMs > 0) visit('wait', session.id, request.handle, request.name, request.waitMs, 0);
+    }
+  }
+  for (const orphan of state.orphans) yield visitHold(state, orphan, visit);
+  for (const request of state.reserved.values()) yield visitReservations(state, request, visit);
+  for (const completion of state.completions.values())
+    yield visit('once', 0, 0, completion.key, restOfCompletion(state, completion), completion.generation);
+}
+
+function visitAsking(state: TableState, request: LockRequest, visit: DeadlineVisitor): void {
+  const { session, handle, name, extra } = request;
+  const leftMs = restMs(state, extra?.stealAfterMs ?? 0, extra?.countedStep ?? 0);
+  visit('steal', session.id, handle, name, leftMs, 0);
+}
+
+function visitReservations(state: TableState, request: LockRequest, visit: DeadlineVisitor): void {
+  const { extra, flags, order, handle } = request;
+  if (extra === undefined) return;
+  const session = request.session.id;
+  const name = request.name;
+  if ((flags & FLAG.minHoldPending) !== 0) {
+    const leftMs = restMs(state, extra.minHoldMs, extra.grantedStep);
+    visit('reserve', session, handle, name, leftMs, reserveGeneration(order, RESERVE.minHold));
+  }
+  if ((flags & FLAG.delayPending) !== 0) {
+    const leftMs = restMs(state, extra.lockDelayMs, extra.countedStep);
+    visit('reserve', session, handle, name, leftMs, reserveGeneration(order, RESERVE.delay));
+  }
+}
+
+function visitHold(state: TableState, request: LockRequest, visit: DeadlineVisitor): void {
+  const extra = request.extra;
+  if (extra === undefined || extra.root !== undefined) return;
+  const session = request.session.id;
+  const name = request.name;
+  if (extra.leaseMs > 0) {
+    const leftMs = restOfLeaseMs(state, extra.leaseMs, extra.countedStep);
+    visit('lease', session, request.handle, name, leftMs, extra.generation);
+  }
+  if (extra.maxHoldMs > 0) {
+    const leftMs = restOfLeaseMs(state, extra.maxHoldMs, extra.grantedStep);
+    visit('max-hold', session, request.handle, name, leftMs, 0);
+  }
+}

@@ -1,0 +1,617 @@
+import { type EndReason, type ErrorCode, type ErrorDetail, type GrantDetail, withGrace } from '@lockd/client/protocol';
+import { MODE } from '../commands/command.ts';
+import { endedAnswer } from '../state/answers.ts';
+import { completionKey } from '../state/completions.ts';
+import { requestBytes, reservationBytes } from '../state/footprint.ts';
+import { isOpenFor } from '../state/latches.ts';
+import { LimitTally } from '../state/limit-tally.ts';
+import {
+  exceedsLimit,
+  FLAG,
+  type LockRequest,
+  limitOf,
+  partsOf,
+  RequestExtra,
+  slotsOf,
+} from '../state/lock-request.ts';
+import type { NameRecord } from '../state/name-record.ts';
+import type { Session } from '../state/session.ts';
+import { Slots } from '../state/slots.ts';
+import type { TableState } from '../state/state.ts';
+import { restMs } from '../state/steps.ts';
+import { shareIfEnough } from './hold-modes.ts';
+import { overtakers, overtakingOf } from './overtaking.ts';
+
+/** Why a name stays reserved after its release: `minHold` has not passed, or a lock-delay runs. The lowest two bits of a reservation's generation. */
+export const RESERVE = { minHold: 0, delay: 1 } as const;
+
+/** Most stealing requests of one name that are examined. */
+const MAX_THIEVES = 1000;
+
+export function reserveGeneration(grant: number, what: number): number {
+  return grant * 4 + what;
+}
+
+/** Whether `waiter` can have what it wants now. The caller has checked that it is its turn in this queue. */
+function canGrant(state: TableState, waiter: LockRequest): boolean {
+  const { extra, mode } = waiter;
+  if (mode === MODE.latch) return isOpenFor(state, waiter);
+  if (extra?.parts === undefined) return waiter.record.hasRoomFor(mode, limitOf(waiter), extra?.count);
+  const { parts } = extra;
+  // An acquire-all gets its names all at once. It must have its turn on each of them, so that it overtakes nobody there.
+  const mayOvertake = extra.holding.length > 0;
+  // Each of its names may be due in one entry. Beginning with the part that blocked it last keeps that linear.
+  for (let step = 0; step < parts.length; step++) {
+    const position = (extra.blockedPart + step) % parts.length;
+    const part = parts[position] as LockRequest;
+    const first = state.firstListening(part.record) ?? part;
+    if (part.record.holder === undefined && (first === part || (mayOvertake && first.extra?.parts !== undefined)))
+      continue;
+    extra.blockedPart = position;
+    return false;
+  }
+  if (!mayOvertake) return true;
+  const overtaking = overtakingOf(state, waiter);
+  return parts.every((part) => overtaking.hasTurn(part));
+}
+
+/** Grants what can be granted on every name that is due, in the order in which the names became due. */
+export function settleDue(state: TableState): void {
+  const due = state.due;
+  // `pump` can make further names due.
+  for (let position = 0; position < due.length; position++) {
+    const record = due[position] as NameRecord;
+    record.isDue = false;
+    pump(state, record);
+  }
+  due.length = 0;
+}
+
+/** Grants what can be granted on this name now, from the head of its queue. What exceeds the entry's budget is left to a later entry. */
+export function pump(state: TableState, record: NameRecord): void {
+  for (;;) {
+    let waiter = state.firstListening(record);
+    if (waiter === undefined) break;
+    if (waiter.order < 0 && state.level >= 3) waiter = nextThief(waiter);
+    const isRefused = exceedsLimit(waiter);
+    // From level 3 on `serve` refuses it, within the entry's budget.
+    if (isRefused && state.level < 3) {
+      refuseWaiting(state, waiter);
+      continue;
+    }
+    const victim = (waiter.flags & FLAG.steal) === 0 ? undefined : victimOf(waiter);
+    if (victim === undefined && !isRefused && !canGrant(state, waiter)) {
+      waiter = overtaker(state, waiter);
+      if (waiter === undefined) break;
+    }
+    // The holder got its grant in this entry. A request that steals now would get the same token, so it steals in the next entry.
+    if (victim?.token === state.index) state.budget = 0;
+    if (state.budget <= 0) {
+      if (!record.isDue) {
+        record.isDue = true;
+        state.work.push({ type: 'pump', record });
+      }
+      return;
+    }
+    if (victim !== undefined) {
+      takeAway(state, victim);
+      continue;
+    }
+    state.budget -= partsOf(waiter).length;
+    serve(state, waiter);
+  }
+  dropIfEmpty(state, record);
+}
+
+/** Gives a waiter what it waits for. The caller has checked that it can have that now. */
+export function serve(state: TableState, part: LockRequest): void {
+  // Only the main part of an acquire-all is known by its flags and among the `entangled`.
+  const waiter = part.main;
+  if (isDone(state, waiter) || waiter.mode === MODE.latch) {
+    endWaiting(state, waiter, 'done');
+  } else if (state.level >= 3 && exceedsLimit(waiter)) {
+    refuseWaiting(state, waiter);
+  } else {
+    leaveQueue(state, waiter);
+    grant(state, waiter);
+  }
+}
+
+/** Whether the waiter has a key of `once` whose work is recorded as done. */
+export function isDone(state: TableState, waiter: LockRequest): boolean {
+  const onceKey = waiter.extra?.onceKey ?? '';
+  return onceKey !== '' && state.completions.has(completionKey(waiter.name, onceKey));
+}
+
+/**
+ * Answers the waiters for a completion, wherever they are in the queue. Returns false if the entry's budget did not suffice. A waiter whose connection is closed
+ * is answered when its session returns.
+ */
+export function answerCompleted(state: TableState, key: string): boolean {
+  if (!state.completions.has(key)) return true;
+  for (const waiter of state.onceWaiters.get(key) ?? []) {
+    if (!waiter.session.isListening) continue;
+    if (state.budget <= 0) return false;
+    state.budget--;
+    endWaiting(state, waiter, 'done');
+  }
+  return true;
+}
+
+/** The first request behind `waiter` that need not wait for it and can be granted now. */
+function overtaker(state: TableState, waiter: LockRequest): LockRequest | undefined {
+  for (const next of overtakers(state, waiter)) if (canGrant(state, next)) return next;
+  return undefined;
+}
+
+/**
+ * Stealing requests are at the front of the queue, the newest first. One whose notice has ended goes before those that still give notice. Returns the one to
+ * serve among `first` and those behind it.
+ */
+function nextThief(first: LockRequest): LockRequest {
+  let found: LockRequest | undefined;
+  let thief: LockRequest | undefined = first;
+  for (let count = 0; thief !== undefined && thief.order < 0 && count < MAX_THIEVES; thief = thief.next, count++) {
+    if ((thief.flags & FLAG.steal) === 0 || !thief.session.isListening) continue;
+    if (victimOf(thief) !== undefined) return thief;
+    found ??= thief;
+  }
+  return found ?? first;
+}
+
+/** The holder from which a stealing request takes the name now. */
+function victimOf(thief: LockRequest): LockRequest | undefined {
+  const { holder } = thief.record;
+  return holder !== undefined && mayTake(thief, holder) ? holder : undefined;
+}
+
+/** With `stealAfterMs` a request takes only grants that are older than itself, and those that such a grant has let past the queue. */
+export function mayTake(thief: LockRequest, holder: LockRequest): boolean {
+  const takesUpTo = thief.extra?.takesUpTo ?? 0;
+  return takesUpTo === 0 || holder.order <= takesUpTo || (holder.flags & FLAG.bypassed) !== 0;
+}
+
+/** Cost of ending a request, out of the entry's budget: one for each of its names, and one for each re-entry that shares its hold. */
+export function costOfEnding(request: LockRequest): number {
+  const { hold } = request;
+  return partsOf(hold).length + (hold.extra?.children.length ?? 0);
+}
+
+/** Ends a holder or a reservation because another request steals the name. */
+function takeAway(state: TableState, holder: LockRequest): void {
+  state.budget -= costOfEnding(holder.main);
+  if (!holder.isGhost) {
+    endHold(state, holder.main, 'stolen', true, holder.name);
+    return;
+  }
+  endReservation(state, holder);
+}
+
+/** Ends the reservations that a released grant has left on one name, before their time. */
+export function endReservation(state: TableState, ghost: LockRequest): void {
+  for (const flag of [FLAG.minHoldPending, FLAG.delayPending]) {
+    if ((ghost.flags & flag) !== 0) endPending(state, ghost, flag);
+  }
+}
+
+export function dropIfEmpty(state: TableState, record: NameRecord): void {
+  // A name with work left is dropped once that work is done. A snapshot made before then must contain both or neither.
+  if (!record.isEmpty || record.isDue || state.recordOf(record.name) !== record) return;
+  const crowd = record.crowd;
+  if (crowd !== undefined && crowd.limit > 0) state.touchLimit(record, crowd);
+  state.names.delete(record.name);
+}
+
+/** Grants the request. The caller has checked that it can be granted, and has removed it from its queues. */
+export function grant(state: TableState, request: LockRequest): void {
+  const extra = request.extra;
+  state.heldCount++;
+  if (extra === undefined) {
+    hold(state, request);
+    state.sink.granted(request.session.id, request.handle, request.token, null);
+    return;
+  }
+  for (const part of partsOf(request)) hold(state, part);
+  const session = request.session.id;
+  const { handle, name } = request;
+  if (extra.leaseMs > 0 || extra.maxHoldMs > 0) extra.after = request.session.highestSeq;
+  if (extra.leaseMs > 0 || extra.maxHoldMs > 0 || extra.minHoldMs > 0) {
+    extra.grantedStep = state.steps;
+    extra.countedStep = state.steps;
+  }
+  if (extra.leaseMs > 0) {
+    state.sink.deadlineStarted('lease', session, handle, name, extra.leaseMs, extra.generation);
+  }
+  if (extra.maxHoldMs > 0) state.sink.deadlineStarted('max-hold', session, handle, name, extra.maxHoldMs, 0);
+  if (extra.minHoldMs > 0) {
+    for (const part of partsOf(request)) {
+      part.flags |= FLAG.minHoldPending;
+      state.reserved.set(part.order, part);
+      const generation = reserveGeneration(part.order, RESERVE.minHold);
+      state.sink.deadlineStarted('reserve', session, handle, part.name, extra.minHoldMs, generation);
+    }
+  }
+  state.sink.granted(session, handle, request.token, grantDetail(request));
+}
+
+function hold(state: TableState, part: LockRequest): void {
+  part.flags |= FLAG.granted;
+  part.order = ++state.grantCount;
+  part.token = state.index;
+  if (part.isAlone) return;
+  const { record, mode } = part;
+  if (mode === MODE.shared) {
+    const crowd = record.crowdOf(0);
+    // Shared grants that overlap are one phase. They all have the token of the entry that opened it.
+    if (crowd.sharedCount++ === 0 || !isReallyShared(state, record)) crowd.phaseToken = state.index;
+    part.token = crowd.phaseToken;
+    if (state.level >= 2 && part.extra !== undefined) part.extra.grantedAt = state.index;
+  } else if (mode === MODE.permit) {
+    const crowd = record.crowdOf(0);
+    crowd.slots ??= new Slots();
+    crowd.limits ??= new LimitTally();
+    const extra = part.extra as RequestExtra;
+    crowd.limits.add(limitOf(part), extra.count);
+    extra.slot = crowd.slots.takeLowest(1)[0] as number;
+    if (extra.count > 1) extra.moreSlots = crowd.slots.takeLowest(extra.count - 1);
+  }
+  record.addHolder(part);
+}
+
+/** Whether a live session shares the name, which has shared grants. Grants of ended sessions that are not cleared away yet do not count. */
+function isReallyShared(state: TableState, record: NameRecord): boolean {
+  // Such grants exist only while work is left. Otherwise skip the loop: a name may have very many reservations.
+  if (state.work.length === 0) return true;
+  // Search from the end: after the first grant of an entry, the last holder is a live one.
+  for (let holder = record.crowd?.tail; holder !== undefined; holder = holder.prev) {
+    if (!holder.isGhost && !holder.session.isDead) return true;
+  }
+  return false;
+}
+
+/** Whether a waiting request has asked this holder to let go, and will take the name from it. */
+function isWanted(holder: LockRequest): boolean {
+  if (holder.isAlone) return false;
+  return partsOf(holder).some((part) => {
+    const first = part.record.queue?.head;
+    return first !== undefined && (first.flags & FLAG.asks) !== 0 && mayTake(first, part);
+  });
+}
+
+export function grantDetail(request: LockRequest): GrantDetail | null {
+  const detail = grantFacts(request);
+  return isWanted(request.hold.main) ? { ...detail, wanted: true } : detail;
+}
+
+function grantFacts(request: LockRequest): GrantDetail | null {
+  const holder = request.hold;
+  const extra = holder.extra;
+  if (extra === undefined) return null;
+  const isReentry = holder !== request;
+  const hasDeadline = extra.leaseMs > 0 || extra.maxHoldMs > 0;
+  const isUnconfirmed = (request.flags & FLAG.unconfirmed) !== 0;
+  if (extra.slot === 0 && !hasDeadline && !isReentry && !isUnconfirmed) return null;
+  return {
+    ...(extra.slot > 0 ? { slot: extra.slot } : {}),
+    ...(extra.count > 1 ? { slots: slotsOf(holder) } : {}),
+    ...(extra.leaseMs > 0 ? { leaseMs: extra.leaseMs } : {}),
+    ...(hasDeadline ? { after: extra.after } : {}),
+    ...(isReentry ? { shares: holder.handle, holdCount: holdCount(holder) } : {}),
+    ...(isUnconfirmed ? { unconfirmed: true } : {}),
+  };
+}
+
+/** Number of handles that share a hold. */
+export function holdCount(holder: LockRequest): number {
+  return ((holder.flags & FLAG.orphan) === 0 ? 1 : 0) + (holder.extra?.children.length ?? 0);
+}
+
+/** Takes a waiter out of its queues and ends its wait deadline. It stays in its session's `requests`. */
+export function leaveQueue(state: TableState, request: LockRequest): void {
+  state.touchRequest(request);
+  for (const part of partsOf(request)) part.record.removeWaiter(part);
+  request.session.waitingCount--;
+  state.waitingCount--;
+  unindexWaiter(state, request);
+  if (request.waitMs > 0) state.sink.deadlineEnded('wait', request.session.id, request.handle, request.name);
+  if ((request.flags & FLAG.asks) !== 0) {
+    request.flags &= ~FLAG.asks;
+    state.sink.deadlineEnded('steal', request.session.id, request.handle, request.name);
+  }
+}
+
+/**
+ * Ends a waiting request. With the reason `cancelled` the sink is not told: the operation that cancelled it is answered instead.
+ * `done` means that the work of its `onceKey` is recorded as done, or that its latch has opened.
+ */
+export function endWaiting(state: TableState, request: LockRequest, reason: EndReason | 'done'): void {
+  const { session, handle } = request;
+  leaveQueue(state, request);
+  state.touchSession(session);
+  session.requests.delete(request);
+  if (reason === 'done') {
+    state.done(session, handle, { done: true });
+  } else {
+    session.answers.set(handle, endedAnswer(reason));
+    if (reason !== 'cancelled') state.sink.ended(session.id, handle, reason);
+  }
+  // The requests behind it may now be first.
+  for (const part of partsOf(request)) state.markDue(part.record);
+}
+
+/** Call this when a request begins to wait, in the order of arrival. */
+export function indexWaiter(state: TableState, request: LockRequest): void {
+  const { extra, name } = request;
+  if (extra === undefined) return;
+  if (extra.holding.length > 0) state.entangled.add(request);
+  if (extra.onceKey !== '') addTo(state.onceWaiters, completionKey(name, extra.onceKey), request);
+}
+
+function unindexWaiter(state: TableState, request: LockRequest): void {
+  const { extra, name } = request;
+  if (extra === undefined) return;
+  state.entangled.delete(request);
+  if (extra.onceKey !== '') deleteFrom(state.onceWaiters, completionKey(name, extra.onceKey), request);
+}
+
+function addTo<Key>(groups: Map<Key, Set<LockRequest>>, key: Key, request: LockRequest): void {
+  const group = groups.get(key);
+  if (group === undefined) groups.set(key, new Set([request]));
+  else group.add(request);
+}
+
+function deleteFrom<Key>(groups: Map<Key, Set<LockRequest>>, key: Key, request: LockRequest): void {
+  const group = groups.get(key);
+  if (group?.delete(request) === true && group.size === 0) groups.delete(key);
+}
+
+/** Refuses a waiting request whose turn would never come. */
+export function endWaitingRefused(
+  state: TableState,
+  request: LockRequest,
+  code: ErrorCode,
+  message: string,
+  detail: ErrorDetail | null,
+): void {
+  const { session, handle } = request;
+  leaveQueue(state, request);
+  state.touchSession(session);
+  session.requests.delete(request);
+  state.refuse(session, handle, code, message, detail);
+  for (const part of partsOf(request)) state.markDue(part.record);
+}
+
+/** Refuses a waiting request because the semaphore's limit is now lower than the number of permits it asks for. */
+function refuseWaiting(state: TableState, request: LockRequest): void {
+  const { name } = request;
+  const message = `${JSON.stringify(name)} has ${limitOf(request)} permits now, fewer than the ${request.extra?.count} asked for`;
+  endWaitingRefused(state, request, 'LOCKD_LIMIT', message, null);
+}
+
+/** Releases one handle for its owner. The hold ends when the last handle that shares it is released. */
+export function releaseGrant(state: TableState, request: LockRequest): void {
+  const extra = request.extra;
+  if (extra === undefined || (extra.root === undefined && extra.children.length === 0)) {
+    endHold(state, request, undefined, false);
+    return;
+  }
+  const { session, handle } = request;
+  state.touchSession(session);
+  state.touchRequest(request);
+  session.requests.delete(request);
+  session.answers.set(handle, endedAnswer('cancelled'));
+  state.heldCount--;
+  const root = extra.root;
+  if (root === undefined) {
+    // Re-entries share this hold, so its owner knows of the grant. A cancel must not make it unconfirmed.
+    request.flags = (request.flags | FLAG.orphan) & ~FLAG.unconfirmed;
+    addOrphan(state, request);
+    shareIfEnough(state, request);
+    return;
+  }
+  state.touchRequest(root);
+  const siblings = (root.extra as RequestExtra).children;
+  siblings.splice(siblings.indexOf(request), 1);
+  if (siblings.length === 0 && (root.flags & FLAG.orphan) !== 0) endHold(state, root, undefined, false);
+  else shareIfEnough(state, root);
+}
+
+/** Registers a hold whose own handle is released while re-entries still share it. */
+export function addOrphan(state: TableState, request: LockRequest): void {
+  state.orphans.add(request);
+  state.footprint.bytes += requestBytes(request);
+  request.session.orphans ??= new Map();
+  request.session.orphans.set(request.handle, request);
+}
+
+/**
+ * Ends a hold for every handle that shares it. `reason` is undefined if its owner released it.
+ * `isUnclean` means that the owner may still act as if it held the lock, so a lock-delay begins. The name `stolen` gets none: whoever steals it wants it now. A
+ * grant that its owner never confirmed leaves no reservation.
+ *
+ * From level 2 on, an owner that loses one of several names gets time to hear of it. The other names stay reserved until its client has let go, or for the TTL
+ * of its session and a grace. From level 3 on each name waits for every handle that holds it, re-entries included.
+ */
+export function endHold(
+  state: TableState,
+  request: LockRequest,
+  reason: EndReason | undefined,
+  isUnclean: boolean,
+  stolen?: string,
+): void {
+  const { session, handle } = request;
+  state.touchSession(session);
+  state.touchRequest(request);
+  if ((request.flags & FLAG.orphan) === 0) {
+    state.heldCount--;
+    session.requests.delete(request);
+    session.answers.set(handle, endedAnswer(reason ?? 'cancelled'));
+    if (reason !== undefined) state.sink.ended(session.id, handle, reason);
+  } else {
+    state.orphans.delete(request);
+    state.footprint.bytes -= requestBytes(request);
+    session.orphans?.delete(handle);
+  }
+  const extra = request.extra;
+  if (extra === undefined) {
+    letGo(state, request);
+    return;
+  }
+  for (const child of extra.children) {
+    state.touchRequest(child);
+    state.heldCount--;
+    session.requests.delete(child);
+    session.answers.set(child.handle, endedAnswer(reason ?? 'cancelled'));
+    if (reason !== undefined) state.sink.ended(session.id, child.handle, reason);
+  }
+  const mayBelieve = stolen !== undefined && state.level >= 2 && !session.isDead;
+  const believers = mayBelieve && state.level >= 3 ? handlesByName(request) : undefined;
+  extra.children = [];
+  if (extra.leaseMs > 0) state.sink.deadlineEnded('lease', session.id, handle, request.name);
+  if (extra.maxHoldMs > 0) state.sink.deadlineEnded('max-hold', session.id, handle, request.name);
+  const isUnconfirmed = (request.flags & FLAG.unconfirmed) !== 0;
+  const ownDelayMs = Math.max(isUnclean ? extra.lockDelayMs : 0, restMs(state, extra.innerMinHoldMs, extra.innerStep));
+  for (const part of partsOf(request)) {
+    const handles = believers?.get(part.name);
+    const isBelieved = mayBelieve && handles?.length !== 0;
+    const delayMs = Math.max(ownDelayMs, isBelieved ? withGrace(session.ttlMs) : 0);
+    const isFreed = isUnconfirmed || part.name === stolen;
+    if (delayMs > 0 && !isFreed) part.flags |= FLAG.delayPending;
+    if (!isFreed && (part.flags & (FLAG.minHoldPending | FLAG.delayPending)) !== 0) {
+      const believer = isBelieved && extra.lockDelayMs + extra.innerMinHoldMs === 0 ? session.id : 0;
+      becomeGhost(state, part, delayMs, believer, believer === 0 ? undefined : handles);
+    } else {
+      if ((part.flags & FLAG.minHoldPending) !== 0) {
+        state.reserved.delete(part.order);
+        state.sink.deadlineEnded('reserve', session.id, handle, part.name);
+      }
+      letGo(state, part);
+    }
+  }
+}
+
+/** For each name of a hold, the handles by which its client holds that name. */
+function handlesByName(hold: LockRequest): ReadonlyMap<string, readonly number[]> {
+  const own = (hold.flags & FLAG.orphan) === 0 ? [hold.handle] : [];
+  const handles = new Map(partsOf(hold).map(({ name }) => [name, [...own]]));
+  for (const child of hold.extra?.children ?? []) handles.get(child.name)?.push(child.handle);
+  return handles;
+}
+
+/** Ends a grant but keeps its name reserved. `part` stays among the name's holders as a reservation. */
+function becomeGhost(
+  state: TableState,
+  part: LockRequest,
+  delayMs: number,
+  believer: number,
+  handles: readonly number[] | undefined,
+): void {
+  const crowd = part.record.crowd;
+  if (part.mode === MODE.shared && crowd !== undefined) crowd.sharedCount--;
+  if (crowd !== undefined) crowd.reservationCount++;
+  const remains = new RequestExtra();
+  remains.slot = part.extra?.slot ?? 0;
+  remains.count = part.extra?.count ?? 1;
+  remains.moreSlots = part.extra?.moreSlots ?? [];
+  remains.limit = part.extra?.limit ?? 0;
+  remains.askedAt = part.extra?.askedAt ?? 0;
+  remains.minHoldMs = part.extra?.minHoldMs ?? 0;
+  remains.lockDelayMs = delayMs;
+  remains.grantedStep = part.extra?.grantedStep ?? 0;
+  remains.countedStep = state.steps;
+  remains.believer = believer;
+  // Keep who forced a release, and why. Other metadata would only cost memory.
+  const metadata = part.extra?.metadata ?? [];
+  if (state.level >= 3 && metadata.some((text, at) => at % 2 === 0 && text === 'by')) remains.metadata = metadata;
+  if (handles !== undefined) remains.holding = handles;
+  part.disown();
+  part.extra = remains;
+  part.flags = (part.flags & (FLAG.mode | FLAG.granted | FLAG.minHoldPending | FLAG.delayPending)) | FLAG.ghost;
+  state.reserved.set(part.order, part);
+  state.footprint.bytes += reservationBytes(part);
+  if (believer > 0) addBelieved(state, part);
+  if (delayMs > 0) {
+    const generation = reserveGeneration(part.order, RESERVE.delay);
+    state.sink.deadlineStarted('reserve', 0, part.handle, part.name, delayMs, generation);
+  }
+}
+
+/** Registers a reservation that ends as soon as the client of its former holder has let go of the grant. */
+export function addBelieved(state: TableState, part: LockRequest): void {
+  const session = state.sessions.get(part.extra?.believer ?? 0);
+  if (session === undefined) return;
+  session.believed ??= new Map();
+  for (const handle of believedHandles(part)) addTo(session.believed, handle, part);
+}
+
+/** Level 2 lists no handles, and waits only for that of the hold itself. */
+function believedHandles({ extra, handle }: LockRequest): readonly number[] {
+  return extra === undefined || extra.holding.length === 0 ? [handle] : extra.holding;
+}
+
+/** The client no longer relies on the grant of `handle`. Ends the reservations that waited only for this. */
+export function hasLetGo(state: TableState, session: Session, handle: number): void {
+  const reservations = session.believed?.get(handle);
+  if (reservations === undefined) return;
+  session.believed?.delete(handle);
+  for (const reservation of reservations) {
+    const others = believedHandles(reservation).filter((other) => other !== handle);
+    if (others.length === 0) {
+      endPending(state, reservation, FLAG.delayPending);
+    } else {
+      state.touchRequest(reservation);
+      (reservation.extra as RequestExtra).holding = others;
+    }
+  }
+}
+
+/** Ends one reservation of `request`, which is a grant or what is left of one. `flag` says which: `minHoldPending` or `delayPending`. */
+export function endPending(state: TableState, request: LockRequest, flag: number): void {
+  state.touchRequest(request);
+  request.flags &= ~flag;
+  state.sink.deadlineEnded('reserve', 0, request.handle, request.name);
+  if (flag === FLAG.delayPending) forgetBelieved(state, request);
+  if ((request.flags & (FLAG.minHoldPending | FLAG.delayPending)) !== 0) return;
+  if (request.isGhost) dropGhost(state, request);
+  else state.reserved.delete(request.order);
+}
+
+function forgetBelieved(state: TableState, request: LockRequest): void {
+  const { extra } = request;
+  if (extra === undefined || extra.believer === 0) return;
+  const believed = state.sessions.get(extra.believer)?.believed;
+  if (believed !== undefined) for (const handle of believedHandles(request)) deleteFrom(believed, handle, request);
+  extra.believer = 0;
+  extra.holding = [];
+}
+
+/** Frees the name after the last reservation of `part` has ended. The caller has touched `part` and cleared its flags. */
+function dropGhost(state: TableState, part: LockRequest): void {
+  state.reserved.delete(part.order);
+  state.footprint.bytes -= reservationBytes(part);
+  if (part.mode === MODE.permit) freePermit(part);
+  part.record.removeHolder(part);
+  state.markDue(part.record);
+}
+
+function freePermit(part: LockRequest): void {
+  const { crowd } = part.record;
+  const { slot = 0, moreSlots = [] } = part.extra ?? {};
+  crowd?.slots?.free([slot]);
+  crowd?.slots?.free(moreSlots);
+  crowd?.limits?.remove(limitOf(part), part.extra?.count ?? 1);
+}
+
+/** Removes `part` from the holders of its name, so that the next waiter can have it. */
+function letGo(state: TableState, part: LockRequest): void {
+  if (part.isAlone) {
+    state.names.delete(part.name);
+    return;
+  }
+  const record = part.record;
+  if (part.mode === MODE.permit) freePermit(part);
+  else if (part.mode === MODE.shared && record.crowd !== undefined) record.crowd.sharedCount--;
+  record.removeHolder(part);
+  if (record.queue !== undefined) state.markDue(record);
+  else if (record.holder === undefined) dropIfEmpty(state, record);
+}

@@ -1,0 +1,34 @@
+import { MODE } from '../commands/command.ts';
+import { FLAG, type LockRequest, partsOf } from '../state/lock-request.ts';
+import type { TableState } from '../state/state.ts';
+
+/** Makes an exclusive hold shared. It keeps its token, which all shared grants that join it get too. Shared requests at the head of the queue join. */
+export function makeShared(state: TableState, holder: LockRequest): void {
+  state.touchRequest(holder);
+  for (const part of partsOf(holder)) {
+    const crowd = part.record.crowdOf(0);
+    crowd.sharedCount = 1;
+    crowd.phaseToken = part.token;
+    setMode(state, part, MODE.shared);
+    state.markDue(part.record);
+  }
+}
+
+/** Sets the mode of a hold and of all its re-entries. */
+export function setMode(state: TableState, part: LockRequest, mode: number): void {
+  part.flags = (part.flags & ~FLAG.mode) | mode;
+  for (const child of part.extra?.children ?? []) {
+    state.touchRequest(child);
+    child.flags = (child.flags & ~FLAG.mode) | mode;
+  }
+}
+
+/**
+ * From level 2 on a re-entry keeps the mode that it asked for. So an exclusive hold becomes shared once its own handle is released and all re-entries that are
+ * left are shared.
+ */
+export function shareIfEnough(state: TableState, holder: LockRequest): void {
+  const isReleased = (holder.flags & FLAG.orphan) !== 0;
+  if (state.level < 2 || !isReleased || holder.mode !== MODE.exclusive) return;
+  if (holder.extra?.children.every((child) => child.mode === MODE.shared) === true) makeShared(state, holder);
+}

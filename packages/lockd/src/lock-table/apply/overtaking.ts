@@ -1,0 +1,102 @@
+/**
+ * A request does not wait behind one that waits for a lock of the same caller. For example, everybody locks `a` and then `b`, but one request asks for both at
+ * once. It is first in the queue of `b` while it waits for `a`. The holder of `a` may overtake it there, and all who wait behind it.
+ *
+ * From cluster level 3 on, an entry spends at most `TableState.overtakingBudget` steps on this. A request that is not examined keeps its place, and the
+ * deadlock search grants it out of turn if that is necessary.
+ */
+
+import { MODE } from '../commands/modes.ts';
+import { type LockRequest, partsOf } from '../state/lock-request.ts';
+import type { Session } from '../state/session.ts';
+import type { TableState } from '../state/state.ts';
+
+/** Most waiters behind the first that are examined. */
+const MAX_OVERTAKERS = 1000;
+
+/** Decides which waiters one caller may overtake. It caches its answers, so use it only while the table does not change. */
+export class Overtaking {
+  readonly #state: TableState;
+  readonly #session: Session;
+  readonly #holding: readonly number[];
+  #holds: CallerHolds | undefined;
+  #answers: Map<LockRequest, boolean> | undefined;
+
+  /** `holding` has the handles of the caller's locks. */
+  constructor(state: TableState, session: Session, holding: readonly number[]) {
+    this.#state = state;
+    this.#session = session;
+    this.#holding = holding;
+  }
+
+  /** Whether `first`, the first waiter of a queue, asks for several names, and the caller holds one of them. */
+  mayOvertake(first: LockRequest): boolean {
+    const state = this.#state;
+    const parts = first.extra?.parts;
+    if (state.level < 2 || parts === undefined || this.#holding.length === 0) return false;
+    this.#answers ??= new Map();
+    let answer = this.#answers.get(first.main);
+    if (answer === undefined) {
+      this.#holds ??= this.#collectHolds();
+      const { exclusive, otherNames } = this.#holds;
+      answer =
+        spend(state, parts.length) &&
+        parts.some(({ name, record: { holder } }) => otherNames.has(name) || exclusive.has(holder?.main));
+      this.#answers.set(first.main, answer);
+    }
+    return answer;
+  }
+
+  /** Whether `part`, a waiter of this caller, need not wait for another waiter on its name. */
+  hasTurn(part: LockRequest): boolean {
+    const first = this.#state.firstListening(part.record);
+    return first === undefined || first === part || this.mayOvertake(first);
+  }
+
+  #collectHolds(): CallerHolds {
+    const holds: CallerHolds = { exclusive: new Set(), otherNames: new Set() };
+    if (!spend(this.#state, this.#holding.length)) return holds;
+    const others = new Set<LockRequest>();
+    for (const handle of this.#holding) {
+      const held = this.#session.requests.get(handle);
+      if (held?.isGranted !== true) continue;
+      const hold = held.hold.main;
+      (hold.mode === MODE.exclusive ? holds.exclusive : others).add(hold);
+    }
+    for (const hold of others) {
+      const parts = partsOf(hold);
+      if (!spend(this.#state, parts.length)) break;
+      for (const { name } of parts) holds.otherNames.add(name);
+    }
+    return holds;
+  }
+}
+
+/** An exclusive hold is the only holder of its names, so its up to 1,000 names need not be listed. */
+interface CallerHolds {
+  readonly exclusive: Set<LockRequest | undefined>;
+  readonly otherNames: Set<string>;
+}
+
+export function overtakingOf(state: TableState, waiter: LockRequest): Overtaking {
+  return new Overtaking(state, waiter.session, waiter.extra?.holding ?? []);
+}
+
+/** Takes `steps` from the entry's budget. Returns false if the budget is used up. Level 2 has no budget. */
+function spend(state: TableState, steps: number): boolean {
+  if (state.level < 3) return true;
+  state.overtakingBudget -= steps;
+  return state.overtakingBudget >= 0;
+}
+
+/** The requests behind `first` that need not wait for it. Used when `first` cannot be granted yet. */
+export function* overtakers(state: TableState, first: LockRequest): Generator<LockRequest, void, void> {
+  // Nobody can join an exclusive holder.
+  if (state.level < 2 || first.extra?.parts === undefined || first.record.holder?.mode === MODE.exclusive) return;
+  let count = 0;
+  for (let next = first.next; next !== undefined && count < MAX_OVERTAKERS; next = next.next, count++) {
+    if (!spend(state, 1)) return;
+    if (!next.session.isListening || (next.extra?.holding.length ?? 0) === 0) continue;
+    if (overtakingOf(state, next).mayOvertake(first) && spend(state, partsOf(next).length)) yield next;
+  }
+}

@@ -1,0 +1,88 @@
+import { type LockRequest, partsOf } from '../state/lock-request.ts';
+import type { TableState, WorkItem } from '../state/state.ts';
+import { answerCompleted, costOfEnding, endHold, endWaiting, isDone, pump, settleDue } from './grants.ts';
+
+const anyRequest = (): boolean => true;
+const waits = (request: LockRequest): boolean => !request.isGranted;
+
+/** Continues the work that did not fit into earlier entries, in order, until this entry's budget is used up. */
+export function continueWork(state: TableState): void {
+  for (;;) {
+    const item = state.work.first;
+    if (item === undefined || state.budget <= 0) return;
+    if (!step(state, item)) return;
+    state.work.shift();
+    if (item.type === 'revisit') state.returning.delete(item.session);
+    settleDue(state);
+  }
+}
+
+/** Returns true when the item is finished, and false if the budget is used up. */
+function step(state: TableState, item: WorkItem): boolean {
+  switch (item.type) {
+    case 'clear': {
+      const { session } = item;
+      for (const request of session.next(0, state.budget, anyRequest)) {
+        if (state.budget <= 0) return false;
+        // The request may have ended together with another one: a re-entry ends with its hold.
+        if (session.requests.get(request.handle) !== request) continue;
+        state.budget -= costOfEnding(request);
+        if (request.isGranted) endHold(state, request.hold, 'session-ended', !item.isClean);
+        else endWaiting(state, request, 'session-ended');
+        settleDue(state);
+      }
+      if (session.requests.size > 0) return false;
+      state.touchSession(session);
+      state.deleteSession(session);
+      return true;
+    }
+    case 'revisit': {
+      const { session } = item;
+      // If the session died meanwhile, a work item of its own clears it.
+      if (session.isDead) return true;
+      const found = session.next(item.after, state.budget, waits);
+      const visited = withinBudget(state, found);
+      // Do this for all of them before any is granted, because some may be over when it is their turn.
+      if (session.isListening)
+        for (const request of visited) for (const part of partsOf(request)) part.record.listensAgain(part);
+      // No waiter is left after these. Their queues need not be searched from the front any more, past all waiters that are still away.
+      if (found.length < state.budget && visited.length === found.length) state.returning.delete(session);
+      for (const request of visited) {
+        if (state.budget <= 0) return false;
+        if (request.handle > item.upTo) return true;
+        item.after = request.handle;
+        state.budget -= costOfVisiting(state, request);
+        if (request.isGranted) continue;
+        const isWaiting = session.requests.get(request.handle) === request;
+        if (state.level >= 3 && isWaiting && session.isListening && isDone(state, request))
+          endWaiting(state, request, 'done');
+        for (const part of partsOf(request)) state.markDue(part.record);
+        settleDue(state);
+      }
+      return state.budget > 0;
+    }
+    case 'answer': {
+      const isFinished = answerCompleted(state, item.key);
+      settleDue(state);
+      return isFinished;
+    }
+    default:
+      // If the name still has more to grant, it queues again behind the others.
+      item.record.isDue = false;
+      pump(state, item.record);
+      return true;
+  }
+}
+
+/** Below level 3 an acquire-all counts once, although each of its names is visited. */
+function costOfVisiting(state: TableState, request: LockRequest): number {
+  return state.level < 3 ? 1 : partsOf(request).length;
+}
+
+/** Returns the first requests, up to the one that uses up the entry's budget. */
+function withinBudget(state: TableState, requests: readonly LockRequest[]): readonly LockRequest[] {
+  let count = 0;
+  for (let left = state.budget; left > 0 && count < requests.length; count++)
+    left -= costOfVisiting(state, requests[count] as LockRequest);
+  return requests.slice(0, count);
+}

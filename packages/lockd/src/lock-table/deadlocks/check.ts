@@ -1,0 +1,75 @@
+/** Checks and breaks a deadlock that the leader has found (deadlock-search.ts). The table may have changed since the search. */
+
+import { endWaitingRefused, serve } from '../apply/grants.ts';
+import { type LockRequest, limitOf, partsOf } from '../state/lock-request.ts';
+import type { NameRecord } from '../state/name-record.ts';
+import type { TableState } from '../state/state.ts';
+import { verdictAtLevel2 } from './level-2.ts';
+import { canBeServed, cycleFrom, PinnedHolds, type Verdict } from './wait-graph.ts';
+
+/** Most steps for the check of one deadlock: see `PinnedHolds.steps`. A larger deadlock is left to the timeouts of its waits. */
+export const MAX_CHECK_STEPS = 50_000;
+/** Most names in the `cycle` of a refusal, from cluster level 3 on. */
+const MAX_CYCLE_NAMES = 100;
+
+/**
+ * Grants the first of the waits out of turn if only the order of the queues blocks it, and refuses it otherwise. Does nothing if the waits no longer block each
+ * other. `pairs` has the session and the handle of each wait.
+ */
+export function breakDeadlock(state: TableState, term: number, pairs: readonly number[]): void {
+  const waits = new Set<LockRequest>();
+  for (let place = 0; place + 1 < pairs.length; place += 2) {
+    const request = state.sessions.get(pairs[place] as number)?.requests.get(pairs[place + 1] as number);
+    if (request?.isGranted === false) waits.add(request);
+  }
+  const [first] = waits;
+  const verdict = term === state.term && waits.size * 2 === pairs.length ? verdictOn(state, waits) : undefined;
+  if (verdict === undefined || first === undefined) {
+    state.refusedEnds++;
+  } else if (verdict.type === 'refuse') {
+    const cycle = verdict.cycle.slice(0, state.level < 3 ? undefined : MAX_CYCLE_NAMES).map((wait) => wait.name);
+    const message = `the wait for ${JSON.stringify(first.name)} would never end: its holder waits for what the caller holds`;
+    endWaitingRefused(state, first, 'LOCKD_DEADLOCK', message, { cycle });
+  } else if (state.level < 3 ? hasRoom(first) : canBeServed(first)) {
+    serve(state, first);
+  }
+}
+
+function hasRoom(wait: LockRequest): boolean {
+  if (!wait.session.isListening) return false;
+  return partsOf(wait).every((part) => part.record.hasRoomFor(part.mode, limitOf(part), part.extra?.count));
+}
+
+/** Returns what to do with the first of `waits`, or undefined unless each of them is blocked by the others. */
+export function verdictOn(state: TableState, waits: ReadonlySet<LockRequest>): Verdict | undefined {
+  if (state.level < 3) return verdictAtLevel2(state, waits);
+  const pinned = new PinnedHolds(state);
+  /** For each name the `order` of the first of these waits that can block a queue. */
+  const fronts = new Map<NameRecord, number>();
+  for (const wait of waits) {
+    for (const handle of wait.extra?.holding ?? []) {
+      pinned.add(wait, handle);
+      if (pinned.steps > MAX_CHECK_STEPS) return undefined;
+    }
+    pinned.steps += partsOf(wait).length;
+    if (pinned.steps > MAX_CHECK_STEPS) return undefined;
+    if (!wait.session.isListening) continue;
+    for (const { record, order } of partsOf(wait)) fronts.set(record, Math.min(order, fronts.get(record) ?? order));
+  }
+  const blockers = new Map<LockRequest, LockRequest>();
+  for (const wait of waits) {
+    for (const part of partsOf(wait)) {
+      const [blocker] = pinned.blockersOf(part);
+      if (pinned.steps > MAX_CHECK_STEPS) return undefined;
+      if (blocker === undefined) continue;
+      blockers.set(wait, blocker);
+      break;
+    }
+    const isBehind = ({ record, order }: LockRequest): boolean => (fronts.get(record) ?? order) < order;
+    if (!blockers.has(wait) && !partsOf(wait).some(isBehind)) return undefined;
+  }
+  const [first] = waits;
+  if (first === undefined) return undefined;
+  if (blockers.size === waits.size) return { type: 'refuse', cycle: cycleFrom(first, blockers) };
+  return blockers.has(first) ? undefined : { type: 'grant' };
+}

@@ -1,0 +1,83 @@
+import type { StateRecord } from '../state/records.ts';
+import type { SaveAside, TableState } from '../state/state.ts';
+import { walk } from './walk.ts';
+
+/**
+ * Reads the records of the state as it was when this object was made, while the table goes on. Before an unread record changes, the table saves a copy here,
+ * and `next` returns that copy. A table can have only one FrozenState at a time. The records come in no particular order.
+ */
+export class FrozenState {
+  readonly #state: TableState;
+  readonly #aside: SavedRecords;
+  readonly #walk: Generator<StateRecord | undefined, void, void>;
+  #pending: IteratorResult<StateRecord | undefined, void>;
+
+  constructor(state: TableState) {
+    if (state.aside !== undefined) throw new Error('the state of this table is being read already');
+    this.#state = state;
+    this.#aside = new SavedRecords(++state.snapshotCount, state.index);
+    this.#walk = walk(state, this.#aside);
+    state.aside = this.#aside;
+    // The first step reads the counters and the work now, because the table saves no copies of them.
+    this.#pending = this.#walk.next();
+  }
+
+  get isDone(): boolean {
+    return this.#pending.done === true && !this.#aside.hasSaved;
+  }
+
+  /** The next record. Undefined if this step found none, and at the end. */
+  next(): StateRecord | undefined {
+    const saved = this.#aside.takeSaved();
+    if (saved !== undefined) return saved;
+    const { value } = this.#pending;
+    if (this.#pending.done !== true) this.#pending = this.#walk.next();
+    return value ?? undefined;
+  }
+
+  /** Drops the saved copies, and the table saves no more. Must be called, even after the last record. */
+  close(): void {
+    this.#walk.return();
+    if (this.#state.aside === this.#aside) this.#state.aside = undefined;
+  }
+}
+
+class SavedRecords implements SaveAside {
+  readonly id: number;
+  readonly #index: number;
+  #saved: StateRecord[] = [];
+  #lastNonceAt = 0;
+
+  constructor(id: number, index: number) {
+    this.id = id;
+    this.#index = index;
+  }
+
+  get hasSaved(): boolean {
+    return this.#saved.length > 0;
+  }
+
+  save(record: StateRecord): void {
+    this.#saved.push(record);
+  }
+
+  takeSaved(): StateRecord | undefined {
+    return this.#saved.pop();
+  }
+
+  take(record: { stamp: number }): boolean {
+    if (record.stamp === this.id) return false;
+    record.stamp = this.id;
+    return true;
+  }
+
+  wantsNonce(endedAt: number): boolean {
+    return endedAt <= this.#index && endedAt > this.#lastNonceAt;
+  }
+
+  takeNonce(endedAt: number): boolean {
+    if (!this.wantsNonce(endedAt)) return false;
+    this.#lastNonceAt = endedAt;
+    return true;
+  }
+}

@@ -1,0 +1,64 @@
+import type { TableState } from '../state/state.ts';
+import { walk } from './walk.ts';
+
+const EVERYTHING = { take: (): boolean => true, takeNonce: (): boolean => true };
+
+/**
+ * All of the replicated state as sorted lines, one for each record. Two tables are equal exactly if their lines are. For comparing replicas and for people.
+ * Takes time in proportion to the state.
+ */
+export function stateLines(state: TableState): string[] {
+  const lines = new Set<string>();
+  for (const record of walk(state, EVERYTHING)) if (record !== undefined) lines.add(JSON.stringify(record));
+  return [...lines].sort();
+}
+
+/** Returns a 64-bit hash of the lines, as 16 hex digits. */
+export function hashOf(lines: readonly string[]): string {
+  // Two FNV-1a hashes with different offsets.
+  let low = 0x811c9dc5;
+  let high = 0x01234567;
+  for (const line of lines) {
+    for (let position = 0; position <= line.length; position++) {
+      const unit = position === line.length ? 10 : line.charCodeAt(position);
+      low = Math.imul(low ^ unit, 0x01000193);
+      high = Math.imul(high ^ (unit + position), 0x01000193);
+    }
+  }
+  return hex(high) + hex(low);
+}
+
+/**
+ * Returns a hash for comparing replicas within one process, several times as fast as the one of the lines. Other versions
+ * may give another one. It adds up the records, because each replica reads them in its own order.
+ */
+export function quickHashOf(state: TableState): number {
+  let sum = 0;
+  for (const record of walk(state, EVERYTHING)) {
+    if (record === undefined) continue;
+    const hash = mixed(0x811c9dc5, record);
+    sum = (sum + Math.imul(hash ^ (hash >>> 15), 0x85ebca6b)) >>> 0;
+  }
+  return sum;
+}
+
+function mixed(hash: number, value: unknown): number {
+  if (typeof value === 'number') return mixedInteger(mixedInteger(hash, value | 0), (value / 0x1_0000_0000) | 0);
+  if (typeof value === 'string') {
+    let result = mixedInteger(hash, value.length);
+    for (let at = 0; at < value.length; at += 1) result = mixedInteger(result, value.charCodeAt(at));
+    return result;
+  }
+  if (Array.isArray(value)) return value.reduce<number>(mixed, mixedInteger(hash, -value.length));
+  // A snapshot does not tell null from undefined.
+  return value === null || value === undefined ? mixedInteger(hash, -1) : mixed(hash, JSON.stringify(value));
+}
+
+function mixedInteger(hash: number, value: number): number {
+  const result = Math.imul(hash ^ value, 0x01000193);
+  return result ^ (result >>> 13);
+}
+
+function hex(value: number): string {
+  return (value >>> 0).toString(16).padStart(8, '0');
+}

@@ -1,0 +1,66 @@
+import { FIRST_LEVEL } from '../commands/levels.ts';
+import { type LockRequest, partsOf } from '../state/lock-request.ts';
+import { NameRecord } from '../state/name-record.ts';
+import {
+  completionRecord,
+  globalsRecord,
+  levelRecord,
+  limitRecord,
+  nonceRecord,
+  RECORD,
+  requestRecord,
+  type StateRecord,
+  sessionRecords,
+  workRecord,
+} from '../state/records.ts';
+import type { TableState } from '../state/state.ts';
+
+/** Decides which records a walk yields. For a snapshot, both methods return false if it has the record already, or if the record is newer. */
+export interface Visits {
+  take(record: { stamp: number }): boolean;
+  takeNonce(endedAt: number): boolean;
+}
+
+/**
+ * Yields all records of the state. The table may change between two steps, if it first saves a copy of each record that it changes. Maps may change while they
+ * are iterated: what is added meanwhile is visited, but not yielded. Yields undefined for each record that is left out, so that a step is always short.
+ */
+export function* walk(state: TableState, visits: Visits): Generator<StateRecord | undefined, void, void> {
+  // The table saves no copies of these. They are small, so the first step reads them all.
+  const first = [globalsRecord(state), ...state.work.toArray().map((item, place) => workRecord(place, item))];
+  if (state.level > FIRST_LEVEL) first.push(levelRecord(state.level));
+  if (!state.times.isEmpty) first.push([RECORD.times, ...state.times.toFlat()]);
+  yield* first;
+  for (const session of state.sessions.values()) {
+    if (visits.take(session)) yield* sessionRecords(session);
+    else yield undefined;
+    for (const request of session.requests.values()) {
+      if (visits.take(request)) {
+        yield takeParts(request, visits);
+      } else {
+        yield undefined;
+      }
+    }
+  }
+  for (const request of state.reserved.values()) {
+    yield request.isGhost && visits.take(request) ? requestRecord(request) : undefined;
+  }
+  for (const orphan of state.orphans) yield visits.take(orphan) ? takeParts(orphan, visits) : undefined;
+  for (const entry of state.names.values()) {
+    const crowd = entry instanceof NameRecord ? entry.crowd : undefined;
+    const isTaken = crowd !== undefined && crowd.limit > 0 && visits.take(crowd);
+    yield isTaken ? limitRecord(entry.name, crowd) : undefined;
+  }
+  for (const completion of state.completions.values()) {
+    yield visits.take(completion) ? completionRecord(completion) : undefined;
+  }
+  for (const [nonce, endedAt] of state.endedNonces.entries()) {
+    yield visits.takeNonce(endedAt) ? nonceRecord(nonce, endedAt) : undefined;
+  }
+}
+
+/** All parts of a request are in one record, so they are taken together. */
+function takeParts(request: LockRequest, visits: Visits): StateRecord {
+  for (const part of partsOf(request)) visits.take(part);
+  return requestRecord(request);
+}

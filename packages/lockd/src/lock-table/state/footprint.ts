@@ -1,0 +1,156 @@
+/**
+ * Estimates the heap that the table's state needs on a leader, including its deadlines. The estimate is not replicated and never
+ * affects `apply`: only the gateway uses it, to refuse new state. `npm run bench -- limits` compares it with the real heap.
+ *
+ * Objects of a fixed size are estimated from the table's counts (`TableState.estimatedBytes`). The rest is added to a `Footprint` when it enters the state, and
+ * subtracted when it leaves. So the fields that these functions read must not change in between.
+ */
+import { type Command, OP } from '../commands/command.ts';
+import { MODE } from '../commands/modes.ts';
+
+/** Running total of the parts of a state whose size varies. */
+export interface Footprint {
+  bytes: number;
+}
+
+/** The fields of a `LockRequest` that decide its size. */
+interface SizedRequest {
+  readonly mode: number;
+  readonly extra:
+    | (Readonly<Record<'leaseMs' | 'maxHoldMs' | 'lockDelayMs' | 'count', number>> & {
+        readonly metadata: readonly string[];
+        readonly holding: readonly number[];
+        readonly onceKey: string;
+        readonly parts: readonly unknown[] | undefined;
+      })
+    | undefined;
+}
+
+/** Bytes on 64-bit V8, with the unused share of hash tables. */
+export const BYTES = {
+  name: 56,
+  request: 136,
+  /** `RequestExtra`, and the `NameRecord` that comes with it. */
+  options: 400,
+  /** A further name of an acquire-all. */
+  part: 200,
+  /** The queue and the deadline of a waiter. */
+  wait: 280,
+  deadline: 120,
+  /** The slots and limits of a semaphore, for each holder: any of them may be the only one. */
+  semaphore: 600,
+  reservation: 680,
+  /** With its lease and its attachment to a connection. */
+  session: 1400,
+  completion: 300,
+  latch: 200,
+  latchKey: 40,
+  refusal: 400,
+  result: 120,
+  metadataEntry: 24,
+  pointer: 8,
+} as const;
+
+const STRING_BYTES = 24;
+/** Shorter strings count as two bytes for each character, without the cost of the test. */
+const TESTED_LENGTH = 32;
+const TWO_BYTE_CHARACTER = /[\u0100-\uffff]/;
+
+/** The test also flattens a string that a decoder has joined from pieces, which frees the pieces. */
+export function textBytes(text: string): number {
+  const isOneByte = text.length > TESTED_LENGTH && !TWO_BYTE_CHARACTER.test(text);
+  return STRING_BYTES + (isOneByte ? text.length : 2 * text.length);
+}
+
+export function textsBytes(texts: Iterable<string>, bytesOfEntry: number): number {
+  let bytes = 0;
+  for (const text of texts) bytes += bytesOfEntry + textBytes(text);
+  return bytes;
+}
+
+function permitBytes(mode: number, count: number): number {
+  return mode === MODE.permit ? BYTES.semaphore + (count - 1) * 2 * BYTES.pointer : 0;
+}
+
+/** What a grant or waiter needs beyond a plain lock. For an acquire-all, pass the main part. */
+export function requestBytes({ extra, mode }: SizedRequest): number {
+  if (extra === undefined) return 0;
+  const { leaseMs, maxHoldMs, lockDelayMs, metadata, holding, onceKey, parts, count } = extra;
+  const nameCount = parts?.length ?? 1;
+  return (
+    BYTES.options +
+    (nameCount - 1) * BYTES.part +
+    // An extension leaves the earlier deadline in the leader's heap for a while.
+    (leaseMs > 0 ? 2 * BYTES.deadline : 0) +
+    (maxHoldMs > 0 ? BYTES.deadline : 0) +
+    // These reservations begin when the session expires, which nobody can refuse.
+    (lockDelayMs > 0 ? (nameCount - 1) * BYTES.reservation : 0) +
+    permitBytes(mode, count) +
+    textsBytes(metadata, BYTES.metadataEntry) +
+    holding.length * BYTES.pointer +
+    (onceKey === '' ? 0 : BYTES.completion + 2 * textBytes(onceKey))
+  );
+}
+
+/** What a released grant needs beyond a plain reservation. */
+export function reservationBytes({ extra, mode }: SizedRequest): number {
+  return extra === undefined ? 0 : permitBytes(mode, extra.count) + textsBytes(extra.metadata, BYTES.metadataEntry);
+}
+
+/** Without its requests and answers. */
+export function sessionBytes({
+  nonce,
+  metadata,
+}: {
+  readonly nonce: string;
+  readonly metadata: readonly string[];
+}): number {
+  return BYTES.session + textBytes(nonce) + textsBytes(metadata, BYTES.metadataEntry);
+}
+
+export function completionBytes({
+  key,
+  keys,
+}: {
+  readonly key: string;
+  readonly keys: Iterable<string> | undefined;
+}): number {
+  return BYTES.completion + textBytes(key) + (keys === undefined ? 0 : BYTES.latch + textsBytes(keys, BYTES.latchKey));
+}
+
+export function latchKeyBytes(key: string): number {
+  return BYTES.latchKey + textBytes(key);
+}
+
+/**
+ * Returns about how much a command adds to the table at most, or 0 if it must not be refused for lack of memory. That includes
+ * `complete`: its work would run again. Its record was counted with the acquire.
+ */
+export function commandBytes(command: Command): number {
+  switch (command[0]) {
+    case OP.open:
+      return sessionBytes({ nonce: command[1], metadata: command[5] });
+    case OP.countDown:
+      return BYTES.refusal + completionBytes({ key: command[5], keys: undefined }) + latchKeyBytes(command[6]);
+    case OP.acquire:
+    case OP.acquireAll: {
+      const [, , , , , names, , , options] = command;
+      const nameBytes = typeof names === 'string' ? BYTES.name + textBytes(names) : textsBytes(names, BYTES.name);
+      const plainBytes = BYTES.request + BYTES.wait + nameBytes;
+      if (options === undefined) return plainBytes;
+      const [mode, , , minHoldMs, lockDelayMs, metadata, , holding, , onceKey, , count = 1] = options;
+      const bytesOfName = BYTES.part + (minHoldMs + lockDelayMs > 0 ? BYTES.reservation : 0);
+      return (
+        plainBytes +
+        BYTES.options +
+        (typeof names === 'string' ? 1 : names.length) * bytesOfName +
+        permitBytes(mode, count) +
+        textsBytes(metadata, BYTES.metadataEntry) +
+        holding.length * BYTES.pointer +
+        2 * textBytes(onceKey)
+      );
+    }
+    default:
+      return 0;
+  }
+}

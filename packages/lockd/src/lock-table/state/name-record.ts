@@ -1,0 +1,212 @@
+import { MODE } from '../commands/command.ts';
+import type { LimitTally } from './limit-tally.ts';
+import type { LockRequest } from './lock-request.ts';
+import { Slots } from './slots.ts';
+
+/** Places in a queue are counted up to this bound. A waiter further back learns only that it is behind so many. The last one always learns its place. */
+export const POSITIONS_COUNTED = 1000;
+
+/** Waiters for a name, in the order in which they will get it. */
+export class WaitQueue {
+  head: LockRequest | undefined = undefined;
+  tail: LockRequest | undefined = undefined;
+  count = 0;
+  /** No waiter before this one listens. Undefined if none listens at all. So thousands of closed connections are skipped once, not at each release. */
+  candidate: LockRequest | undefined = undefined;
+  /** `TableState.returnCount` when `candidate` was last searched from the head. */
+  searchedAt = 0;
+}
+
+/** Extra state of a name that several can hold at once. */
+export class Crowd {
+  /**
+   * Limit from the name's first request or from `setLimit`. 0 means none. From cluster level 2 on each permit has a limit of its own, and this one applies only
+   * to permits that were asked for up to the entry `limitSetAt`.
+   */
+  limit: number;
+  limitSetAt = 0;
+  /** Last holder. */
+  tail: LockRequest | undefined = undefined;
+  /** All holders before this one are reservations. Undefined if all holders are. So very many reservations are skipped once. */
+  candidate: LockRequest | undefined = undefined;
+  /** Number of holders, reservations included. */
+  count = 0;
+  reservationCount = 0;
+  /** Number of shared grants without reservations. While there is one, the phase of shared grants is open. */
+  sharedCount = 0;
+  /** Fencing token of the phase of shared grants: index of the entry that opened it. */
+  phaseToken = 0;
+  /** For permits: the slots that are taken, and the limits of their holders. */
+  slots: Slots | undefined;
+  limits: LimitTally | undefined = undefined;
+  /** Id of the last snapshot that needs no copy of the limit: it has the limit already, or the limit is newer. */
+  stamp = 0;
+
+  constructor(limit: number) {
+    this.limit = limit;
+    this.slots = limit > 0 ? new Slots() : undefined;
+  }
+}
+
+/** Holders and waiters of a name. Most names have none, because one request holds them alone: see `LockRequest.isAlone`. */
+export class NameRecord {
+  readonly name: string;
+  /** First holder. Holders include reservations. They are linked by `next` and `prev`, in the order of their grants. */
+  holder: LockRequest | undefined;
+  queue: WaitQueue | undefined = undefined;
+  crowd: Crowd | undefined = undefined;
+  /** The queue will be looked at in this entry, or in the work that is left. */
+  isDue = false;
+
+  constructor(name: string, holder?: LockRequest) {
+    this.name = name;
+    this.holder = holder;
+  }
+
+  get limit(): number {
+    return this.crowd === undefined ? 0 : this.crowd.limit;
+  }
+
+  /** Number of holders without reservations. */
+  get holderCount(): number {
+    if (this.crowd !== undefined) return this.crowd.count - this.crowd.reservationCount;
+    return this.holder?.isGhost === false ? 1 : 0;
+  }
+
+  get isEmpty(): boolean {
+    return this.holder === undefined && this.queue === undefined;
+  }
+
+  /**
+   * The first waiter that can be granted anything. Waiters whose connection is closed are skipped, but keep their places. If some skipped waiters listen again and
+   * may not have been visited yet, pass `TableState.returnCount`: the queue is then searched from its head, once for each count.
+   */
+  firstListening(returnCount: number | undefined): LockRequest | undefined {
+    const queue = this.queue;
+    if (queue === undefined) return undefined;
+    let waiter = queue.candidate;
+    if (returnCount !== undefined && returnCount !== queue.searchedAt) {
+      waiter = queue.head;
+      queue.searchedAt = returnCount;
+    }
+    while (waiter !== undefined && !waiter.session.isListening) waiter = waiter.next;
+    queue.candidate = waiter;
+    return waiter;
+  }
+
+  /** Call this for a skipped waiter when its session listens again. */
+  listensAgain(waiter: LockRequest): void {
+    const queue = this.queue as WaitQueue;
+    if (queue.candidate === undefined || waiter.order < queue.candidate.order) queue.candidate = waiter;
+  }
+
+  /**
+   * Whether a request in `mode` can share the name with its holders. For permits, `limit` is the request's own limit and `count` is what it asks for. There are
+   * never more permits out than the smallest limit among the holders and this request.
+   */
+  hasRoomFor(mode: number, limit: number, count = 1): boolean {
+    const { holder, crowd } = this;
+    if (holder === undefined) return true;
+    if (mode === MODE.exclusive || mode !== holder.mode) return false;
+    if (mode === MODE.shared) return true;
+    const limits = crowd?.limits;
+    return limits !== undefined && limits.taken + count <= Math.min(limit, limits.smallest);
+  }
+
+  /** The first holder that is more than a reservation. */
+  get firstHolding(): LockRequest | undefined {
+    const crowd = this.crowd;
+    let holder = crowd === undefined ? this.holder : crowd.candidate;
+    while (holder?.isGhost === true) holder = holder.next;
+    if (crowd !== undefined) crowd.candidate = holder;
+    return holder;
+  }
+
+  crowdOf(limit: number): Crowd {
+    if (this.crowd === undefined) {
+      this.crowd = new Crowd(limit);
+      this.crowd.tail = this.holder;
+      this.crowd.candidate = this.holder;
+      this.crowd.count = this.holder === undefined ? 0 : 1;
+      this.crowd.reservationCount = this.holder?.isGhost === true ? 1 : 0;
+    }
+    return this.crowd;
+  }
+
+  addHolder(request: LockRequest): void {
+    const crowd = this.crowd;
+    if (crowd === undefined) {
+      this.holder = request;
+      return;
+    }
+    request.prev = crowd.tail;
+    if (crowd.tail === undefined) this.holder = request;
+    else crowd.tail.next = request;
+    crowd.tail = request;
+    crowd.candidate ??= request;
+    crowd.count++;
+    if (request.isGhost) crowd.reservationCount++;
+  }
+
+  removeHolder(request: LockRequest): void {
+    const crowd = this.crowd;
+    if (crowd === undefined) {
+      this.holder = undefined;
+      return;
+    }
+    if (crowd.candidate === request) crowd.candidate = request.next;
+    if (request.prev === undefined) this.holder = request.next;
+    else request.prev.next = request.next;
+    if (request.next === undefined) crowd.tail = request.prev;
+    else request.next.prev = request.prev;
+    request.prev = undefined;
+    request.next = undefined;
+    crowd.count--;
+    if (request.isGhost) crowd.reservationCount--;
+    // A lock that nobody shares any more needs no `Crowd`.
+    if (crowd.count === 0 && crowd.limit === 0) this.crowd = undefined;
+  }
+
+  /** Adds `request` where its `order` says: last, or first for `steal`. */
+  addWaiter(request: LockRequest): void {
+    this.queue ??= new WaitQueue();
+    const queue = this.queue;
+    queue.count++;
+    if (queue.tail === undefined) {
+      queue.head = request;
+      queue.tail = request;
+      queue.candidate = request;
+    } else if (request.order < 0 && queue.head !== undefined) {
+      request.next = queue.head;
+      queue.head.prev = request;
+      queue.head = request;
+      queue.candidate = request;
+    } else {
+      request.prev = queue.tail;
+      queue.tail.next = request;
+      queue.tail = request;
+      queue.candidate ??= request;
+    }
+  }
+
+  removeWaiter(request: LockRequest): void {
+    const queue = this.queue as WaitQueue;
+    if (queue.candidate === request) queue.candidate = request.next;
+    if (request.prev === undefined) queue.head = request.next;
+    else request.prev.next = request.next;
+    if (request.next === undefined) queue.tail = request.prev;
+    else request.next.prev = request.prev;
+    request.prev = undefined;
+    request.next = undefined;
+    if (--queue.count === 0) this.queue = undefined;
+  }
+
+  /** Place of a waiter, 1 for the first. Counting stops after POSITIONS_COUNTED, so that a question never costs more. */
+  positionOf(request: LockRequest): number {
+    if (request.next === undefined && this.queue !== undefined) return this.queue.count;
+    let position = 1;
+    for (let before = request.prev; before !== undefined && position <= POSITIONS_COUNTED; before = before.prev)
+      position++;
+    return position;
+  }
+}

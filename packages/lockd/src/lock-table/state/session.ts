@@ -1,0 +1,86 @@
+import { OPEN_FLAG } from '../commands/command.ts';
+import { AnswerWindow } from './answers.ts';
+import type { Footprint } from './footprint.ts';
+import type { LockRequest } from './lock-request.ts';
+import { RequestMap } from './request-map.ts';
+
+/** A client's session, with everything it holds or waits for. Its id is the index of the entry that opened it. */
+export class Session {
+  readonly id: number;
+  /** Secret. Whoever knows it may attach to the session. */
+  readonly nonce: string;
+  readonly ttlMs: number;
+  /** Bits of OPEN_FLAG. */
+  readonly flags: number;
+  /** For people: key, value, key, value. */
+  readonly metadata: readonly string[];
+  /** Number of the connection that speaks for the session. */
+  epoch = 1;
+  /** Index of the entry that opened or last attached the session. An expiry decided before that entry is void. */
+  attachment: number;
+  /** The connection is known to be closed. The session's waiters are skipped, but keep their places. */
+  isDetached = false;
+  /** The session has ended. It gets nothing more, and its requests are cleared away in pieces. */
+  isDead = false;
+  /** Highest seq of this session in the log. */
+  highestSeq = 0;
+  readonly answers: AnswerWindow;
+  /** What the session holds and waits for, by handle. */
+  readonly requests: RequestMap;
+  waitingCount = 0;
+  /** The session's own part of `TableState.orphans`, by handle. */
+  orphans: Map<number, LockRequest> | undefined = undefined;
+  /** Reservations that end when the client has let go of a grant that was taken from it, by handle of that grant. */
+  believed: Map<number, Set<LockRequest>> | undefined = undefined;
+  /** Id of the last snapshot that needs no copy of this record: it has the record already, or the record is newer. */
+  stamp = 0;
+
+  constructor(
+    id: number,
+    nonce: string,
+    ttlMs: number,
+    flags: number,
+    metadata: readonly string[],
+    attachment: number,
+    footprint: Footprint,
+  ) {
+    this.id = id;
+    this.nonce = nonce;
+    this.ttlMs = ttlMs;
+    this.flags = flags;
+    this.metadata = metadata;
+    this.attachment = attachment;
+    this.answers = new AnswerWindow(footprint);
+    this.requests = new RequestMap(footprint);
+  }
+
+  get isConnectionBound(): boolean {
+    return (this.flags & (OPEN_FLAG.connectionBound | OPEN_FLAG.releaseOnDisconnect)) !== 0;
+  }
+
+  get isReleasedOnDisconnect(): boolean {
+    return (this.flags & OPEN_FLAG.releaseOnDisconnect) !== 0;
+  }
+
+  /** Whether waiters of this session can be granted anything. */
+  get isListening(): boolean {
+    return !this.isDetached && !this.isDead;
+  }
+
+  /**
+   * Returns up to `count` requests that `select` accepts, by ascending handle, starting after the handle `after`. Work that is done on a session in pieces must
+   * use this order, because a snapshot does not keep the order of a Map.
+   */
+  next(after: number, count: number, select: (request: LockRequest) => boolean): LockRequest[] {
+    const found: LockRequest[] = [];
+    for (const request of this.requests.after(after)) {
+      if (!select(request)) continue;
+      if (found.length === count) break;
+      found.push(request);
+    }
+    return found;
+  }
+}
+
+/** Owner of reservations that remain after a release. They belong to no session. */
+export const NOBODY: Session = new Session(0, '', 0, 0, [], 0, { bytes: 0 });

@@ -1,0 +1,270 @@
+import type { ErrorCode, ErrorDetail } from '@lockd/client/protocol';
+import { FIRST_LEVEL } from '../commands/levels.ts';
+import { DONE } from './answers.ts';
+import { EndedNonces } from './ended-nonces.ts';
+import { BYTES, type Footprint, sessionBytes } from './footprint.ts';
+import type { TableLimits } from './limits.ts';
+import { LockRequest } from './lock-request.ts';
+import { NameMap } from './name-map.ts';
+import type { Crowd, NameRecord } from './name-record.ts';
+import {
+  completionRecord,
+  limitRecord,
+  nonceRecord,
+  requestRecord,
+  type StateRecord,
+  sessionRecords,
+} from './records.ts';
+import type { Session } from './session.ts';
+import { ShardedMap } from './sharded-map.ts';
+import type { TableSink } from './sink.ts';
+import { TimeNotes } from './time-notes.ts';
+import { WorkQueue } from './work-queue.ts';
+
+/** A completed `once`. It is kept until its deadline. */
+export interface Completion {
+  readonly key: string;
+  readonly keepMs: number;
+  /** Index of the entry that completed it. An end that was decided for an earlier completion is void. */
+  readonly generation: number;
+  /** `TableState.minutes` at that entry. */
+  readonly minute: number;
+  /** Keys that a latch has counted. */
+  readonly keys: Set<string> | undefined;
+  stamp: number;
+}
+
+/** Work: visit the names for which a session waits, because its waiters began or ceased to be skipped. */
+export interface Revisit {
+  readonly type: 'revisit';
+  readonly session: Session;
+  after: number;
+  upTo: number;
+}
+
+/** Work that did not fit into its entry. `continueWork` commands do it in order. */
+export type WorkItem =
+  /** Clears away the requests of an ended session. */
+  | { readonly type: 'clear'; readonly session: Session; readonly isClean: boolean }
+  | Revisit
+  /** Grants more from the queue of this name. */
+  | { readonly type: 'pump'; readonly record: NameRecord }
+  /** Answers the waiters for the completion `key`. From cluster level 3 on. */
+  | { readonly type: 'answer'; readonly key: string };
+
+/** A snapshot or state hash that is being made while the table goes on. It needs a copy of each record before that record changes. */
+export interface SaveAside {
+  /** A record with this stamp needs no copy: it was read or copied already, or it is newer than the snapshot. */
+  readonly id: number;
+  /** Whether the snapshot still needs the nonce of a session that ended at this index. */
+  wantsNonce(endedAt: number): boolean;
+  save(record: StateRecord): void;
+}
+
+const noop = (): void => {};
+
+/** Ignores all events, for callers that want only the state. */
+export const SILENT_SINK: TableSink = {
+  sessionOpened: noop,
+  openRefused: noop,
+  sessionAttached: noop,
+  attachRefused: noop,
+  sessionDetached: noop,
+  sessionHeard: noop,
+  sessionEnded: noop,
+  answered: noop,
+  refused: noop,
+  granted: noop,
+  waiting: noop,
+  ended: noop,
+  wanted: noop,
+  deadlineStarted: noop,
+  deadlineEnded: noop,
+  workLeft: noop,
+};
+
+/**
+ * Everything the table knows, and the entry that is being applied. Replicated: two tables that applied the same entries have the same content, even if one was
+ * restored from a snapshot. Before you change a record, call its `touch` method: a running snapshot may need the old content.
+ */
+export class TableState {
+  readonly limits: TableLimits;
+  /** Includes ended sessions until their last request is cleared away. */
+  readonly sessions: ShardedMap<number, Session> = new ShardedMap();
+  /** Live sessions only. */
+  readonly byNonce: ShardedMap<string, Session> = new ShardedMap();
+  readonly endedNonces: EndedNonces;
+  /** For each name with holders or waiters its record, or the request that holds it alone. `recordOf` hides the difference. */
+  readonly names: NameMap<NameRecord | LockRequest> = new NameMap();
+  /** Grants with a reservation that the leader has yet to end, by number of the grant. Includes what remains of released grants. */
+  readonly reserved: ShardedMap<number, LockRequest> = new ShardedMap();
+  /** Holds that their owner has released while re-entries still share them. */
+  readonly orphans: Set<LockRequest> = new Set();
+  /** Waits that can be part of a deadlock: those of callers that hold something. */
+  readonly entangled: Set<LockRequest> = new Set();
+  /** Waiters with a key of `once`, by the key of its completion, in the order of their arrival. */
+  readonly onceWaiters: Map<string, Set<LockRequest>> = new Map();
+  readonly completions: ShardedMap<string, Completion> = new ShardedMap();
+  readonly work: WorkQueue = new WorkQueue();
+  /**
+   * Sessions that listen again, but whose waiters have not all been visited since. While there is one, queues are searched from the front, because
+   * `WaitQueue.candidate` may be behind such a waiter.
+   */
+  readonly returning: Set<Session> = new Set();
+  /** How often a session was added to `returning` on this replica. */
+  returnCount = 0;
+  readonly footprint: Footprint = { bytes: 0 };
+  /** Grants made so far. Each grant is numbered with it. */
+  grantCount = 0;
+  /** Minutes that leaders have counted while there were completions. They tell the next leader how old each completion is at least. */
+  minutes = 0;
+  /** Steps of STEP_MS that leaders have counted while a lease or a reservation was running. From cluster level 2 on. */
+  steps = 0;
+  /** From cluster level 2 on. */
+  times: TimeNotes = new TimeNotes();
+  /** Longest session TTL ever granted. It decides how long a recovery pauses. From cluster level 3 on. */
+  longestTtlMs = 0;
+  /** Counts sessions that are alive. The next two count handles. */
+  liveSessionCount = 0;
+  heldCount = 0;
+  waitingCount = 0;
+
+  /** Statistics of this replica only, for people: operations that came again or too late, ends that were void, entries that nobody could read. */
+  staleOperations = 0;
+  refusedEnds = 0;
+  unreadableCommands = 0;
+
+  /** Cluster level. It decides what commands mean: see levels.ts. */
+  level: number = FIRST_LEVEL;
+
+  /** Index and term of the last entry applied, or of the one being applied. */
+  index = 0;
+  term = 0;
+  sink: TableSink = SILENT_SINK;
+  /** How many more grants and ends this entry may make. The rest is left as work. */
+  budget = 0;
+  /** How many more steps this entry may spend on overtaking.ts. From cluster level 3 on. */
+  overtakingBudget = 0;
+  /** Names whose queues must be looked at before this entry is done. */
+  readonly due: NameRecord[] = [];
+
+  /** The running snapshot or state hash, and how many were started. */
+  aside: SaveAside | undefined = undefined;
+  snapshotCount = 0;
+
+  constructor(limits: TableLimits) {
+    this.limits = limits;
+    this.endedNonces = new EndedNonces(limits.maxEndedNonces);
+  }
+
+  /** Returns the holders and waiters of a name, or undefined if it has none. Makes the record if one request has held the name alone until now. */
+  recordOf(name: string): NameRecord | undefined {
+    const found = this.names.get(name);
+    if (!(found instanceof LockRequest)) return found;
+    this.names.replace(found.record);
+    return found.record;
+  }
+
+  /** Stamp for a new record. It keeps the record out of a running snapshot, which shows an earlier state. */
+  get freshStamp(): number {
+    return this.aside === undefined ? 0 : this.aside.id;
+  }
+
+  /** Estimated heap bytes of this state: see footprint.ts. */
+  get estimatedBytes(): number {
+    return (
+      this.footprint.bytes +
+      this.names.nameBytes +
+      this.names.size * BYTES.name +
+      (this.heldCount + this.waitingCount + this.orphans.size) * BYTES.request +
+      this.waitingCount * BYTES.wait +
+      this.reserved.size * BYTES.reservation
+    );
+  }
+
+  addSession(session: Session): void {
+    this.sessions.set(session.id, session);
+    this.footprint.bytes += sessionBytes(session);
+  }
+
+  /** Deletes an ended session that has no requests. Call `touchSession` first. */
+  deleteSession(session: Session): void {
+    this.sessions.delete(session.id);
+    this.footprint.bytes -= sessionBytes(session);
+    session.answers.clear();
+  }
+
+  noteReturning(session: Session): void {
+    this.returning.add(session);
+    this.returnCount++;
+  }
+
+  touchSession(session: Session): void {
+    const aside = this.aside;
+    if (aside === undefined || session.stamp === aside.id) return;
+    session.stamp = aside.id;
+    for (const record of sessionRecords(session)) aside.save(record);
+  }
+
+  touchRequest(request: LockRequest): void {
+    const aside = this.aside;
+    if (aside === undefined) return;
+    const main = request.main;
+    if (main.stamp === aside.id) return;
+    // Once the request is over, each part can remain as a reservation of its own. So each part has its own stamp.
+    for (const part of main.extra?.parts ?? [main]) part.stamp = aside.id;
+    aside.save(requestRecord(main));
+  }
+
+  touchLimit(record: NameRecord, crowd: Crowd): void {
+    const aside = this.aside;
+    if (aside === undefined || crowd.stamp === aside.id) return;
+    crowd.stamp = aside.id;
+    aside.save(limitRecord(record.name, crowd));
+  }
+
+  touchCompletion(completion: Completion): void {
+    const aside = this.aside;
+    if (aside === undefined || completion.stamp === aside.id) return;
+    completion.stamp = aside.id;
+    aside.save(completionRecord(completion));
+  }
+
+  /** Remembers the nonce of a session that ends in this entry. May forget the oldest nonce for it. */
+  rememberEnded(nonce: string): void {
+    const forgotten = this.endedNonces.add(nonce, this.index);
+    if (forgotten !== undefined && this.aside?.wantsNonce(forgotten[1]) === true) {
+      this.aside.save(nonceRecord(forgotten[0], forgotten[1]));
+    }
+  }
+
+  /** Answers that the operation succeeded, without a value. Call `touchSession` before this method, `done` and `refuse`. */
+  acknowledge(session: Session, seq: number): void {
+    session.answers.set(seq, DONE);
+    this.sink.answered(session.id, seq, null);
+  }
+
+  done(session: Session, seq: number, value: unknown): void {
+    session.answers.set(seq, { type: 'done', value });
+    this.sink.answered(session.id, seq, value);
+  }
+
+  refuse(session: Session, seq: number, code: ErrorCode, message: string, detail: ErrorDetail | null = null): void {
+    session.answers.set(seq, { type: 'refused', code, message, detail });
+    this.sink.refused(session.id, seq, code, message, detail);
+  }
+
+  /** The first waiter that can be granted anything. Waiters whose connection is closed are skipped. */
+  firstListening(record: NameRecord): LockRequest | undefined {
+    return record.queue === undefined
+      ? undefined
+      : record.firstListening(this.returning.size === 0 ? undefined : this.returnCount);
+  }
+
+  /** Has the queue of `record` looked at before this entry is done. */
+  markDue(record: NameRecord): void {
+    if (record.isDue) return;
+    record.isDue = true;
+    this.due.push(record);
+  }
+}

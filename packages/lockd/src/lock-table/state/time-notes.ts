@@ -1,0 +1,69 @@
+import { FIRST_INDEX_MIN } from '../commands/levels.ts';
+
+/** Most notes that are kept. Some of the older ones are left out, so that an age is right to a few hundredths. */
+const NOTES_MAX = 300;
+
+/**
+ * Tells when entries of the log were new, by the clocks of leaders. This is for people, never for a decision. A lock's token is the index of its entry, so
+ * these few notes tell since when each lock is held.
+ */
+export class TimeNotes {
+  readonly #indexes: number[];
+  readonly #times: number[];
+
+  /** `flat` is a list that `toFlat` has returned. */
+  constructor(flat: readonly number[] = []) {
+    this.#indexes = flat.filter((_, place) => place % 2 === 0);
+    this.#times = flat.filter((_, place) => place % 2 === 1);
+  }
+
+  get isEmpty(): boolean {
+    return this.#indexes.length === 0;
+  }
+
+  /** Returns the index and the time of each note, in turn. */
+  toFlat(): number[] {
+    return this.#indexes.flatMap((index, place) => [index, this.#times[place] as number]);
+  }
+
+  /**
+   * Whether nothing tells the age of the entry, because it is from before the upgrade to the level that has notes. A cluster that began with that level has
+   * its first note within seconds.
+   */
+  isTooOld(index: number): boolean {
+    return index < FIRST_INDEX_MIN && index < (this.#indexes[0] ?? 0);
+  }
+
+  add(index: number, wallMs: number): void {
+    this.#indexes.push(index);
+    this.#times.push(wallMs);
+    if (this.#indexes.length > NOTES_MAX) this.#leaveOutOne(wallMs);
+  }
+
+  /** Returns the time of the first note after the entry, in milliseconds since 1970, or undefined if the entry is newer than all notes. */
+  timeOf(index: number): number | undefined {
+    let low = 0;
+    let high = this.#indexes.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((this.#indexes[middle] as number) > index) high = middle;
+      else low = middle + 1;
+    }
+    return this.#times[low];
+  }
+
+  /** Removes the note that matters least. Its entries get the time of the next note, an error that should be small compared with their age. */
+  #leaveOutOne(nowMs: number): void {
+    let place = 1;
+    let least = Number.POSITIVE_INFINITY;
+    for (let candidate = 1; candidate < this.#times.length - 1; candidate++) {
+      const before = this.#times[candidate - 1] as number;
+      const error = Math.abs((this.#times[candidate + 1] as number) - before) / (Math.abs(nowMs - before) + 1);
+      if (error >= least) continue;
+      least = error;
+      place = candidate;
+    }
+    this.#indexes.splice(place, 1);
+    this.#times.splice(place, 1);
+  }
+}

@@ -1,0 +1,46 @@
+import { FIRST_LEVEL } from '../lock-table/commands/levels.ts';
+import { isCount } from '../lock-table/commands/shape.ts';
+
+/** What a node tells the others about its program. */
+export interface NodeVersion {
+  /** The version in package.json. */
+  readonly software: string;
+  /** The highest cluster level that the node understands, or that its operator allows. */
+  readonly level: number;
+  /** Since when the node runs a program of this level. Wall clock, milliseconds since 1970. */
+  readonly sinceMs: number;
+  /**
+   * Whether the node runs inside an application. The application may go back to an earlier release of its own, so the
+   * level rises only when an operator asks for it.
+   */
+  readonly isEmbedded: boolean;
+  /** Bytes of its heap that the node has for the lock table. Absent before 0.3. */
+  readonly tableBudgetBytes?: number | undefined;
+}
+
+/** The version that is assumed for nodes that say nothing about their program. */
+export const FIRST_RELEASE: NodeVersion = {
+  software: '0.1.0',
+  level: FIRST_LEVEL,
+  sinceMs: 0,
+  isEmbedded: false,
+};
+
+const SOFTWARE_LENGTH_MAX = 64;
+
+/** Reads the version in a hello. Returns FIRST_RELEASE if it is missing or invalid. */
+export function nodeVersionIn(value: unknown): NodeVersion {
+  if (typeof value !== 'object' || value === null) return FIRST_RELEASE;
+  const { software, level, sinceMs, isEmbedded, tableBudgetBytes } = value as Partial<
+    Record<keyof NodeVersion, unknown>
+  >;
+  const isKnown = Number.isSafeInteger(level) && (level as number) >= FIRST_LEVEL && Number.isFinite(sinceMs);
+  if (!isKnown || typeof software !== 'string') return FIRST_RELEASE;
+  return {
+    software: software.slice(0, SOFTWARE_LENGTH_MAX),
+    level: level as number,
+    sinceMs: sinceMs as number,
+    isEmbedded: isEmbedded === true,
+    ...(isCount(tableBudgetBytes) && tableBudgetBytes > 0 ? { tableBudgetBytes } : undefined),
+  };
+}

@@ -1,0 +1,104 @@
+import { type AdminAnswer, originalName, shortened } from '@lockd/client/protocol';
+import type { Caller } from '../gateway/arrival.ts';
+import type { Clock } from '../support/clock.ts';
+import type { LogFields, Logger } from '../support/log.ts';
+
+/** Name that the `lockd` command gives in its hello. `lockd run` has another name. */
+export const COMMAND_CLIENT = 'lockd-cli';
+
+/** Further events of one kind in a minute are only counted, because an application may take locks by force all day. */
+const LINES_A_MINUTE = 100;
+const MINUTE_MS = 60_000;
+const MAX_TEXT_LENGTH = 200;
+
+/** Requests of operators that change the cluster or copy all of it, and their texts for the log. */
+const CHANGES: ReadonlyMap<string, string> = new Map([
+  ['member-add', 'an operator added a member, or changed its address'],
+  ['member-promote', 'an operator gave a member a vote'],
+  ['member-remove', 'an operator removed a member'],
+  ['transfer-leader', 'an operator chose another leader'],
+  ['finish-upgrade', 'an operator finished the upgrade'],
+  ['backup-open', 'an operator takes a backup'],
+]);
+/** After one of these refusals the change may still happen. */
+const OPEN_ENDS: ReadonlySet<unknown> = new Set(['unknown', 'stopping']);
+
+/** Who asks, and why, in the caller's own words. Nothing checks them. */
+export interface Statement {
+  readonly by?: unknown;
+  readonly reason?: unknown;
+}
+
+type Kind = 'application' | 'operator' | 'cluster';
+
+/** Logs when a client takes a lock by force, and when an operator changes the members or the leader. */
+export class Audit {
+  readonly #log: Logger;
+  readonly #clock: Clock;
+  /** Each kind has its own budget, so that a flood of one cannot hide the others. */
+  readonly #budgets = new Map<Kind, { readonly sinceMs: number; lines: number }>();
+
+  constructor(log: Logger, clock: Clock) {
+    this.#log = log;
+    this.#clock = clock;
+  }
+
+  /** Logs that a client takes a lock by force. `holder` had the lock when the request arrived. */
+  tookByForce(
+    lock: string,
+    holder: { readonly session: number; readonly token: number },
+    caller: Caller,
+    statement: Statement,
+  ): void {
+    this.#say(forcedBy(caller), 'a client takes a lock from its holder', caller, statement, {
+      lock: originalName(lock),
+      fromSession: holder.session,
+      fromToken: holder.token,
+    });
+  }
+
+  /** Logs that a client ends a reservation. A former holder of the lock may still be at work. */
+  unreserved(lock: string, caller: Caller): void {
+    this.#say(forcedBy(caller), 'a client ends what keeps a lock reserved', caller, {}, { lock: originalName(lock) });
+  }
+
+  /** Logs what an operator has changed. Does nothing if `op` changes nothing, or was refused. */
+  operated(op: string, args: Statement & { readonly name?: unknown }, answer: AdminAnswer, caller: Caller): void {
+    const change = CHANGES.get(op);
+    const hasOpenEnd = !answer.ok && OPEN_ENDS.has(answer.reason);
+    if (change === undefined || !(answer.ok || hasOpenEnd)) return;
+    const member = text(args.name) ?? text(answer['leader']);
+    this.#say('cluster', change, caller, args, { member, outcome: hasOpenEnd ? 'not known' : undefined });
+  }
+
+  #say(kind: Kind, message: string, caller: Caller, { by, reason }: Statement, fields: LogFields): void {
+    const nowMs = this.#clock.nowMs();
+    let budget = this.#budgets.get(kind);
+    if (budget === undefined || nowMs - budget.sinceMs >= MINUTE_MS) {
+      const notLogged = (budget?.lines ?? 0) - LINES_A_MINUTE;
+      if (notLogged > 0) this.#log.info('more was done by force than is logged', { notLogged, kind });
+      budget = { sinceMs: nowMs, lines: 0 };
+      this.#budgets.set(kind, budget);
+    }
+    if (++budget.lines > LINES_A_MINUTE) return;
+    const { address = 'this process', certificate, client, token } = caller;
+    this.#log.info(message, {
+      ...fields,
+      by: text(by),
+      address,
+      client: text(client),
+      clientToken: token,
+      certificate: text(certificate),
+      reason: text(reason),
+    });
+  }
+}
+
+function forcedBy({ client }: Caller): Kind {
+  return client === COMMAND_CLIENT ? 'operator' : 'application';
+}
+
+/** Shortens a text that the caller wrote. Returns undefined if it is empty or no string. */
+function text(value: unknown): string | undefined {
+  return typeof value === 'string' && value !== '' ? shortened(originalName(value), MAX_TEXT_LENGTH) : undefined;
+}

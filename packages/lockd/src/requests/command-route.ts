@@ -1,0 +1,272 @@
+import type { NodeId, ProposeResult, RaftStatus } from '@lockd/raft';
+import type { TurnSchedule } from '@lockd/raft/node';
+import type { Command } from '../lock-table/commands/command.ts';
+import type { AppPayload } from '../peers/app-payload.ts';
+import type { AppSender } from '../peers/app-sender.ts';
+import type { Clock } from '../support/clock.ts';
+import { CommandBatch, type CommandOwner, type TakenBatch, withoutStale } from './command-batch.ts';
+import { Gathering } from './group-commit.ts';
+import { GATEWAY_LIMITS } from './limits.ts';
+
+/** What the route needs from the rest of the node. */
+export interface RouteDependencies {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  /** How long commands wait for a leader. */
+  readonly patienceMs: number;
+  /** If false, no command waits for others (see gathering.ts). For tests whose time may stand still. Default true. */
+  readonly mayGather?: boolean | undefined;
+  readonly turns: Pick<TurnSchedule, 'wake'>;
+  readonly driver: {
+    /** `awaitedBy` is the node whose clients wait for the outcome. Undefined means this node. */
+    propose(bytes: Uint8Array, start: number, ends: Uint32Array, awaitedBy: NodeId | undefined): ProposeResult;
+    status(): Pick<RaftStatus, 'lastIndex' | 'commitIndex'>;
+  };
+  readonly peers: AppSender;
+  /**
+   * Called when commands on their way may have been lost. Sessions that wait for an answer must attach again and ask.
+   */
+  onMayBeLost(): void;
+}
+
+interface Waiting {
+  readonly batch: TakenBatch;
+  readonly sinceMs: number;
+  /** The node that forwarded this batch. Undefined for commands of this node's own clients. */
+  readonly from: NodeId | undefined;
+  readonly number: number;
+}
+
+/**
+ * Brings commands into the log. If this node leads, it proposes them. If another node leads, it forwards them. If
+ * nobody leads, it keeps them for a moment. Commands keep their order. None is sent twice, or to a second leader.
+ */
+export class CommandRoute {
+  readonly #dependencies: RouteDependencies;
+  readonly #batch = new CommandBatch();
+  readonly #gathering = new Gathering();
+  /** Whether the timer for `#onGatheringEnd` runs. */
+  #isGatheringTimed = false;
+  /** Batches that could not be sent yet, in order. Later commands queue behind them. */
+  #waiting: Waiting[] = [];
+  #waitingBytes = 0;
+  /** Whether the timer for `#onPatienceEnd` runs. */
+  #isPatienceTimed = false;
+  #isLeader = false;
+  #leader: NodeId | undefined;
+  #term = 0;
+  /** Whether the leader has just refused forwarded commands. Perhaps it leads no more, and this node does not know yet. */
+  #isRefused = false;
+  #batchNumber = 0;
+  /** Numbers of commands that this node has proposed and forwarded, for metrics. */
+  proposedCount = 0;
+  forwardedCount = 0;
+
+  constructor(dependencies: RouteDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Bytes of commands that are not proposed or forwarded yet. */
+  get waitingBytes(): number {
+    return this.#waitingBytes + this.#batch.byteLength;
+  }
+
+  /** Whether this node leads, but Raft accepts no more proposals for now. */
+  get isHeldUp(): boolean {
+    return this.#isLeader && this.#waiting.length > 0;
+  }
+
+  get leader(): NodeId | undefined {
+    return this.#isLeader ? this.#dependencies.self : this.#leader;
+  }
+
+  /** Queues a command. The next turn begins with a call of `flush`. */
+  add(command: Command, owner: CommandOwner | undefined, tag: number): void {
+    this.#batch.add(command, owner, tag);
+    // Raft would refuse a larger batch as a whole, and a link would not carry it.
+    if (this.#batch.byteLength >= GATEWAY_LIMITS.maxBatchBytes) this.flush();
+    // Commands that wait for others need no turn until there are enough of them.
+    if (!this.#isGatheringTimed || this.#batch.count >= this.#gathering.fullCount) this.#dependencies.turns.wake();
+  }
+
+  flush(): void {
+    this.#drain();
+    if (this.#batch.count > 0 && !this.#isGathering()) this.#dispatch(this.#batch.take(), undefined, 0);
+  }
+
+  /** Like `flush`, but no command waits for others. */
+  flushAll(): void {
+    this.#drain();
+    if (this.#batch.count > 0) this.#dispatch(this.#batch.take(), undefined, 0);
+  }
+
+  /** Whether commands of this node's clients go on waiting for others. Only on the leader. */
+  #isGathering(): boolean {
+    if (this.#dependencies.mayGather === false) return false;
+    if (!this.#isLeader || this.#batch.byteLength >= GATEWAY_LIMITS.maxBatchBytes) return false;
+    const { clock, driver } = this.#dependencies;
+    const nowMs = clock.nowMs();
+    const { lastIndex, commitIndex } = driver.status();
+    if (this.#gathering.takes(this.#batch.count, lastIndex - commitIndex, nowMs)) return false;
+    this.#timeGathering(nowMs);
+    return true;
+  }
+
+  #timeGathering(nowMs: number): void {
+    const { deadlineMs } = this.#gathering;
+    if (this.#isGatheringTimed || deadlineMs === undefined) return;
+    this.#isGatheringTimed = true;
+    this.#dependencies.clock.after(Math.max(1, deadlineMs - nowMs), () => this.#onGatheringEnd());
+  }
+
+  /**
+   * The timer may have been set for earlier commands. So `flush` decides whether those that wait now have time left.
+   */
+  #onGatheringEnd(): void {
+    this.#isGatheringTimed = false;
+    this.#dependencies.turns.wake();
+  }
+
+  /** A turn has ended, so Raft may accept proposals again. */
+  onTurnEnd(): void {
+    if (this.#waiting.length > 0) this.#drain();
+  }
+
+  onStatus(status: RaftStatus): void {
+    const isLeader = status.role === 'leader';
+    const isChanged = isLeader !== this.#isLeader || status.term !== this.#term || status.leader !== this.#leader;
+    // If this node knew no leader before, it has sent nothing that could be lost.
+    const mayHaveLost = isChanged && (this.#isLeader || this.#leader !== undefined);
+    this.#isLeader = isLeader;
+    this.#leader = status.leader;
+    this.#term = status.term;
+    if (isChanged) this.#isRefused = false;
+    if (mayHaveLost) this.#dependencies.onMayBeLost();
+    if (isChanged) this.#drain();
+  }
+
+  onPeerUp(): void {
+    this.#drain();
+  }
+
+  onPeerDown(peer: NodeId): void {
+    if (!this.#isLeader && peer === this.#leader) this.#dependencies.onMayBeLost();
+  }
+
+  /** Handles commands that another node has forwarded to this node as the leader. */
+  onForward(from: NodeId, payload: Extract<AppPayload, { type: 'forward' }>): void {
+    const batch: TakenBatch = { bytes: payload.bytes, ends: payload.ends, owners: [], tags: [] };
+    if (this.#isLeader) this.#dispatch(batch, from, payload.batch);
+    else this.#refuseForward(from, payload.batch, 'not-leader');
+  }
+
+  /**
+   * Handles a refusal of forwarded commands. Sessions that wait for an answer are told to attach again, and do so at
+   * once. If their commands were forwarded as quickly, they would be refused again, in a loop that ends only when this
+   * node misses its leader. So forwarding pauses. Returns true if a pause begins: commands that are added now are sent
+   * after it.
+   */
+  onForwardRefused(from: NodeId): boolean {
+    // The answer comes from an earlier leader. Sessions were told when that one ceased to lead.
+    if (from !== this.#leader) return false;
+    this.#dependencies.onMayBeLost();
+    if (this.#isRefused) return false;
+    this.#isRefused = true;
+    this.#dependencies.clock.after(GATEWAY_LIMITS.refusedPauseMs, () => {
+      this.#isRefused = false;
+      this.#drain();
+    });
+    return true;
+  }
+
+  #dispatch(batch: TakenBatch, from: NodeId | undefined, number: number): void {
+    if (this.#waiting.length === 0 && this.#send(batch, from, number)) return;
+    if (this.#waitingBytes + batch.bytes.length > GATEWAY_LIMITS.maxWaitingBytes) {
+      if (from !== undefined) this.#refuseForward(from, number, 'overloaded');
+      else this.#dependencies.onMayBeLost();
+      return;
+    }
+    this.#waiting.push({ batch, from, number, sinceMs: this.#dependencies.clock.nowMs() });
+    this.#waitingBytes += batch.bytes.length;
+    this.#timePatience(this.#dependencies.patienceMs);
+  }
+
+  #drain(): void {
+    let done = 0;
+    while (done < this.#waiting.length) {
+      const { batch, from, number } = this.#waiting[done] as Waiting;
+      if (!this.#send(batch, from, number)) break;
+      this.#waitingBytes -= batch.bytes.length;
+      done++;
+    }
+    if (done > 0) this.#waiting = this.#waiting.slice(done);
+  }
+
+  /** Proposes the batch or forwards it to the leader. Returns false if neither is possible now. */
+  #send(batch: TakenBatch, from: NodeId | undefined, number: number): boolean {
+    const live = withoutStale(batch);
+    if (live === undefined) return true;
+    if (this.#isLeader) {
+      const result = this.#dependencies.driver.propose(live.bytes, 0, live.ends, from);
+      if (result.type === 'accepted') {
+        this.proposedCount += live.ends.length;
+        return true;
+      }
+      if (result.reason === 'overloaded') return false;
+      if (from !== undefined) this.#refuseForward(from, number, result.reason);
+      // This node's own commands can wait until it leads again, or another node does.
+      else if (result.reason !== 'invalid') return false;
+      else this.#giveUp(live, 'invalid');
+      return true;
+    }
+    if (from !== undefined) {
+      this.#refuseForward(from, number, 'not-leader');
+      return true;
+    }
+    if (this.#leader === undefined || this.#isRefused) return false;
+    const isSent = this.#dependencies.peers.sendApp(this.#leader, {
+      type: 'forward',
+      batch: ++this.#batchNumber,
+      start: 0,
+      ends: live.ends,
+      bytes: live.bytes,
+    });
+    if (isSent) this.forwardedCount += live.ends.length;
+    return isSent;
+  }
+
+  #timePatience(delayMs: number): void {
+    if (this.#isPatienceTimed) return;
+    this.#isPatienceTimed = true;
+    this.#dependencies.clock.after(delayMs, () => this.#onPatienceEnd());
+  }
+
+  #onPatienceEnd(): void {
+    this.#isPatienceTimed = false;
+    // If this node leads, commands only wait for room. Keep them: releases and ends are never refused because of load.
+    const isOverdue = (waiting: Waiting): boolean =>
+      !this.#isLeader && this.#dependencies.clock.nowMs() - waiting.sinceMs >= this.#dependencies.patienceMs;
+    while (this.#waiting.length > 0 && isOverdue(this.#waiting[0] as Waiting)) {
+      const { batch, from, number } = this.#waiting.shift() as Waiting;
+      this.#waitingBytes -= batch.bytes.length;
+      if (from !== undefined) this.#refuseForward(from, number, 'not-leader');
+      else this.#giveUp(batch, 'no-leader');
+    }
+    if (this.#waiting.length > 0) {
+      const oldest = this.#dependencies.clock.nowMs() - (this.#waiting[0] as Waiting).sinceMs;
+      const restMs = Math.max(10, this.#dependencies.patienceMs - oldest);
+      this.#timePatience(restMs);
+    }
+  }
+
+  #giveUp(batch: TakenBatch, reason: 'no-leader' | 'invalid'): void {
+    for (let i = 0; i < batch.owners.length; i++) {
+      const owner = batch.owners[i];
+      if (owner?.isStale === false) owner.notProposed(batch.tags[i] as number, reason);
+    }
+  }
+
+  #refuseForward(to: NodeId, batch: number, reason: string): void {
+    this.#dependencies.peers.sendApp(to, { type: 'forward-refused', batch, reason });
+  }
+}

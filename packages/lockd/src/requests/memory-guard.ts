@@ -1,0 +1,139 @@
+import { membersOf, type NodeId, type RaftStatus } from '@lockd/raft';
+import type { LockTable } from '../lock-table/lock-table.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Logger } from '../support/log.ts';
+import type { LocalSession } from './local-session.ts';
+
+/** Share of the budget that operators and forced releases may use beyond it. */
+const RESERVE_SHARE = 1 / 16;
+const WARN_EVERY_MS = 60_000;
+/** Up to this many sessions are tracked without checking which of them have their answers. */
+const FEW_SESSIONS = 64;
+const MIB = 1024 * 1024;
+
+export interface MemoryGuardDependencies {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly table: Pick<LockTable, 'estimatedBytes'>;
+  /** Returns the bytes that a member has for the lock table. Undefined if it is not connected, or does not report them. */
+  readonly budgetOf: (member: NodeId) => number | undefined;
+}
+
+/**
+ * Bytes of a session's commands that are not applied yet, in two groups: up to `seq`, and up to `laterSeq`. With one group, a session
+ * that always has a command in flight would never be settled.
+ */
+interface Pending {
+  seq: number;
+  bytes: number;
+  laterSeq: number;
+  laterBytes: number;
+}
+
+/**
+ * Refuses new state before the lock table outgrows the heap of any member. The check is in the gateway, because `apply` must give the
+ * same result on all replicas, whatever their heaps are.
+ */
+export class MemoryGuard {
+  readonly #dependencies: MemoryGuardDependencies;
+  /** Last known budget of each member. A member that is down must still fit the table when it restarts. */
+  #budgets = new Map<NodeId, number>();
+  #smallest: { readonly member: NodeId; readonly bytes: number } | undefined;
+  #memberCount = 1;
+  readonly #pending = new Map<LocalSession, Pending>();
+  /** Sum over `#pending`. It includes applied commands until `#settle` runs. */
+  #pendingBytes = 0;
+  #settleAtSize = FEW_SESSIONS;
+  #isSettled = true;
+  #warnedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(dependencies: MemoryGuardDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Budget of the member with the smallest heap. Infinity if no budget is known. */
+  get budgetBytes(): number {
+    return this.#smallest?.bytes ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Call when the members have changed, or one has connected. */
+  update({ configuration }: Pick<RaftStatus, 'configuration'>): void {
+    const { self, budgetOf } = this.#dependencies;
+    const members = new Set([self, ...membersOf(configuration)]);
+    const known = this.#budgets;
+    this.#budgets = new Map();
+    this.#memberCount = members.size;
+    this.#smallest = undefined;
+    for (const member of members) {
+      const bytes = budgetOf(member) ?? known.get(member);
+      if (bytes === undefined) continue;
+      this.#budgets.set(member, bytes);
+      if (bytes < this.budgetBytes) this.#smallest = { member, bytes };
+    }
+  }
+
+  /** Call after entries were applied. */
+  onApplied(): void {
+    this.#isSettled = false;
+    if (this.#pending.size >= this.#settleAtSize) this.#settle();
+  }
+
+  /** Whether the table has room for `bytes` more. `mayUseReserve` is for what an operator needs to free memory. */
+  hasRoomFor(bytes: number, mayUseReserve: boolean): boolean {
+    const limitBytes = this.budgetBytes * (mayUseReserve ? 1 + RESERVE_SHARE : 1);
+    const roomBytes = limitBytes - this.#dependencies.table.estimatedBytes - bytes;
+    // The gateways of the other members may have as much in flight.
+    if (this.#pendingBytes * this.#memberCount <= roomBytes) return true;
+    if (!this.#isSettled) this.#settle();
+    return this.#pendingBytes * this.#memberCount <= roomBytes;
+  }
+
+  /** Returns the message for a refusal, and logs it at most once a minute. */
+  refusal(): string {
+    const { clock, log, table } = this.#dependencies;
+    const [usedMib, budgetMib] = [table.estimatedBytes, this.budgetBytes].map((bytes) => Math.round(bytes / MIB));
+    const member = this.#smallest?.member;
+    const message = `the lock table has no room: it uses ${usedMib} of the ${budgetMib} MiB that ${member} has for it, not counting requests in flight. Release locks, or raise --max-old-space-size in NODE_OPTIONS of ${member}`;
+    if (clock.nowMs() - this.#warnedMs >= WARN_EVERY_MS) {
+      this.#warnedMs = clock.nowMs();
+      log.warn('refuses new locks and sessions', { reason: message });
+    }
+    return message;
+  }
+
+  /** Counts `bytes` as used until the operation `seq` is answered. */
+  notePending(session: LocalSession, seq: number, bytes: number): void {
+    this.#pendingBytes += bytes;
+    const pending = this.#pending.get(session);
+    if (pending === undefined) {
+      this.#pending.set(session, { seq, bytes, laterSeq: seq, laterBytes: 0 });
+      return;
+    }
+    this.#dropAnswered(pending, session.answeredSeq);
+    pending.laterSeq = Math.max(pending.laterSeq, seq);
+    pending.laterBytes += bytes;
+  }
+
+  #dropAnswered(pending: Pending, answeredSeq: number): void {
+    if (answeredSeq < pending.seq) return;
+    const unansweredBytes = answeredSeq < pending.laterSeq ? pending.laterBytes : 0;
+    this.#pendingBytes -= pending.bytes + pending.laterBytes - unansweredBytes;
+    pending.seq = pending.laterSeq;
+    pending.bytes = unansweredBytes;
+    pending.laterBytes = 0;
+  }
+
+  #settle(): void {
+    for (const [session, pending] of this.#pending) {
+      const { connection } = session;
+      // These get no more answers.
+      const isGone =
+        session.isStale || connection.state === 'closed' || connection.sessions.get(session.session) !== session;
+      this.#dropAnswered(pending, isGone ? Number.POSITIVE_INFINITY : session.answeredSeq);
+      if (pending.bytes + pending.laterBytes === 0) this.#pending.delete(session);
+    }
+    this.#settleAtSize = Math.max(FEW_SESSIONS, 2 * this.#pending.size);
+    this.#isSettled = true;
+  }
+}

@@ -1,0 +1,213 @@
+import type { NodeId, RaftStatus, ReadRound } from '@lockd/raft';
+import type { TurnSchedule } from '@lockd/raft/node';
+import type { AppSender } from '../peers/app-sender.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Reader } from '../support/proposer.ts';
+import { GATEWAY_LIMITS } from './limits.ts';
+
+/** One linearizable read. */
+export interface PendingRead {
+  /** Called once, when this node's state is new enough. */
+  answer(): void;
+  /** Called instead of `answer` if no leader confirmed the read in time, or too many reads wait. */
+  fail(reason: 'no-leader' | 'overloaded'): void;
+}
+
+export interface ReadDependencies {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly patienceMs: number;
+  readonly turns: Pick<TurnSchedule, 'wake'>;
+  readonly driver: Reader;
+  readonly peers: AppSender;
+  /** `index` is that of the last entry applied here. */
+  readonly table: { readonly index: number };
+}
+
+interface Queued {
+  readonly read: PendingRead;
+  readonly sinceMs: number;
+}
+
+/**
+ * Linearizable reads: each sees everything that was acknowledged before it began. The leader answers after a round of
+ * heartbeats that began later. Another node asks the leader for its index, and answers when it has applied that index.
+ * If the leader changes meanwhile, the read begins again.
+ */
+export class Reads {
+  readonly #dependencies: ReadDependencies;
+  #isLeader = false;
+  #leader: NodeId | undefined;
+  #term = 0;
+  /** Reads that begin with the next turn. */
+  #fresh: Queued[] = [];
+  /** Whether `send` should try. It does not try again by itself, because the leader's answer may be the same. */
+  #isDue = false;
+  /** Reads by round, in order. An item without reads is for another node, which asked this one as the leader. */
+  #rounds: {
+    readonly round: ReadRound;
+    readonly reads: readonly Queued[];
+    readonly peer: NodeId | undefined;
+    readonly id: number;
+  }[] = [];
+  readonly #asked = new Map<number, readonly Queued[]>();
+  /** Reads whose index the leader has told, and which is not applied here yet. */
+  #indexed: { readonly index: number; readonly reads: readonly Queued[] }[] = [];
+  #nextId = 1;
+  #count = 0;
+  /** Whether the timer for `#onPatienceEnd` runs. */
+  #isPatienceTimed = false;
+
+  constructor(dependencies: ReadDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Number of reads without an answer, plus the rounds and questions that they wait for. */
+  get underWay(): number {
+    return this.#count + this.#rounds.length + this.#asked.size + this.#indexed.length;
+  }
+
+  add(read: PendingRead): void {
+    if (this.#count >= GATEWAY_LIMITS.maxWaitingReads) {
+      read.fail('overloaded');
+      return;
+    }
+    this.#count++;
+    this.#fresh.push({ read, sinceMs: this.#dependencies.clock.nowMs() });
+    this.#begin();
+    this.#timePatience(this.#dependencies.patienceMs);
+  }
+
+  onStatus(status: RaftStatus): void {
+    const isLeader = status.role === 'leader';
+    if (isLeader !== this.#isLeader || status.term !== this.#term || status.leader !== this.#leader) {
+      this.#isLeader = isLeader;
+      this.#leader = status.leader;
+      this.#term = status.term;
+      this.#again();
+    }
+    // A leader accepts reads only after it has applied the first entry of its term.
+    if (this.#fresh.length > 0) this.#begin();
+  }
+
+  onPeerUp(): void {
+    this.#begin();
+  }
+
+  onPeerDown(peer: NodeId): void {
+    // The peer asks again with other numbers. If it was restarted, it may use the same numbers for other reads.
+    this.#rounds = this.#rounds.filter((waiting) => waiting.peer !== peer);
+    if (peer === this.#leader) this.#again();
+  }
+
+  /** Every round up to `round` is confirmed, and the entries that its reads must see are applied. */
+  onReadsConfirmed(round: ReadRound): void {
+    let done = 0;
+    for (const waiting of this.#rounds) {
+      if (waiting.round > round) break;
+      done++;
+      if (waiting.peer === undefined) this.#answer(waiting.reads);
+      else
+        this.#dependencies.peers.sendApp(waiting.peer, {
+          type: 'read-answer',
+          id: waiting.id,
+          index: this.#dependencies.table.index,
+        });
+    }
+    if (done > 0) this.#rounds = this.#rounds.slice(done);
+  }
+
+  onApplied(index: number): void {
+    if (this.#indexed.length === 0) return;
+    const ripe = this.#indexed.filter((waiting) => waiting.index <= index);
+    if (ripe.length === 0) return;
+    this.#indexed = this.#indexed.filter((waiting) => waiting.index > index);
+    for (const { reads } of ripe) this.#answer(reads);
+  }
+
+  /** Another node asks this one as the leader. */
+  onAsked(from: NodeId, id: number): void {
+    const result = this.#dependencies.driver.requestRead();
+    if (result.type === 'round') this.#rounds.push({ round: result.round, reads: [], peer: from, id });
+    else this.#dependencies.peers.sendApp(from, { type: 'read-answer', id, index: undefined });
+  }
+
+  onAnswered(id: number, index: number | undefined): void {
+    const reads = this.#asked.get(id);
+    if (reads === undefined) return;
+    this.#asked.delete(id);
+    if (index === undefined) this.#fresh.push(...reads);
+    else if (index <= this.#dependencies.table.index) this.#answer(reads);
+    else this.#indexed.push({ index, reads });
+  }
+
+  #answer(reads: readonly Queued[]): void {
+    for (const { read } of reads) {
+      this.#count--;
+      read.answer();
+    }
+  }
+
+  #begin(): void {
+    this.#isDue = true;
+    this.#dependencies.turns.wake();
+  }
+
+  /** Called at the beginning of each turn. Begins the reads that have come since the last one. */
+  send(): void {
+    const reads = this.#fresh;
+    if (!this.#isDue || reads.length === 0) return;
+    this.#isDue = false;
+    if (this.#isLeader) {
+      const result = this.#dependencies.driver.requestRead();
+      if (result.type !== 'round') return;
+      this.#rounds.push({ round: result.round, reads, peer: undefined, id: 0 });
+    } else {
+      const id = this.#nextId++;
+      if (this.#leader === undefined || !this.#dependencies.peers.sendApp(this.#leader, { type: 'read-index', id }))
+        return;
+      this.#asked.set(id, reads);
+    }
+    this.#fresh = [];
+  }
+
+  /** Begins the reads again that were waiting for an earlier leader. Other nodes do this for their own reads. */
+  #again(): void {
+    for (const { reads } of this.#rounds) this.#fresh.push(...reads);
+    for (const reads of this.#asked.values()) this.#fresh.push(...reads);
+    this.#rounds = [];
+    this.#asked.clear();
+    if (this.#fresh.length > 0) this.#begin();
+  }
+
+  #timePatience(delayMs: number): void {
+    if (this.#isPatienceTimed) return;
+    this.#isPatienceTimed = true;
+    this.#dependencies.clock.after(delayMs, () => this.#onPatienceEnd());
+  }
+
+  #onPatienceEnd(): void {
+    this.#isPatienceTimed = false;
+    const oldestMs = this.#dependencies.clock.nowMs() - this.#dependencies.patienceMs;
+    const isLate = (queued: Queued): boolean => queued.sinceMs <= oldestMs;
+    const late: Queued[] = this.#fresh.filter(isLate);
+    this.#fresh = this.#fresh.filter((queued) => !isLate(queued));
+    const isInTime = ({ reads }: { readonly reads: readonly Queued[] }): boolean => {
+      if (!reads.some(isLate)) return true;
+      late.push(...reads);
+      return false;
+    };
+    for (const [id, reads] of this.#asked) if (!isInTime({ reads })) this.#asked.delete(id);
+    this.#rounds = this.#rounds.filter(isInTime);
+    // The entries that these must see come from the leader. If this node is cut off, that may take hours.
+    if (this.#leader === undefined) this.#indexed = this.#indexed.filter(isInTime);
+    for (const { read } of late) {
+      this.#count--;
+      read.fail('no-leader');
+    }
+    if (this.#fresh.length > 0) this.#begin();
+    if (this.#count > 0) {
+      this.#timePatience(this.#dependencies.patienceMs / 2);
+    }
+  }
+}

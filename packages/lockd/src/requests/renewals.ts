@@ -1,0 +1,177 @@
+import type { NodeId, RaftStatus, ReadRound } from '@lockd/raft';
+import type { TurnSchedule } from '@lockd/raft/node';
+import type { LeaseManager } from '../leases/lease-manager.ts';
+import type { AppSender } from '../peers/app-sender.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Reader } from '../support/proposer.ts';
+import { GATEWAY_LIMITS } from './limits.ts';
+import type { LocalSession } from './local-session.ts';
+
+/**
+ * After a change of leader or link, a renewal is sent again if it arrived within this time. A living client sends
+ * another one at least every 3.4 s while it has no answer. An older renewal could make a dead client seem alive.
+ */
+const REPEATED_FOR_MS = 3500;
+
+export interface RenewalDependencies {
+  readonly self: NodeId;
+  readonly clock: Clock;
+  readonly leases: LeaseManager;
+  readonly turns: Pick<TurnSchedule, 'wake'>;
+  readonly driver: Reader;
+  readonly peers: AppSender;
+  readonly sessions: {
+    /** Tells the client that its renewal is acknowledged. */
+    renewed(session: number, stamp: number): void;
+    /** The sessions attached here. Those with a `renewStamp` have a renewal without an acknowledgement. */
+    attached(): Iterable<LocalSession>;
+  };
+}
+
+/**
+ * Brings renewals to the leader, and acknowledgements back. The leader's lease manager moves the deadline when a
+ * renewal arrives. It acknowledges the renewal when a later round of heartbeats has confirmed that it still leads.
+ * Renewals are not in the log, and one round serves all renewals of a turn. A lost acknowledgement does no harm: the
+ * client counts from the last one that it got.
+ */
+export class Renewals {
+  readonly #dependencies: RenewalDependencies;
+  #isLeader = false;
+  #isReady = false;
+  #leader: NodeId | undefined;
+  #term = 0;
+  /** Renewals to forward to the leader in this turn: session, stamp, session, stamp, … */
+  #forward: number[] = [];
+  /**
+   * Renewals that were forwarded to this node when it led but did not accept renewals yet. The other node cannot know
+   * when it does.
+   */
+  #early: { readonly from: NodeId; readonly renewals: readonly number[] }[] = [];
+  /** Whether there is something for `send` to do. */
+  #isDue = false;
+
+  constructor(dependencies: RenewalDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Number of renewals that wait to be forwarded, or to be accepted. */
+  get underWay(): number {
+    return this.#forward.length + this.#early.length;
+  }
+
+  /** A client's renewal has arrived. `session.renewStamp` identifies it. */
+  add(session: LocalSession): void {
+    session.renewArrivedMs = this.#dependencies.clock.nowMs();
+    this.#handOn(session);
+  }
+
+  #handOn(session: LocalSession): void {
+    if (session.renewStamp === undefined) return;
+    if (this.#isLeader) {
+      const { leases, clock } = this.#dependencies;
+      if (leases.renewalArrived(session.session, session.renewStamp, clock.nowMs())) this.#begin();
+    } else if (this.#leader !== undefined) {
+      this.#forward.push(session.session, session.renewStamp);
+      this.#begin();
+    }
+  }
+
+  /**
+   * Handles renewals that another node has forwarded to this one as the leader. If this node does not lead, it drops
+   * them, and the other node sends them again when it learns of the new leader.
+   */
+  onForwarded(from: NodeId, renewals: readonly number[]): void {
+    if (!this.#isLeader) return;
+    if (!this.#isReady) {
+      if (this.#early.length < GATEWAY_LIMITS.maxEarlyRenewals) this.#early.push({ from, renewals });
+      return;
+    }
+    const { leases, clock } = this.#dependencies;
+    const nowMs = clock.nowMs();
+    for (let i = 0; i < renewals.length; i += 2) {
+      leases.renewalArrived(renewals[i] as number, renewals[i + 1] as number, nowMs, from);
+    }
+    this.#begin();
+  }
+
+  onStatus(status: RaftStatus): void {
+    const isLeader = status.role === 'leader';
+    const isReady = isLeader && status.isReady;
+    const isSame =
+      isLeader === this.#isLeader &&
+      isReady === this.#isReady &&
+      status.term === this.#term &&
+      status.leader === this.#leader;
+    if (isSame) return;
+    this.#isLeader = isLeader;
+    this.#isReady = isReady;
+    this.#leader = status.leader;
+    this.#term = status.term;
+    // A new leader, or one that accepts renewals only now, has not heard of these renewals.
+    this.#forward = [];
+    this.#again();
+    const early = this.#early;
+    this.#early = [];
+    for (const { from, renewals } of early) this.onForwarded(from, renewals);
+  }
+
+  onPeerUp(): void {
+    if (!this.#isLeader) this.#again();
+  }
+
+  onReadsConfirmed(round: ReadRound): void {
+    this.#acknowledge(this.#dependencies.leases.confirmed(round));
+  }
+
+  /**
+   * Called after entries were applied. If the table refused the end of a lease, the renewals that waited for the
+   * outcome can be acknowledged.
+   */
+  onTurnEnd(): void {
+    const { leases } = this.#dependencies;
+    if (!this.#isReady) return;
+    this.#acknowledge(leases.takeAcks());
+    if (leases.wantsRound) this.#begin();
+  }
+
+  #acknowledge(acks: ReturnType<LeaseManager['confirmed']>): void {
+    if (acks.length === 0) return;
+    const remote = new Map<NodeId, number[]>();
+    for (const { session, stamp, origin } of acks) {
+      if (origin === undefined) {
+        this.#dependencies.sessions.renewed(session, stamp);
+        continue;
+      }
+      const list = remote.get(origin);
+      if (list === undefined) remote.set(origin, [session, stamp]);
+      else list.push(session, stamp);
+    }
+    for (const [peer, renewals] of remote) this.#dependencies.peers.sendApp(peer, { type: 'renewed', renewals });
+  }
+
+  #again(): void {
+    const oldestMs = this.#dependencies.clock.nowMs() - REPEATED_FOR_MS;
+    for (const session of this.#dependencies.sessions.attached())
+      if (session.renewArrivedMs >= oldestMs) this.#handOn(session);
+  }
+
+  #begin(): void {
+    this.#isDue = true;
+    this.#dependencies.turns.wake();
+  }
+
+  /** Called at the beginning of each turn. Asks for a round of heartbeats, or forwards renewals to the leader. */
+  send(): void {
+    if (!this.#isDue) return;
+    this.#isDue = false;
+    const { leases, driver } = this.#dependencies;
+    if (this.#isLeader) {
+      if (!leases.wantsRound) return;
+      const result = driver.requestRead();
+      if (result.type === 'round') leases.roundFor(result.round);
+    } else if (this.#leader !== undefined && this.#forward.length > 0) {
+      this.#dependencies.peers.sendApp(this.#leader, { type: 'renew', renewals: this.#forward });
+      this.#forward = [];
+    }
+  }
+}

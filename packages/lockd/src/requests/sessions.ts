@@ -1,0 +1,424 @@
+import type { ClientMessage, EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
+import { LIMITS } from '@lockd/client/protocol';
+import type { Connection } from '../gateway/connection.ts';
+import { OP, type OpenCommand } from '../lock-table/commands/command.ts';
+import type { LockTable } from '../lock-table/lock-table.ts';
+import { commandBytes } from '../lock-table/state/footprint.ts';
+import { ShardedMap } from '../lock-table/state/sharded-map.ts';
+import type { CommandRoute } from './command-route.ts';
+import { GATEWAY_LIMITS } from './limits.ts';
+import { ATTACH_TAG, LocalSession, type LocalSessionOwner, PendingOpen } from './local-session.ts';
+import { isProblem, toCommand } from './validation.ts';
+
+/** Number of epochs that are kept for each session. If there are more, the oldest are forgotten. */
+const EPOCHS_KEPT = 8;
+
+/** Epochs for which a closed connection may have been attached to a session, if it knew the nonce. */
+interface Closed {
+  readonly session: number;
+  readonly nonce: string;
+  readonly epochs: readonly number[];
+}
+
+export interface SessionsDependencies {
+  readonly table: LockTable;
+  readonly route: CommandRoute;
+  /** Returns why the session cannot be opened now, or undefined. The client tries again later. */
+  readonly refusalOf: (connection: Connection, command: OpenCommand) => string | undefined;
+  /** Shorter TTLs are raised to this one, because a session must outlive an election. */
+  readonly lowestTtlMs: number;
+}
+
+/**
+ * The sessions of clients that are connected to this node. Handles open and attach, passes on what the table reports,
+ * and tells the log when a connection has closed.
+ *
+ * The node that has the session's connection answers the client when it applies the entry itself (docs/decisions.md,
+ * 3). So the table calls the methods from `TableSink` on every node, and a node without a connection for the session
+ * does nothing.
+ */
+export class Sessions {
+  readonly #dependencies: SessionsDependencies;
+  /** Sessions that are attached here, by id. */
+  readonly #attached = new ShardedMap<number, LocalSession>();
+  /** Attaches without an answer, in order, by session. */
+  readonly #attaching = new Map<number, LocalSession[]>();
+  readonly #opening = new Map<string, PendingOpen>();
+  /**
+   * Sessions whose connection has closed, with the epochs for which it may have been attached. Kept until the log has
+   * the detach.
+   */
+  readonly #detaching = new Map<number, readonly number[]>();
+  /** Connections that closed before this node had applied the opening of their session, by nonce. */
+  readonly #unheard = new Map<string, Closed>();
+  readonly #owner: LocalSessionOwner;
+  /** Sessions told to attach again so far. */
+  reattachesPushed = 0;
+  /** Estimated bytes that the unanswered opens will add to the table. */
+  openingBytes = 0;
+
+  constructor(dependencies: SessionsDependencies) {
+    this.#dependencies = dependencies;
+    this.#owner = {
+      onAttachGivenUp: (local) => this.#forgetAttaching(local),
+      hasAnswer: (session, seq) => dependencies.table.hasAnswer(session, seq),
+      reattach: (local) => this.#pushReattach(local),
+    };
+  }
+
+  attached(): Iterable<LocalSession> {
+    return this.#attached.values();
+  }
+
+  /** Numbers of requests to the log that are not applied yet. */
+  underWay(): Readonly<Record<'openings' | 'attachments' | 'ends of connections', number>> {
+    return {
+      openings: this.#opening.size,
+      attachments: this.#attaching.size,
+      'ends of connections': this.#detaching.size + this.#unheard.size,
+    };
+  }
+
+  // From clients -----------------------------------------------------------------------------------------------------
+
+  open(connection: Connection, message: Extract<ClientMessage, readonly ['open', ...unknown[]]>): void {
+    const [, id, , ttlMs] = message;
+    if (connection.sessions.size + connection.requestCount >= LIMITS.maxSessionsPerConnection) {
+      const text = `at most ${LIMITS.maxSessionsPerConnection} sessions on a connection`;
+      connection.sendError(0, id, 'LOCKD_LIMIT', text, 'not-applied', false);
+      return;
+    }
+    const raised = Math.max(ttlMs, this.#dependencies.lowestTtlMs);
+    const command = toCommand(
+      ['open', id, message[2], raised, message[4], message[5]],
+      1,
+      this.#dependencies.table.level,
+    );
+    if (isProblem(command)) {
+      connection.sendError(0, id, command.code, command.message, 'not-applied', false);
+      return;
+    }
+    const problem = this.#dependencies.refusalOf(connection, command as OpenCommand);
+    if (problem !== undefined) {
+      connection.sendError(0, id, 'LOCKD_OVERLOADED', problem, 'not-applied', true);
+      return;
+    }
+    // Use the nonce as the table will report it, with lone surrogates escaped.
+    const nonce = command[1] as string;
+    // If another connection opens with the same nonce, the client has moved there.
+    this.#forgetOpening(nonce);
+    const pending = new PendingOpen(id, nonce, connection, commandBytes(command), (open) => {
+      if (this.#opening.get(open.nonce) === open) this.#forgetOpening(open.nonce);
+    });
+    this.#opening.set(nonce, pending);
+    this.openingBytes += pending.bytes;
+    connection.opening = [...connection.opening, pending];
+    connection.requestCount++;
+    this.#dependencies.route.add(command, pending, 0);
+  }
+
+  /** `id` is 0 if the attach came with the hello. An error then names the session instead. */
+  attach(connection: Connection, id: number, session: number, nonce: string, epoch: number): void {
+    const refuse = (code: ErrorCode, text: string): void =>
+      connection.sendError(id === 0 ? session : 0, id, code, text, 'not-applied', false);
+    if (connection.sessions.size >= LIMITS.maxSessionsPerConnection && !connection.sessions.has(session)) {
+      refuse('LOCKD_LIMIT', `at most ${LIMITS.maxSessionsPerConnection} sessions on a connection`);
+      return;
+    }
+    const command = toCommand(['attach', id, session, nonce, epoch], epoch, this.#dependencies.table.level);
+    if (isProblem(command)) {
+      refuse(command.code, command.message);
+      return;
+    }
+    // Check the nonce already here: when this connection closes, a detach is proposed for the epoch that it asked for.
+    // Without the nonce it must not be able to detach the session of another client.
+    const secret = command[2] as string;
+    if (!this.#dependencies.table.mayKnow(session, secret)) {
+      refuse('LOCKD_UNAUTHORIZED', `wrong nonce for session ${session}`);
+      return;
+    }
+    if (connection.attachCount >= GATEWAY_LIMITS.maxRequestsPerConnection) {
+      refuse('LOCKD_LIMIT', 'too many attaches without an answer');
+      return;
+    }
+    connection.attachCount++;
+    const local = new LocalSession(session, secret, epoch, connection, id, this.#owner);
+    const before = connection.sessions.get(session);
+    if (before !== undefined)
+      local.earlier = (before.isAttached ? before.earlier : [...before.earlier, before.epoch]).slice(-EPOCHS_KEPT);
+    connection.sessions.set(session, local);
+    const others = this.#attaching.get(session);
+    if (others === undefined) this.#attaching.set(session, [local]);
+    else others.push(local);
+    this.#dependencies.route.add(command, local, ATTACH_TAG);
+  }
+
+  connectionClosed(connection: Connection): void {
+    for (const local of connection.sessions.values()) {
+      const attached = this.#attached.get(local.session);
+      if (attached?.connection === connection) {
+        this.#attached.delete(local.session);
+        // The new attach that is on its way may fail, so detach the old epoch too.
+        if (attached !== local) this.#detach(attached.session, attached.epoch);
+      }
+      if (!local.isAttached) this.#forgetAttaching(local);
+      const { session, nonce, earlier, epoch } = local;
+      this.#tellClosed({ session, nonce, epochs: [...earlier, epoch] });
+    }
+    for (const pending of connection.opening) {
+      this.#forgetOpening(pending.nonce);
+      // If the `open` still waits for a leader, drop it. It could be applied after the client has opened the session
+      // again elsewhere, and has closed that connection too.
+      pending.isStale = true;
+    }
+  }
+
+  // From the node ----------------------------------------------------------------------------------------------------
+
+  /** There is a leader, or a new way to it. Detaches that it may not have received are proposed again. */
+  leaderKnown(): void {
+    for (const session of this.#detaching.keys()) {
+      // While there was no leader, the session may have attached again or ended.
+      const since = this.#dependencies.table.epochOf(session) ?? Number.POSITIVE_INFINITY;
+      for (const epoch of this.#keepDetaching(session, (epoch) => epoch >= since)) this.#proposeDetach(session, epoch);
+    }
+  }
+
+  /** The table was replaced by a snapshot, so nothing here was told what happened in between. */
+  stateReplaced(): void {
+    const { table } = this.#dependencies;
+    for (const nonce of [...this.#unheard.keys()]) this.#nowHeard(nonce);
+    for (const local of [...this.#attached.values()]) {
+      const epoch = table.epochOf(local.session);
+      if (epoch === undefined) this.sessionEnded(local.session, 'ended while this node was behind');
+      else if (epoch > local.epoch) this.#letGo(local);
+      else this.#pushReattach(local);
+    }
+    this.tellWhatMayBeLost();
+  }
+
+  /**
+   * Commands that were proposed or forwarded may never be applied. Tells sessions that wait for an answer to attach
+   * again and ask.
+   */
+  tellWhatMayBeLost(): void {
+    for (const local of this.#attached.values()) if (local.hasUnanswered) this.#pushReattach(local);
+    for (const others of [...this.#attaching.values()]) {
+      for (const local of others) {
+        this.#giveUpAttaching(local);
+        this.#pushReattach(local);
+      }
+    }
+    for (const pending of [...this.#opening.values()]) {
+      this.#forgetOpening(pending.nonce);
+      pending.isStale = true;
+      const text = 'the leader changed meanwhile: open again with the same nonce';
+      pending.connection.sendError(0, pending.id, 'LOCKD_NO_QUORUM', text, 'unknown', true);
+    }
+  }
+
+  renewed(session: number, stamp: number): void {
+    const local = this.#attached.get(session);
+    if (local === undefined) return;
+    if (local.renewStamp === stamp) local.renewStamp = undefined;
+    local.connection.send(['renewed', session, stamp]);
+  }
+
+  // From the table, in log order (see TableSink) -----------------------------------------------------------------------
+
+  sessionOpened(session: number, nonce: string, ttlMs: number): void {
+    this.#nowHeard(nonce);
+    const pending = this.#forgetOpening(nonce);
+    if (pending === undefined) return;
+    const local = new LocalSession(session, nonce, 1, pending.connection, pending.id, this.#owner);
+    local.isAttached = true;
+    // An earlier connection of this session may have closed here, and its detach may still wait.
+    this.#detaching.delete(session);
+    pending.connection.sessions.set(session, local);
+    this.#attached.set(session, local);
+    pending.connection.send(['opened', pending.id, session, ttlMs]);
+  }
+
+  openRefused(nonce: string, code: ErrorCode, message: string): void {
+    const pending = this.#forgetOpening(nonce);
+    pending?.connection.sendError(0, pending.id, code, message, 'not-applied', false);
+  }
+
+  sessionAttached(session: number, epoch: number, ttlMs: number): void {
+    this.#keepDetaching(session, (closed) => closed >= epoch);
+    const local = this.#attaching.get(session)?.find((candidate) => candidate.epoch === epoch);
+    const former = this.#attached.get(session);
+    if (former !== undefined && former !== local) this.#letGo(former);
+    if (local === undefined) return;
+    local.isAttached = true;
+    local.earlier = [];
+    this.#forgetAttaching(local);
+    this.#attached.set(session, local);
+    local.connection.sessions.set(session, local);
+    const { index } = this.#dependencies.table;
+    local.connection.send(['attached', local.attachId, session, epoch, ttlMs, index]);
+  }
+
+  attachRefused(session: number, epoch: number, code: ErrorCode, message: string): void {
+    this.#keepDetaching(session, (closed) => closed !== epoch);
+    const local = this.#attaching.get(session)?.find((candidate) => candidate.epoch === epoch);
+    if (local === undefined) return;
+    local.earlier = [];
+    this.#forgetAttaching(local);
+    const { attachId, connection } = local;
+    connection.sendError(attachId === 0 ? session : 0, attachId, code, message, 'not-applied', false);
+  }
+
+  sessionDetached(session: number): void {
+    this.#detaching.delete(session);
+    // The client is attached here, because it opened the session again. The detach was for an earlier connection that
+    // it had left.
+    const local = this.#attached.get(session);
+    if (local !== undefined) this.#pushReattach(local);
+  }
+
+  sessionEnded(session: number, reason: string): void {
+    this.#detaching.delete(session);
+    const local = this.#attached.get(session);
+    if (local === undefined) return;
+    this.#letGo(local);
+    local.connection.send(['session-ended', session, reason]);
+  }
+
+  answered(session: number, seq: number, value: unknown): void {
+    const local = this.#attached.get(session);
+    if (local === undefined) return;
+    local.noteAnswered(seq);
+    local.connection.send(['ok', session, seq, value]);
+  }
+
+  refused(session: number, seq: number, code: ErrorCode, message: string, detail: ErrorDetail | null): void {
+    const local = this.#attached.get(session);
+    if (local === undefined) return;
+    local.noteAnswered(seq);
+    local.connection.send(['error', session, seq, code, message, 'not-applied', false, detail]);
+  }
+
+  granted(session: number, handle: number, token: number, detail: GrantDetail | null): void {
+    const local = this.#attached.get(session);
+    if (local === undefined) return;
+    local.noteAnswered(handle);
+    local.connection.send(['granted', session, handle, token, detail]);
+  }
+
+  waiting(session: number, handle: number, position: number): void {
+    const local = this.#attached.get(session);
+    if (local === undefined) return;
+    local.noteAnswered(handle);
+    local.connection.send(['waiting', session, handle, position]);
+  }
+
+  wanted(session: number, handle: number): void {
+    this.#attached.get(session)?.connection.send(['wanted', session, handle]);
+  }
+
+  ended(session: number, handle: number, reason: EndReason): void {
+    const local = this.#attached.get(session);
+    if (local === undefined) return;
+    local.noteAnswered(handle);
+    local.connection.send(['ended', session, handle, reason]);
+  }
+
+  // --------------------------------------------------------------------------------------------------------------------
+
+  #forgetOpening(nonce: string): PendingOpen | undefined {
+    const pending = this.#opening.get(nonce);
+    if (pending === undefined) return undefined;
+    this.#opening.delete(nonce);
+    this.openingBytes -= pending.bytes;
+    const { connection } = pending;
+    connection.opening = connection.opening.filter((other) => other !== pending);
+    connection.requestCount--;
+    return pending;
+  }
+
+  /**
+   * Passes on no answer to this attach any more. It may still be applied, so a detach is proposed when its connection
+   * closes.
+   */
+  #giveUpAttaching(local: LocalSession): void {
+    const { session, connection } = local;
+    const before = this.#attaching.get(session);
+    const others = before?.filter((other) => other !== local) ?? [];
+    if (before !== undefined && others.length < before.length) connection.attachCount--;
+    if (others.length === 0) this.#attaching.delete(session);
+    else this.#attaching.set(session, others);
+  }
+
+  /** Called when the table has answered the attach, or will never see it. */
+  #forgetAttaching(local: LocalSession): void {
+    const { session, connection } = local;
+    this.#giveUpAttaching(local);
+    if (connection.sessions.get(session) !== local || local.isAttached) return;
+    // A failed attach leaves the earlier attachment of this connection as it was.
+    const attached = this.#attached.get(session);
+    if (attached?.connection === connection) {
+      attached.earlier = local.earlier;
+      connection.sessions.set(session, attached);
+    } else if (local.earlier.length === 0) connection.sessions.delete(session);
+  }
+
+  /**
+   * Proposes detaches for a closed connection, unless it did not know the nonce. If this node has not applied the
+   * opening of the session yet, keeps the detaches until then.
+   */
+  #tellClosed(closed: Closed): void {
+    const { session, nonce, epochs } = closed;
+    const { table } = this.#dependencies;
+    if (session > table.index) {
+      if (this.#unheard.size > GATEWAY_LIMITS.maxConnections * 4) this.#unheard.clear();
+      const before = this.#unheard.get(nonce)?.epochs ?? [];
+      this.#unheard.set(nonce, { ...closed, epochs: [...before, ...epochs].slice(-EPOCHS_KEPT) });
+    } else if (table.epochOf(session) !== undefined && table.mayKnow(session, nonce)) {
+      // Skip sessions that have ended: the log reports nothing about them any more, so `#detaching` would keep them
+      // until the next leader.
+      for (const epoch of epochs) this.#detach(session, epoch);
+    }
+  }
+
+  #nowHeard(nonce: string): void {
+    const closed = this.#unheard.get(nonce);
+    if (closed === undefined) return;
+    this.#unheard.delete(nonce);
+    this.#tellClosed(closed);
+  }
+
+  /** Tells the log that no client listens for this session under this epoch any more. */
+  #detach(session: number, epoch: number): void {
+    this.#detaching.set(session, [...(this.#detaching.get(session) ?? []), epoch].slice(-EPOCHS_KEPT));
+    this.#proposeDetach(session, epoch);
+  }
+
+  /** Keeps the epochs for which `isOpen` returns true, forgets the others, and returns those kept. */
+  #keepDetaching(session: number, isOpen: (epoch: number) => boolean): readonly number[] {
+    const epochs = this.#detaching.get(session);
+    if (epochs === undefined) return [];
+    const kept = epochs.filter(isOpen);
+    if (kept.length > 0) this.#detaching.set(session, kept);
+    else this.#detaching.delete(session);
+    return kept;
+  }
+
+  #proposeDetach(session: number, epoch: number): void {
+    if (this.#detaching.size > GATEWAY_LIMITS.maxConnections * 4) this.#detaching.clear();
+    this.#dependencies.route.add([OP.detach, session, epoch], undefined, 0);
+  }
+
+  /** Called when the session has ended, or speaks through another connection, here or elsewhere. */
+  #letGo(local: LocalSession): void {
+    this.#attached.delete(local.session);
+    if (local.connection.sessions.get(local.session) === local) local.connection.sessions.delete(local.session);
+  }
+
+  #pushReattach(local: LocalSession): void {
+    if (local.isStale) return;
+    local.isStale = true;
+    this.reattachesPushed++;
+    local.connection.send(['reattach', local.session]);
+  }
+}

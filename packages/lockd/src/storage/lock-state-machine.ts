@@ -1,0 +1,87 @@
+import { ENTRY_KIND, type EntryRun } from '@lockd/raft';
+import { type SnapshotReader, type SnapshotWriter, type StateMachine, StorageError } from '@lockd/raft/node';
+import { LATEST_LEVEL, LaterLevel } from '../lock-table/commands/levels.ts';
+import type { LockTable } from '../lock-table/lock-table.ts';
+import type { TableSink } from '../lock-table/state/sink.ts';
+
+export interface StateMachineEvents {
+  /** Called before each run of entries is applied. */
+  onApply(): void;
+  /** Called when a snapshot has replaced the state. The sink is not told about the entries in between. */
+  onReplaced(): void;
+}
+
+/**
+ * Until the compiler has optimised the code, a record takes about 10 µs, so this many take 3 ms. The driver reads more
+ * if it has time.
+ */
+const SNAPSHOT_SLICE_RECORDS = 300;
+
+/** The lock table as Raft's state machine. Decodes each entry once, and applies them in order. */
+export class LockStateMachine implements StateMachine {
+  readonly #table: LockTable;
+  readonly #sink: TableSink;
+  readonly #events: StateMachineEvents;
+  /** Number of commands that were applied, for metrics. */
+  appliedCommands = 0;
+  #unreadable: string | undefined;
+
+  constructor(table: LockTable, sink: TableSink, events: StateMachineEvents) {
+    this.#table = table;
+    this.#sink = sink;
+    this.#events = events;
+  }
+
+  get unreadable(): string | undefined {
+    return this.#unreadable;
+  }
+
+  apply(run: EntryRun): void {
+    this.#events.onApply();
+    const { bytes, term, firstIndex, lastIndex, ends } = run;
+    let start = run.start;
+    for (let index: number = firstIndex; index <= lastIndex; index++) {
+      const end = ends[index - firstIndex] as number;
+      const kind = bytes[start] as number;
+      // In a command this byte is the level that introduced it. In a format entry it is the level that begins there.
+      const level = kind === ENTRY_KIND.command || kind === ENTRY_KIND.format ? (bytes[start + 1] ?? 0) : 0;
+      if (kind > ENTRY_KIND.format || level > LATEST_LEVEL) {
+        this.#unreadable = new LaterLevel(level, `entry ${index} of the log`).message;
+        return;
+      }
+      if (kind === ENTRY_KIND.command) this.#table.applyEntry(bytes, index, term, this.#sink, start + 1, end);
+      else if (kind === ENTRY_KIND.format) this.#table.raiseLevel(level, index, term);
+      else this.#table.skip(index, term);
+      start = end;
+    }
+    this.appliedCommands += run.count;
+  }
+
+  beginSnapshot(): SnapshotReader {
+    return this.#table.beginSnapshot(SNAPSHOT_SLICE_RECORDS);
+  }
+
+  beginRestore(): SnapshotWriter {
+    const writer = this.#table.beginRestore();
+    return {
+      write: (chunk) => {
+        try {
+          writer.write(chunk);
+        } catch (error) {
+          throw error instanceof LaterLevel ? new StorageError('STORAGE_FORMAT_NEWER', error.message, error) : error;
+        }
+      },
+      settle: () => writer.settle(),
+      finish: () => {
+        writer.finish();
+        this.#events.onReplaced();
+      },
+    };
+  }
+
+  reset(): void {
+    this.#unreadable = undefined;
+    this.#table.reset();
+    this.#events.onReplaced();
+  }
+}
