@@ -10,7 +10,8 @@ export { beginCluster, type NewCluster, recoveredCluster } from './backup/new-cl
 export { pauseAfter } from './backup/pause.ts';
 export { type RecoverySource, readDisk, readSource } from './backup/recovery-source.ts';
 export { backupWithoutSecrets } from './backup/secrets.ts';
-export { type Command, decodeCommand, MODE, OP } from './lock-table/commands/command.ts';
+export { decodeCommand } from './lock-table/commands/command.ts';
+export { COMMAND, type Command, MODE, OP, OPCODE, OPTION, SESSION_COMMAND } from './lock-table/commands/definitions.ts';
 export { FIRST_LEVEL, LATEST_LEVEL } from './lock-table/commands/levels.ts';
 export { LockTable } from './lock-table/lock-table.ts';
 export type { TableSink } from './lock-table/state/sink.ts';

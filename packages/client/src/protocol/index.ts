@@ -51,6 +51,7 @@ export {
 export { parseAcquireOptions, parseClientMessage, parseHello, parseOpenOptions } from './parse-client-message.ts';
 export { isErrorCode, parseServerMessage } from './parse-server-message.ts';
 export { tidyPem } from './pem.ts';
+export { OPERATION, type Positions, positionsOf, REPLY, REQUEST, type RequestOf, TYPE } from './positions.ts';
 export { metadataWords, printable, printableJson, shortened } from './printable.ts';
 export { ProtocolError } from './protocol-error.ts';
 export { parseSettings, settingIn, variableName } from './settings-file.ts';

@@ -37,7 +37,8 @@ export function parseHello(value: unknown): Hello {
  * Absent trailing fields count as null. Throws ProtocolError. Hot messages are checked in place and returned as they came.
  */
 export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
-  switch (raw[0]) {
+  const kind = raw[0] as ClientMessage[0];
+  switch (kind) {
     case 'acquire':
       operation(raw);
       name(raw[4]);
@@ -133,6 +134,7 @@ export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
     case 'hello':
       return ['hello', parseHello(raw[1])];
     default:
+      kind satisfies never;
       return undefined;
   }
   return raw as unknown as ClientMessage;

@@ -7,7 +7,8 @@ import {
   type ServerMessage,
   type Succession,
 } from '@lockd/client/protocol';
-import { type Command, encodeCommand, OP } from '../../../lockd/src/lock-table/commands/command.ts';
+import { encodeCommand } from '../../../lockd/src/lock-table/commands/command.ts';
+import { type Command, OP } from '../../../lockd/src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../../lockd/src/lock-table/commands/levels.ts';
 import { SILENT_SINK } from '../../../lockd/src/lock-table/state/state.ts';
 import { tableAt } from '../../../lockd/test/lock-table/bench-client.ts';

@@ -1,9 +1,8 @@
-import type { Codec, ErrorCode, ErrorDetail, Outcome, RawMessage, ServerMessage } from '@lockd/client/protocol';
-import { LIMITS, ProtocolError } from '@lockd/client/protocol';
+import type { Codec, ErrorCode, RawMessage, ServerMessage } from '@lockd/client/protocol';
+import { LIMITS, ProtocolError, REPLY, TYPE } from '@lockd/client/protocol';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
-import type { LocalSession, PendingOpen } from '../requests/local-session.ts';
+import { Responder } from '../requests/responder.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
-import type { Caller } from './arrival.ts';
 
 /** How a connection reports to the gateway. */
 export interface ConnectionEvents {
@@ -19,23 +18,13 @@ export interface ConnectionEvents {
 }
 
 /** One client's WebSocket. Bounds the frames in both directions. */
-export class Connection {
+export class Connection extends Responder {
   state: 'hello' | 'open' | 'closed' = 'hello';
-  /** Sessions that are attached here or being attached, by id. */
-  readonly sessions: Map<number, LocalSession> = new Map();
-  /** Opens without an answer. */
-  opening: readonly PendingOpen[] = [];
-  /** Number of opens and reads without an answer. */
-  requestCount = 0;
-  attachCount = 0;
   /**
    * Whether the connection came beyond the bound. It is served only if its client is the `lockd` command, or opens no
    * session.
    */
   isVisitor = false;
-  caller: Caller = {};
-  /** The client has said that it is going. */
-  saidGoodbye = false;
   readonly #socket: FrameSocket;
   readonly #codec: Codec;
   readonly #events: ConnectionEvents;
@@ -45,6 +34,7 @@ export class Connection {
   #cancelHelloTimeout: (() => void) | undefined;
 
   constructor(socket: FrameSocket, codec: Codec, cancelHelloTimeout: () => void, events: ConnectionEvents) {
+    super();
     this.#socket = socket;
     this.#codec = codec;
     this.#events = events;
@@ -54,6 +44,10 @@ export class Connection {
     // resets.
     socket.on('error', () => {});
     socket.on('close', () => this.#end());
+  }
+
+  get isClosed(): boolean {
+    return this.state === 'closed';
   }
 
   /** Called when the hello was accepted. */
@@ -80,19 +74,6 @@ export class Connection {
     this.#putOff = [];
     for (const { messages, from } of frames) this.#take(messages, from);
     if (this.#putOff.length === 0) this.#socket.resume?.();
-  }
-
-  /** Sends an error, either for a request of the connection (`session` is 0) or for an operation of a session. */
-  sendError(
-    session: number,
-    number: number,
-    code: ErrorCode,
-    message: string,
-    outcome: Outcome,
-    isRetryable: boolean,
-    detail: ErrorDetail | null = null,
-  ): void {
-    this.send(['error', session, number, code, message, outcome, isRetryable, detail]);
   }
 
   /** Tells the client what is wrong with the connection, and closes it. */
@@ -151,9 +132,9 @@ export class Connection {
       const half = messages.length >> 1;
       this.#sendFrame(messages.slice(0, half));
       this.#sendFrame(messages.slice(half));
-    } else if (first[0] === 'result') {
+    } else if (first[TYPE] === 'result') {
       const text = `the answer is larger than a frame of ${LIMITS.maxFrameBytes} bytes: ask for fewer names at once`;
-      this.#sendFrame([['error', 0, first[1], 'LOCKD_LIMIT', text, 'not-applied', false, null]]);
+      this.#sendFrame([['error', 0, first[REPLY.result.id], 'LOCKD_LIMIT', text, 'not-applied', false, null]]);
     } else {
       // No other message can be so large.
       this.cut();

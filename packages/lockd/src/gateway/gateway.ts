@@ -1,5 +1,4 @@
 import {
-  type ClientMessage,
   type Codec,
   type Hello,
   LIMITS,
@@ -8,27 +7,27 @@ import {
   ProtocolError,
   parseClientMessage,
   type RawMessage,
+  REQUEST,
   type ServerMessage,
+  TYPE,
   type Welcome,
 } from '@lockd/client/protocol';
 import type { NodeId, ProposeResult, RaftStatus, ReadRound, Refusal } from '@lockd/raft';
 import type { NodeCondition, Succession, TurnSchedule } from '@lockd/raft/node';
 import type { LeaseManager } from '../leases/lease-manager.ts';
-import { type Command, MODE, OP, type OpenCommand, type Options } from '../lock-table/commands/command.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
-import { commandBytes } from '../lock-table/state/footprint.ts';
 import type { AppPayload, GatewayPayload } from '../peers/app-payload.ts';
 import type { AppSender } from '../peers/app-sender.ts';
-import { Audit, COMMAND_CLIENT, type Statement } from '../requests/audit.ts';
+import { Audit, COMMAND_CLIENT } from '../requests/audit.ts';
 import { CommandRoute } from '../requests/command-route.ts';
+import { Dispatcher } from '../requests/dispatcher.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
-import type { LocalSession } from '../requests/local-session.ts';
 import { MemoryGuard } from '../requests/memory-guard.ts';
 import { type OperatorRequests, Queries, type StatusSource } from '../requests/queries.ts';
 import { Reads } from '../requests/reads.ts';
 import { Renewals } from '../requests/renewals.ts';
+import { entryOf } from '../requests/request-table.ts';
 import { Sessions } from '../requests/sessions.ts';
-import { isProblem, toCommand } from '../requests/validation.ts';
 import type { Clock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import type { Logger } from '../support/log.ts';
@@ -43,8 +42,6 @@ const MESSAGES_A_LOOK = 16;
 
 /** Name that the page gives in its hello. */
 const PAGE_CLIENT = 'lockd-page';
-/** Messages that a visitor may send: none of them needs a session. */
-const QUESTIONS: ReadonlySet<ClientMessage[0]> = new Set(['status', 'inspect', 'list', 'admin', 'goodbye'] as const);
 const TOO_MANY = 'this node has as many connections as it can: go to another one';
 const NO_CREDENTIALS =
   'this cluster asks for a token, and none was given (`credentials`; for commands LOCKD_CREDENTIALS or LOCKD_CREDENTIALS_FILE)';
@@ -94,7 +91,7 @@ export interface GatewayCounters {
 }
 
 /**
- * The client connections of a node. Turns requests into commands for the log, and sends each client one frame of
+ * The client connections of a node. Hands their requests to the dispatcher, and sends each client one frame of
  * answers a turn.
  */
 export class Gateway {
@@ -116,15 +113,13 @@ export class Gateway {
   readonly #queries: Queries;
   readonly #cluster: ClusterView;
   readonly #refusalLog: RefusalLog;
-  readonly #audit: Audit;
+  readonly #dispatcher: Dispatcher;
   readonly #events: ConnectionEvents;
   readonly #connections = new Set<Connection>();
   #dirty: Connection[] = [];
   /** Closed connections whose sessions are not detached yet, and how many sessions were detached in this turn. */
   readonly #closed = new Set<Connection>();
   #detachedInTurn = 0;
-  /** Why requests for more locks are refused now, or undefined. */
-  #overload: string | undefined;
   #isStopping = false;
   /** The cluster level that clients know of. */
   #toldLevel: number;
@@ -146,7 +141,7 @@ export class Gateway {
     this.sessions = new Sessions({
       table,
       route: this.route,
-      refusalOf: (connection, command) => this.#openRefusal(connection, command),
+      refusalOf: (connection, command) => this.#dispatcher.openRefusal(connection, command),
       lowestTtlMs: Math.max(LIMITS.minTtlMs, 4 * electionTimeoutMs),
     });
     this.#reads = new Reads({ ...common, table, patienceMs: electionTimeoutMs * 2 });
@@ -156,7 +151,7 @@ export class Gateway {
       givesLeaseGrace: (node) => node === self || peers.givesLeaseGrace(node),
       tell: (message) => this.#tellAll(message),
     });
-    this.#audit = new Audit(dependencies.log, clock);
+    const audit = new Audit(dependencies.log, clock);
     this.#queries = new Queries({
       turns,
       clock,
@@ -165,7 +160,19 @@ export class Gateway {
       cluster: this.#cluster,
       health: dependencies.health,
       operations: dependencies.operations,
-      audit: this.#audit,
+      audit,
+    });
+    this.#dispatcher = new Dispatcher({
+      self,
+      driver,
+      table,
+      audit,
+      route: this.route,
+      memory: this.memory,
+      sessions: this.sessions,
+      renewals: this.#renewals,
+      queries: this.#queries,
+      counters: this.counters,
     });
     this.#events = {
       onFrame: (connection, messages, from) => this.#onFrame(connection, messages, from),
@@ -255,7 +262,7 @@ export class Gateway {
     this.#renewals.onTurnEnd();
     this.#reads.onApplied(this.#dependencies.table.index);
     if (this.#queries.answerSome()) this.#dependencies.turns.wake();
-    this.#overload = this.#findOverload();
+    this.#dispatcher.updateOverload();
     this.#tellLevel();
     this.flush();
   }
@@ -363,56 +370,20 @@ export class Gateway {
       }
       const raw = messages[position] as RawMessage;
       const message = parseClientMessage(raw);
-      if (message === undefined) throw new ProtocolError(`unknown message ${JSON.stringify(raw[0].slice(0, 40))}`);
+      if (message === undefined) throw new ProtocolError(`unknown message ${JSON.stringify(raw[TYPE].slice(0, 40))}`);
+      const type = message[TYPE];
       if (connection.state !== 'open') {
-        if (message[0] !== 'hello') throw new ProtocolError('the first message of a connection is hello');
-        this.#onHello(connection, message[1]);
+        if (message[TYPE] !== 'hello') throw new ProtocolError('the first message of a connection is hello');
+        this.#onHello(connection, message[REQUEST.hello.hello]);
+      } else if (connection.isVisitor && entryOf(message).kind !== 'query') {
+        connection.turnAway(TOO_MANY);
       } else {
-        this.#onMessage(connection, message);
+        this.#dispatcher.dispatch(connection, message);
       }
       // These can take milliseconds each.
-      wasSlow = message[0] === 'ask' || message[0] === 'acquire-all';
+      wasSlow = type === 'ask' || type === 'acquire-all';
       // The message may have closed the connection.
-      if (isClosed(connection)) return;
-    }
-  }
-
-  #onMessage(connection: Connection, message: ClientMessage): void {
-    if (connection.isVisitor && !QUESTIONS.has(message[0])) {
-      connection.turnAway(TOO_MANY);
-      return;
-    }
-    switch (message[0]) {
-      case 'renew':
-        this.#onRenew(connection, message[1], message[2]);
-        break;
-      case 'open':
-        this.sessions.open(connection, message);
-        break;
-      case 'attach':
-        this.sessions.attach(connection, message[1], message[2], message[3], message[4]);
-        break;
-      case 'ask':
-        this.#onAsk(connection, message[1], message[2]);
-        break;
-      case 'inspect':
-      case 'list':
-        this.#queries.read(connection, message);
-        break;
-      case 'status':
-        this.#queries.status(connection, message[1]);
-        break;
-      case 'admin':
-        this.#queries.admin(connection, message[1], message[2], message[3]);
-        break;
-      case 'goodbye':
-        connection.saidGoodbye = true;
-        connection.close(1000, 'goodbye');
-        break;
-      case 'hello':
-        throw new ProtocolError('a second hello');
-      default:
-        this.#onOperation(connection, message);
+      if (connection.isClosed) return;
     }
   }
 
@@ -471,115 +442,7 @@ export class Gateway {
     connection.send(['welcome', welcome]);
     if (!isAttaching) return;
     for (const [session, nonce, epoch] of hello.sessions ?? [])
-      this.sessions.attach(connection, 0, session, nonce, epoch);
-  }
-
-  /** Returns why a session cannot be opened now, or undefined. */
-  #openRefusal(connection: Connection, command: OpenCommand): string | undefined {
-    const { driver, table } = this.#dependencies;
-    // A leader whose disk is nearly full proposes nothing. Tell the client why, instead of letting it wait.
-    if (driver.condition() === 'disk-full' && this.route.isHeldUp) return 'the leader has too little space on its disk';
-    if (table.hasSessionWith(command[1])) return undefined;
-    const problem = this.#memoryRefusal(connection, command, commandBytes(command) + this.sessions.openingBytes);
-    if (problem !== undefined) this.counters.refusedOverloaded++;
-    return problem;
-  }
-
-  #onOperation(connection: Connection, message: OperationMessage): void {
-    const session = connection.sessions.get(message[1]);
-    const seq = message[2];
-    // The table checks only the epoch, which anybody can guess. So the client must first attach here, which proves that
-    // it knows the nonce.
-    if (session?.isAttached !== true) {
-      const text = `session ${message[1]} is not attached to this connection`;
-      connection.sendError(message[1], seq, 'LOCKD_SESSION_EXPIRED', text, 'not-applied', false);
-      return;
-    }
-    // The client will send the operation again after it has attached, behind those that may be lost.
-    if (session.isStale) return;
-    // A session that was attached to another node does not begin at 1 here. Without this line, operations that it sends
-    // again would be refused as not applied, although they may have been: a release would end as LOCKD_NOT_HELD.
-    if (session.sentSeq === 0) session.answeredSeq = seq - 1;
-    const command = toCommand(message, session.epoch, this.#dependencies.table.level);
-    if (isProblem(command)) {
-      connection.sendError(message[1], seq, command.code, command.message, 'not-applied', false);
-      return;
-    }
-    const bytes = commandBytes(command);
-    const problem = this.#refusal(session, seq, command) ?? this.#memoryRefusal(connection, command, bytes);
-    // An operation that was sent before may have taken effect. Let it in, so that it gets its answer.
-    if (problem !== undefined && seq > session.sentSeq && session.mayRefuse(seq)) {
-      this.counters.refusedOverloaded++;
-      connection.sendError(message[1], seq, 'LOCKD_OVERLOADED', problem, 'not-applied', true);
-      return;
-    }
-    if (message[0] === 'acquire' && message[7]?.steal === true && command[0] === OP.acquire && seq > session.sentSeq)
-      this.#onForce(connection, message[1], command[5], message[7].metadata);
-    if (message[0] === 'unreserve' && seq > session.sentSeq) this.#audit.unreserved(message[4], connection.caller);
-    session.noteSent(seq);
-    if (bytes > 0) this.memory.notePending(session, seq, bytes);
-    this.route.add(command, session, seq);
-  }
-
-  #onForce({ caller }: Connection, session: number, name: string, statement: Statement = {}): void {
-    const holder = this.#dependencies.table.firstHolder(name);
-    if (holder !== undefined && holder.session !== session) this.#audit.tookByForce(name, holder, caller, statement);
-  }
-
-  #findOverload(): string | undefined {
-    const { driver, self } = this.#dependencies;
-    // Keep the rest of the disk for commands that give locks back.
-    if (driver.condition() === 'disk-full') return `${self} has too little space on its disk: see lockd status`;
-    const { lastIndex, commitIndex } = driver.status();
-    const isBehind =
-      lastIndex - commitIndex > GATEWAY_LIMITS.maxUncommittedEntries ||
-      this.route.waitingBytes > GATEWAY_LIMITS.overloadedBytes;
-    return isBehind ? `${self} has too many requests on their way` : undefined;
-  }
-
-  /**
-   * Returns why this operation should be sent again later, or undefined. Load of others delays only requests for more
-   * locks.
-   */
-  #refusal(session: LocalSession, seq: number, command: Command): string | undefined {
-    if (this.#overload !== undefined && (command[0] === OP.acquire || command[0] === OP.acquireAll))
-      return this.#overload;
-    // The bound is here and not in the table, because old logs must replay as they did.
-    if (command[0] === OP.acquire && leavesReservation(command[8])) {
-      const count = this.#dependencies.table.holderCount(command[5]);
-      if (count >= GATEWAY_LIMITS.maxReservedShares) return `${count} shared grants hold this name or have reserved it`;
-    }
-    // Refuse this before the work is done. Afterwards the table would refuse to record it, and it would be done again.
-    if (command[0] === OP.acquire && !this.#dependencies.table.mayRecord(command[5], command[8]?.[9] ?? ''))
-      return 'there is no room to record that this work of `once` is done';
-    const isBeyond = seq - session.answeredSeq > GATEWAY_LIMITS.maxUnansweredPerSession;
-    return isBeyond && session.sentSeq - session.answeredSeq > LIMITS.window
-      ? 'too many operations without an answer'
-      : undefined;
-  }
-
-  /** Returns why the table has no room for a command that adds `bytes`, or undefined. */
-  #memoryRefusal(connection: Connection, command: Command, bytes: number): string | undefined {
-    if (bytes === 0 || this.memory.hasRoomFor(bytes, false)) return undefined;
-    const isForcedRelease =
-      command[0] === OP.acquire &&
-      command[8]?.[8] === 1 &&
-      this.#dependencies.table.firstHolder(command[5]) !== undefined;
-    const mayUseReserve = isForcedRelease || connection.caller.client === COMMAND_CLIENT;
-    return mayUseReserve && this.memory.hasRoomFor(bytes, true) ? undefined : this.memory.refusal();
-  }
-
-  #onRenew(connection: Connection, id: number, stamp: number): void {
-    const session = connection.sessions.get(id);
-    if (session?.isAttached !== true || session.isStale) return;
-    session.renewStamp = stamp;
-    this.#renewals.add(session);
-  }
-
-  #onAsk(connection: Connection, session: number, handles: readonly number[]): void {
-    if (connection.sessions.get(session)?.isAttached !== true) return;
-    const { table } = this.#dependencies;
-    connection.send(['requests', session, handles.map((handle) => table.askRequest(session, handle))]);
+      this.sessions.attach(connection, ['attach', 0, session, nonce, epoch]);
   }
 
   #onClosed(connection: Connection): void {
@@ -606,22 +469,4 @@ export class Gateway {
     this.#dirty.push(connection);
     this.#dependencies.turns.wakeToSend();
   }
-}
-
-type OperationMessage = Exclude<
-  ClientMessage,
-  readonly [
-    'hello' | 'open' | 'attach' | 'renew' | 'goodbye' | 'ask' | 'inspect' | 'list' | 'status' | 'admin',
-    ...unknown[],
-  ]
->;
-
-/** Whether a shared grant may leave a reservation behind. Nothing else bounds the number of reservations for a name. */
-function leavesReservation(options: Options | undefined): boolean {
-  return options !== undefined && options[0] === MODE.shared && (options[3] > 0 || options[4] > 0);
-}
-
-/** Reads the state in a function, because the compiler assumes that a value it has just checked cannot have changed. */
-function isClosed(connection: Connection): boolean {
-  return connection.state === 'closed';
 }

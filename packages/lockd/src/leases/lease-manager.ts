@@ -1,6 +1,6 @@
 import { withGrace } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
-import { type Command, OP } from '../lock-table/commands/command.ts';
+import { type Command, OP } from '../lock-table/commands/definitions.ts';
 import { MINUTE_MS } from '../lock-table/state/completions.ts';
 import { ShardedMap } from '../lock-table/state/sharded-map.ts';
 import type { DeadlineKind } from '../lock-table/state/sink.ts';

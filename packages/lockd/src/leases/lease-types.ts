@@ -1,6 +1,6 @@
 import type { NodeId } from '@lockd/raft';
 import type { DeadlineVisitor } from '../lock-table/apply/deadlines.ts';
-import type { Command } from '../lock-table/commands/command.ts';
+import type { Command } from '../lock-table/commands/definitions.ts';
 import type { DeadlineKind } from '../lock-table/state/sink.ts';
 
 /** The part of the applied state that deadlines need. `LockTable` implements it. */

@@ -1,5 +1,5 @@
 import type { NodeId } from '@lockd/raft';
-import { OP } from '../lock-table/commands/command.ts';
+import { OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { AppSender } from '../peers/app-sender.ts';
 import type { Clock } from '../support/clock.ts';

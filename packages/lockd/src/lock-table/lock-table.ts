@@ -26,7 +26,18 @@ import {
 } from './apply/operations.ts';
 import { admit, attach, detach, endSession, expireSession, liveSession, open } from './apply/session-commands.ts';
 import { continueWork } from './apply/work-left.ts';
-import { type Command, decodeCommand, MODE, OP, type SessionCommand } from './commands/command.ts';
+import { decodeCommand } from './commands/command.ts';
+import {
+  COMMAND,
+  type Command,
+  type CommandOf,
+  MODE,
+  OP,
+  OPCODE,
+  OPTION,
+  SESSION_COMMAND,
+  type SessionCommand,
+} from './commands/definitions.ts';
 import { breakDeadlock } from './deadlocks/check.ts';
 import { type Deadlock, searchDeadlocks } from './deadlocks/search.ts';
 import { firstHolderOf, inspectName, listNames, requestState } from './inspection.ts';
@@ -134,7 +145,7 @@ export class LockTable {
     if (state.due.length > 0) settleDue(state);
     if (state.work.length > 0) {
       // Work left by earlier entries comes first, and only `continueWork` commands do it.
-      if (!hadWork || command[0] === OP.continueWork) continueWork(state);
+      if (!hadWork || command[OPCODE] === OP.continueWork) continueWork(state);
       if (state.work.length > 0) sink.workLeft();
     }
     // Drop the sink, so that the table does not keep its owner in memory.
@@ -142,7 +153,7 @@ export class LockTable {
   }
 
   #dispatch(state: TableState, command: Command): void {
-    switch (command[0]) {
+    switch (command[OPCODE]) {
       case OP.open:
         open(state, command);
         return;
@@ -150,31 +161,62 @@ export class LockTable {
         attach(state, command);
         return;
       case OP.detach:
-        detach(state, command[1], command[2]);
+        detach(state, command[COMMAND.detach.session], command[COMMAND.detach.epoch]);
         return;
       case OP.endSession:
-        expireSession(state, command[1], command[2], command[3]);
+        expireSession(
+          state,
+          command[COMMAND.endSession.session],
+          command[COMMAND.endSession.term],
+          command[COMMAND.endSession.seenAttachment],
+        );
         return;
       case OP.endGrant:
-        endLease(state, command[1], command[2], command[3], command[4]);
+        endLease(
+          state,
+          command[COMMAND.endGrant.session],
+          command[COMMAND.endGrant.handle],
+          command[COMMAND.endGrant.term],
+          command[COMMAND.endGrant.generation],
+        );
         return;
       case OP.endWait:
-        endWait(state, command[1], command[2], command[3]);
+        endWait(
+          state,
+          command[COMMAND.endWait.session],
+          command[COMMAND.endWait.handle],
+          command[COMMAND.endWait.term],
+        );
         return;
       case OP.endAsking:
-        endAsking(state, command[1], command[2], command[3]);
+        endAsking(
+          state,
+          command[COMMAND.endAsking.session],
+          command[COMMAND.endAsking.handle],
+          command[COMMAND.endAsking.term],
+        );
         return;
       case OP.breakDeadlock:
-        breakDeadlock(state, command[1], command[2]);
+        breakDeadlock(state, command[COMMAND.breakDeadlock.term], command[COMMAND.breakDeadlock.waits]);
         return;
       case OP.endMaxHold:
-        endMaxHold(state, command[1], command[2], command[3]);
+        endMaxHold(
+          state,
+          command[COMMAND.endMaxHold.session],
+          command[COMMAND.endMaxHold.handle],
+          command[COMMAND.endMaxHold.term],
+        );
         return;
       case OP.endReserve:
-        endReserve(state, command[1], command[2]);
+        endReserve(state, command[COMMAND.endReserve.generation], command[COMMAND.endReserve.term]);
         return;
       case OP.endOnce:
-        endCompletion(state, command[1], command[2], command[3]);
+        endCompletion(
+          state,
+          command[COMMAND.endOnce.key],
+          command[COMMAND.endOnce.generation],
+          command[COMMAND.endOnce.term],
+        );
         return;
       case OP.continueWork:
         this.#workRounds++;
@@ -187,7 +229,7 @@ export class LockTable {
         return;
       case OP.noteTime:
         this.#hasNews = false;
-        state.times.add(state.index, command[1]);
+        state.times.add(state.index, command[COMMAND.noteTime.wallMs]);
         return;
       case OP.compareState:
         this.#beginSum();
@@ -421,53 +463,77 @@ export class LockTable {
 }
 
 function operate(state: TableState, session: Session, command: SessionCommand): void {
-  const seq = command[3];
-  if (!session.isListening && command[0] <= OP.acquireAll) {
+  const seq = command[SESSION_COMMAND.seq];
+  if (!session.isListening && command[OPCODE] <= OP.acquireAll) {
     state.refuse(session, seq, 'LOCKD_SESSION_EXPIRED', 'the connection to which this session belongs is closed');
     return;
   }
-  switch (command[0]) {
-    case OP.acquire:
-      if (command[8]?.[0] === MODE.latch) {
-        awaitLatch(state, session, seq, command[5], command[6], command[8]);
-        return;
-      }
-      acquire(state, session, seq, command[5], command[6], command[7] ?? 0, command[8]);
+  switch (command[OPCODE]) {
+    case OP.acquire: {
+      const name = command[COMMAND.acquire.name];
+      const waitMs = command[COMMAND.acquire.waitMs];
+      const options = command[COMMAND.acquire.options];
+      if (options?.[OPTION.mode] === MODE.latch) awaitLatch(state, session, seq, name, waitMs, options);
+      else acquire(state, session, seq, name, waitMs, command[COMMAND.acquire.leaseMs] ?? 0, options);
       return;
+    }
     case OP.acquireAll:
-      acquireAll(state, session, seq, command[5], command[6], command[7], command[8]);
+      acquireAll(
+        state,
+        session,
+        seq,
+        command[COMMAND.acquireAll.names],
+        command[COMMAND.acquireAll.waitMs],
+        command[COMMAND.acquireAll.leaseMs],
+        command[COMMAND.acquireAll.options],
+      );
       return;
     case OP.release:
-      release(state, session, seq, command[5]);
+      release(state, session, seq, command[COMMAND.release.handle]);
       return;
     case OP.cancel:
-      cancel(state, session, seq, command[5]);
+      cancel(state, session, seq, command[COMMAND.cancel.handle]);
       return;
     case OP.extend:
-      extend(state, session, seq, command[5], command[6]);
+      extend(state, session, seq, command[COMMAND.extend.handle], command[COMMAND.extend.leaseMs]);
       return;
     case OP.downgrade:
-      downgrade(state, session, seq, command[5]);
+      downgrade(state, session, seq, command[COMMAND.downgrade.handle]);
       return;
     case OP.upgrade:
-      upgrade(state, session, seq, command[5]);
+      upgrade(state, session, seq, command[COMMAND.upgrade.handle]);
       return;
     case OP.setLimit:
-      setLimit(state, session, seq, command[5], command[6]);
+      setLimit(state, session, seq, command[COMMAND.setLimit.name], command[COMMAND.setLimit.limit]);
       return;
     case OP.complete:
-      completeOnce(state, session, seq, command[5], command[6], command[7]);
+      completeOnce(
+        state,
+        session,
+        seq,
+        command[COMMAND.complete.handle],
+        command[COMMAND.complete.key],
+        command[COMMAND.complete.keepMs],
+      );
       return;
     case OP.confirm:
-      confirm(state, session, seq, command[5]);
+      confirm(state, session, seq, command[COMMAND.confirm.handle]);
       return;
     case OP.countDown:
-      countDown(state, session, seq, command[5], command[6], command[7]);
+      countDown(
+        state,
+        session,
+        seq,
+        command[COMMAND.countDown.name],
+        command[COMMAND.countDown.key],
+        command[COMMAND.countDown.keepMs],
+      );
       return;
     case OP.unreserve:
-      unreserve(state, session, seq, command[5]);
+      unreserve(state, session, seq, command[COMMAND.unreserve.name]);
       return;
     default:
+      command satisfies CommandOf<'close'>;
       state.acknowledge(session, seq);
       endSession(state, session, 'closed', true);
   }

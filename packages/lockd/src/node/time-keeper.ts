@@ -1,4 +1,4 @@
-import { OP } from '../lock-table/commands/command.ts';
+import { OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
 import { type Proposer, proposeCommand } from '../support/proposer.ts';

@@ -1,7 +1,7 @@
 import { type AdminAnswer, originalName, shortened } from '@lockd/client/protocol';
-import type { Caller } from '../gateway/arrival.ts';
 import type { Clock } from '../support/clock.ts';
 import type { LogFields, Logger } from '../support/log.ts';
+import type { Caller } from './responder.ts';
 
 /** Name that the `lockd` command gives in its hello. `lockd run` has another name. */
 export const COMMAND_CLIENT = 'lockd-cli';

@@ -1,10 +1,6 @@
 import { ENTRY_KIND } from '@lockd/raft';
-import {
-  type Command,
-  encodeCommand,
-  WRITTEN_COMMAND_BYTES_MAX,
-  writeCommand,
-} from '../lock-table/commands/command.ts';
+import { encodeCommand, WRITTEN_COMMAND_BYTES_MAX, writeCommand } from '../lock-table/commands/command.ts';
+import { type Command } from '../lock-table/commands/definitions.ts';
 
 /** The sender of commands. It is told if one of them does not get into the log. */
 export interface CommandOwner {

@@ -1,6 +1,6 @@
 import type { NodeId, ProposeResult, RaftStatus } from '@lockd/raft';
 import type { TurnSchedule } from '@lockd/raft/node';
-import type { Command } from '../lock-table/commands/command.ts';
+import type { Command } from '../lock-table/commands/definitions.ts';
 import type { AppPayload } from '../peers/app-payload.ts';
 import type { AppSender } from '../peers/app-sender.ts';
 import type { Clock } from '../support/clock.ts';

@@ -1,5 +1,5 @@
-import type { Connection } from '../gateway/connection.ts';
 import type { CommandOwner } from './command-batch.ts';
+import type { Responder } from './responder.ts';
 
 /** Tag of an attach. The tag of an operation is its seq. */
 export const ATTACH_TAG = 0;
@@ -24,7 +24,7 @@ export class LocalSession implements CommandOwner {
   readonly nonce: string;
   /** Number of this attachment. The table refuses commands of an older one. */
   readonly epoch: number;
-  readonly connection: Connection;
+  readonly responder: Responder;
   /** Id under which the attach is answered. */
   readonly attachId: number;
   /** Whether the attach is applied. */
@@ -52,14 +52,14 @@ export class LocalSession implements CommandOwner {
     session: number,
     nonce: string,
     epoch: number,
-    connection: Connection,
+    responder: Responder,
     attachId: number,
     owner: LocalSessionOwner,
   ) {
     this.session = session;
     this.nonce = nonce;
     this.epoch = epoch;
-    this.connection = connection;
+    this.responder = responder;
     this.attachId = attachId;
     this.#owner = owner;
   }
@@ -83,13 +83,13 @@ export class LocalSession implements CommandOwner {
     if (tag === ATTACH_TAG) {
       this.#owner.onAttachGivenUp(this);
       // An attach from the hello has no id of its own.
-      refuse(this.connection, this.attachId === 0 ? this.session : 0, this.attachId, reason);
+      refuse(this.responder, this.attachId === 0 ? this.session : 0, this.attachId, reason);
     } else if (!this.mayRefuse(tag)) {
       // An earlier attachment sent the operation before, and it was applied. Do not say that nothing happened.
       this.#owner.reattach(this);
     } else {
       this.noteAnswered(tag);
-      refuse(this.connection, this.session, tag, reason);
+      refuse(this.responder, this.session, tag, reason);
     }
   }
 
@@ -108,34 +108,28 @@ export const NO_LEADER = 'no leader: the cluster has no majority, or is electing
 export class PendingOpen implements CommandOwner {
   readonly id: number;
   readonly nonce: string;
-  readonly connection: Connection;
+  readonly responder: Responder;
   /** Estimated size of the session in the table. */
   readonly bytes: number;
   isStale = false;
   readonly #onGivenUp: (open: PendingOpen) => void;
 
-  constructor(
-    id: number,
-    nonce: string,
-    connection: Connection,
-    bytes: number,
-    onGivenUp: (open: PendingOpen) => void,
-  ) {
+  constructor(id: number, nonce: string, responder: Responder, bytes: number, onGivenUp: (open: PendingOpen) => void) {
     this.id = id;
     this.nonce = nonce;
-    this.connection = connection;
+    this.responder = responder;
     this.bytes = bytes;
     this.#onGivenUp = onGivenUp;
   }
 
   notProposed(_tag: number, reason: 'no-leader' | 'invalid'): void {
     this.#onGivenUp(this);
-    refuse(this.connection, 0, this.id, reason);
+    refuse(this.responder, 0, this.id, reason);
   }
 }
 
-function refuse(connection: Connection, session: number, number: number, reason: 'no-leader' | 'invalid'): void {
+function refuse(responder: Responder, session: number, number: number, reason: 'no-leader' | 'invalid'): void {
   if (reason === 'invalid')
-    connection.sendError(session, number, 'LOCKD_LIMIT', 'the request is too large', 'not-applied', false);
-  else connection.sendError(session, number, 'LOCKD_NO_QUORUM', NO_LEADER, 'not-applied', true);
+    responder.sendError(session, number, 'LOCKD_LIMIT', 'the request is too large', 'not-applied', false);
+  else responder.sendError(session, number, 'LOCKD_NO_QUORUM', NO_LEADER, 'not-applied', true);
 }

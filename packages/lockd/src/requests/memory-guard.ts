@@ -126,10 +126,9 @@ export class MemoryGuard {
 
   #settle(): void {
     for (const [session, pending] of this.#pending) {
-      const { connection } = session;
+      const { responder } = session;
       // These get no more answers.
-      const isGone =
-        session.isStale || connection.state === 'closed' || connection.sessions.get(session.session) !== session;
+      const isGone = session.isStale || responder.isClosed || responder.sessions.get(session.session) !== session;
       this.#dropAnswered(pending, isGone ? Number.POSITIVE_INFINITY : session.answeredSeq);
       if (pending.bytes + pending.laterBytes === 0) this.#pending.delete(session);
     }

@@ -1,26 +1,28 @@
 import {
   type AdminAnswer,
-  type ClientMessage,
   escapeLoneSurrogates,
   LIMITS,
   type Member,
   type NameInfo,
   type NodeStatus,
+  REQUEST,
+  type RequestOf,
 } from '@lockd/client/protocol';
 import type { TurnSchedule } from '@lockd/raft/node';
-import type { Connection } from '../gateway/connection.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Audit } from './audit.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import { NO_LEADER } from './local-session.ts';
 import type { Reads } from './reads.ts';
+import type { Responder } from './responder.ts';
 
 /** Costs in rows: of the search for what one holder waits for, and of holders that are skipped. */
 const ROWS_OF_WAITS = 100;
 const WALKED_PER_ROW = 100;
 
-export type ReadMessage = Extract<ClientMessage, readonly ['inspect' | 'list', ...unknown[]]>;
+/** Computes the answer to a read in slices. Each slice yields its cost in rows, and the last one returns it. */
+type Answering = Generator<number, number, void>;
 
 export interface QueryDependencies {
   readonly turns: Pick<TurnSchedule, 'wakeToSend'>;
@@ -46,56 +48,64 @@ export interface OperatorRequests {
 /** Handles requests that change no lock: linearizable reads, this node's status, and requests of operators. */
 export class Queries {
   readonly #dependencies: QueryDependencies;
-  /** Messages whose reads are confirmed, so that they may be answered. Bounded by `maxRequestsPerConnection`. */
-  readonly #confirmed: { readonly connection: Connection; readonly message: ReadMessage }[] = [];
-  /** The answer to the first message in `#confirmed` if that is a `list`, which takes several turns. */
-  #listing: Generator<void, NameInfo[], void> | undefined;
+  /** Reads that are confirmed, so that they may be answered. Bounded by `maxRequestsPerConnection`. */
+  readonly #confirmed: { readonly responder: Responder; readonly answering: Answering; isBegun: boolean }[] = [];
 
   constructor(dependencies: QueryDependencies) {
     this.#dependencies = dependencies;
   }
 
-  status(connection: Connection, id: number): void {
+  status(responder: Responder, id: number): void {
     const { health, cluster } = this.#dependencies;
-    connection.send(['result', id, health.status(cluster.members())]);
+    responder.send(['result', id, health.status(cluster.members())]);
   }
 
-  read(connection: Connection, message: ReadMessage): void {
-    const id = message[1];
-    if (!this.#admit(connection, id)) return;
+  inspect(responder: Responder, message: RequestOf<'inspect'>): void {
+    const id = message[REQUEST.inspect.id];
+    this.#read(responder, id, this.#inspect(responder, id, message[REQUEST.inspect.name]));
+  }
+
+  list(responder: Responder, message: RequestOf<'list'>): void {
+    this.#read(responder, message[REQUEST.list.id], this.#list(responder, message));
+  }
+
+  /** Runs `answering` once this node's state includes everything that was acknowledged before now. */
+  #read(responder: Responder, id: number, answering: Answering): void {
+    if (!this.#admit(responder, id)) return;
     this.#dependencies.reads.add({
-      answer: () => this.#answerLater(connection, message),
+      answer: () => {
+        this.#confirmed.push({ responder, answering, isBegun: false });
+        this.#dependencies.turns.wakeToSend();
+      },
       fail: (reason) => {
-        connection.requestCount--;
-        if (reason === 'no-leader') connection.sendError(0, id, 'LOCKD_NO_QUORUM', NO_LEADER, 'not-applied', true);
-        else connection.sendError(0, id, 'LOCKD_OVERLOADED', 'too many reads wait', 'not-applied', true);
+        responder.requestCount--;
+        if (reason === 'no-leader') responder.sendError(0, id, 'LOCKD_NO_QUORUM', NO_LEADER, 'not-applied', true);
+        else responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many reads wait', 'not-applied', true);
       },
     });
   }
 
-  admin(connection: Connection, id: number, op: string, args: Readonly<Record<string, unknown>>): void {
-    if (!this.#admit(connection, id)) return;
+  admin(responder: Responder, message: RequestOf<'admin'>): void {
+    const id = message[REQUEST.admin.id];
+    const op = message[REQUEST.admin.op];
+    const args = message[REQUEST.admin.args];
+    if (!this.#admit(responder, id)) return;
     const { operations, audit } = this.#dependencies;
     operations.request(op, args, (value) => {
-      audit.operated(op, args, value, connection.caller);
-      connection.requestCount--;
-      connection.send(['result', id, value]);
+      audit.operated(op, args, value, responder.caller);
+      responder.requestCount--;
+      responder.send(['result', id, value]);
     });
   }
 
   /** Counts one more request of this connection, or refuses it. Returns whether it was counted. */
-  #admit(connection: Connection, id: number): boolean {
-    if (connection.requestCount >= GATEWAY_LIMITS.maxRequestsPerConnection) {
-      connection.sendError(0, id, 'LOCKD_OVERLOADED', 'too many requests without an answer', 'not-applied', true);
+  #admit(responder: Responder, id: number): boolean {
+    if (responder.requestCount >= GATEWAY_LIMITS.maxRequestsPerConnection) {
+      responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many requests without an answer', 'not-applied', true);
       return false;
     }
-    connection.requestCount++;
+    responder.requestCount++;
     return true;
-  }
-
-  #answerLater(connection: Connection, message: ReadMessage): void {
-    this.#confirmed.push({ connection, message });
-    this.#dependencies.turns.wakeToSend();
   }
 
   /**
@@ -108,41 +118,45 @@ export class Queries {
     while (rows < GATEWAY_LIMITS.maxRowsPerTurn) {
       const next = this.#confirmed[done];
       if (next === undefined) break;
-      const { connection, message } = next;
-      if (connection.state !== 'closed' || this.#listing !== undefined) rows += this.#answer(connection, message);
-      if (this.#listing !== undefined) break;
+      // A read that has begun must run to its end, because it may have registered with the table.
+      if (next.isBegun || !next.responder.isClosed) {
+        next.isBegun = true;
+        const step = next.answering.next();
+        rows += step.value;
+        if (step.done !== true) continue;
+      }
       done++;
-      connection.requestCount--;
+      next.responder.requestCount--;
     }
     // All at once: each `shift` would move the whole rest, which may be very long after an election.
     if (done > 0) this.#confirmed.splice(0, done);
     return this.#confirmed.length > 0;
   }
 
-  /** Returns the cost of the answer, in rows. */
-  #answer(connection: Connection, message: ReadMessage): number {
+  // oxlint-disable-next-line require-yield -- one name takes a single slice
+  *#inspect(responder: Responder, id: number, name: string): Answering {
     const { table, clock } = this.#dependencies;
-    if (message[0] === 'inspect') {
-      const info = table.inspect(lookedFor(message[2]), clock.wallMs()) ?? nothingOn(message[2], table.index);
-      connection.send(['result', message[1], info]);
-      // To find what it shows, `inspect` may walk past all holders and reservations.
-      const walked = info.reservationCount === undefined ? 0 : info.holderCount + info.reservationCount;
-      const waits = info.holders.filter(({ waitsFor }) => waitsFor !== undefined).length * ROWS_OF_WAITS;
-      return 1 + info.holders.length + info.waiters.length + waits + Math.floor(walked / WALKED_PER_ROW);
-    }
-    const [, id, prefix, limit, after] = message;
-    this.#listing ??= table.list(
-      lookedFor(prefix),
-      Math.min(limit, LIMITS.maxRowsPerList),
+    const info = table.inspect(lookedFor(name), clock.wallMs()) ?? nothingOn(name, table.index);
+    responder.send(['result', id, info]);
+    // To find what it shows, `inspect` may walk past all holders and reservations.
+    const walked = info.reservationCount === undefined ? 0 : info.holderCount + info.reservationCount;
+    const waits = info.holders.filter(({ waitsFor }) => waitsFor !== undefined).length * ROWS_OF_WAITS;
+    return 1 + info.holders.length + info.waiters.length + waits + Math.floor(walked / WALKED_PER_ROW);
+  }
+
+  /** Each slice takes a whole turn: a `list` examines every name, however few it returns. */
+  *#list(responder: Responder, message: RequestOf<'list'>): Answering {
+    const { table, clock } = this.#dependencies;
+    const after = message[REQUEST.list.after];
+    const listing = table.list(
+      lookedFor(message[REQUEST.list.prefix]),
+      Math.min(message[REQUEST.list.limit], LIMITS.maxRowsPerList),
       after === null ? undefined : lookedFor(after),
       clock.wallMs(),
     );
-    const step = this.#listing.next();
-    if (step.done === true) {
-      this.#listing = undefined;
-      connection.send(['result', id, step.value]);
-    }
-    // A `list` looks at every name, however few it returns.
+    let step = listing.next();
+    for (; step.done !== true; step = listing.next()) yield GATEWAY_LIMITS.maxRowsPerTurn;
+    responder.send(['result', message[REQUEST.list.id], step.value]);
     return GATEWAY_LIMITS.maxRowsPerTurn;
   }
 }

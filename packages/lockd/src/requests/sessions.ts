@@ -1,14 +1,14 @@
-import type { ClientMessage, EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
-import { LIMITS } from '@lockd/client/protocol';
-import type { Connection } from '../gateway/connection.ts';
-import { OP, type OpenCommand } from '../lock-table/commands/command.ts';
+import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
+import { LIMITS, REQUEST, type RequestOf } from '@lockd/client/protocol';
+import { COMMAND, type CommandOf, OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { commandBytes } from '../lock-table/state/footprint.ts';
 import { ShardedMap } from '../lock-table/state/sharded-map.ts';
 import type { CommandRoute } from './command-route.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import { ATTACH_TAG, LocalSession, type LocalSessionOwner, PendingOpen } from './local-session.ts';
-import { isProblem, toCommand } from './validation.ts';
+import type { Responder } from './responder.ts';
+import { attachCommand, isProblem, openCommand } from './validation.ts';
 
 /** Number of epochs that are kept for each session. If there are more, the oldest are forgotten. */
 const EPOCHS_KEPT = 8;
@@ -24,7 +24,7 @@ export interface SessionsDependencies {
   readonly table: LockTable;
   readonly route: CommandRoute;
   /** Returns why the session cannot be opened now, or undefined. The client tries again later. */
-  readonly refusalOf: (connection: Connection, command: OpenCommand) => string | undefined;
+  readonly refusalOf: (responder: Responder, command: CommandOf<'open'>) => string | undefined;
   /** Shorter TTLs are raised to this one, because a session must outlive an election. */
   readonly lowestTtlMs: number;
 }
@@ -81,82 +81,80 @@ export class Sessions {
 
   // From clients -----------------------------------------------------------------------------------------------------
 
-  open(connection: Connection, message: Extract<ClientMessage, readonly ['open', ...unknown[]]>): void {
-    const [, id, , ttlMs] = message;
-    if (connection.sessions.size + connection.requestCount >= LIMITS.maxSessionsPerConnection) {
+  open(responder: Responder, message: RequestOf<'open'>): void {
+    const id = message[REQUEST.open.id];
+    if (responder.sessions.size + responder.requestCount >= LIMITS.maxSessionsPerConnection) {
       const text = `at most ${LIMITS.maxSessionsPerConnection} sessions on a connection`;
-      connection.sendError(0, id, 'LOCKD_LIMIT', text, 'not-applied', false);
+      responder.sendError(0, id, 'LOCKD_LIMIT', text, 'not-applied', false);
       return;
     }
-    const raised = Math.max(ttlMs, this.#dependencies.lowestTtlMs);
-    const command = toCommand(
-      ['open', id, message[2], raised, message[4], message[5]],
-      1,
-      this.#dependencies.table.level,
-    );
+    const command = openCommand(message, this.#dependencies.lowestTtlMs);
     if (isProblem(command)) {
-      connection.sendError(0, id, command.code, command.message, 'not-applied', false);
+      responder.sendError(0, id, command.code, command.message, 'not-applied', false);
       return;
     }
-    const problem = this.#dependencies.refusalOf(connection, command as OpenCommand);
+    const problem = this.#dependencies.refusalOf(responder, command);
     if (problem !== undefined) {
-      connection.sendError(0, id, 'LOCKD_OVERLOADED', problem, 'not-applied', true);
+      responder.sendError(0, id, 'LOCKD_OVERLOADED', problem, 'not-applied', true);
       return;
     }
     // Use the nonce as the table will report it, with lone surrogates escaped.
-    const nonce = command[1] as string;
+    const nonce = command[COMMAND.open.nonce];
     // If another connection opens with the same nonce, the client has moved there.
     this.#forgetOpening(nonce);
-    const pending = new PendingOpen(id, nonce, connection, commandBytes(command), (open) => {
+    const pending = new PendingOpen(id, nonce, responder, commandBytes(command), (open) => {
       if (this.#opening.get(open.nonce) === open) this.#forgetOpening(open.nonce);
     });
     this.#opening.set(nonce, pending);
     this.openingBytes += pending.bytes;
-    connection.opening = [...connection.opening, pending];
-    connection.requestCount++;
+    responder.opening = [...responder.opening, pending];
+    responder.requestCount++;
     this.#dependencies.route.add(command, pending, 0);
   }
 
   /** `id` is 0 if the attach came with the hello. An error then names the session instead. */
-  attach(connection: Connection, id: number, session: number, nonce: string, epoch: number): void {
+  attach(responder: Responder, message: RequestOf<'attach'>): void {
+    const id = message[REQUEST.attach.id];
+    const session = message[REQUEST.attach.session];
+    const epoch = message[REQUEST.attach.epoch];
     const refuse = (code: ErrorCode, text: string): void =>
-      connection.sendError(id === 0 ? session : 0, id, code, text, 'not-applied', false);
-    if (connection.sessions.size >= LIMITS.maxSessionsPerConnection && !connection.sessions.has(session)) {
+      responder.sendError(id === 0 ? session : 0, id, code, text, 'not-applied', false);
+    if (responder.sessions.size >= LIMITS.maxSessionsPerConnection && !responder.sessions.has(session)) {
       refuse('LOCKD_LIMIT', `at most ${LIMITS.maxSessionsPerConnection} sessions on a connection`);
       return;
     }
-    const command = toCommand(['attach', id, session, nonce, epoch], epoch, this.#dependencies.table.level);
+    const command = attachCommand(message);
     if (isProblem(command)) {
       refuse(command.code, command.message);
       return;
     }
     // Check the nonce already here: when this connection closes, a detach is proposed for the epoch that it asked for.
     // Without the nonce it must not be able to detach the session of another client.
-    const secret = command[2] as string;
+    const secret = command[COMMAND.attach.nonce];
     if (!this.#dependencies.table.mayKnow(session, secret)) {
       refuse('LOCKD_UNAUTHORIZED', `wrong nonce for session ${session}`);
       return;
     }
-    if (connection.attachCount >= GATEWAY_LIMITS.maxRequestsPerConnection) {
+    if (responder.attachCount >= GATEWAY_LIMITS.maxRequestsPerConnection) {
       refuse('LOCKD_LIMIT', 'too many attaches without an answer');
       return;
     }
-    connection.attachCount++;
-    const local = new LocalSession(session, secret, epoch, connection, id, this.#owner);
-    const before = connection.sessions.get(session);
+    responder.attachCount++;
+    const local = new LocalSession(session, secret, epoch, responder, id, this.#owner);
+    const before = responder.sessions.get(session);
     if (before !== undefined)
       local.earlier = (before.isAttached ? before.earlier : [...before.earlier, before.epoch]).slice(-EPOCHS_KEPT);
-    connection.sessions.set(session, local);
+    responder.sessions.set(session, local);
     const others = this.#attaching.get(session);
     if (others === undefined) this.#attaching.set(session, [local]);
     else others.push(local);
     this.#dependencies.route.add(command, local, ATTACH_TAG);
   }
 
-  connectionClosed(connection: Connection): void {
-    for (const local of connection.sessions.values()) {
+  connectionClosed(responder: Responder): void {
+    for (const local of responder.sessions.values()) {
       const attached = this.#attached.get(local.session);
-      if (attached?.connection === connection) {
+      if (attached?.responder === responder) {
         this.#attached.delete(local.session);
         // The new attach that is on its way may fail, so detach the old epoch too.
         if (attached !== local) this.#detach(attached.session, attached.epoch);
@@ -165,7 +163,7 @@ export class Sessions {
       const { session, nonce, earlier, epoch } = local;
       this.#tellClosed({ session, nonce, epochs: [...earlier, epoch] });
     }
-    for (const pending of connection.opening) {
+    for (const pending of responder.opening) {
       this.#forgetOpening(pending.nonce);
       // If the `open` still waits for a leader, drop it. It could be applied after the client has opened the session
       // again elsewhere, and has closed that connection too.
@@ -213,7 +211,7 @@ export class Sessions {
       this.#forgetOpening(pending.nonce);
       pending.isStale = true;
       const text = 'the leader changed meanwhile: open again with the same nonce';
-      pending.connection.sendError(0, pending.id, 'LOCKD_NO_QUORUM', text, 'unknown', true);
+      pending.responder.sendError(0, pending.id, 'LOCKD_NO_QUORUM', text, 'unknown', true);
     }
   }
 
@@ -221,7 +219,7 @@ export class Sessions {
     const local = this.#attached.get(session);
     if (local === undefined) return;
     if (local.renewStamp === stamp) local.renewStamp = undefined;
-    local.connection.send(['renewed', session, stamp]);
+    local.responder.send(['renewed', session, stamp]);
   }
 
   // From the table, in log order (see TableSink) -----------------------------------------------------------------------
@@ -230,18 +228,18 @@ export class Sessions {
     this.#nowHeard(nonce);
     const pending = this.#forgetOpening(nonce);
     if (pending === undefined) return;
-    const local = new LocalSession(session, nonce, 1, pending.connection, pending.id, this.#owner);
+    const local = new LocalSession(session, nonce, 1, pending.responder, pending.id, this.#owner);
     local.isAttached = true;
     // An earlier connection of this session may have closed here, and its detach may still wait.
     this.#detaching.delete(session);
-    pending.connection.sessions.set(session, local);
+    pending.responder.sessions.set(session, local);
     this.#attached.set(session, local);
-    pending.connection.send(['opened', pending.id, session, ttlMs]);
+    pending.responder.send(['opened', pending.id, session, ttlMs]);
   }
 
   openRefused(nonce: string, code: ErrorCode, message: string): void {
     const pending = this.#forgetOpening(nonce);
-    pending?.connection.sendError(0, pending.id, code, message, 'not-applied', false);
+    pending?.responder.sendError(0, pending.id, code, message, 'not-applied', false);
   }
 
   sessionAttached(session: number, epoch: number, ttlMs: number): void {
@@ -254,9 +252,9 @@ export class Sessions {
     local.earlier = [];
     this.#forgetAttaching(local);
     this.#attached.set(session, local);
-    local.connection.sessions.set(session, local);
+    local.responder.sessions.set(session, local);
     const { index } = this.#dependencies.table;
-    local.connection.send(['attached', local.attachId, session, epoch, ttlMs, index]);
+    local.responder.send(['attached', local.attachId, session, epoch, ttlMs, index]);
   }
 
   attachRefused(session: number, epoch: number, code: ErrorCode, message: string): void {
@@ -265,8 +263,8 @@ export class Sessions {
     if (local === undefined) return;
     local.earlier = [];
     this.#forgetAttaching(local);
-    const { attachId, connection } = local;
-    connection.sendError(attachId === 0 ? session : 0, attachId, code, message, 'not-applied', false);
+    const { attachId, responder } = local;
+    responder.sendError(attachId === 0 ? session : 0, attachId, code, message, 'not-applied', false);
   }
 
   sessionDetached(session: number): void {
@@ -282,46 +280,46 @@ export class Sessions {
     const local = this.#attached.get(session);
     if (local === undefined) return;
     this.#letGo(local);
-    local.connection.send(['session-ended', session, reason]);
+    local.responder.send(['session-ended', session, reason]);
   }
 
   answered(session: number, seq: number, value: unknown): void {
     const local = this.#attached.get(session);
     if (local === undefined) return;
     local.noteAnswered(seq);
-    local.connection.send(['ok', session, seq, value]);
+    local.responder.send(['ok', session, seq, value]);
   }
 
   refused(session: number, seq: number, code: ErrorCode, message: string, detail: ErrorDetail | null): void {
     const local = this.#attached.get(session);
     if (local === undefined) return;
     local.noteAnswered(seq);
-    local.connection.send(['error', session, seq, code, message, 'not-applied', false, detail]);
+    local.responder.send(['error', session, seq, code, message, 'not-applied', false, detail]);
   }
 
   granted(session: number, handle: number, token: number, detail: GrantDetail | null): void {
     const local = this.#attached.get(session);
     if (local === undefined) return;
     local.noteAnswered(handle);
-    local.connection.send(['granted', session, handle, token, detail]);
+    local.responder.send(['granted', session, handle, token, detail]);
   }
 
   waiting(session: number, handle: number, position: number): void {
     const local = this.#attached.get(session);
     if (local === undefined) return;
     local.noteAnswered(handle);
-    local.connection.send(['waiting', session, handle, position]);
+    local.responder.send(['waiting', session, handle, position]);
   }
 
   wanted(session: number, handle: number): void {
-    this.#attached.get(session)?.connection.send(['wanted', session, handle]);
+    this.#attached.get(session)?.responder.send(['wanted', session, handle]);
   }
 
   ended(session: number, handle: number, reason: EndReason): void {
     const local = this.#attached.get(session);
     if (local === undefined) return;
     local.noteAnswered(handle);
-    local.connection.send(['ended', session, handle, reason]);
+    local.responder.send(['ended', session, handle, reason]);
   }
 
   // --------------------------------------------------------------------------------------------------------------------
@@ -331,9 +329,9 @@ export class Sessions {
     if (pending === undefined) return undefined;
     this.#opening.delete(nonce);
     this.openingBytes -= pending.bytes;
-    const { connection } = pending;
-    connection.opening = connection.opening.filter((other) => other !== pending);
-    connection.requestCount--;
+    const { responder } = pending;
+    responder.opening = responder.opening.filter((other) => other !== pending);
+    responder.requestCount--;
     return pending;
   }
 
@@ -342,25 +340,25 @@ export class Sessions {
    * closes.
    */
   #giveUpAttaching(local: LocalSession): void {
-    const { session, connection } = local;
+    const { session, responder } = local;
     const before = this.#attaching.get(session);
     const others = before?.filter((other) => other !== local) ?? [];
-    if (before !== undefined && others.length < before.length) connection.attachCount--;
+    if (before !== undefined && others.length < before.length) responder.attachCount--;
     if (others.length === 0) this.#attaching.delete(session);
     else this.#attaching.set(session, others);
   }
 
   /** Called when the table has answered the attach, or will never see it. */
   #forgetAttaching(local: LocalSession): void {
-    const { session, connection } = local;
+    const { session, responder } = local;
     this.#giveUpAttaching(local);
-    if (connection.sessions.get(session) !== local || local.isAttached) return;
+    if (responder.sessions.get(session) !== local || local.isAttached) return;
     // A failed attach leaves the earlier attachment of this connection as it was.
     const attached = this.#attached.get(session);
-    if (attached?.connection === connection) {
+    if (attached?.responder === responder) {
       attached.earlier = local.earlier;
-      connection.sessions.set(session, attached);
-    } else if (local.earlier.length === 0) connection.sessions.delete(session);
+      responder.sessions.set(session, attached);
+    } else if (local.earlier.length === 0) responder.sessions.delete(session);
   }
 
   /**
@@ -412,13 +410,13 @@ export class Sessions {
   /** Called when the session has ended, or speaks through another connection, here or elsewhere. */
   #letGo(local: LocalSession): void {
     this.#attached.delete(local.session);
-    if (local.connection.sessions.get(local.session) === local) local.connection.sessions.delete(local.session);
+    if (local.responder.sessions.get(local.session) === local) local.responder.sessions.delete(local.session);
   }
 
   #pushReattach(local: LocalSession): void {
     if (local.isStale) return;
     local.isStale = true;
     this.reattachesPushed++;
-    local.connection.send(['reattach', local.session]);
+    local.responder.send(['reattach', local.session]);
   }
 }

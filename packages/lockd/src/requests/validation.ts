@@ -5,9 +5,20 @@ import {
   escapeLoneSurrogates,
   LIMITS,
   nameProblem,
+  OPERATION,
   type OpenOptions,
+  REQUEST,
+  type RequestOf,
 } from '@lockd/client/protocol';
-import { type Command, MODE, OP, OPEN_FLAG, type Options } from '../lock-table/commands/command.ts';
+import {
+  type Command,
+  type CommandOf,
+  MODE,
+  OP,
+  OPEN_FLAG,
+  OPTION,
+  type Options,
+} from '../lock-table/commands/definitions.ts';
 import { isCount } from '../lock-table/commands/shape.ts';
 import { LATCH_QUEUE_PREFIX } from '../lock-table/state/latches.ts';
 
@@ -22,8 +33,8 @@ const MAX_ONCE_KEY_LENGTH = 512;
 /** Most handles in `reenter`, and in `holding`. */
 const MAX_HANDLES = 1024;
 
-/** Thrown and caught in this file only. So the checks read as a list, and a valid request allocates nothing for them. */
-class Invalid extends Error {
+/** Thrown by the checks of this file, so that they read as a list and a valid request allocates nothing for them. */
+export class Invalid extends Error {
   readonly code: ErrorCode;
 
   constructor(message: string, code: ErrorCode = 'LOCKD_INVALID') {
@@ -32,111 +43,53 @@ class Invalid extends Error {
   }
 }
 
-/**
- * Turns a client's message, which may be anything, into a command: `open`, `attach` or an operation of a session.
- * `epoch` is the attachment number of the connection that the message came by. `level` is the cluster level that this node has applied. Options that this level
- * does not know are left out or refused. Lone surrogates in strings are escaped.
- */
-export function toCommand(message: readonly unknown[], epoch: number, level: number): Command | RequestProblem {
-  // The most common message takes a short path without `try`.
-  if (message[0] === 'release' && isCount(message[4]) && isOperation(message)) {
-    return [OP.release, message[1] as number, epoch, message[2] as number, message[3] as number, message[4]];
-  }
-  try {
-    return commandOf(message, epoch, level);
-  } catch (error) {
-    if (error instanceof Invalid) return { code: error.code, message: error.message };
-    throw error;
-  }
+/** Returns the refusal for an `Invalid`, and throws any other error again. */
+export function problemOf(error: unknown): RequestProblem {
+  if (error instanceof Invalid) return { code: error.code, message: error.message };
+  throw error;
 }
 
 export function isProblem(result: Command | RequestProblem): result is RequestProblem {
   return !Array.isArray(result);
 }
 
-function commandOf(message: readonly unknown[], epoch: number, level: number): Command {
-  switch (message[0]) {
-    case 'open':
-      return openCommand(message);
-    case 'attach':
-      return [OP.attach, count(message[2], 'session'), nonce(message[3]), epochOf(message[4])];
-    default:
+/** Validates an `open`. A TTL below `lowestTtlMs` is raised to that. */
+export function openCommand(message: RequestOf<'open'>, lowestTtlMs: number): CommandOf<'open'> | RequestProblem {
+  const at = REQUEST.open;
+  try {
+    const ttlMs = Math.max(count(message[at.ttlMs], 'ttl'), lowestTtlMs);
+    if (ttlMs < LIMITS.minTtlMs || ttlMs > LIMITS.maxTtlMs) {
+      throw new Invalid(`a session's ttl is from ${LIMITS.minTtlMs} to ${LIMITS.maxTtlMs} ms, not ${ttlMs}`);
+    }
+    const options = objectOf(message[at.options] ?? null, 'options') as OpenOptions;
+    let flags = 0;
+    if (flag(options.connectionBound, 'connectionBound')) flags |= OPEN_FLAG.connectionBound;
+    if (flag(options.releaseOnDisconnect, 'releaseOnDisconnect')) {
+      flags |= OPEN_FLAG.connectionBound | OPEN_FLAG.releaseOnDisconnect;
+    }
+    const secret = nonce(message[at.nonce]);
+    return [OP.open, secret, ttlMs, count(message[at.openedAfter], 'openedAfter'), flags, metadataOf(options.metadata)];
+  } catch (error) {
+    return problemOf(error);
   }
-  if (!isOperation(message))
-    throw new Invalid('an operation begins with session, seq and acked, and acked is below seq');
-  const session = message[1] as number;
-  const seq = message[2] as number;
-  const acked = message[3] as number;
-  switch (message[0]) {
-    case 'acquire': {
-      const name = nameOf(message[4]);
-      const waitMs = duration(message[5], 'wait');
-      const leaseMs = message[6] ?? null;
-      const options = message[7] ?? null;
-      if (leaseMs === null && options === null) return [OP.acquire, session, epoch, seq, acked, name, waitMs];
-      return [OP.acquire, session, epoch, seq, acked, name, waitMs, lease(leaseMs), optionsOf(options, seq, level)];
-    }
-    case 'acquire-all': {
-      const names = namesOf(message[4], level);
-      const options = optionsOf(message[7] ?? null, seq, level);
-      if (options[0] !== MODE.exclusive) throw new Invalid('acquire-all takes names exclusively');
-      if (options[8] !== 0 || options[9] !== '' || options[6].length > 0) {
-        throw new Invalid('acquire-all knows neither steal nor onceKey nor reenter');
-      }
-      const waitMs = duration(message[5], 'wait');
-      return [OP.acquireAll, session, epoch, seq, acked, names, waitMs, lease(message[6] ?? null), options];
-    }
-    case 'release':
-      return [OP.release, session, epoch, seq, acked, handleOf(message[4], seq)];
-    case 'cancel':
-      return [OP.cancel, session, epoch, seq, acked, handleOf(message[4], seq)];
-    case 'extend':
-      return [OP.extend, session, epoch, seq, acked, handleOf(message[4], seq), positive(message[5], 'lease')];
-    case 'downgrade':
-      return [OP.downgrade, session, epoch, seq, acked, handleOf(message[4], seq)];
-    case 'upgrade':
-      return [OP.upgrade, session, epoch, seq, acked, handleOf(message[4], seq)];
-    case 'set-limit':
-      return [OP.setLimit, session, epoch, seq, acked, nameOf(message[4]), permits(message[5])];
-    case 'complete': {
-      const handle = handleOf(message[4], seq);
-      return [OP.complete, session, epoch, seq, acked, handle, ...countedOf(message)];
-    }
-    case 'close':
-      return [OP.close, session, epoch, seq, acked];
-    case 'confirm':
-      if (level >= 2) return [OP.confirm, session, epoch, seq, acked, handleOf(message[4], seq)];
-      break;
-    case 'count-down':
-      if (level >= 2) return [OP.countDown, session, epoch, seq, acked, nameOf(message[4]), ...countedOf(message)];
-      break;
-    case 'unreserve':
-      if (level >= 2) return [OP.unreserve, session, epoch, seq, acked, nameOf(message[4])];
-      break;
-    default:
-  }
-  throw new Invalid(`there is no operation ${JSON.stringify(message[0])} at cluster level ${level}`, 'LOCKD_PROTOCOL');
 }
 
-function openCommand(message: readonly unknown[]): Command {
-  const ttlMs = count(message[3], 'ttl');
-  if (ttlMs < LIMITS.minTtlMs || ttlMs > LIMITS.maxTtlMs) {
-    throw new Invalid(`a session's ttl is from ${LIMITS.minTtlMs} to ${LIMITS.maxTtlMs} ms, not ${ttlMs}`);
+export function attachCommand(message: RequestOf<'attach'>): CommandOf<'attach'> | RequestProblem {
+  const at = REQUEST.attach;
+  try {
+    return [OP.attach, count(message[at.session], 'session'), nonce(message[at.nonce]), epochOf(message[at.epoch])];
+  } catch (error) {
+    return problemOf(error);
   }
-  const options = objectOf(message[5] ?? null, 'options') as OpenOptions;
-  let flags = 0;
-  if (flag(options.connectionBound, 'connectionBound')) flags |= OPEN_FLAG.connectionBound;
-  if (flag(options.releaseOnDisconnect, 'releaseOnDisconnect')) {
-    flags |= OPEN_FLAG.connectionBound | OPEN_FLAG.releaseOnDisconnect;
-  }
-  return [OP.open, nonce(message[2]), ttlMs, count(message[4], 'openedAfter'), flags, metadataOf(options.metadata)];
 }
 
 /** Whether the message has a valid session, seq and acked. `seq` is at least 1, and `acked` is below it. */
-function isOperation(message: readonly unknown[]): boolean {
-  const seq = message[2];
-  const acked = message[3];
-  return isCount(message[1]) && isCount(seq) && seq <= LIMITS.maxCounter && isCount(acked) && acked < seq;
+export function isOperation(message: readonly unknown[]): boolean {
+  const seq = message[OPERATION.seq];
+  const acked = message[OPERATION.acked];
+  return (
+    isCount(message[OPERATION.session]) && isCount(seq) && seq <= LIMITS.maxCounter && isCount(acked) && acked < seq
+  );
 }
 
 function count(value: unknown, what: string): number {
@@ -154,32 +107,32 @@ function epochOf(value: unknown): number {
   return value as number;
 }
 
-function duration(value: unknown, what: string): number {
+export function duration(value: unknown, what: string): number {
   if (count(value, what) > LIMITS.maxDurationMs) throw new Invalid(`${what} is at most ${LIMITS.maxDurationMs} ms`);
   return value as number;
 }
 
-function positive(value: unknown, what: string): number {
+export function positive(value: unknown, what: string): number {
   if (duration(value, what) === 0) throw new Invalid(`${what} is at least 1 ms`);
   return value as number;
 }
 
-function lease(value: unknown): number {
+export function lease(value: unknown): number {
   return value === null ? 0 : positive(value, 'lease');
 }
 
-function permits(value: unknown): number {
+export function permits(value: unknown): number {
   const limit = atLeastOne(value, 'the limit of a semaphore');
   if (limit > LIMITS.maxPermits) throw new Invalid(`a semaphore has at most ${LIMITS.maxPermits} slots`);
   return limit;
 }
 
-function handleOf(value: unknown, seq: number): number {
+export function handleOf(value: unknown, seq: number): number {
   if (atLeastOne(value, 'handle') >= seq) throw new Invalid('a handle is the seq of an earlier operation');
   return value as number;
 }
 
-function nameOf(value: unknown): string {
+export function nameOf(value: unknown): string {
   if (typeof value !== 'string') throw new Invalid('a name is a string');
   // Escaping is slow for a long name and never makes it shorter. So one that is too long is refused as it is.
   const name = value.length > LIMITS.maxNameBytes ? value : escapeLoneSurrogates(value);
@@ -189,7 +142,7 @@ function nameOf(value: unknown): string {
   return name;
 }
 
-function namesOf(value: unknown, level: number): readonly string[] {
+export function namesOf(value: unknown, level: number): readonly string[] {
   const most = level < 2 ? LIMITS.maxNamesAtLevel1 : LIMITS.maxNamesPerAcquire;
   if (!Array.isArray(value) || value.length === 0 || value.length > most) {
     throw new Invalid(`acquire-all takes 1 to ${most} names`);
@@ -206,18 +159,18 @@ function nonce(value: unknown): string {
   return escapeLoneSurrogates(value);
 }
 
-function onceKeyOf(value: unknown): string {
+export function onceKeyOf(value: unknown): string {
   if (typeof value !== 'string' || value.length === 0 || value.length > MAX_ONCE_KEY_LENGTH) {
     throw new Invalid(`a key of once is a string of 1 to ${MAX_ONCE_KEY_LENGTH} characters`);
   }
   return escapeLoneSurrogates(value);
 }
 
-/** The key that `complete` and `count-down` record, and how long they keep it. */
-function countedOf(message: readonly unknown[]): readonly [key: string, keepMs: number] {
-  const keepMs = atLeastOne(message[6], 'keep');
+/** How long `complete` and `count-down` keep their record. */
+export function keepTime(value: unknown): number {
+  const keepMs = atLeastOne(value, 'keep');
   if (keepMs > LIMITS.maxKeepMs) throw new Invalid(`a completion record is kept for at most ${LIMITS.maxKeepMs} ms`);
-  return [onceKeyOf(message[5]), keepMs];
+  return keepMs;
 }
 
 function flag(value: unknown, what: string): boolean {
@@ -232,7 +185,7 @@ function objectOf(value: unknown, what: string): object {
   return value;
 }
 
-function optionsOf(value: unknown, seq: number, level: number): Options {
+export function optionsOf(value: unknown, seq: number, level: number): Options {
   const options = objectOf(value, 'options') as AcquireOptions;
   const mode = options.mode ?? 'exclusive';
   if (mode !== 'exclusive' && mode !== 'shared') throw new Invalid('mode is exclusive or shared');
@@ -264,7 +217,7 @@ function optionsOf(value: unknown, seq: number, level: number): Options {
   if (latch > 0) {
     if (latch > LIMITS.maxLatchCount) throw new Invalid(`a latch counts at most ${LIMITS.maxLatchCount} keys`);
     requireLevel(level, 'a latch needs');
-    return [MODE.latch, latch, 0, 0, 0, first[5], [], [], 0, '', 0, 1, 0];
+    return [MODE.latch, latch, 0, 0, 0, first[OPTION.metadata], [], [], 0, '', 0, 1, 0];
   }
   const stealAfterMs = optionalDuration(options.stealAfterMs, 'stealAfterMs');
   if (stealAfterMs > 0) {

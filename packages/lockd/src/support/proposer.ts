@@ -1,5 +1,6 @@
 import { ENTRY_KIND, type ProposeResult, type RaftStatus, type ReadRound } from '@lockd/raft';
-import { type Command, encodeCommand } from '../lock-table/commands/command.ts';
+import { encodeCommand } from '../lock-table/commands/command.ts';
+import { type Command } from '../lock-table/commands/definitions.ts';
 
 /** The part of the Raft driver that adds entries to the log. */
 export interface Proposer {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { pauseAfter, pauseAssumptions, pauseCoverage } from '../../src/backup/pause.ts';
 import { remainsOf } from '../../src/backup/remains.ts';
-import { OP } from '../../src/lock-table/commands/command.ts';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { Bench } from '../lock-table/bench-client.ts';
 

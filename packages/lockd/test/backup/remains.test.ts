@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { remainsOf } from '../../src/backup/remains.ts';
-import { OP } from '../../src/lock-table/commands/command.ts';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { Bench } from '../lock-table/bench-client.ts';

@@ -9,7 +9,8 @@ import { type BackupHeader, backupOf, writeBackup } from '../../src/backup/backu
 import { readSource } from '../../src/backup/recovery-source.ts';
 import { rehearseRecovery, remainsOf } from '../../src/backup/remains.ts';
 import { backupWithoutSecrets } from '../../src/backup/secrets.ts';
-import { type Command, encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
+import { encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { FLAG } from '../../src/lock-table/state/lock-request.ts';

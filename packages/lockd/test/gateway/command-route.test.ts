@@ -1,6 +1,7 @@
 import { ENTRY_KIND, type NodeId, type ProposeResult, type RaftStatus } from '@lockd/raft';
 import { describe, expect, test } from 'vitest';
-import { type Command, decodeCommand, encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
+import { decodeCommand, encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
 import type { AppPayload } from '../../src/peers/app-payload.ts';
 import { CommandRoute } from '../../src/requests/command-route.ts';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';

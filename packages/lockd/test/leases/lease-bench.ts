@@ -1,7 +1,8 @@
 import { withGrace } from '@lockd/client/protocol';
 import { DEFAULT_LEASE_OPTIONS, LeaseManager } from '../../src/leases/lease-manager.ts';
 import type { Proposal } from '../../src/leases/lease-types.ts';
-import { type Command, encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
+import { encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import type { TableSink } from '../../src/lock-table/state/sink.ts';

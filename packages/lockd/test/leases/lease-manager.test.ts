@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { DeadlineHeap } from '../../src/leases/deadline-heap.ts';
 import { DEFAULT_LEASE_OPTIONS, LeaseManager } from '../../src/leases/lease-manager.ts';
-import { type Command, OP, type Options } from '../../src/lock-table/commands/command.ts';
+import { type Command, OP, type Options } from '../../src/lock-table/commands/definitions.ts';
 import { MINUTE_MS } from '../../src/lock-table/state/completions.ts';
 import { STEP_MS } from '../../src/lock-table/state/steps.ts';
 import { KEPT_MS, LeaseBench, type LeaseNode, TTL_MS } from './lease-bench.ts';

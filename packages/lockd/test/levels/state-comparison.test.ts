@@ -1,7 +1,8 @@
 import type { NodeId, ProposeResult, RaftStatus } from '@lockd/raft';
 import { describe, expect, test } from 'vitest';
 import { StateComparison } from '../../src/levels/state-comparison.ts';
-import { type Command, encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
+import { encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';

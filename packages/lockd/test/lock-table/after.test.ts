@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { type Command, encodeCommand, OP, type Options } from '../../src/lock-table/commands/command.ts';
+import { encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { type Command, OP, type Options } from '../../src/lock-table/commands/definitions.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { type Call, recordingSink } from './recording-sink.ts';
 

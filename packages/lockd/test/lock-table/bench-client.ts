@@ -1,7 +1,8 @@
 import { deepStrictEqual } from 'node:assert';
 import type { ErrorDetail, GrantDetail, NameInfo } from '@lockd/client/protocol';
 import type { SnapshotReader } from '@lockd/raft/node';
-import { type Command, encodeCommand, OP, type Options } from '../../src/lock-table/commands/command.ts';
+import { encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { type Command, OP, type Options } from '../../src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import type { TableLimits } from '../../src/lock-table/state/limits.ts';

@@ -1,10 +1,12 @@
 import { canonicalName } from '@lockd/client/protocol';
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { type Command, decodeCommand, encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
+import { decodeCommand, encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
-import { isProblem, toCommand } from '../../src/requests/validation.ts';
+import { isProblem } from '../../src/requests/validation.ts';
+import { toCommand } from '../support/to-command.ts';
 
 // Thousands of executions, on machines that are busy with other things.
 vi.setConfig({ testTimeout: 120_000 });
@@ -177,7 +179,6 @@ describe('requests from the wire', () => {
     ],
     ['a hold too long', ['acquire', 1, 1, 0, 'a', 0, null, { maxHoldMs: 1e12 }], 'LOCKD_INVALID: maxHoldMs is at most'],
     ['a ttl too short', ['open', 1, 'n', 10, 0, null], "LOCKD_INVALID: a session's ttl"],
-    ['an unknown operation', ['steal-everything', 1, 1, 0], 'LOCKD_PROTOCOL: there is no operation'],
     [
       'a latch at level 1',
       ['acquire', 1, 1, 0, 'a', 0, null, { latch: 2 }],

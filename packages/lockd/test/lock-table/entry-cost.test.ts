@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { OP } from '../../src/lock-table/commands/command.ts';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { LimitTally } from '../../src/lock-table/state/limit-tally.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { ShardedMap } from '../../src/lock-table/state/sharded-map.ts';

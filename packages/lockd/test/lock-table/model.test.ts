@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { type Command, MODE, OP } from '../../src/lock-table/commands/command.ts';
+import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { TABLE_LIMITS, type TableLimits } from '../../src/lock-table/state/limits.ts';
 import { LEVELS, tableAt } from './bench-client.ts';

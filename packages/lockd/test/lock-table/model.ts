@@ -2,7 +2,7 @@
  * The lock table again, as simple as possible: lists are searched from the front, nothing is cached or bounded, and answers are kept for ever. It is written
  * from the meaning of each call as docs describe it, not from the code. So a mistake in one of the two shows as a difference.
  */
-import type { Command, Options } from '../../src/lock-table/commands/command.ts';
+import type { Command, Options } from '../../src/lock-table/commands/definitions.ts';
 
 export interface ModelRequest {
   readonly session: number;

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
-import { OP } from '../../src/lock-table/commands/command.ts';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { SHOWN_METADATA_LENGTH } from '../../src/lock-table/inspection.ts';
 import { LockRequest } from '../../src/lock-table/state/lock-request.ts';
 import { Session } from '../../src/lock-table/state/session.ts';

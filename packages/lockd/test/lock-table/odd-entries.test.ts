@@ -1,11 +1,13 @@
 /** What a log or a snapshot says, however it came there: a node goes on with it, or says what is wrong. */
 import { describe, expect, test } from 'vitest';
-import { type Command, decodeCommand, encodeCommand, MODE, OP } from '../../src/lock-table/commands/command.ts';
+import { decodeCommand, encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { encodeBlock } from '../../src/lock-table/snapshot/format.ts';
 import { RECORD, type StateRecord } from '../../src/lock-table/state/records.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
-import { isProblem, toCommand } from '../../src/requests/validation.ts';
+import { isProblem } from '../../src/requests/validation.ts';
+import { toCommand } from '../support/to-command.ts';
 import { chunksOf, restored as fromSnapshot } from './bench-client.ts';
 
 const MOST = Number.MAX_SAFE_INTEGER;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { OP } from '../../src/lock-table/commands/command.ts';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { Bench } from './bench-client.ts';
 

@@ -6,7 +6,8 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { encodeCommand, OP } from '../../src/lock-table/commands/command.ts';
+import { encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { LeaderBooks } from './leader-books.ts';

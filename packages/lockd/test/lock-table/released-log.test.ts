@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
-import { OP } from '../../src/lock-table/commands/command.ts';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
 import type * as Service from '../../src/service.ts';
 import { tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { encodeCommand, MODE, OP } from '../../src/lock-table/commands/command.ts';
+import { encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { MODE, OP } from '../../src/lock-table/commands/definitions.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { LockRequest } from '../../src/lock-table/state/lock-request.ts';
 import { NameRecord } from '../../src/lock-table/state/name-record.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { OP } from '../../src/lock-table/commands/command.ts';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { STEP_MS } from '../../src/lock-table/state/steps.ts';
 import { Bench } from './bench-client.ts';
 

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { type Command, MODE, OP, type Options } from '../../src/lock-table/commands/command.ts';
+import { type Command, MODE, OP, type Options } from '../../src/lock-table/commands/definitions.ts';
 
 /**
  * Scripts of commands as fast-check draws and shrinks them. Steps name sessions and handles by how long ago they were made,

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
-import { OP, OPEN_FLAG } from '../../src/lock-table/commands/command.ts';
+import { OP, OPEN_FLAG } from '../../src/lock-table/commands/definitions.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { Bench } from './bench-client.ts';
 

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { type Command, encodeCommand, MODE, OP, type Options } from '../../src/lock-table/commands/command.ts';
+import { encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { type Command, MODE, OP, type Options } from '../../src/lock-table/commands/definitions.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { completionKey } from '../../src/lock-table/state/completions.ts';
 import { TABLE_LIMITS, type TableLimits } from '../../src/lock-table/state/limits.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { OP } from '../../src/lock-table/commands/command.ts';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { Bench } from './bench-client.ts';
 
 function asked() {

@@ -1,5 +1,5 @@
 import type { ErrorDetail, HolderInfo } from '@lockd/client/protocol';
-import { MODE, type Options } from '../commands/command.ts';
+import { MODE, OPTION, type Options } from '../commands/definitions.ts';
 import { LIVE } from '../state/answers.ts';
 import { completionKey } from '../state/completions.ts';
 import { requestBytes } from '../state/footprint.ts';
@@ -34,26 +34,26 @@ export function acquire(
     record = new NameRecord(name);
     state.names.add(record);
   }
-  const limit = options === undefined || options[0] !== MODE.permit ? 0 : options[1];
+  const limit = options === undefined || options[OPTION.mode] !== MODE.permit ? 0 : options[OPTION.permits];
   if (limit !== record.limit && !fixLimit(state, session, seq, record, limit)) return;
 
-  const mode = options === undefined ? MODE.exclusive : options[0];
-  const isStealing = options !== undefined && options[8] !== 0;
+  const mode = options === undefined ? MODE.exclusive : options[OPTION.mode];
+  const isStealing = options !== undefined && options[OPTION.steal] !== 0;
   const first = state.firstListening(record);
-  const holding = options?.[7];
+  const holding = options?.[OPTION.holding];
   const bypasses = first !== undefined && mode === MODE.shared && sharesAlready(state, session, holding ?? [], record);
   const isNext =
     first === undefined ||
     bypasses ||
     (holding !== undefined && new Overtaking(state, session, holding).mayOvertake(first));
-  const count = options?.[11] ?? 1;
+  const count = options?.[OPTION.count] ?? 1;
   const isFree = isNext && record.hasRoomFor(mode, limit, count);
   if (!isFree && !isStealing) {
     if (waitMs === 0) {
       refuseTaken(state, session, seq, record, obstacle(state, record, mode, limit, count));
       return;
     }
-    if (options !== undefined && holdsItself(holdsOf(session, options[7]), record, mode)) {
+    if (options !== undefined && holdsItself(holdsOf(session, options[OPTION.holding]), record, mode)) {
       refuseSelfDeadlock(state, session, seq, name);
       return;
     }
@@ -65,7 +65,7 @@ export function acquire(
     extra.count = count;
     extra.askedAt = state.index;
   }
-  const asksFirst = (options?.[12] ?? 0) > 0;
+  const asksFirst = (options?.[OPTION.stealAfterMs] ?? 0) > 0;
   const flags =
     mode |
     (!isStealing ? 0 : asksFirst ? FLAG.asks : FLAG.steal) |
@@ -80,7 +80,7 @@ export function acquire(
     return;
   }
   enqueue(state, request);
-  if (asksFirst) askHolders(state, request, options?.[12] ?? 0);
+  if (asksFirst) askHolders(state, request, options?.[OPTION.stealAfterMs] ?? 0);
   if (isStealing) {
     // Ending many holders may take further entries. Usually there is one holder, and the request is granted at once.
     pump(state, record);
@@ -109,15 +109,20 @@ export function acquireAll(
   leaseMs: number,
   options: Options,
 ): void {
-  if (names.length === 0 || new Set(names).size !== names.length || options[0] !== MODE.exclusive || options[8] !== 0) {
+  if (
+    names.length === 0 ||
+    new Set(names).size !== names.length ||
+    options[OPTION.mode] !== MODE.exclusive ||
+    options[OPTION.steal] !== 0
+  ) {
     state.refuse(session, seq, 'LOCKD_INVALID', 'acquire-all takes different names, exclusively, and does not steal');
     return;
   }
   if (!hasRoomForRequest(state, session, seq)) return;
   let isFree = true;
   let missing = 0;
-  const overtaking = new Overtaking(state, session, options[7]);
-  const own = waitMs > 0 ? holdsOf(session, options[7]) : undefined;
+  const overtaking = new Overtaking(state, session, options[OPTION.holding]);
+  const own = waitMs > 0 ? holdsOf(session, options[OPTION.holding]) : undefined;
   for (const name of names) {
     const record = state.recordOf(name);
     if (record === undefined) {
@@ -222,8 +227,13 @@ function passesOptions(
   record: NameRecord | undefined,
   options: Options,
 ): boolean {
-  const [mode, permits, , , , , reenter, , steal, onceKey] = options;
-  if ((mode === MODE.permit) !== permits > 0 || (steal !== 0 && mode !== MODE.exclusive)) {
+  const mode = options[OPTION.mode];
+  const onceKey = options[OPTION.onceKey];
+  const reenter = options[OPTION.reenter];
+  if (
+    (mode === MODE.permit) !== options[OPTION.permits] > 0 ||
+    (options[OPTION.steal] !== 0 && mode !== MODE.exclusive)
+  ) {
     state.refuse(
       session,
       seq,
@@ -291,7 +301,8 @@ function sharesAlready(state: TableState, session: Session, holding: readonly nu
  * `maxHold` of a re-entry. From level 2 on the longer `minHold` and `lockDelay` count.
  */
 function reenterHold(state: TableState, session: Session, seq: number, held: LockRequest, options: Options): void {
-  const [mode, , , minHoldMs, lockDelayMs] = options;
+  const mode = options[OPTION.mode];
+  const minHoldMs = options[OPTION.minHoldMs];
   if (mode === MODE.exclusive && held.mode === MODE.shared) {
     const message = 'a shared hold cannot be re-entered exclusively: upgrade it';
     state.refuse(session, seq, 'LOCKD_CONFLICT', message);
@@ -313,7 +324,7 @@ function reenterHold(state: TableState, session: Session, seq: number, held: Loc
   const extra = new RequestExtra();
   extra.root = root;
   if (state.level >= 2) {
-    root.extra.lockDelayMs = Math.max(root.extra.lockDelayMs, lockDelayMs);
+    root.extra.lockDelayMs = Math.max(root.extra.lockDelayMs, options[OPTION.lockDelayMs]);
     if (minHoldMs > restMs(state, root.extra.innerMinHoldMs, root.extra.innerStep)) {
       root.extra.innerMinHoldMs = minHoldMs;
       root.extra.innerStep = state.steps;
@@ -331,20 +342,20 @@ function reenterHold(state: TableState, session: Session, seq: number, held: Loc
 }
 
 function confirms(options: Options | undefined): boolean {
-  return (options?.[10] ?? 0) !== 0;
+  return (options?.[OPTION.confirms] ?? 0) !== 0;
 }
 
 function extraOf(state: TableState, session: Session, leaseMs: number, options: Options | undefined): RequestExtra {
   const extra = new RequestExtra();
   extra.leaseMs = leaseMs;
   if (options === undefined) return extra;
-  extra.maxHoldMs = options[2];
-  extra.minHoldMs = options[3];
-  extra.lockDelayMs = options[4];
-  extra.metadata = options[5];
+  extra.maxHoldMs = options[OPTION.maxHoldMs];
+  extra.minHoldMs = options[OPTION.minHoldMs];
+  extra.lockDelayMs = options[OPTION.lockDelayMs];
+  extra.metadata = options[OPTION.metadata];
   const isHeld = (handle: number): boolean => session.requests.get(handle)?.isGranted === true;
-  extra.holding = state.level < 2 ? options[7] : options[7].filter(isHeld);
-  extra.onceKey = options[9];
+  extra.holding = state.level < 2 ? options[OPTION.holding] : options[OPTION.holding].filter(isHeld);
+  extra.onceKey = options[OPTION.onceKey];
   return extra;
 }
 

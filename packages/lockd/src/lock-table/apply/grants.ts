@@ -1,5 +1,5 @@
 import { type EndReason, type ErrorCode, type ErrorDetail, type GrantDetail, withGrace } from '@lockd/client/protocol';
-import { MODE } from '../commands/command.ts';
+import { MODE } from '../commands/definitions.ts';
 import { endedAnswer } from '../state/answers.ts';
 import { completionKey } from '../state/completions.ts';
 import { requestBytes, reservationBytes } from '../state/footprint.ts';

@@ -1,4 +1,4 @@
-import { MODE } from '../commands/command.ts';
+import { MODE } from '../commands/definitions.ts';
 import { FLAG, type LockRequest, partsOf } from '../state/lock-request.ts';
 import type { TableState } from '../state/state.ts';
 

@@ -1,5 +1,5 @@
 import { LIMITS } from '@lockd/client/protocol';
-import { MODE, type Options } from '../commands/command.ts';
+import { MODE, OPTION, type Options } from '../commands/definitions.ts';
 import { LIVE } from '../state/answers.ts';
 import { complete } from '../state/completions.ts';
 import { latchKeyBytes } from '../state/footprint.ts';
@@ -53,7 +53,7 @@ export function awaitLatch(
   waitMs: number,
   options: Options,
 ): void {
-  const count = options[1];
+  const count = options[OPTION.permits];
   const counted = countedIn(state, name);
   if (counted >= count) {
     state.done(session, seq, { done: true });
@@ -74,7 +74,7 @@ export function awaitLatch(
   }
   const extra = new RequestExtra();
   extra.limit = count;
-  extra.metadata = options[5];
+  extra.metadata = options[OPTION.metadata];
   const request = new LockRequest(session, seq, record, MODE.latch, state.index, waitMs, extra, state.freshStamp);
   session.requests.add(request);
   session.answers.set(seq, LIVE);

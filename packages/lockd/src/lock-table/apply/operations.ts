@@ -1,4 +1,4 @@
-import { MODE } from '../commands/command.ts';
+import { MODE } from '../commands/definitions.ts';
 import { endedAnswer } from '../state/answers.ts';
 import { complete, completionKey } from '../state/completions.ts';
 import { FLAG, type LockRequest, partsOf } from '../state/lock-request.ts';

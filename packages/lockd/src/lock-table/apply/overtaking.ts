@@ -6,7 +6,7 @@
  * deadlock search grants it out of turn if that is necessary.
  */
 
-import { MODE } from '../commands/modes.ts';
+import { MODE } from '../commands/definitions.ts';
 import { type LockRequest, partsOf } from '../state/lock-request.ts';
 import type { Session } from '../state/session.ts';
 import type { TableState } from '../state/state.ts';

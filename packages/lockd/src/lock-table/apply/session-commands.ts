@@ -1,11 +1,13 @@
-import type { AttachCommand, OpenCommand, SessionCommand } from '../commands/command.ts';
+import { COMMAND, type CommandOf, SESSION_COMMAND, type SessionCommand } from '../commands/definitions.ts';
 import { Session } from '../state/session.ts';
 import type { TableState } from '../state/state.ts';
 import { reportRequest } from './acquire.ts';
 
 /** Opens a session. Its id is the index of this entry. If a live session has the same nonce, the answer is that session. */
-export function open(state: TableState, command: OpenCommand): void {
-  const [, nonce, ttlMs, openedAfter, flags, metadata] = command;
+export function open(state: TableState, command: CommandOf<'open'>): void {
+  const nonce = command[COMMAND.open.nonce];
+  const ttlMs = command[COMMAND.open.ttlMs];
+  const openedAfter = command[COMMAND.open.openedAfter];
   const { sink, index } = state;
   const before = state.byNonce.get(nonce);
   if (before !== undefined) {
@@ -36,7 +38,15 @@ export function open(state: TableState, command: OpenCommand): void {
     sink.openRefused(nonce, 'LOCKD_LIMIT', `at most ${state.limits.maxSessions} sessions are open at a time`);
     return;
   }
-  const session = new Session(index, nonce, ttlMs, flags, metadata, index, state.footprint);
+  const session = new Session(
+    index,
+    nonce,
+    ttlMs,
+    command[COMMAND.open.flags],
+    command[COMMAND.open.metadata],
+    index,
+    state.footprint,
+  );
   session.stamp = state.freshStamp;
   state.addSession(session);
   state.byNonce.set(nonce, session);
@@ -46,15 +56,16 @@ export function open(state: TableState, command: OpenCommand): void {
 }
 
 /** A new connection takes over the session. Its epoch must be higher than the last one. */
-export function attach(state: TableState, command: AttachCommand): void {
-  const [, id, nonce, epoch] = command;
+export function attach(state: TableState, command: CommandOf<'attach'>): void {
+  const id = command[COMMAND.attach.session];
+  const epoch = command[COMMAND.attach.epoch];
   const { sink } = state;
   const session = liveSession(state, id);
   if (session === undefined) {
     sink.attachRefused(id, epoch, 'LOCKD_SESSION_EXPIRED', missing(state, id));
     return;
   }
-  if (session.nonce !== nonce) {
+  if (session.nonce !== command[COMMAND.attach.nonce]) {
     sink.attachRefused(id, epoch, 'LOCKD_UNAUTHORIZED', `wrong nonce for session ${id}`);
     return;
   }
@@ -152,9 +163,9 @@ function missing(state: TableState, id: number): string {
  * at-most-once needs.
  */
 export function admit(state: TableState, command: SessionCommand): Session | undefined {
-  const id = command[1];
-  const seq = command[3];
-  const acked = command[4];
+  const id = command[SESSION_COMMAND.session];
+  const seq = command[SESSION_COMMAND.seq];
+  const acked = command[SESSION_COMMAND.acked];
   const session = state.sessions.get(id);
   if (session === undefined || session.isDead) {
     state.sink.refused(id, seq, 'LOCKD_SESSION_EXPIRED', missing(state, id), null);
@@ -162,7 +173,7 @@ export function admit(state: TableState, command: SessionCommand): Session | und
   }
   // The operation comes from a connection that was replaced. Do not answer: the answer would go to the new connection, which has sent the operation again and
   // would take the refusal for its result.
-  if (command[2] !== session.epoch || acked >= seq) {
+  if (command[SESSION_COMMAND.epoch] !== session.epoch || acked >= seq) {
     state.staleOperations++;
     return undefined;
   }

@@ -2,11 +2,7 @@
  * Checks the types of lists from the log and from snapshots. A shape has a letter for each element: `i` is a safe integer of 0 or more, `n` any safe integer,
  * `s` a string, `S` a list of strings, `I` a list of `i`, `o` the options of an acquire. The elements after `?` are all there, or none of them.
  */
-import { MODE } from './modes.ts';
-
-const OPTIONS_SHAPE = 'iiiiiSIIis?iii';
-/** Number of options that level 1 knows. */
-export const FIRST_OPTIONS = 10;
+import { MODE, OPTION, OPTIONS_SHAPE } from './definitions.ts';
 
 const QUESTION_MARK = 63; // ?
 const INTEGERS = 73; // I
@@ -53,7 +49,7 @@ function isOfKind(value: unknown, kind: number): boolean {
       return (
         Array.isArray(value) &&
         hasShape(value, 0, OPTIONS_SHAPE) &&
-        value[0] <= (value.length > FIRST_OPTIONS ? MODE.latch : MODE.permit)
+        value[OPTION.mode] <= (value.length > OPTION.confirms ? MODE.latch : MODE.permit)
       );
     default:
       return typeof value === 'string';

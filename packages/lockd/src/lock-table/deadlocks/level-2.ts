@@ -1,7 +1,7 @@
 /** How cluster level 2 checks a proposed deadlock. Logs of that level must replay to the same state, so these rules cannot change. */
 
 import { overtakingOf } from '../apply/overtaking.ts';
-import { MODE } from '../commands/modes.ts';
+import { MODE } from '../commands/definitions.ts';
 import { type LockRequest, partsOf } from '../state/lock-request.ts';
 import type { TableState } from '../state/state.ts';
 import { cycleFrom, type Verdict } from './wait-graph.ts';

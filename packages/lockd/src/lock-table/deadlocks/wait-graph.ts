@@ -3,7 +3,7 @@
  * every reservation, ends by itself. So does a hold that a waiting `steal` will take. Wait timeouts and leases do not count as ways out.
  */
 import { mayTake } from '../apply/grants.ts';
-import { MODE } from '../commands/modes.ts';
+import { MODE } from '../commands/definitions.ts';
 import { exceedsLimit, FLAG, type LockRequest, limitOf, partsOf } from '../state/lock-request.ts';
 import type { NameRecord } from '../state/name-record.ts';
 import type { TableState } from '../state/state.ts';

@@ -1,5 +1,5 @@
 import { addBelieved, addOrphan, indexWaiter } from '../apply/grants.ts';
-import { MODE } from '../commands/command.ts';
+import { MODE } from '../commands/definitions.ts';
 import { beginsWithShape, hasShape } from '../commands/shape.ts';
 import { completionBytes, reservationBytes } from '../state/footprint.ts';
 import { LimitTally } from '../state/limit-tally.ts';

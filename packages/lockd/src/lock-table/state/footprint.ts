@@ -5,8 +5,7 @@
  * Objects of a fixed size are estimated from the table's counts (`TableState.estimatedBytes`). The rest is added to a `Footprint` when it enters the state, and
  * subtracted when it leaves. So the fields that these functions read must not change in between.
  */
-import { type Command, OP } from '../commands/command.ts';
-import { MODE } from '../commands/modes.ts';
+import { COMMAND, type Command, MODE, OP, OPCODE, OPTION } from '../commands/definitions.ts';
 
 /** Running total of the parts of a state whose size varies. */
 export interface Footprint {
@@ -127,27 +126,32 @@ export function latchKeyBytes(key: string): number {
  * `complete`: its work would run again. Its record was counted with the acquire.
  */
 export function commandBytes(command: Command): number {
-  switch (command[0]) {
+  switch (command[OPCODE]) {
     case OP.open:
-      return sessionBytes({ nonce: command[1], metadata: command[5] });
+      return sessionBytes({ nonce: command[COMMAND.open.nonce], metadata: command[COMMAND.open.metadata] });
     case OP.countDown:
-      return BYTES.refusal + completionBytes({ key: command[5], keys: undefined }) + latchKeyBytes(command[6]);
+      return (
+        BYTES.refusal +
+        completionBytes({ key: command[COMMAND.countDown.name], keys: undefined }) +
+        latchKeyBytes(command[COMMAND.countDown.key])
+      );
     case OP.acquire:
     case OP.acquireAll: {
-      const [, , , , , names, , , options] = command;
+      const names = command[COMMAND.acquireAll.names];
+      const options = command[COMMAND.acquireAll.options];
       const nameBytes = typeof names === 'string' ? BYTES.name + textBytes(names) : textsBytes(names, BYTES.name);
       const plainBytes = BYTES.request + BYTES.wait + nameBytes;
       if (options === undefined) return plainBytes;
-      const [mode, , , minHoldMs, lockDelayMs, metadata, , holding, , onceKey, , count = 1] = options;
-      const bytesOfName = BYTES.part + (minHoldMs + lockDelayMs > 0 ? BYTES.reservation : 0);
+      const reserves = options[OPTION.minHoldMs] + options[OPTION.lockDelayMs] > 0;
+      const bytesOfName = BYTES.part + (reserves ? BYTES.reservation : 0);
       return (
         plainBytes +
         BYTES.options +
         (typeof names === 'string' ? 1 : names.length) * bytesOfName +
-        permitBytes(mode, count) +
-        textsBytes(metadata, BYTES.metadataEntry) +
-        holding.length * BYTES.pointer +
-        2 * textBytes(onceKey)
+        permitBytes(options[OPTION.mode], options[OPTION.count] ?? 1) +
+        textsBytes(options[OPTION.metadata], BYTES.metadataEntry) +
+        options[OPTION.holding].length * BYTES.pointer +
+        2 * textBytes(options[OPTION.onceKey])
       );
     }
     default:

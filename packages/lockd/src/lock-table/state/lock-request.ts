@@ -1,4 +1,4 @@
-import { MODE, type Mode } from '../commands/modes.ts';
+import { MODE, type Mode } from '../commands/definitions.ts';
 import { NameRecord } from './name-record.ts';
 import { NOBODY, type Session } from './session.ts';
 

@@ -1,4 +1,4 @@
-import { MODE } from '../commands/command.ts';
+import { MODE } from '../commands/definitions.ts';
 import type { LimitTally } from './limit-tally.ts';
 import type { LockRequest } from './lock-request.ts';
 import { Slots } from './slots.ts';

@@ -1,4 +1,4 @@
-import { OPEN_FLAG } from '../commands/command.ts';
+import { OPEN_FLAG } from '../commands/definitions.ts';
 import { AnswerWindow } from './answers.ts';
 import type { Footprint } from './footprint.ts';
 import type { LockRequest } from './lock-request.ts';

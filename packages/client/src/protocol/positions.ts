@@ -1,0 +1,99 @@
+/**
+ * Names for the positions in a message. Messages stay tuples, which need no allocation on their way from the socket to the log. Outside of the parsers, read
+ * them as `message[REQUEST.extend.leaseMs]`.
+ */
+import type { ClientMessage, ServerMessage } from './messages.ts';
+
+/** Maps each of `Names` to its position. A name may be followed by a colon and a remark. */
+export type Positions<Names extends readonly string[]> = {
+  readonly [Index in keyof Names & `${number}` as Names[Index] extends `${infer Name}:${string}`
+    ? Name
+    : Names[Index]]: Index extends `${infer Position extends number}` ? Position : never;
+};
+
+export function positionsOf<const Names extends readonly string[]>(names: Names): Positions<Names> {
+  return Object.fromEntries(names.map((name, position) => [name.split(':')[0], position])) as Positions<Names>;
+}
+
+/** One name for each field of each message, so that a missing message or field is a compile error. */
+type FieldNames<Message extends readonly [string, ...unknown[]]> = {
+  readonly [Each in Message as Each[0]]: { readonly [Index in keyof Each]-?: string };
+};
+
+type PositionsByType<Fields extends Readonly<Record<string, readonly string[]>>> = {
+  readonly [Type in keyof Fields]: Positions<Fields[Type]>;
+};
+
+function positionsByType<Fields extends Readonly<Record<string, readonly string[]>>>(
+  fields: Fields,
+): PositionsByType<Fields> {
+  const entries = Object.entries(fields).map(([type, names]) => [type, positionsOf(names)]);
+  return Object.fromEntries(entries) as PositionsByType<Fields>;
+}
+
+/** Position of the type, in every message. */
+export const TYPE = 0;
+
+/** Positions that all operations of a session share. */
+export const OPERATION = { session: 1, seq: 2, acked: 3 } as const;
+
+const REQUEST_FIELDS = {
+  hello: ['type', 'hello'],
+  open: ['type', 'id', 'nonce', 'ttlMs', 'openedAfter', 'options'],
+  attach: ['type', 'id', 'session', 'nonce', 'epoch'],
+  renew: ['type', 'session', 'stamp'],
+  goodbye: ['type'],
+  acquire: ['type', 'session', 'seq', 'acked', 'name', 'waitMs', 'leaseMs', 'options'],
+  'acquire-all': ['type', 'session', 'seq', 'acked', 'names', 'waitMs', 'leaseMs', 'options'],
+  release: ['type', 'session', 'seq', 'acked', 'handle'],
+  cancel: ['type', 'session', 'seq', 'acked', 'handle'],
+  confirm: ['type', 'session', 'seq', 'acked', 'handle'],
+  extend: ['type', 'session', 'seq', 'acked', 'handle', 'leaseMs'],
+  downgrade: ['type', 'session', 'seq', 'acked', 'handle'],
+  upgrade: ['type', 'session', 'seq', 'acked', 'handle'],
+  'set-limit': ['type', 'session', 'seq', 'acked', 'name', 'limit'],
+  'count-down': ['type', 'session', 'seq', 'acked', 'name', 'key', 'keepMs'],
+  unreserve: ['type', 'session', 'seq', 'acked', 'name'],
+  complete: ['type', 'session', 'seq', 'acked', 'handle', 'key', 'keepMs'],
+  close: ['type', 'session', 'seq', 'acked'],
+  ask: ['type', 'session', 'handles'],
+  inspect: ['type', 'id', 'name'],
+  list: ['type', 'id', 'prefix', 'limit', 'after'],
+  status: ['type', 'id'],
+  admin: ['type', 'id', 'op', 'args'],
+} as const;
+
+const REPLY_FIELDS = {
+  welcome: ['type', 'welcome'],
+  opened: ['type', 'id', 'session', 'ttlMs'],
+  attached: ['type', 'id', 'session', 'epoch', 'ttlMs', 'index'],
+  renewed: ['type', 'session', 'stamp'],
+  ok: ['type', 'session', 'seq', 'value'],
+  granted: ['type', 'session', 'handle', 'token', 'detail'],
+  waiting: ['type', 'session', 'handle', 'position'],
+  ended: ['type', 'session', 'handle', 'reason'],
+  wanted: ['type', 'session', 'handle'],
+  requests: ['type', 'session', 'states'],
+  'session-ended': ['type', 'session', 'reason'],
+  reattach: ['type', 'session'],
+  leader: ['type', 'leader'],
+  members: ['type', 'members'],
+  level: ['type', 'level'],
+  'lease-grace': ['type', 'hasGrace'],
+  result: ['type', 'id', 'value'],
+  error: ['type', 'session', 'number', 'code', 'message', 'outcome', 'retryable', 'detail'],
+  goodbye: ['type', 'reason'],
+} as const;
+
+/** Positions in the messages from client to server. */
+export const REQUEST: PositionsByType<typeof REQUEST_FIELDS> = positionsByType(
+  REQUEST_FIELDS satisfies FieldNames<ClientMessage>,
+);
+
+/** Positions in the messages from server to client. */
+export const REPLY: PositionsByType<typeof REPLY_FIELDS> = positionsByType(
+  REPLY_FIELDS satisfies FieldNames<ServerMessage>,
+);
+
+/** The client's messages of these types. */
+export type RequestOf<Type extends ClientMessage[0]> = Extract<ClientMessage, readonly [Type, ...unknown[]]>;

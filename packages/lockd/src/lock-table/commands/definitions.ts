@@ -1,0 +1,213 @@
+/**
+ * Every command of the lock table, declared once. Its tuple type, its shape check and the positions of its fields derive from this declaration.
+ *
+ * Old logs contain these forms, so a command never changes its number or its meaning. To change what a command does, add a cluster level (levels.ts).
+ */
+import { type Positions, positionsOf } from '@lockd/client/protocol';
+
+/**
+ * - `op` is the first element of the tuple. `level` is the cluster level that introduced the command.
+ * - An operation of a session has `OPERATION_FIELDS` before its own. It is applied at most once.
+ * - The `optional` fields are all there, or none of them.
+ * - A command with a `term` was decided by the leader of that term. It is void in an entry of another term.
+ */
+const DEFINITIONS = {
+  acquire: {
+    op: 1,
+    level: 1,
+    isOperation: true,
+    fields: ['name: string', 'waitMs: count'],
+    optional: ['leaseMs: count', 'options: options'],
+  },
+  acquireAll: {
+    op: 2,
+    level: 1,
+    isOperation: true,
+    fields: ['names: strings', 'waitMs: count', 'leaseMs: count', 'options: options'],
+  },
+  release: { op: 3, level: 1, isOperation: true, fields: ['handle: count'] },
+  cancel: { op: 4, level: 1, isOperation: true, fields: ['handle: count'] },
+  extend: { op: 5, level: 1, isOperation: true, fields: ['handle: count', 'leaseMs: count'] },
+  downgrade: { op: 6, level: 1, isOperation: true, fields: ['handle: count'] },
+  upgrade: { op: 7, level: 1, isOperation: true, fields: ['handle: count'] },
+  setLimit: { op: 8, level: 1, isOperation: true, fields: ['name: string', 'limit: count'] },
+  complete: { op: 9, level: 1, isOperation: true, fields: ['handle: count', 'key: string', 'keepMs: count'] },
+  close: { op: 10, level: 1, isOperation: true, fields: [] },
+  confirm: { op: 11, level: 2, isOperation: true, fields: ['handle: count'] },
+  unreserve: { op: 12, level: 2, isOperation: true, fields: ['name: string'] },
+  countDown: { op: 13, level: 2, isOperation: true, fields: ['name: string', 'key: string', 'keepMs: count'] },
+
+  open: {
+    op: 20,
+    level: 1,
+    fields: ['nonce: string', 'ttlMs: count', 'openedAfter: count', 'flags: count', 'metadata: strings'],
+  },
+  attach: { op: 21, level: 1, fields: ['session: count', 'nonce: string', 'epoch: count'] },
+  /** The connection that attached the session as `epoch` is closed. */
+  detach: { op: 22, level: 1, fields: ['session: count', 'epoch: count'] },
+
+  endSession: { op: 30, level: 1, fields: ['session: count', 'term: count', 'seenAttachment: count'] },
+  endGrant: { op: 31, level: 1, fields: ['session: count', 'handle: count', 'term: count', 'generation: count'] },
+  endWait: { op: 32, level: 1, fields: ['session: count', 'handle: count', 'term: count'] },
+  endMaxHold: { op: 33, level: 1, fields: ['session: count', 'handle: count', 'term: count'] },
+  endReserve: { op: 34, level: 1, fields: ['generation: count', 'term: count'] },
+  endOnce: { op: 35, level: 1, fields: ['key: string', 'generation: count', 'term: count'] },
+  continueWork: { op: 36, level: 1, fields: [] },
+  /** A leader has led for another minute. */
+  countMinute: { op: 37, level: 1, fields: [] },
+  /** Each replica computes the hash of its state as of this entry. */
+  compareState: { op: 38, level: 2, fields: [] },
+  /** A leader has led for another STEP_MS: see steps.ts. */
+  countStep: { op: 39, level: 2, fields: [] },
+  /** The leader's wall clock: see time-notes.ts. */
+  noteTime: { op: 40, level: 2, fields: ['wallMs: count'] },
+  endAsking: { op: 41, level: 2, fields: ['session: count', 'handle: count', 'term: count'] },
+  /** `waits` has the session and the handle of each wait, beginning with the one to end. */
+  breakDeadlock: { op: 42, level: 2, fields: ['term: count', 'waits: counts'] },
+} as const;
+
+/** The client has the answers to its operations up to `acked`. */
+const OPERATION_FIELDS = ['session: count', 'epoch: count', 'seq: count', 'acked: count'] as const;
+
+/**
+ * Options of an acquire that is more than a plain exclusive lock. An absent option is 0, an empty array or an empty string (no key of `once` is empty).
+ * - `permits`: limit of the semaphore in permit mode, or the number of keys that a latch has to count.
+ * - `metadata`: key, value, key, value.
+ */
+const OPTION_FIELDS = [
+  'mode: count',
+  'permits: count',
+  'maxHoldMs: count',
+  'minHoldMs: count',
+  'lockDelayMs: count',
+  'metadata: strings',
+  'reenter: counts',
+  'holding: counts',
+  'steal: count',
+  'onceKey: string',
+] as const;
+
+/**
+ * Options from cluster level 2 on.
+ * - `confirms`: the owner confirms the grant once it knows of it.
+ * - `count`: number of permits.
+ * - `stealAfterMs`: with `steal`, the holders get this much notice.
+ */
+const LATER_OPTION_FIELDS = ['confirms: count', 'count: count', 'stealAfterMs: count'] as const;
+
+// Everything below derives from the declarations above.
+
+interface FieldTypes {
+  readonly count: number;
+  readonly string: string;
+  readonly counts: readonly number[];
+  readonly strings: readonly string[];
+  readonly options: Options;
+}
+
+type Field = `${string}: ${keyof FieldTypes}`;
+type Values<Fields extends readonly Field[]> = {
+  [Index in keyof Fields]: Fields[Index] extends `${string}: ${infer Type extends keyof FieldTypes}`
+    ? FieldTypes[Type]
+    : never;
+};
+
+interface Definition {
+  readonly op: number;
+  readonly level: number;
+  readonly isOperation?: boolean;
+  readonly fields: readonly Field[];
+  readonly optional?: readonly Field[];
+}
+
+type Definitions = typeof DEFINITIONS;
+type CommandName = keyof Definitions;
+type RequiredFields<Name extends CommandName> = Definitions[Name] extends { readonly isOperation: true }
+  ? [...typeof OPERATION_FIELDS, ...Definitions[Name]['fields']]
+  : Definitions[Name]['fields'];
+type AllFields<Name extends CommandName> = Definitions[Name] extends {
+  readonly optional: infer Optional extends readonly Field[];
+}
+  ? [...RequiredFields<Name>, ...Optional]
+  : RequiredFields<Name>;
+
+export type Options =
+  | Values<typeof OPTION_FIELDS>
+  | Values<readonly [...typeof OPTION_FIELDS, ...typeof LATER_OPTION_FIELDS]>;
+
+/** The commands with these names. */
+export type CommandOf<Name extends CommandName> = {
+  [Each in Name]:
+    | readonly [Definitions[Each]['op'], ...Values<RequiredFields<Each>>]
+    | readonly [Definitions[Each]['op'], ...Values<AllFields<Each>>];
+}[Name];
+
+export type Command = CommandOf<CommandName>;
+export type SessionCommand = CommandOf<
+  { [Name in CommandName]: Definitions[Name] extends { readonly isOperation: true } ? Name : never }[CommandName]
+>;
+
+function mapDefinitions<Result>(map: (definition: Definition) => unknown): Result {
+  const entries = Object.entries<Definition>(DEFINITIONS).map(([name, definition]) => [name, map(definition)]);
+  return Object.fromEntries(entries) as Result;
+}
+
+function requiredFields({ isOperation = false, fields }: Definition): readonly Field[] {
+  return isOperation ? [...OPERATION_FIELDS, ...fields] : fields;
+}
+
+/** The number of each command. */
+export const OP: { readonly [Name in CommandName]: Definitions[Name]['op'] } = mapDefinitions(({ op }) => op);
+
+/** Position of that number in a command. */
+export const OPCODE = 0;
+
+/** Positions of each command's fields: `command[COMMAND.extend.leaseMs]`. */
+export const COMMAND: { readonly [Name in CommandName]: Positions<['op', ...AllFields<Name>]> } = mapDefinitions(
+  (definition) => positionsOf(['op', ...requiredFields(definition), ...(definition.optional ?? [])]),
+);
+
+/** Positions that all operations of a session share. */
+export const SESSION_COMMAND: Positions<['op', ...typeof OPERATION_FIELDS]> = positionsOf(['op', ...OPERATION_FIELDS]);
+
+export const OPTION: Positions<[...typeof OPTION_FIELDS, ...typeof LATER_OPTION_FIELDS]> = positionsOf([
+  ...OPTION_FIELDS,
+  ...LATER_OPTION_FIELDS,
+]);
+
+const LETTERS: Readonly<Record<keyof FieldTypes, string>> = {
+  count: 'i',
+  string: 's',
+  counts: 'I',
+  strings: 'S',
+  options: 'o',
+};
+
+/** Returns the shape of these fields: see shape.ts. */
+function shapeOf(required: readonly Field[], optional: readonly Field[] = []): string {
+  const letters = (fields: readonly Field[]): string =>
+    fields.map((field) => LETTERS[field.slice(field.indexOf(' ') + 1) as keyof FieldTypes]).join('');
+  return optional.length === 0 ? letters(required) : `${letters(required)}?${letters(optional)}`;
+}
+
+export const OPTIONS_SHAPE: string = shapeOf(OPTION_FIELDS, LATER_OPTION_FIELDS);
+
+function byOp<Value>(valueOf: (definition: Definition) => Value): readonly (Value | undefined)[] {
+  const values: (Value | undefined)[] = [];
+  for (const definition of Object.values<Definition>(DEFINITIONS)) values[definition.op] = valueOf(definition);
+  return values;
+}
+
+/** By `op`: the shape of the command after its `op`, and the level that introduced it. */
+export const SHAPES: readonly (string | undefined)[] = byOp((each) => shapeOf(requiredFields(each), each.optional));
+export const LEVELS: readonly (number | undefined)[] = byOp(({ level }) => level);
+
+/** Bits of `flags` in an `open` command. */
+export const OPEN_FLAG = { connectionBound: 1, releaseOnDisconnect: 2 } as const;
+
+/**
+ * How a request shares its name with others. Also the lowest two bits of a request's flags. A `latch` request (level 2) only waits for a latch to open, and
+ * never holds anything.
+ */
+export const MODE = { exclusive: 0, shared: 1, permit: 2, latch: 3 } as const;
+export type Mode = (typeof MODE)[keyof typeof MODE];

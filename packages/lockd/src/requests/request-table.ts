@@ -1,0 +1,303 @@
+/** Every request that a client can send, declared once. The dispatcher runs the entries; a message without an entry is a compile error. */
+import { type ClientMessage, OPERATION, ProtocolError, REQUEST, type RequestOf, TYPE } from '@lockd/client/protocol';
+import { type Command, MODE, OP, OPTION } from '../lock-table/commands/definitions.ts';
+import { isCount } from '../lock-table/commands/shape.ts';
+import type { LockTable } from '../lock-table/lock-table.ts';
+import type { Audit } from './audit.ts';
+import type { Queries } from './queries.ts';
+import type { Renewals } from './renewals.ts';
+import type { Caller, Responder } from './responder.ts';
+import type { Sessions } from './sessions.ts';
+import {
+  duration,
+  handleOf,
+  Invalid,
+  isOperation,
+  keepTime,
+  lease,
+  nameOf,
+  namesOf,
+  onceKeyOf,
+  optionsOf,
+  permits,
+  positive,
+  problemOf,
+  type RequestProblem,
+} from './validation.ts';
+
+/**
+ * What a request does to the locks that it names.
+ * - `own`: it touches only the caller's own session and grants, or nothing.
+ * - `see`: it reads. `use`: it acquires or changes. `force`: it takes from others. `admin`: it changes or copies the cluster.
+ */
+export type Access = 'own' | 'see' | 'use' | 'force' | 'admin';
+
+/** The parts of a node that handle requests. */
+export interface Services {
+  readonly table: LockTable;
+  readonly sessions: Sessions;
+  readonly renewals: Renewals;
+  readonly queries: Queries;
+  readonly audit: Audit;
+}
+
+interface Rule<Message> {
+  /** The cluster level that introduced the request. */
+  readonly level: number;
+  access(message: Message): Access;
+  /** The lock names in the request, as the client sent them. */
+  names(message: Message): readonly string[];
+}
+
+/** An operation of a session. It goes into the log, and the lock table answers it. */
+export interface OperationEntry<Message> extends Rule<Message> {
+  readonly kind: 'operation';
+  /** Validates the request, and returns its command. Throws `Invalid`. `level` is the cluster level that this node has applied. */
+  command(message: Message, session: number, epoch: number, seq: number, acked: number, level: number): Command;
+  /** Logs a request whose access is `force`, before it is proposed. */
+  audit?(services: Services, caller: Caller, message: Message): void;
+}
+
+/** A request with a handler of its own. A `query` needs no session, so the node answers it even beyond its connection limit. */
+interface HandledEntry<Message> extends Rule<Message> {
+  readonly kind: 'session' | 'query';
+  handle(services: Services, responder: Responder, message: Message): void;
+}
+
+export type Entry<Message> = OperationEntry<Message> | HandledEntry<Message>;
+export type OperationMessage = Extract<ClientMessage, readonly [string, number, number, number, ...unknown[]]>;
+
+const NO_NAMES: readonly string[] = [];
+const OWN = { access: (): Access => 'own', names: (): readonly string[] => NO_NAMES };
+
+/** An operation that has only a handle. */
+function onHandle(
+  op: (typeof OP)['release' | 'cancel' | 'confirm' | 'downgrade' | 'upgrade'],
+  level: number,
+): OperationEntry<RequestOf<'release' | 'cancel' | 'confirm' | 'downgrade' | 'upgrade'>> {
+  return {
+    kind: 'operation',
+    level,
+    ...OWN,
+    command: (message, session, epoch, seq, acked) =>
+      [op, session, epoch, seq, acked, handleOf(message[REQUEST.release.handle], seq)] as Command,
+  };
+}
+
+export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Type>> } = {
+  hello: {
+    kind: 'session',
+    level: 1,
+    ...OWN,
+    // The transport handles the first one.
+    handle() {
+      throw new ProtocolError('a second hello');
+    },
+  },
+  goodbye: { kind: 'query', level: 1, ...OWN, handle: (_, responder) => responder.close(1000, 'goodbye') },
+
+  open: {
+    kind: 'session',
+    level: 1,
+    ...OWN,
+    handle: ({ sessions }, responder, message) => sessions.open(responder, message),
+  },
+  attach: {
+    kind: 'session',
+    level: 1,
+    ...OWN,
+    handle: ({ sessions }, responder, message) => sessions.attach(responder, message),
+  },
+  renew: {
+    kind: 'session',
+    level: 1,
+    ...OWN,
+    handle({ renewals }, responder, message) {
+      const session = responder.sessions.get(message[REQUEST.renew.session]);
+      if (session?.isAttached !== true || session.isStale) return;
+      session.renewStamp = message[REQUEST.renew.stamp];
+      renewals.add(session);
+    },
+  },
+  ask: {
+    kind: 'session',
+    level: 1,
+    ...OWN,
+    handle({ table }, responder, message) {
+      const session = message[REQUEST.ask.session];
+      if (responder.sessions.get(session)?.isAttached !== true) return;
+      responder.send([
+        'requests',
+        session,
+        message[REQUEST.ask.handles].map((each) => table.askRequest(session, each)),
+      ]);
+    },
+  },
+
+  acquire: {
+    kind: 'operation',
+    level: 1,
+    access: (message) => (message[REQUEST.acquire.options]?.steal === true ? 'force' : 'use'),
+    names: (message) => [message[REQUEST.acquire.name]],
+    command(message, session, epoch, seq, acked, level) {
+      const name = nameOf(message[REQUEST.acquire.name]);
+      const waitMs = duration(message[REQUEST.acquire.waitMs], 'wait');
+      const leaseMs = message[REQUEST.acquire.leaseMs] ?? null;
+      const options = message[REQUEST.acquire.options] ?? null;
+      if (leaseMs === null && options === null) return [OP.acquire, session, epoch, seq, acked, name, waitMs];
+      return [OP.acquire, session, epoch, seq, acked, name, waitMs, lease(leaseMs), optionsOf(options, seq, level)];
+    },
+    audit({ table, audit }, caller, message) {
+      const name = nameOf(message[REQUEST.acquire.name]);
+      const holder = table.firstHolder(name);
+      if (holder === undefined || holder.session === message[OPERATION.session]) return;
+      audit.tookByForce(name, holder, caller, message[REQUEST.acquire.options]?.metadata ?? {});
+    },
+  },
+  'acquire-all': {
+    kind: 'operation',
+    level: 1,
+    access: () => 'use',
+    names: (message) => message[REQUEST['acquire-all'].names],
+    command(message, session, epoch, seq, acked, level) {
+      const at = REQUEST['acquire-all'];
+      const names = namesOf(message[at.names], level);
+      const options = optionsOf(message[at.options] ?? null, seq, level);
+      if (options[OPTION.mode] !== MODE.exclusive) throw new Invalid('acquire-all takes names exclusively');
+      if (options[OPTION.steal] !== 0 || options[OPTION.onceKey] !== '' || options[OPTION.reenter].length > 0) {
+        throw new Invalid('acquire-all knows neither steal nor onceKey nor reenter');
+      }
+      const waitMs = duration(message[at.waitMs], 'wait');
+      return [OP.acquireAll, session, epoch, seq, acked, names, waitMs, lease(message[at.leaseMs] ?? null), options];
+    },
+  },
+  release: {
+    kind: 'operation',
+    level: 1,
+    ...OWN,
+    // Any number passes: the table answers LOCKD_NOT_HELD.
+    command(message, session, epoch, seq, acked) {
+      const handle: unknown = message[REQUEST.release.handle];
+      return [OP.release, session, epoch, seq, acked, isCount(handle) ? handle : handleOf(handle, seq)];
+    },
+  },
+  cancel: onHandle(OP.cancel, 1),
+  confirm: onHandle(OP.confirm, 2),
+  downgrade: onHandle(OP.downgrade, 1),
+  upgrade: onHandle(OP.upgrade, 1),
+  extend: {
+    kind: 'operation',
+    level: 1,
+    ...OWN,
+    command(message, session, epoch, seq, acked) {
+      const handle = handleOf(message[REQUEST.extend.handle], seq);
+      return [OP.extend, session, epoch, seq, acked, handle, positive(message[REQUEST.extend.leaseMs], 'lease')];
+    },
+  },
+  complete: {
+    kind: 'operation',
+    level: 1,
+    ...OWN,
+    command(message, session, epoch, seq, acked) {
+      const handle = handleOf(message[REQUEST.complete.handle], seq);
+      const keepMs = keepTime(message[REQUEST.complete.keepMs]);
+      return [OP.complete, session, epoch, seq, acked, handle, onceKeyOf(message[REQUEST.complete.key]), keepMs];
+    },
+  },
+  close: {
+    kind: 'operation',
+    level: 1,
+    ...OWN,
+    command: (_, session, epoch, seq, acked) => [OP.close, session, epoch, seq, acked],
+  },
+  'set-limit': {
+    kind: 'operation',
+    level: 1,
+    access: () => 'use',
+    names: (message) => [message[REQUEST['set-limit'].name]],
+    command(message, session, epoch, seq, acked) {
+      const at = REQUEST['set-limit'];
+      return [OP.setLimit, session, epoch, seq, acked, nameOf(message[at.name]), permits(message[at.limit])];
+    },
+  },
+  'count-down': {
+    kind: 'operation',
+    level: 2,
+    access: () => 'use',
+    names: (message) => [message[REQUEST['count-down'].name]],
+    command(message, session, epoch, seq, acked) {
+      const at = REQUEST['count-down'];
+      const name = nameOf(message[at.name]);
+      const keepMs = keepTime(message[at.keepMs]);
+      return [OP.countDown, session, epoch, seq, acked, name, onceKeyOf(message[at.key]), keepMs];
+    },
+  },
+  unreserve: {
+    kind: 'operation',
+    level: 2,
+    access: () => 'force',
+    names: (message) => [message[REQUEST.unreserve.name]],
+    command(message, session, epoch, seq, acked) {
+      return [OP.unreserve, session, epoch, seq, acked, nameOf(message[REQUEST.unreserve.name])];
+    },
+    audit: ({ audit }, caller, message) => audit.unreserved(message[REQUEST.unreserve.name], caller),
+  },
+
+  inspect: {
+    kind: 'query',
+    level: 1,
+    access: () => 'see',
+    names: (message) => [message[REQUEST.inspect.name]],
+    handle: ({ queries }, responder, message) => queries.inspect(responder, message),
+  },
+  list: {
+    kind: 'query',
+    level: 1,
+    access: () => 'see',
+    // The names are in the answer.
+    names: () => NO_NAMES,
+    handle: ({ queries }, responder, message) => queries.list(responder, message),
+  },
+  status: {
+    kind: 'query',
+    level: 1,
+    ...OWN,
+    handle: ({ queries }, responder, message) => queries.status(responder, message[REQUEST.status.id]),
+  },
+  admin: {
+    kind: 'query',
+    level: 1,
+    access: () => 'admin',
+    names: () => NO_NAMES,
+    handle: ({ queries }, responder, message) => queries.admin(responder, message),
+  },
+};
+
+export function entryOf(message: ClientMessage): Entry<ClientMessage> {
+  return REQUESTS[message[TYPE]];
+}
+
+/**
+ * Validates an operation, whose fields may be anything, and returns its command. `epoch` is that of the attachment that it came by. Options that the cluster
+ * `level` does not know are left out or refused. Lone surrogates in strings are escaped.
+ */
+export function toCommand(
+  entry: OperationEntry<ClientMessage>,
+  message: OperationMessage,
+  epoch: number,
+  level: number,
+): Command | RequestProblem {
+  try {
+    if (!isOperation(message))
+      throw new Invalid('an operation begins with session, seq and acked, and acked is below seq');
+    if (level < entry.level)
+      throw new Invalid(
+        `there is no operation ${JSON.stringify(message[TYPE])} at cluster level ${level}`,
+        'LOCKD_PROTOCOL',
+      );
+    const session = message[OPERATION.session];
+    return entry.command(message, session, epoch, message[OPERATION.seq], message[OPERATION.acked], level);
+  } catch (error) {
+    return problemOf(error);
+  }
+}

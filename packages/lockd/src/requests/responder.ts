@@ -1,0 +1,47 @@
+import type { ErrorCode, ErrorDetail, Outcome, ServerMessage } from '@lockd/client/protocol';
+import type { LocalSession, PendingOpen } from './local-session.ts';
+
+/** Who sends a request, as far as the node knows. */
+export interface Caller {
+  /** IP address. Undefined if the client is in this process. */
+  readonly address?: string | undefined;
+  /** Subject of the client's TLS certificate. */
+  readonly certificate?: string | undefined;
+  /** Name of the client software, from its hello. */
+  readonly client?: string | undefined;
+  /** Name of the client's auth token: the setting or the file that contains it. */
+  readonly token?: string | undefined;
+}
+
+/** Where the answers to a client's requests go, and what the node keeps for that client. Each transport has a subclass. */
+export abstract class Responder {
+  caller: Caller = {};
+  /** Sessions that are attached here or being attached, by id. */
+  readonly sessions: Map<number, LocalSession> = new Map();
+  /** Opens without an answer. */
+  opening: readonly PendingOpen[] = [];
+  /** Number of opens and reads without an answer. */
+  requestCount = 0;
+  attachCount = 0;
+
+  /** Whether the client is gone. Messages to it are then dropped. */
+  abstract get isClosed(): boolean;
+
+  abstract send(message: ServerMessage): void;
+
+  /** Sends what is queued, and disconnects the client. `code` is a WebSocket close code. */
+  abstract close(code: number, reason: string): void;
+
+  /** Sends an error, either for a request of the connection (`session` is 0) or for an operation of a session. */
+  sendError(
+    session: number,
+    number: number,
+    code: ErrorCode,
+    message: string,
+    outcome: Outcome,
+    isRetryable: boolean,
+    detail: ErrorDetail | null = null,
+  ): void {
+    this.send(['error', session, number, code, message, outcome, isRetryable, detail]);
+  }
+}
