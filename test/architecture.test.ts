@@ -6,7 +6,7 @@ import { findLeftovers } from './architecture/tidy.ts';
 const circleExceptions: readonly CircleException[] = [
   {
     files: ['lock-request', 'name-record', 'request-map', 'session'].map(
-      (name) => `packages/lockd/src/lock-table/${name}.ts`,
+      (name) => `packages/lockd/src/lock-table/state/${name}.ts`,
     ),
     reason: 'records: a request stands in the queue of its name and in the map of its session, and knows both',
   },

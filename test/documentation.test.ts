@@ -52,7 +52,7 @@ test('docs/operate.md names every metric, and no others', () => {
 
 test('the protocol names every operation on a cluster, and why one may be refused', () => {
   const sources = [...texts].flatMap(([path, text]) =>
-    /^packages\/lockd\/src\/(operations|levels)\//.test(path) ? [text] : [],
+    /^packages\/lockd\/src\/(admin|levels)\//.test(path) ? [text] : [],
   );
   const terms = found(sources.join('\n'), /(?:refused\(|reason: |op === |^ {2}\[)'([a-z]+(?:-[a-z]+)*)'/gm);
   expect(terms.length).toBeGreaterThan(20);

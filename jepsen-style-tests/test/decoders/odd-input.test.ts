@@ -35,21 +35,22 @@ interface Table {
   stateHash(): string;
 }
 
-async function decodersOf(load: (path: string) => Promise<unknown>): Promise<Decoders> {
+async function decodersOf(load: (path: string) => Promise<unknown>, isReleased: boolean): Promise<Decoders> {
+  const [commands, state] = isReleased ? ['command', 'state'] : ['commands/command', 'state/state'];
   return {
     protocol: (await load('@lockd/client/dist/protocol/index.js')) as Decoders['protocol'],
-    commands: (await load('lockd/dist/lock-table/commands/command.js')) as Decoders['commands'],
+    commands: (await load(`lockd/dist/lock-table/${commands}.js`)) as Decoders['commands'],
     peers: (await load('lockd/dist/peers/peer-codec.js')) as Decoders['peers'],
     tables: (await load('lockd/dist/lock-table/lock-table.js')) as Decoders['tables'],
-    sinks: (await load('lockd/dist/lock-table/state/state.js')) as Decoders['sinks'],
+    sinks: (await load(`lockd/dist/lock-table/${state}.js`)) as Decoders['sinks'],
   };
 }
 
 const first = new Release('39031fa');
 afterAll(() => first.remove());
 const modules = fileURLToPath(new URL('../../node_modules/', import.meta.url));
-const today = await decodersOf((path) => import(/* @vite-ignore */ pathToFileURL(modules + path).href));
-const released = await decodersOf((path) => first.load(path));
+const today = await decodersOf((path) => import(/* @vite-ignore */ pathToFileURL(modules + path).href), false);
+const released = await decodersOf((path) => first.load(path), true);
 
 type Outcome = { readonly value: unknown } | { readonly error: Error };
 

@@ -21,9 +21,9 @@ import {
   verify,
   why,
 } from './commands/lazy.ts';
-import { CommandFailure, EXIT, EXIT_CODES_HELP } from './exit-codes.ts';
-import { note, sayJson } from './output.ts';
-import { DEFAULT_ENDPOINTS, endpointsOf, OUTPUTS, Settings, usage } from './settings.ts';
+import { CommandFailure, EXIT, EXIT_CODES_HELP } from './common/exit-codes.ts';
+import { note, sayJson } from './common/output.ts';
+import { DEFAULT_ENDPOINTS, endpointsOf, OUTPUTS, Settings, usage } from './common/settings.ts';
 
 /** Makes the action of a command. `run` gets the arguments that the command declares, and returns the exit code. */
 type Finish = <Given extends readonly (string | undefined)[]>(

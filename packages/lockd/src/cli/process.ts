@@ -1,7 +1,7 @@
 /** The process of the `lockd` command: runs {@link main}, and ends as it says. */
-import { EXIT } from './exit-codes.ts';
+import { EXIT } from './common/exit-codes.ts';
+import { note } from './common/output.ts';
 import { main } from './main.ts';
-import { note } from './output.ts';
 
 /**
  * Also handles errors that are thrown from a timer or a socket. The exit code tells supervisors that the node did not

@@ -5,7 +5,7 @@ import { jsonCodec } from '@lockd/client/protocol';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { backup } from '../../src/cli/commands/backup.ts';
-import { Settings } from '../../src/cli/settings.ts';
+import { Settings } from '../../src/cli/common/settings.ts';
 
 let directory: string;
 let server: WebSocketServer;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { cluster } from '../../src/cli/commands/cluster.ts';
-import { Settings } from '../../src/cli/settings.ts';
+import { Settings } from '../../src/cli/common/settings.ts';
 import { neighbouringPorts } from '../support/ports.ts';
 
 test('nodes whose program cannot be executed end the cluster', async () => {

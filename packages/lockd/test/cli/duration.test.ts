@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { durationSetting } from '../../src/cli/duration.ts';
-import { Settings } from '../../src/cli/settings.ts';
+import { durationSetting } from '../../src/cli/common/duration.ts';
+import { Settings } from '../../src/cli/common/settings.ts';
 
 const read = (wait: string): number | undefined => durationSetting(new Settings({ wait }, {}), 'wait');
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { backup } from '../../src/cli/commands/backup.ts';
 import { recover } from '../../src/cli/commands/recover.ts';
+import { Settings } from '../../src/cli/common/settings.ts';
 import { run } from '../../src/cli/run/run.ts';
-import { Settings } from '../../src/cli/settings.ts';
 
 type Command = (word: string, settings: Settings) => Promise<number>;
 

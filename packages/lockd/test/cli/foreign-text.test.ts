@@ -10,7 +10,7 @@ import { addMember, listMembers } from '../../src/cli/commands/member.ts';
 import { release } from '../../src/cli/commands/release.ts';
 import { clusterStatus, describeStatus } from '../../src/cli/commands/status.ts';
 import { why } from '../../src/cli/commands/why.ts';
-import { endpointsOf, Settings } from '../../src/cli/settings.ts';
+import { endpointsOf, Settings } from '../../src/cli/common/settings.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
 

@@ -2,7 +2,7 @@ import { jsonCodec } from '@lockd/client/protocol';
 import { afterEach, expect, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { promoteMember, removeMember, replaceMember } from '../../src/cli/commands/member.ts';
-import { Settings } from '../../src/cli/settings.ts';
+import { Settings } from '../../src/cli/common/settings.ts';
 import { freePorts } from '../support/ports.ts';
 
 let server: WebSocketServer | undefined;

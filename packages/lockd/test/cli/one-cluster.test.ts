@@ -3,7 +3,7 @@ import { afterEach, expect, test } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { askCluster } from '../../src/cli/client/admin-client.ts';
 import { clusterStatus, describeStatus, statusExitCode } from '../../src/cli/commands/status.ts';
-import { Settings } from '../../src/cli/settings.ts';
+import { Settings } from '../../src/cli/common/settings.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { freePorts } from '../support/ports.ts';
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { accessOf } from '../../src/cli/client/access.ts';
-import { clientUrl, dataDirectory, Settings, tokenSettings } from '../../src/cli/settings.ts';
+import { clientUrl, dataDirectory, Settings, tokenSettings } from '../../src/cli/common/settings.ts';
 import {
   checkConfiguration,
   type NodeConfiguration,

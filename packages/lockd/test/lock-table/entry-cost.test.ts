@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
+import { sortedInSteps } from '../../src/lock-table/snapshot/sorted-in-steps.ts';
 import { LimitTally } from '../../src/lock-table/state/limit-tally.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { ShardedMap } from '../../src/lock-table/state/sharded-map.ts';
-import { sortedInSteps } from '../../src/lock-table/snapshot/sorted-in-steps.ts';
 import { Bench } from './bench-client.ts';
 
 const LIMITS = { ...TABLE_LIMITS, maxWorkPerEntry: 4 };

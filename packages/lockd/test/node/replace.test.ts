@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { replaceMember } from '../../src/cli/commands/member.ts';
-import { Settings } from '../../src/cli/settings.ts';
+import { Settings } from '../../src/cli/common/settings.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 

@@ -9,7 +9,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { accessOf } from '../../src/cli/client/access.ts';
 import { clusterStatus } from '../../src/cli/commands/status.ts';
-import { Settings } from '../../src/cli/settings.ts';
+import { Settings } from '../../src/cli/common/settings.ts';
 import type { TlsFiles } from '../../src/config/config.ts';
 import { Listener } from '../../src/gateway/listener.ts';
 import { dialPeer } from '../../src/peers/dial.ts';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { fileFailure, passwordIn, SUBPROTOCOL_JSON, tokensIn } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
 import { pemProblem, readPem } from '../../tls/pem-files.ts';
-import { endpointsOf, type Settings, usage } from '../settings.ts';
+import { endpointsOf, type Settings, usage } from '../common/settings.ts';
 
 /** What commands need to get into a cluster. */
 export interface Access {

@@ -1,8 +1,8 @@
 import { type AdminAnswer, withoutSecrets } from '@lockd/client/protocol';
 import { QUORUM_LOSS_REMEDY } from '../../node/remedies.ts';
 import { realClock } from '../../support/clock.ts';
-import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { endpointsOf, type Settings } from '../settings.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { endpointsOf, type Settings } from '../common/settings.ts';
 import { accessOf } from './access.ts';
 import { AdminConnection } from './admin-connection.ts';
 import { allowedBy } from './node-client.ts';

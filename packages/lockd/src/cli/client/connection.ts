@@ -1,7 +1,7 @@
 import { type ConnectOptions, connect, type LockClient, LockdError } from '@lockd/client';
 import { keepAlive } from '../../support/clock.ts';
-import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { endpointsOf, type Settings } from '../settings.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { endpointsOf, type Settings } from '../common/settings.ts';
 import { accessOf } from './access.ts';
 
 /** Connects a client for one command. Rejects with a {@link CommandFailure}. */

@@ -1,6 +1,6 @@
 import { withoutSecrets } from '@lockd/client/protocol';
 import type { Clock } from '../../support/clock.ts';
-import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import type { Access } from './access.ts';
 import { askNode } from './node-client.ts';
 

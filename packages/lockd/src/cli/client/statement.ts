@@ -1,6 +1,6 @@
 import { hostname, userInfo } from 'node:os';
 import { shortened } from '@lockd/client/protocol';
-import type { Settings } from '../settings.ts';
+import type { Settings } from '../common/settings.ts';
 
 /**
  * Who gives this command, and why, for the log of the nodes. This is a type and not an interface, so that it counts as

@@ -13,9 +13,9 @@ import { accessOf } from '../client/access.ts';
 import { AdminConnection } from '../client/admin-connection.ts';
 import { toOneCluster } from '../client/one-cluster.ts';
 import { statementOf } from '../client/statement.ts';
-import { CommandFailure, EXIT, exitCodeFor } from '../exit-codes.ts';
-import { note, say, sayJson } from '../output.ts';
-import { endpointsOf, type Settings, usage } from '../settings.ts';
+import { CommandFailure, EXIT, exitCodeFor } from '../common/exit-codes.ts';
+import { note, say, sayJson } from '../common/output.ts';
+import { endpointsOf, type Settings, usage } from '../common/settings.ts';
 import { sourceFailure } from './source-failure.ts';
 
 const PROGRESS_MS = 1000;

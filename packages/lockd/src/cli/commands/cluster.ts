@@ -7,12 +7,12 @@ import { DEFAULTS } from '../../config/config.ts';
 import { ownCredentials } from '../../gateway/credentials.ts';
 import { makeDataDirectory } from '../../storage/data-directory.ts';
 import { pause, realClock } from '../../support/clock.ts';
+import { LOCKD } from '../../support/executable.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { askNode } from '../client/node-client.ts';
-import { LOCKD } from '../executable.ts';
-import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { note, say, sayJson } from '../output.ts';
-import { dataDirectory, type Settings, tokenSettings, usage } from '../settings.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { note, say, sayJson } from '../common/output.ts';
+import { dataDirectory, type Settings, tokenSettings, usage } from '../common/settings.ts';
 import { RestartPause } from './restart-pause.ts';
 
 const HOST = '127.0.0.1';

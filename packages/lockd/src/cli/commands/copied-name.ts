@@ -1,7 +1,7 @@
 import type { LockClient, NameInfo } from '@lockd/client';
 import { printable } from '@lockd/client/protocol';
 import { shellWord } from '../../support/shell-word.ts';
-import { note } from '../output.ts';
+import { note } from '../common/output.ts';
 
 /**
  * Tells the user how to write a name that was copied from the output of a command, where it is escaped. Of `"a\nb"` a shell makes a name with a backslash, which is

@@ -1,5 +1,5 @@
 import { askCluster } from '../client/admin-client.ts';
-import type { Settings } from '../settings.ts';
+import type { Settings } from '../common/settings.ts';
 import { conclude } from './member.ts';
 
 /**

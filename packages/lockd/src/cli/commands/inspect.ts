@@ -3,9 +3,9 @@ import { metadataWords, printable } from '@lockd/client/protocol';
 import { realClock } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
 import { withClient } from '../client/connection.ts';
-import { EXIT } from '../exit-codes.ts';
-import { note, say, sayJson } from '../output.ts';
-import type { Settings } from '../settings.ts';
+import { EXIT } from '../common/exit-codes.ts';
+import { note, say, sayJson } from '../common/output.ts';
+import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
 
 const PAGE_ROWS = 1000;

@@ -1,4 +1,4 @@
-import type { Settings } from '../settings.ts';
+import type { Settings } from '../common/settings.ts';
 
 type Command<Arguments extends readonly unknown[]> = (...args: Arguments) => Promise<number>;
 

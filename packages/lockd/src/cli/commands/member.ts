@@ -2,10 +2,10 @@ import { type AdminAnswer, printable, printableJson, withoutSecrets } from '@loc
 import { clientUrlProblem, hostPortProblem } from '../../config/addresses.ts';
 import { pause, realClock } from '../../support/clock.ts';
 import { askCluster } from '../client/admin-client.ts';
-import { durationSetting } from '../duration.ts';
-import { EXIT } from '../exit-codes.ts';
-import { note, say, sayJson, table } from '../output.ts';
-import { clientUrl, type Settings, usage } from '../settings.ts';
+import { durationSetting } from '../common/duration.ts';
+import { EXIT } from '../common/exit-codes.ts';
+import { note, say, sayJson, table } from '../common/output.ts';
+import { clientUrl, type Settings, usage } from '../common/settings.ts';
 
 /** A member in the answer to `member-list`. */
 interface Member {

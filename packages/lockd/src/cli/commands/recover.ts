@@ -14,10 +14,10 @@ import { ownerOf } from '../../storage/directory-owner.ts';
 import { isoTime, pause, realClock } from '../../support/clock.ts';
 import { type Access, accessOf } from '../client/access.ts';
 import { askNode, type NodeAnswer } from '../client/node-client.ts';
-import { durationSetting } from '../duration.ts';
-import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { note, say, sayJson } from '../output.ts';
-import { dataDirectory, endpointsOf, type Settings, usage } from '../settings.ts';
+import { durationSetting } from '../common/duration.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { note, say, sayJson } from '../common/output.ts';
+import { dataDirectory, endpointsOf, type Settings, usage } from '../common/settings.ts';
 import { sourceFailure } from './source-failure.ts';
 
 const ANSWER_TIMEOUT_MS = 2000;

@@ -3,10 +3,10 @@ import { LIMITS, metadataWords, printable, withGrace } from '@lockd/client/proto
 import { durationText } from '../../support/duration-text.ts';
 import { withClient } from '../client/connection.ts';
 import { statementOf } from '../client/statement.ts';
-import { durationSetting } from '../duration.ts';
-import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { say, sayJson } from '../output.ts';
-import { type Settings, usage } from '../settings.ts';
+import { durationSetting } from '../common/duration.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { say, sayJson } from '../common/output.ts';
+import { type Settings, usage } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
 
 /** A holder that cannot be told notices the loss by itself within this time, if it uses the default session TTL. */

@@ -1,5 +1,5 @@
 import { RecoverySourceError } from '../../backup/recovery-source.ts';
-import { CommandFailure, EXIT } from '../exit-codes.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 
 /** Ends the command where a backup or a data directory cannot be used. */
 export function sourceFailure(error: unknown): never {

@@ -12,10 +12,10 @@ import { closeNewFiles } from '../../storage/data-directory.ts';
 import { NodeStartError, type StartErrorCode } from '../../storage/node-error.ts';
 import { realClock } from '../../support/clock.ts';
 import { createLogger, LOG_LEVELS } from '../../support/log.ts';
-import { durationSetting } from '../duration.ts';
-import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { say, sayJson } from '../output.ts';
-import { clientUrl, dataDirectory, type Settings, tokenSettings, usage } from '../settings.ts';
+import { durationSetting } from '../common/duration.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { say, sayJson } from '../common/output.ts';
+import { clientUrl, dataDirectory, type Settings, tokenSettings, usage } from '../common/settings.ts';
 
 const EXIT_CODES: Readonly<Record<StartErrorCode, number>> = {
   configuration: EXIT.usage,

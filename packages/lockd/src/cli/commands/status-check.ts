@@ -2,9 +2,9 @@ import { printable } from '@lockd/client/protocol';
 import { pause, realClock } from '../../support/clock.ts';
 import { askCluster } from '../client/admin-client.ts';
 import { withClient } from '../client/connection.ts';
-import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { say, sayJson } from '../output.ts';
-import type { Settings } from '../settings.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { say, sayJson } from '../common/output.ts';
+import type { Settings } from '../common/settings.ts';
 import { type ClusterStatus, describeStatus, type StatusRow, statusExitCode } from './status.ts';
 
 /** Time that the voters get to store the test write. */

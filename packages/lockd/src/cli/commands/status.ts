@@ -4,8 +4,8 @@ import type { Clock } from '../../support/clock.ts';
 import type { Access } from '../client/access.ts';
 import { allowedBy, askNode, type NodeAnswer } from '../client/node-client.ts';
 import { describeClusters } from '../client/one-cluster.ts';
-import { EXIT } from '../exit-codes.ts';
-import { table } from '../output.ts';
+import { EXIT } from '../common/exit-codes.ts';
+import { table } from '../common/output.ts';
 import { describeLearners } from './learners.ts';
 import { describeUpgrade } from './upgrade-state.ts';
 

@@ -6,9 +6,9 @@ import { damageRemedy } from '../../node/remedies.ts';
 import { closeNewFiles, directoriesNear, logDirectory } from '../../storage/data-directory.ts';
 import { asOwnerOf } from '../../storage/directory-owner.ts';
 import { shellWord } from '../../support/shell-word.ts';
-import { EXIT } from '../exit-codes.ts';
-import { say, sayJson } from '../output.ts';
-import { type Settings, usage } from '../settings.ts';
+import { EXIT } from '../common/exit-codes.ts';
+import { say, sayJson } from '../common/output.ts';
+import { type Settings, usage } from '../common/settings.ts';
 
 /** `lockd verify --data-dir DIR`: checks the data of a stopped node, as its next start would. */
 export async function verify(settings: Settings): Promise<number> {

@@ -4,9 +4,9 @@ import { realClock } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { withClient } from '../client/connection.ts';
-import { EXIT } from '../exit-codes.ts';
-import { say, sayJson } from '../output.ts';
-import type { Settings } from '../settings.ts';
+import { EXIT } from '../common/exit-codes.ts';
+import { say, sayJson } from '../common/output.ts';
+import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
 import { describeBreak } from './release.ts';
 

@@ -2,8 +2,8 @@ import { withoutSecrets } from '@lockd/client/protocol';
 import { pause, realClock } from '../../support/clock.ts';
 import { accessOf } from '../client/access.ts';
 import { askNode } from '../client/node-client.ts';
-import { CommandFailure, EXIT } from '../exit-codes.ts';
-import { endpointsOf, type Settings } from '../settings.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { endpointsOf, type Settings } from '../common/settings.ts';
 
 /** Nodes are asked only after this time. A healthy cluster has opened a session by then. */
 const PATIENCE_MS = 500;

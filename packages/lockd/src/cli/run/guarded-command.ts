@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import type { HeldLock, LockClient } from '@lockd/client';
 import { pause, realClock } from '../../support/clock.ts';
-import { EXIT, exitCodeFor } from '../exit-codes.ts';
-import { note } from '../output.ts';
+import { EXIT, exitCodeFor } from '../common/exit-codes.ts';
+import { note } from '../common/output.ts';
 import { type GroupMember, named, ProcessGroup } from './process-group.ts';
 import { Watchdog } from './watchdog.ts';
 

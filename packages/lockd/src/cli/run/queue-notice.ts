@@ -1,7 +1,7 @@
 import type { LockClient, NameInfo } from '@lockd/client';
 import { printable } from '@lockd/client/protocol';
 import { pause, realClock } from '../../support/clock.ts';
-import { note } from '../output.ts';
+import { note } from '../common/output.ts';
 
 /** Users who wait no longer than this are not told for whom. */
 const SILENCE_MS = 1000;

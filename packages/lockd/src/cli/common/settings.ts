@@ -7,8 +7,8 @@ import {
   variableName,
   webSocketUrl,
 } from '@lockd/client/protocol';
-import { DEFAULTS, type TokenSettings } from '../config/config.ts';
-import { newPathProblem } from '../config/new-path.ts';
+import { DEFAULTS, type TokenSettings } from '../../config/config.ts';
+import { newPathProblem } from '../../config/new-path.ts';
 import { CommandFailure, EXIT } from './exit-codes.ts';
 import { type MisspeltVariable, misspeltVariables } from './misspelt-variables.ts';
 
