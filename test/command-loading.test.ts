@@ -27,11 +27,14 @@ test('`lockd --version` loads no command', () => {
   expect(packages.toSorted()).toEqual(['@lockd/client/protocol', 'commander']);
 });
 
-test.each(['inspect', 'member', 'release', 'run', 'status'])('`%s` loads no Raft and no LevelDB', (name) => {
-  expect(packagesLoadedBy(`${CLI}/${name}.ts`).size).toBeGreaterThan(0);
-  expect(ofRaft(`${CLI}/${name}.ts`)).toEqual([]);
-});
+test.each(['commands/inspect', 'commands/member', 'commands/release', 'run/run', 'commands/status'])(
+  '`%s` loads no Raft and no LevelDB',
+  (name) => {
+    expect(packagesLoadedBy(`${CLI}/${name}.ts`).size).toBeGreaterThan(0);
+    expect(ofRaft(`${CLI}/${name}.ts`)).toEqual([]);
+  },
+);
 
-test.each(['cluster', 'start', 'verify'])('`%s` does', (name) => {
+test.each(['commands/cluster', 'commands/start', 'commands/verify'])('`%s` does', (name) => {
   expect(ofRaft(`${CLI}/${name}.ts`)).toContain('@lockd/raft/node');
 });
