@@ -15,6 +15,9 @@ const isolated = [
   'packages/raft/test/storage/{directory-claim,real-syncs}.test.ts',
 ];
 
+/** Tests that take too long for `npm test`. CI runs them afterwards, with `npm run test:slow`. */
+const slow = '{packages/*,bench,jepsen-style-tests}/test/**/*.slow.test.ts';
+
 export default defineConfig({
   resolve: { conditions },
   ssr: { resolve: { conditions } },
@@ -46,7 +49,7 @@ export default defineConfig({
           name: 'packages',
           globalSetup: ['./test/setup/command.ts'],
           include: ['{packages/*,bench,jepsen-style-tests}/test/**/*.test.ts'],
-          exclude: [...configDefaults.exclude, ...isolated],
+          exclude: [...configDefaults.exclude, ...isolated, slow],
           isolate: false,
         },
       },
@@ -56,7 +59,16 @@ export default defineConfig({
       },
       {
         extends: true,
-        test: { name: 'isolated', globalSetup: ['./test/setup/command.ts'], include: isolated },
+        test: {
+          name: 'isolated',
+          globalSetup: ['./test/setup/command.ts'],
+          include: isolated,
+          exclude: [...configDefaults.exclude, slow],
+        },
+      },
+      {
+        extends: true,
+        test: { name: 'slow', globalSetup: ['./test/setup/command.ts'], include: [slow] },
       },
     ],
   },

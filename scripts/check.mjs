@@ -1,5 +1,6 @@
 // `npm test`: checks and tests the repository. CI then runs the examples, and checks the packages. It needs only Node and npm.
 // After a step has failed it begins no other one. It prints how long each step took, and ends with "N passed, N failed".
+// With `--slow` (`npm run test:slow`) it builds, and then runs only the files named *.slow.test.ts.
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join, relative } from 'node:path';
@@ -21,10 +22,7 @@ if (process.env.CI && !process.env.FC_SEED) {
 if (!process.stdout.isTTY) process.env.NO_COLOR = '1';
 const colors = process.stdout.isTTY ? [] : ['--colors=off'];
 
-/** Steps of one stage run at the same time, one on each core. Most of them use only one. */
-const stages = [
-  [{ name: 'install', run: install }],
-  [{ name: 'build', run: build }],
+const checks = [
   [
     // Those that take longer begin first.
     { name: 'architecture', run: (options) => vitest('architecture', ['--project=repository'], options) },
@@ -34,6 +32,14 @@ const stages = [
     { name: 'format', run: (options) => tool('biome', ['ci', '--error-on-warnings', ...colors, '.'], options) },
   ],
   [{ name: 'tests', run: (options) => vitest('tests', ['--project=packages', '--project=isolated'], options) }],
+];
+const slowChecks = [[{ name: 'slow tests', run: (options) => vitest('slow', ['--project=slow'], options) }]];
+
+/** Steps of one stage run at the same time, one on each core. Most of them use only one. */
+const stages = [
+  [{ name: 'install', run: install }],
+  [{ name: 'build', run: build }],
+  ...(process.argv.includes('--slow') ? slowChecks : checks),
 ];
 const steps = stages.flat();
 

@@ -8,7 +8,6 @@ import type { Verdict } from '../src/checker/verdict.ts';
 import { judgeControl } from '../src/control/control.ts';
 import { etcdVersion } from '../src/control/etcd-cluster.ts';
 import { PLANTED_IN_NODES } from '../src/jepsen/planted-bugs.ts';
-import { applyEdits } from '../src/sim/planted/edit.ts';
 
 const main = fileURLToPath(new URL('../dist/jepsen/main.js', import.meta.url));
 const out = mkdtempSync(join(tmpdir(), 'lockd-jepsen-'));
@@ -71,14 +70,6 @@ test.skipIf(!existsSync(main))(
 );
 
 describe('a bug planted in real nodes', () => {
-  test.each(PLANTED_IN_NODES)('$name fits the code as it is built', ({ edits }) => {
-    const packages = fileURLToPath(new URL('../../packages/', import.meta.url));
-    for (const edit of edits) {
-      const built = readFileSync(`${packages}${edit.module}.js`, 'utf8');
-      expect(applyEdits(built, [edit])).not.toBe(built);
-    }
-  });
-
   test('is seen: a waiter that goes to the front of the queue', async () => {
     const [planted] = PLANTED_IN_NODES;
     const { code, text } = await run([

@@ -9,7 +9,7 @@ const LONG: readonly string[] = [
   'jepsen-style-tests/test/acceptance/copies.test.ts',
   'jepsen-style-tests/test/acceptance/disaster.test.ts',
   'packages/lockd/test/cli/processes.test.ts',
-  'jepsen-style-tests/test/sim/planted.test.ts',
+  'jepsen-style-tests/test/sim/planted.slow.test.ts',
   'jepsen-style-tests/test/acceptance/',
   'jepsen-style-tests/test/sim/',
   'packages/lockd/test/embedded/',

@@ -1,0 +1,59 @@
+import { connect } from '@lockd/client';
+import { afterAll, describe, expect, test, vi } from 'vitest';
+import { LOCKD_BIN } from '../../src/cluster/command.ts';
+import { withRealCluster } from '../support/real-cluster.ts';
+import { Release } from '../support/release.ts';
+import { checkRollingUpgrade, roll } from '../support/rolling-upgrade.ts';
+
+const release = new Release('39031fa');
+afterAll(() => release.remove());
+
+/** A time before the first release, in microseconds. */
+const RELEASED_US = 1_767_225_600_000_000;
+
+async function tokenFrom(endpoints: readonly string[]): Promise<number> {
+  const client = await connect({ endpoints });
+  const lock = await client.acquire('token');
+  const { token } = lock;
+  await lock.release();
+  await client.close();
+  return token;
+}
+
+test('a rolling upgrade from 0.1.0, a rollback and a second upgrade lose no lock under load from both SDKs', async () => {
+  await checkRollingUpgrade(release);
+}, 240_000);
+
+describe('real processes: the first release', () => {
+  test('runs a cluster that began its tokens at the time, as long as that can go back', async () => {
+    vi.stubEnv('LOCKD_CLUSTER_LEVEL', '1');
+    await withRealCluster(async ({ cluster, endpoints }) => {
+      let last = 0;
+      const checkProgress = async (): Promise<void> => {
+        const token = await tokenFrom(endpoints);
+        expect(token).toBeGreaterThan(last);
+        last = token;
+      };
+      await checkProgress();
+      expect(last).toBeGreaterThan(RELEASED_US);
+      // It also opens what a crash leaves.
+      await roll(cluster, release.bin, checkProgress, (node) => node.kill());
+    });
+  }, 120_000);
+
+  test('founds a cluster together with later versions: tokens begin at 1, as it knows them', async () => {
+    await withRealCluster(
+      async ({ cluster, endpoints }) => {
+        expect(await tokenFrom(endpoints)).toBeLessThan(1000);
+        await roll(cluster, LOCKD_BIN, async () => undefined);
+        expect(await tokenFrom(endpoints)).toBeLessThan(1000);
+      },
+      {
+        prepare: (cluster) => {
+          const node = cluster.nodes.get('n2');
+          if (node !== undefined) node.bin = release.bin;
+        },
+      },
+    );
+  }, 120_000);
+});

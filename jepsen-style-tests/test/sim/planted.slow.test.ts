@@ -1,0 +1,31 @@
+import { describe, expect, test } from 'vitest';
+import { PLANTED_BUGS } from '../../src/sim/planted/bugs.ts';
+import { SEEDS_ON } from '../../src/sim/planted/table.ts';
+import { simulate } from '../support/sim-cli.ts';
+
+describe('a bug planted in the shipped code', () => {
+  test.concurrent.each(PLANTED_BUGS)(
+    '$name is caught: $what',
+    async ({ name, shownBy: { seed } }) => {
+      const planted = ['--planted', name];
+      const first = await simulate(...planted);
+      // Code changes alter what a seed does, so the next seeds are tried if this one passes.
+      const next = [`${seed + 1}..${seed + SEEDS_ON}`, '--jobs', '1', '--shrink-seconds', '0'];
+      const { code, output } = first.code === 0 ? await simulate(...planted, '--seeds', ...next) : first;
+      expect(output).toMatch(/^FAIL /m);
+      expect(output).toMatch(
+        new RegExp(
+          `^ {2}replay: npm run sim -- --seed \\d+ --world \\w+( --fault '[^']+')*( --until \\d+)? --planted ${name} --trace`,
+          'm',
+        ),
+      );
+      expect(code).toBe(1);
+    },
+    120_000,
+  );
+
+  test('does not affect a process that was started without it', async () => {
+    const { code } = await simulate('--seed', '1', '--world', 'raft');
+    expect(code).toBe(0);
+  }, 120_000);
+});
