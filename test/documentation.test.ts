@@ -34,17 +34,9 @@ describe('flags of the command', () => {
 });
 
 test('docs/operate.md names every metric, and no others', () => {
-  const metrics = textOf('packages/lockd/src/node/metrics.ts');
-  const named = (pattern: RegExp, ending: string): string[] =>
-    found(metrics, pattern).map((name) => `lockd_${name}${ending}`);
-  const certificates = ['client', 'peer'].map((port) => `lockd_${port}_certificate_expiry_timestamp_seconds`);
-  const expected = [
-    ...named(/\bgauge\(\s*'(\w+)'/g, ''),
-    ...named(/\bcounter\(\s*'(\w+)'/g, '_total'),
-    ...named(/\bgauge,\s*'(\w+)'/g, '_seconds'),
-    ...named(/\bcounter,\s*'(\w+)'/g, '_seconds_total'),
-    ...certificates,
-  ].sort();
+  const sources = [...texts].flatMap(([path, text]) => (path.startsWith('packages/lockd/src/') ? [text] : []));
+  const declared = found(sources.join('\n'), /\.(?:counter|collectedCounter|gauge|histogram)\(\s*'(lockd_\w+)'/g);
+  const expected = declared.filter((name) => !name.includes('_milliseconds'));
   expect(expected.length).toBeGreaterThan(40);
   const table = /^## Metrics$(.*?)^## /ms.exec(textOf('docs/operate.md'))?.[1] ?? '';
   expect(found(table, /\blockd_\w+/g)).toEqual(expected);

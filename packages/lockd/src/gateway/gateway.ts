@@ -16,6 +16,7 @@ import type { NodeId, ProposeResult, RaftStatus, ReadRound, Refusal } from '@loc
 import type { NodeCondition, Succession, TurnSchedule } from '@lockd/raft/node';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { AppPayload, GatewayPayload } from '../peers/app-payload.ts';
 import type { AppSender } from '../peers/app-sender.ts';
 import { Audit, COMMAND_CLIENT } from '../requests/audit.ts';
@@ -53,6 +54,7 @@ export interface GatewayDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly log: Logger;
+  readonly metrics: MetricsRegistry;
   readonly electionTimeoutMs: number;
   /** If false, commands never wait to be proposed together with others. Default true. */
   readonly mayGather?: boolean | undefined;
@@ -80,29 +82,11 @@ export interface GatewayDependencies {
   };
 }
 
-/** Counters of the gateway, for /metrics. */
-export interface GatewayCounters {
-  connections: number;
-  framesReceived: number;
-  framesSent: number;
-  requests: number;
-  refusedOverloaded: number;
-  refusedUnauthorized: number;
-}
-
 /**
  * The client connections of a node. Hands their requests to the dispatcher, and sends each client one frame of
  * answers a turn.
  */
 export class Gateway {
-  readonly counters: GatewayCounters = {
-    connections: 0,
-    framesReceived: 0,
-    framesSent: 0,
-    requests: 0,
-    refusedOverloaded: 0,
-    refusedUnauthorized: 0,
-  };
   /** The lock table reports here what happens to sessions. Only those connected to this node matter. */
   readonly sessions: Sessions;
   readonly route: CommandRoute;
@@ -115,6 +99,10 @@ export class Gateway {
   readonly #refusalLog: RefusalLog;
   readonly #dispatcher: Dispatcher;
   readonly #events: ConnectionEvents;
+  readonly #framesReceived: Counter;
+  readonly #framesSent: Counter;
+  readonly #requests: Counter;
+  readonly #unauthorized: Counter;
   readonly #connections = new Set<Connection>();
   #dirty: Connection[] = [];
   /** Closed connections whose sessions are not detached yet, and how many sessions were detached in this turn. */
@@ -126,12 +114,26 @@ export class Gateway {
 
   constructor(dependencies: GatewayDependencies) {
     this.#dependencies = dependencies;
-    const { self, clock, turns, driver, table, leases, peers, addresses, electionTimeoutMs } = dependencies;
+    const { self, clock, turns, driver, table, leases, peers, addresses, electionTimeoutMs, metrics } = dependencies;
+    metrics.gauge('lockd_connections', 'Client connections to this node.', () => this.#connections.size);
+    metrics.gauge(
+      'lockd_table_budget_bytes',
+      'Memory limit of the lock table on the smallest member.',
+      () => this.memory.budgetBytes,
+    );
+    this.#framesReceived = metrics.counter('lockd_frames_received_total', 'WebSocket frames received from clients.');
+    this.#framesSent = metrics.counter('lockd_frames_sent_total', 'WebSocket frames sent to clients.');
+    this.#requests = metrics.counter('lockd_requests_total', 'Messages received from clients.');
+    this.#unauthorized = metrics.counter(
+      'lockd_refused_unauthorized_total',
+      'Connections refused because of their auth token, certificate or origin.',
+    );
     this.#toldLevel = table.level;
     this.#refusalLog = new RefusalLog(dependencies.log, clock);
     const common = { self, clock, turns, driver, peers };
     this.route = new CommandRoute({
       ...common,
+      metrics,
       patienceMs: electionTimeoutMs,
       mayGather: dependencies.mayGather,
       onMayBeLost: () => this.sessions.tellWhatMayBeLost(),
@@ -139,6 +141,7 @@ export class Gateway {
     this.memory = new MemoryGuard({ self, clock, table, log: dependencies.log, budgetOf: dependencies.tableBudgetOf });
     this.memory.update(driver.status());
     this.sessions = new Sessions({
+      metrics,
       table,
       route: this.route,
       refusalOf: (connection, command) => this.#dispatcher.openRefusal(connection, command),
@@ -172,7 +175,7 @@ export class Gateway {
       sessions: this.sessions,
       renewals: this.#renewals,
       queries: this.#queries,
-      counters: this.counters,
+      metrics,
     });
     this.#events = {
       onFrame: (connection, messages, from) => this.#onFrame(connection, messages, from),
@@ -222,12 +225,11 @@ export class Gateway {
     connection.isVisitor = isVisitor;
     connection.caller = origin;
     this.#connections.add(connection);
-    this.counters.connections = this.#connections.size;
     if (refusal !== undefined) this.#refuse(connection, refusal);
   }
 
   #refuse(connection: Connection, reason: string): void {
-    this.counters.refusedUnauthorized++;
+    this.#unauthorized.add();
     this.#refusalLog.refused(connection.caller.address);
     connection.fail('LOCKD_UNAUTHORIZED', reason);
   }
@@ -326,7 +328,7 @@ export class Gateway {
     const dirty = this.#dirty;
     if (dirty.length === 0) return;
     this.#dirty = [];
-    this.counters.framesSent += dirty.length;
+    this.#framesSent.add(dirty.length);
     for (const connection of dirty) connection.flush();
   }
 
@@ -357,8 +359,8 @@ export class Gateway {
   #onFrame(connection: Connection, messages: RawMessage[], from = 0): void {
     const { clock } = this.#dependencies;
     if (from === 0) {
-      this.counters.framesReceived++;
-      this.counters.requests += messages.length;
+      this.#framesReceived.add();
+      this.#requests.add(messages.length);
     }
     const startMs = clock.nowMs();
     let wasSlow = false;
@@ -447,7 +449,6 @@ export class Gateway {
 
   #onClosed(connection: Connection): void {
     this.#connections.delete(connection);
-    this.counters.connections = this.#connections.size;
     this.#closed.add(connection);
     this.#detachSome();
   }

@@ -2,6 +2,7 @@ import { ENTRY_KIND, type RaftStatus } from '@lockd/raft';
 import type { TurnSchedule } from '@lockd/raft/node';
 import { encodeCommand } from '../lock-table/commands/command.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Proposer } from '../support/proposer.ts';
 import type { LeaseManager } from './lease-manager.ts';
@@ -12,6 +13,7 @@ export interface LeaseDriverDependencies {
   readonly table: LockTable;
   readonly turns: Pick<TurnSchedule, 'wake'>;
   readonly driver: Proposer;
+  readonly metrics: MetricsRegistry;
   /** `flushAll` proposes the clients' commands that this node has read and still holds back (see gathering.ts). */
   readonly route: { flushAll(): void };
 }
@@ -29,6 +31,7 @@ const LONGEST_TIMER_MS = 24 * 3600 * 1000;
 export class LeaseDriver {
   readonly #dependencies: LeaseDriverDependencies;
   #timer: { readonly dueMs: number; readonly cancel: () => void } | undefined;
+  readonly #delayedMs: Counter;
   #notBeforeMs = 0;
   /** When the timer fired whose deadlines `proposeEnds` has not looked at yet. */
   #firedAtMs: number | undefined;
@@ -36,6 +39,16 @@ export class LeaseDriver {
 
   constructor(dependencies: LeaseDriverDependencies) {
     this.#dependencies = dependencies;
+    const { metrics } = dependencies;
+    metrics.collectedCounter(
+      'lockd_lease_extension_seconds_total',
+      'Total time by which this leader delayed lease expiry to read pending messages.',
+      () => this.#delayedMs.value / 1000,
+    );
+    this.#delayedMs = metrics.counter(
+      'lockd_lease_extension_milliseconds_total',
+      'Older form of lockd_lease_extension_seconds_total.',
+    );
   }
 
   onStatus(status: RaftStatus): void {
@@ -94,7 +107,7 @@ export class LeaseDriver {
     }
     const proposals = leases.due(firedAtMs);
     if (proposals.length > 0) {
-      leases.counters.extendedMs += clock.nowMs() - firedAtMs;
+      this.#delayedMs.add(clock.nowMs() - firedAtMs);
       // Commands that arrived in time and were read only now go first, such as an extension or an attach. The table
       // then refuses the end.
       route.flushAll();

@@ -5,6 +5,7 @@ import { MINUTE_MS } from '../lock-table/state/completions.ts';
 import { ShardedMap } from '../lock-table/state/sharded-map.ts';
 import type { DeadlineKind } from '../lock-table/state/sink.ts';
 import { STEP_MS } from '../lock-table/state/steps.ts';
+import { type Counter, MetricsRegistry } from '../metrics/registry.ts';
 import { DeadlineHeap } from './deadline-heap.ts';
 import type { Deadline, GrantDeadline, LeaseTable, Proposal, RenewalAck, SessionLease } from './lease-types.ts';
 import { RenewalQueue } from './renewal-queue.ts';
@@ -27,16 +28,6 @@ const AGING = ['lease', 'max-hold', 'reserve', 'steal'] as const;
 /** Number of deadlines that are started, and number that are checked, in one call. This takes a few milliseconds. */
 const DEADLINES_AT_ONCE = 5000;
 
-/** Counters since this leader became ready. */
-export interface LeaseCounters {
-  acknowledgedRenewals: number;
-  /** Renewals that wait because the end of their session was proposed. */
-  heldBackRenewals: number;
-  proposedEnds: number;
-  /** Milliseconds for which due ends waited until this node had read its sockets. */
-  extendedMs: number;
-}
-
 /**
  * The leader's deadlines, on its monotonic clock. Time is an argument, in whole milliseconds, and no method waits. If a
  * client relies on a deadline, it comes one sixth later than its length says (see `withGrace`). This holds for
@@ -48,7 +39,9 @@ export interface LeaseCounters {
  * never forward or keep it.
  */
 export class LeaseManager {
-  readonly counters: LeaseCounters = { acknowledgedRenewals: 0, heldBackRenewals: 0, proposedEnds: 0, extendedMs: 0 };
+  readonly heldBackRenewals: Counter;
+  readonly #acknowledgedRenewals: Counter;
+  readonly #proposedExpiries: Counter;
   readonly #options: LeaseOptions;
   #table: LeaseTable | undefined;
   /** Set if this node leads and has applied the first entry of its own term. */
@@ -88,8 +81,20 @@ export class LeaseManager {
   #stepEndsMs = 0;
   #stepProposedAt = -1;
 
-  constructor(options: LeaseOptions = DEFAULT_LEASE_OPTIONS) {
+  constructor(options: LeaseOptions = DEFAULT_LEASE_OPTIONS, metrics: MetricsRegistry = new MetricsRegistry()) {
     this.#options = options;
+    this.#acknowledgedRenewals = metrics.counter(
+      'lockd_renewals_acknowledged_total',
+      'Session renewals that this node acknowledged as the leader.',
+    );
+    this.heldBackRenewals = metrics.counter(
+      'lockd_renewals_held_back_total',
+      "Renewals that arrived after their session's expiry had been proposed.",
+    );
+    this.#proposedExpiries = metrics.counter(
+      'lockd_ends_proposed_total',
+      'Expiries of sessions and leases that this node proposed as the leader.',
+    );
   }
 
   /** Number of deadlines in memory. Some may have ended early. */
@@ -275,7 +280,7 @@ export class LeaseManager {
       if (lease.isEndProposed) {
         lease.heldBack ??= [];
         lease.heldBack.push(renewal);
-        this.counters.heldBackRenewals++;
+        this.heldBackRenewals.add();
       } else {
         this.#freed.push(renewal);
       }
@@ -297,7 +302,7 @@ export class LeaseManager {
       lease.heldBack.push(ack);
       return false;
     });
-    this.counters.acknowledgedRenewals += sent.length;
+    this.#acknowledgedRenewals.add(sent.length);
     return sent;
   }
 
@@ -347,7 +352,7 @@ export class LeaseManager {
         first.kind === 'session' ? this.#sessionEnd(first.lease, table, term, nowMs) : grantEnd(first, table, term);
       if (command === undefined) continue;
       proposals.push({ command, deadline: first });
-      this.counters.proposedEnds++;
+      this.#proposedExpiries.add();
     }
     return proposals;
   }

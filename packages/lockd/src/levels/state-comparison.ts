@@ -1,6 +1,7 @@
 import type { NodeId } from '@lockd/raft';
 import { OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { AppSender } from '../peers/app-sender.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
@@ -24,6 +25,7 @@ export interface StateComparisonDependencies {
     endDiffering(reason: string): void;
   };
   readonly peers: AppSender;
+  readonly metrics: MetricsRegistry;
 }
 
 interface Round {
@@ -46,12 +48,21 @@ export class StateComparison {
   #round: Round | undefined;
   /** Index of the hash that this node has sent last. */
   #ownIndex = 0;
-  /** For metrics: comparisons in which a majority agreed, and members that differed. */
-  readonly counters: { equal: number; different: number } = { equal: 0, different: 0 };
+  readonly #equal: Counter;
+  readonly #different: Counter;
 
   constructor(dependencies: StateComparisonDependencies, intervalMs: number = INTERVAL_MS) {
     this.#dependencies = dependencies;
     this.#intervalMs = intervalMs;
+    const { metrics } = dependencies;
+    this.#equal = metrics.counter(
+      'lockd_states_equal_total',
+      'Corruption checks by this leader in which a majority had equal lock tables.',
+    );
+    this.#different = metrics.counter(
+      'lockd_states_different_total',
+      'Members whose lock table differed in a corruption check by this leader.',
+    );
   }
 
   /** Begins or continues a comparison if one is due. To be called at the end of each turn. */
@@ -125,12 +136,12 @@ export class StateComparison {
 
   #judge(round: Round, right: string): void {
     const { self, log } = this.#dependencies;
-    if (!round.isDecided) this.counters.equal += 1;
+    if (!round.isDecided) this.#equal.add();
     round.isDecided = true;
     for (const [node, hash] of round.hashes) {
       if (hash === right) continue;
       round.hashes.delete(node);
-      this.counters.different += 1;
+      this.#different.add();
       log.error('the lock table of a member differs from that of the majority', { node, index: round.index });
       if (node === self) this.#end(round.index);
       else this.#dependencies.peers.sendApp(node, { type: 'state-differs', index: round.index });
@@ -138,7 +149,7 @@ export class StateComparison {
   }
 
   #raiseAlarm(round: Round): void {
-    this.counters.different += 1;
+    this.#different.add();
     const hashes = Object.fromEntries(round.hashes);
     this.#dependencies.log.error('the lock tables of the members differ, and no majority agrees', {
       index: round.index,

@@ -14,7 +14,7 @@ import {
 } from '../config/config.ts';
 import { originProblem } from '../gateway/browser-origin.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
-import { type HttpViews, handleHttp } from '../gateway/http.ts';
+import { handleHttp } from '../gateway/http.ts';
 import { ListenError, Listener, type ListenerOptions } from '../gateway/listener.ts';
 import { upgradedSince } from '../levels/upgrade-record.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../lock-table/commands/levels.ts';
@@ -28,8 +28,7 @@ import { NodeStartError } from '../storage/node-error.ts';
 import { type Clock, realClock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type Logger, silentLogger } from '../support/log.ts';
-import { Certificates } from '../tls/certificates.ts';
-import { certificateMetrics } from './metrics.ts';
+import { Certificates, declareCertificateMetrics } from '../tls/certificates.ts';
 import { NodeService } from './node-service.ts';
 import { connectionShares, openFilesLimit, turnedAwayLog } from './open-files.ts';
 import { publicFiles } from './public-files.ts';
@@ -128,6 +127,7 @@ export class LockNode {
           `${configuration.dataDir}: ${service.driver.conditionReason()}`,
           undefined,
         );
+      declareCertificateMetrics(service.registry, clientTls, peerTls);
       const shares = connectionShares(openFilesLimit());
       const boundOf = (maxConnections: number): ConnectionBound => ({
         maxConnections,
@@ -138,7 +138,6 @@ export class LockNode {
         maxVisitors: shares.visitors,
         scarceFromHandle: shares.scarceFromHandle,
         tls: clientTls === undefined ? undefined : { pem: clientTls.current, isCertificateNeeded: false },
-        metrics: () => service.metrics() + certificateMetrics({ client: clientTls, peer: peerTls }),
       });
       const peer = await listenForPeers(configuration, service, {
         ...boundOf(shares.peers),
@@ -283,7 +282,6 @@ function tlsLog(log: Logger): (address: string, reason: string) => void {
 type ConnectionBound = Pick<ListenerOptions, 'maxConnections' | 'onTurnedAway'>;
 /** The options of a listener that differ between nodes. */
 type Conditions = ConnectionBound & Pick<ListenerOptions, 'tls' | 'maxVisitors' | 'scarceFromHandle'>;
-type ClientConditions = Conditions & Pick<HttpViews, 'metrics'>;
 
 const NOT_CERTIFIED =
   'this cluster asks for a TLS certificate, and none of its authority was shown (`tls.cert`, --tls-cert)';
@@ -291,7 +289,7 @@ const NOT_CERTIFIED =
 function listenForClients(
   configuration: NodeConfiguration,
   service: NodeService,
-  { metrics, ...conditions }: ClientConditions,
+  conditions: Conditions,
 ): Promise<Listener> {
   const { listenClient, clientTls, allowOrigins = [] } = configuration;
   const allowed = allowOrigins.flatMap((site) => siteOf(site) ?? []);
@@ -315,7 +313,7 @@ function listenForClients(
           whyNotLive: () => service.whyNotLive(),
           whyOut: () => service.whyOut(),
           whyNotReady: () => service.whyNotReady(),
-          metrics,
+          metrics: () => service.metrics(),
         },
         request,
         response,

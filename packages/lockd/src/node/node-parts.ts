@@ -14,11 +14,13 @@ import { DEFAULTS, type NodeConfiguration } from '../config/config.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
 import { Gateway } from '../gateway/gateway.ts';
 import { LeaseDriver } from '../leases/lease-driver.ts';
-import { LeaseManager } from '../leases/lease-manager.ts';
+import { DEFAULT_LEASE_OPTIONS, LeaseManager } from '../leases/lease-manager.ts';
 import { LevelKeeper } from '../levels/level-keeper.ts';
 import { StateComparison } from '../levels/state-comparison.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { LockTable } from '../lock-table/lock-table.ts';
+import { declareRaftMetrics, declareTableMetrics } from '../metrics/core-metrics.ts';
+import { MetricsRegistry } from '../metrics/registry.ts';
 import type { NodeVersion } from '../peers/node-version.ts';
 import { PeerAddresses } from '../peers/peer-addresses.ts';
 import { PeerTransport } from '../peers/peer-transport.ts';
@@ -95,6 +97,7 @@ export interface ServiceEnvironment {
 export interface NodeParts {
   readonly environment: ServiceEnvironment;
   readonly software: NodeVersion;
+  readonly metrics: MetricsRegistry;
   /** Any part that has something to do calls `turns.wake`. */
   readonly turns: TurnSchedule;
   /** Raft, with the log on disk. */
@@ -133,12 +136,14 @@ export async function openParts(
   const self = nodeId(configuration.name);
   const electionTimeoutMs = configuration.electionTimeoutMs ?? DEFAULTS.electionTimeoutMs;
   const initialCluster = [...configuration.initialCluster.keys()].map(nodeId);
+  const metrics = new MetricsRegistry();
   const turns = new TurnSchedule(clock);
   const transport = new PeerTransport({
     name: self,
     clock,
     random,
     log,
+    metrics,
     turns,
     peers: peersOf(configuration),
     bootstrapHash: bootstrapHash(initialCluster),
@@ -146,8 +151,8 @@ export async function openParts(
     dial: environment.dialPeer,
   });
   const table = new LockTable();
-  const leases = new LeaseManager();
-  const sink = new NodeSink(leases, clock);
+  const leases = new LeaseManager(DEFAULT_LEASE_OPTIONS, metrics);
+  const sink = new NodeSink(leases, clock, metrics);
   const stateMachine = new LockStateMachine(table, sink, sink);
   const driver = await openManualDriver(driverOptions(configuration, environment), {
     storage,
@@ -160,6 +165,17 @@ export async function openParts(
   const software = await softwareOf(configuration, environment, driver);
   const addresses = new PeerAddresses({ self, settings: settingsOf(configuration), driver, transport });
   const guard = new SplitBrainGuard({ self, initialCluster, clock, log, driver, transport, addresses });
+  declareRaftMetrics(metrics, driver);
+  declareTableMetrics(metrics, table);
+  metrics.gauge('lockd_build_info', 'Always 1. The label gives the version of this node.', () => [
+    { labels: { version: software.software }, value: 1 },
+  ]);
+  metrics.gauge('lockd_latest_cluster_level', 'Highest cluster level that this node supports.', () => software.level);
+  metrics.gauge(
+    'lockd_other_clusters',
+    'Other clusters that this node had contact with in the last 30 seconds.',
+    () => guard.alarms().length,
+  );
   const { firstIndexMin } = environment;
   const levels = new LevelKeeper({ self, clock, log, driver, table, firstIndexMin, transport, own: software });
   const { pid, problem } = environment;
@@ -175,6 +191,7 @@ export async function openParts(
     self,
     clock,
     log,
+    metrics,
     electionTimeoutMs,
     turns,
     table,
@@ -193,6 +210,7 @@ export async function openParts(
   return {
     environment,
     software,
+    metrics,
     turns,
     driver,
     transport,
@@ -206,8 +224,11 @@ export async function openParts(
     backups,
     health,
     levels,
-    leaseDriver: new LeaseDriver({ clock, turns, leases, table, driver, route: gateway.route }),
-    comparison: new StateComparison({ self, clock, log, driver, table, peers: transport }, environment.compareEveryMs),
+    leaseDriver: new LeaseDriver({ clock, metrics, turns, leases, table, driver, route: gateway.route }),
+    comparison: new StateComparison(
+      { self, clock, log, metrics, driver, table, peers: transport },
+      environment.compareEveryMs,
+    ),
     timeKeeper: new TimeKeeper({ clock, driver, table }),
     deadlocks: new DeadlockWatch({ clock, log, driver, table, turns }),
     diskHandover: new DiskHandover({ self, clock, electionTimeoutMs, driver }),

@@ -3,8 +3,8 @@ import type { NodeId } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
 import { DEFAULTS } from '../config/config.ts';
 import type { Arrival } from '../gateway/arrival.ts';
+import type { MetricsRegistry } from '../metrics/registry.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
-import { nodeMetrics } from './metrics.ts';
 import { type NodeParts, openParts, type ServiceConfiguration, type ServiceEnvironment } from './node-parts.ts';
 import { followLeader, turn } from './turn.ts';
 
@@ -115,7 +115,7 @@ export class NodeService {
 
   /** Number of renewals that had to wait because the end of their session was proposed. */
   get heldBackRenewals(): number {
-    return this.#parts.leases.counters.heldBackRenewals;
+    return this.#parts.leases.heldBackRenewals.value;
   }
 
   /** For observers: the numbers of things under way, by kind. All become 0 some time after the last client has gone. */
@@ -149,9 +149,14 @@ export class NodeService {
     return this.#parts.health.whyNotReady();
   }
 
-  /** Returns the page at /metrics. */
+  /** The registry behind {@link metrics}, for parts outside the service, such as listeners. */
+  get registry(): MetricsRegistry {
+    return this.#parts.metrics;
+  }
+
+  /** Returns the body of `/metrics`. */
   metrics(): string {
-    return nodeMetrics(this.#parts);
+    return this.registry.render();
   }
 
   /**

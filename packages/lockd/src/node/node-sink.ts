@@ -1,6 +1,7 @@
 import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import type { DeadlineKind, TableSink } from '../lock-table/state/sink.ts';
+import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { Sessions } from '../requests/sessions.ts';
 import type { StateMachineEvents } from '../storage/lock-state-machine.ts';
 import type { Clock } from '../support/clock.ts';
@@ -14,12 +15,12 @@ export class NodeSink implements TableSink, StateMachineEvents {
   sessions: Sessions | undefined;
   /** Time of the turn. Deadlines that begin in this turn count from it. */
   nowMs = 0;
-  /** For metrics: counts the grants in all commands that this process has applied. */
-  grants = 0;
+  readonly #grants: Counter;
   readonly #leases: LeaseManager;
   readonly #clock: Pick<Clock, 'nowMs'>;
 
-  constructor(leases: LeaseManager, clock: Pick<Clock, 'nowMs'>) {
+  constructor(leases: LeaseManager, clock: Pick<Clock, 'nowMs'>, metrics: MetricsRegistry) {
+    this.#grants = metrics.counter('lockd_grants_total', 'Grants applied by this node, including repeated responses.');
     this.#leases = leases;
     this.#clock = clock;
   }
@@ -71,7 +72,7 @@ export class NodeSink implements TableSink, StateMachineEvents {
   }
 
   granted(session: number, handle: number, token: number, detail: GrantDetail | null): void {
-    this.grants++;
+    this.#grants.add();
     this.sessions?.granted(session, handle, token, detail);
   }
 

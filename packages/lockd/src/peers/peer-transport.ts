@@ -1,6 +1,7 @@
 import type { Message, NodeId } from '@lockd/raft';
 import type { JoinProbe, SnapshotTransfer, Transport } from '@lockd/raft/node';
 import { FIRST_LEVEL } from '../lock-table/commands/levels.ts';
+import type { Counter } from '../metrics/registry.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import type { AppPayload } from './app-payload.ts';
 import type { AppSender } from './app-sender.ts';
@@ -20,13 +21,6 @@ import type { PeerLink } from './peer-link.ts';
 import { PeerLinks, type SeenCopy } from './peer-links.ts';
 import { PeerLog } from './peer-log.ts';
 import type { PeerTransportOptions, TransportDependencies } from './transport-options.ts';
-
-/** Counters of what was sent to other nodes, for /metrics. */
-export interface PeerCounters {
-  framesSent: number;
-  /** Bytes in the payloads of all sent frames. */
-  bytesSent: number;
-}
 
 interface Queued {
   readonly item: Item;
@@ -49,7 +43,8 @@ interface Outbox {
  * heartbeats and answers go ahead of entries and snapshots, which wait here until the socket has room (PEER_LIMITS).
  */
 export class PeerTransport implements Transport, AppSender {
-  readonly counters: PeerCounters = { framesSent: 0, bytesSent: 0 };
+  readonly #framesSent: Counter;
+  readonly #bytesSent: Counter;
   readonly #options: PeerTransportOptions;
   readonly #log: PeerLog;
   readonly #links: PeerLinks;
@@ -62,6 +57,8 @@ export class PeerTransport implements Transport, AppSender {
 
   constructor(options: PeerTransportOptions) {
     this.#options = options;
+    this.#framesSent = options.metrics.counter('lockd_peer_frames_sent_total', 'Frames sent to other nodes.');
+    this.#bytesSent = options.metrics.counter('lockd_peer_bytes_sent_total', 'Payload bytes sent to other nodes.');
     this.#log = new PeerLog(options.log);
     this.#links = new PeerLinks(options, this.#log, {
       onUp: (peer, link) => this.#outboxes.set(peer, { link, control: [], bulk: [], bulkBytes: 0, isDirty: false }),
@@ -258,8 +255,8 @@ export class PeerTransport implements Transport, AppSender {
     if (taken > 0) outbox.bulk = taken === outbox.bulk.length ? [] : outbox.bulk.slice(taken);
     if (items.length === 0) return;
     const frame = packFrame(items);
-    this.counters.framesSent++;
-    this.counters.bytesSent += frame.length;
+    this.#framesSent.add();
+    this.#bytesSent.add(frame.length);
     link.sendFrame(frame);
   }
 

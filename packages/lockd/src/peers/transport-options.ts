@@ -1,5 +1,6 @@
 import type { NodeId, Random } from '@lockd/raft';
 import type { PeerIdentity, Standing, TransportHandler, TurnSchedule } from '@lockd/raft/node';
+import type { MetricsRegistry } from '../metrics/registry.ts';
 import type { Clock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import type { Logger } from '../support/log.ts';
@@ -23,6 +24,7 @@ export interface PeerTransportOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+  readonly metrics: MetricsRegistry;
 }
 
 /** How the links report to the gateway. */

@@ -1,6 +1,7 @@
 import type { NodeId, ProposeResult, RaftStatus } from '@lockd/raft';
 import type { TurnSchedule } from '@lockd/raft/node';
 import type { Command } from '../lock-table/commands/definitions.ts';
+import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { AppPayload } from '../peers/app-payload.ts';
 import type { AppSender } from '../peers/app-sender.ts';
 import type { Clock } from '../support/clock.ts';
@@ -23,6 +24,7 @@ export interface RouteDependencies {
     status(): Pick<RaftStatus, 'lastIndex' | 'commitIndex'>;
   };
   readonly peers: AppSender;
+  readonly metrics: MetricsRegistry;
   /**
    * Called when commands on their way may have been lost. Sessions that wait for an answer must attach again and ask.
    */
@@ -58,12 +60,20 @@ export class CommandRoute {
   /** Whether the leader has just refused forwarded commands. Perhaps it leads no more, and this node does not know yet. */
   #isRefused = false;
   #batchNumber = 0;
-  /** Numbers of commands that this node has proposed and forwarded, for metrics. */
-  proposedCount = 0;
-  forwardedCount = 0;
+  readonly #proposed: Counter;
+  readonly #forwarded: Counter;
 
   constructor(dependencies: RouteDependencies) {
     this.#dependencies = dependencies;
+    const { metrics } = dependencies;
+    this.#proposed = metrics.counter(
+      'lockd_commands_proposed_total',
+      'Commands that this node proposed as the leader.',
+    );
+    this.#forwarded = metrics.counter(
+      'lockd_commands_forwarded_total',
+      'Commands that this node forwarded to the leader.',
+    );
   }
 
   /** Bytes of commands that are not proposed or forwarded yet. */
@@ -209,7 +219,7 @@ export class CommandRoute {
     if (this.#isLeader) {
       const result = this.#dependencies.driver.propose(live.bytes, 0, live.ends, from);
       if (result.type === 'accepted') {
-        this.proposedCount += live.ends.length;
+        this.#proposed.add(live.ends.length);
         return true;
       }
       if (result.reason === 'overloaded') return false;
@@ -231,7 +241,7 @@ export class CommandRoute {
       ends: live.ends,
       bytes: live.bytes,
     });
-    if (isSent) this.forwardedCount += live.ends.length;
+    if (isSent) this.#forwarded.add(live.ends.length);
     return isSent;
   }
 

@@ -12,6 +12,7 @@ import {
   type Options,
 } from '../lock-table/commands/definitions.ts';
 import { commandBytes } from '../lock-table/state/footprint.ts';
+import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import { COMMAND_CLIENT } from './audit.ts';
 import type { CommandRoute } from './command-route.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
@@ -26,17 +27,22 @@ export interface DispatcherDependencies extends Services {
   readonly driver: { status(): RaftStatus; condition(): NodeCondition };
   readonly route: CommandRoute;
   readonly memory: MemoryGuard;
-  readonly counters: { refusedOverloaded: number };
+  readonly metrics: MetricsRegistry;
 }
 
 /** Runs the entries of the request table for every transport. An operation is validated, admitted, audited and proposed, in this order. */
 export class Dispatcher {
   readonly #dependencies: DispatcherDependencies;
+  readonly #overloaded: Counter;
   /** Why requests for more locks are refused now, or undefined. */
   #overload: string | undefined;
 
   constructor(dependencies: DispatcherDependencies) {
     this.#dependencies = dependencies;
+    this.#overloaded = dependencies.metrics.counter(
+      'lockd_refused_overloaded_total',
+      'Requests refused because of load or the memory limit.',
+    );
   }
 
   /** Handles a message that `parseClientMessage` has accepted. The answer goes to `responder`, now or later. Throws ProtocolError. */
@@ -63,17 +69,17 @@ export class Dispatcher {
 
   /** Returns why a session cannot be opened now, or undefined. */
   openRefusal(responder: Responder, command: CommandOf<'open'>): string | undefined {
-    const { counters, driver, route, sessions, table } = this.#dependencies;
+    const { driver, route, sessions, table } = this.#dependencies;
     // A leader whose disk is nearly full proposes nothing. Tell the client why, instead of letting it wait.
     if (driver.condition() === 'disk-full' && route.isHeldUp) return 'the leader has too little space on its disk';
     if (table.hasSessionWith(command[COMMAND.open.nonce])) return undefined;
     const problem = this.#memoryRefusal(responder, command, commandBytes(command) + sessions.openingBytes);
-    if (problem !== undefined) counters.refusedOverloaded++;
+    if (problem !== undefined) this.#overloaded.add();
     return problem;
   }
 
   #operate(responder: Responder, entry: OperationEntry<ClientMessage>, message: OperationMessage): void {
-    const { counters, memory, route, table } = this.#dependencies;
+    const { memory, route, table } = this.#dependencies;
     const id = message[OPERATION.session];
     const seq = message[OPERATION.seq];
     const session = responder.sessions.get(id);
@@ -99,7 +105,7 @@ export class Dispatcher {
     if (seq > session.sentSeq) {
       const problem = this.#refusal(session, seq, command) ?? this.#memoryRefusal(responder, command, bytes);
       if (problem !== undefined && session.mayRefuse(seq)) {
-        counters.refusedOverloaded++;
+        this.#overloaded.add();
         responder.sendError(id, seq, 'LOCKD_OVERLOADED', problem, 'not-applied', true);
         return;
       }

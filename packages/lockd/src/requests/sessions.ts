@@ -4,6 +4,7 @@ import { COMMAND, type CommandOf, OP } from '../lock-table/commands/definitions.
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { commandBytes } from '../lock-table/state/footprint.ts';
 import { ShardedMap } from '../lock-table/state/sharded-map.ts';
+import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { CommandRoute } from './command-route.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import { ATTACH_TAG, LocalSession, type LocalSessionOwner, PendingOpen } from './local-session.ts';
@@ -23,6 +24,7 @@ interface Closed {
 export interface SessionsDependencies {
   readonly table: LockTable;
   readonly route: CommandRoute;
+  readonly metrics: MetricsRegistry;
   /** Returns why the session cannot be opened now, or undefined. The client tries again later. */
   readonly refusalOf: (responder: Responder, command: CommandOf<'open'>) => string | undefined;
   /** Shorter TTLs are raised to this one, because a session must outlive an election. */
@@ -52,13 +54,16 @@ export class Sessions {
   /** Connections that closed before this node had applied the opening of their session, by nonce. */
   readonly #unheard = new Map<string, Closed>();
   readonly #owner: LocalSessionOwner;
-  /** Sessions told to attach again so far. */
-  reattachesPushed = 0;
+  readonly #reattaches: Counter;
   /** Estimated bytes that the unanswered opens will add to the table. */
   openingBytes = 0;
 
   constructor(dependencies: SessionsDependencies) {
     this.#dependencies = dependencies;
+    this.#reattaches = dependencies.metrics.counter(
+      'lockd_reattaches_total',
+      'Sessions asked to reattach, usually after a leader change.',
+    );
     this.#owner = {
       onAttachGivenUp: (local) => this.#forgetAttaching(local),
       hasAnswer: (session, seq) => dependencies.table.hasAnswer(session, seq),
@@ -416,7 +421,7 @@ export class Sessions {
   #pushReattach(local: LocalSession): void {
     if (local.isStale) return;
     local.isStale = true;
-    this.reattachesPushed++;
+    this.#reattaches.add();
     local.responder.send(['reattach', local.session]);
   }
 }

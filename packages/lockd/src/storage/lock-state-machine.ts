@@ -22,8 +22,6 @@ export class LockStateMachine implements StateMachine {
   readonly #table: LockTable;
   readonly #sink: TableSink;
   readonly #events: StateMachineEvents;
-  /** Number of commands that were applied, for metrics. */
-  appliedCommands = 0;
   #unreadable: string | undefined;
 
   constructor(table: LockTable, sink: TableSink, events: StateMachineEvents) {
@@ -54,7 +52,6 @@ export class LockStateMachine implements StateMachine {
       else this.#table.skip(index, term);
       start = end;
     }
-    this.appliedCommands += run.count;
   }
 
   beginSnapshot(): SnapshotReader {

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { fileFailure } from '@lockd/client/protocol';
 import { ConfigurationError, type TlsFiles } from '../config/config.ts';
+import type { MetricsRegistry } from '../metrics/registry.ts';
 import { type Clock, isoTime } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { neededCertificates, type Validity } from './certificate-chain.ts';
@@ -129,6 +130,26 @@ export class Certificates {
       throw new ConfigurationError(`${this.#flags}-${part}: ${fileFailure(path, error)}`);
     }
   }
+}
+
+/** Declares the expiry time of each port that uses TLS. */
+export function declareCertificateMetrics(
+  metrics: MetricsRegistry,
+  client: Certificates | undefined,
+  peer: Certificates | undefined,
+): void {
+  if (client !== undefined)
+    metrics.gauge(
+      'lockd_client_certificate_expiry_timestamp_seconds',
+      "Unix time at which the client port's certificate or its CA expires, whichever is earlier.",
+      () => client.endsMs / 1000,
+    );
+  if (peer !== undefined)
+    metrics.gauge(
+      'lockd_peer_certificate_expiry_timestamp_seconds',
+      "Unix time at which the peer port's certificate or its CA expires, whichever is earlier.",
+      () => peer.endsMs / 1000,
+    );
 }
 
 function isSame(one: Pem, other: Pem): boolean {

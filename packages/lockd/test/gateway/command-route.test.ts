@@ -2,6 +2,7 @@ import { ENTRY_KIND, type NodeId, type ProposeResult, type RaftStatus } from '@l
 import { describe, expect, test } from 'vitest';
 import { decodeCommand, encodeCommand } from '../../src/lock-table/commands/command.ts';
 import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
+import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import type { AppPayload } from '../../src/peers/app-payload.ts';
 import { CommandRoute } from '../../src/requests/command-route.ts';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
@@ -31,6 +32,7 @@ class Bench {
     this.route.flush();
   });
   readonly route = new CommandRoute({
+    metrics: new MetricsRegistry(),
     self: SELF,
     clock: this.clock,
     patienceMs: 500,

@@ -8,6 +8,7 @@ import { decodeCommand } from '../../src/lock-table/commands/command.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
+import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { takeTurns } from '../support/turns.ts';
 
@@ -22,6 +23,7 @@ function leaseDriver({
 }): LeaseDriver {
   const turns = takeTurns(parts.clock, () => driver.proposeEnds());
   const driver = new LeaseDriver({
+    metrics: new MetricsRegistry(),
     ...parts,
     turns,
     driver: {

@@ -6,6 +6,7 @@ import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
+import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import type { StatePayload } from '../../src/peers/app-payload.ts';
 import { silentLogger } from '../../src/support/log.ts';
 import { FakeClock } from '../support/fake-clock.ts';
@@ -18,6 +19,7 @@ class Replicas {
   readonly clock = new FakeClock();
   readonly differs: string[] = [];
   readonly tables = new Map(NAMES.map((name) => [name, new LockTable()]));
+  readonly leaderMetrics = new MetricsRegistry();
   readonly comparisons: ReadonlyMap<NodeId, StateComparison>;
   #index = 1;
 
@@ -30,6 +32,7 @@ class Replicas {
             self: name,
             clock: this.clock,
             log: silentLogger,
+            metrics: name === 'n1' ? this.leaderMetrics : new MetricsRegistry(),
             table: this.tables.get(name) as LockTable,
             driver: {
               status: () =>
@@ -94,7 +97,7 @@ describe('replicas', () => {
     writer.finish();
     replicas.compare();
     expect(replicas.differs).toEqual([]);
-    expect(replicas.comparisons.get('n1' as NodeId)?.counters.equal).toBeGreaterThan(0);
+    expect(replicas.leaderMetrics.render()).toMatch(/^lockd_states_equal_total [1-9]/m);
   });
 
   test('one that differs is told, and the majority goes on', () => {
@@ -117,7 +120,7 @@ describe('replicas', () => {
     for (const name of NAMES) replicas.apply(open(`only at ${name}`), [name]);
     replicas.compare();
     expect(replicas.differs).toEqual([]);
-    expect(replicas.comparisons.get('n1' as NodeId)?.counters.different).toBeGreaterThan(0);
+    expect(replicas.leaderMetrics.render()).toMatch(/^lockd_states_different_total [1-9]/m);
   });
 });
 

@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { ENTRY_KIND, logIndex, type Message, type NodeId, runOf, term } from '@lockd/raft';
 import { expect, test } from 'vitest';
+import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import { encodeText, PEER_PROTOCOL_VERSION } from '../../src/peers/handshake.ts';
 import { PEER_LIMITS } from '../../src/peers/limits.ts';
 import { FIRST_RELEASE } from '../../src/peers/node-version.ts';
@@ -48,6 +49,7 @@ function transportOf(own: string, peer: string) {
   const wires: Wire[] = [];
   const heard: string[] = [];
   const transport = new PeerTransport({
+    metrics: new MetricsRegistry(),
     name: own as NodeId,
     peers: new Map([[peer as NodeId, `${peer}:1`]]),
     bootstrapHash: 'same',

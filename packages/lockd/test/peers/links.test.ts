@@ -4,6 +4,7 @@ import type { PeerIdentity, PeerVerdict, TransportHandler } from '@lockd/raft/no
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { Listener } from '../../src/gateway/listener.ts';
+import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import { dialPeer } from '../../src/peers/dial.ts';
 import { PEER_LIMITS } from '../../src/peers/limits.ts';
 import { FIRST_RELEASE } from '../../src/peers/node-version.ts';
@@ -59,6 +60,7 @@ class End {
       error: (message, fields) => this.logged.push(`${message}: ${String(fields?.['code'])}`),
     };
     this.transport = new PeerTransport({
+      metrics: new MetricsRegistry(),
       name: name as NodeId,
       peers: new Map(Object.entries(peers).map(([peer, port]) => [peer as NodeId, `127.0.0.1:${port}`])),
       bootstrapHash,

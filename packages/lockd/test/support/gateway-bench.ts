@@ -16,6 +16,7 @@ import { LeaseManager } from '../../src/leases/lease-manager.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import type { TableSink } from '../../src/lock-table/state/sink.ts';
+import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import { NodeSink } from '../../src/node/node-sink.ts';
 import type { GatewayPayload } from '../../src/peers/app-payload.ts';
 import type { FrameSocket } from '../../src/support/frame-socket.ts';
@@ -71,7 +72,8 @@ export class BenchNode {
   readonly gateway: Gateway;
   readonly #bench: GatewayBench;
   readonly #name: NodeId;
-  readonly #sink = new NodeSink(this.leases, this.clock);
+  readonly metrics = new MetricsRegistry();
+  readonly #sink = new NodeSink(this.leases, this.clock, this.metrics);
   readonly #leaseDriver: LeaseDriver;
   /** What happens to the node while it is stopped. */
   #held: (() => void)[] | undefined;
@@ -96,6 +98,7 @@ export class BenchNode {
     this.gateway = new Gateway({
       ...{ self: name, clock, table, leases, turns, driver },
       log: createLogger({ level: 'info', format: 'human', clock, write: (line) => this.lines.push(line) }),
+      metrics: this.metrics,
       electionTimeoutMs: 500,
       mayGather: false,
       tableBudgetOf: (member) => bench.budgets.get(member),
@@ -116,7 +119,15 @@ export class BenchNode {
       },
       operations: { request: (_op, _args, answer) => answer(bench.answer), onPayload: () => {} },
     });
-    this.#leaseDriver = new LeaseDriver({ clock, leases, table, turns, driver, route: this.gateway.route });
+    this.#leaseDriver = new LeaseDriver({
+      clock,
+      leases,
+      table,
+      turns,
+      driver,
+      route: this.gateway.route,
+      metrics: this.metrics,
+    });
     // Nobody was connected who could hear what the log says so far.
     bench.applyTo(table, this.#sink);
     this.#sink.sessions = this.gateway.sessions;

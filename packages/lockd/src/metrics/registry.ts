@@ -1,0 +1,142 @@
+/**
+ * The metrics of one node, in the Prometheus text format.
+ *
+ * Declare a metric in the constructor of the class that records it, and keep the returned object. Recording is then an
+ * addition, without lookup or allocation. For labels, declare the name once for each combination of values, so the
+ * number of series is fixed. Never put lock names or other client input into a label.
+ *
+ * Write the name and the help text as string literals: the documentation test reads them from the source.
+ */
+import { invariant } from '@lockd/raft';
+
+export type Labels = Readonly<Record<string, string>>;
+
+/** Returns the current value at each scrape. An array gives one series per item, for label values that change, such as members. */
+export type Collector = () => number | readonly { readonly labels: Labels; readonly value: number }[];
+
+export interface MetricDescription {
+  readonly name: string;
+  readonly type: 'counter' | 'gauge' | 'histogram';
+  readonly help: string;
+}
+
+interface Family extends MetricDescription {
+  /** Renders the lines of each series, by its labels. */
+  readonly series: Map<string, () => string>;
+}
+
+export class Counter {
+  value = 0;
+
+  add(amount = 1): void {
+    this.value += amount;
+  }
+}
+
+export class Histogram {
+  /** Inclusive upper bounds in ascending order. The last one is `Infinity`. */
+  readonly bounds: Float64Array;
+  /** Observations per bucket, not cumulative. */
+  readonly counts: Float64Array;
+  sum = 0;
+
+  constructor(bounds: readonly number[]) {
+    this.bounds = Float64Array.of(...bounds, Number.POSITIVE_INFINITY);
+    this.counts = new Float64Array(this.bounds.length);
+  }
+
+  /** Records `value`, `times` times, so that a batch needs only one call. */
+  observe(value: number, times = 1): void {
+    let bucket = 0;
+    while (value > (this.bounds[bucket] as number)) bucket++;
+    (this.counts[bucket] as number) += times;
+    this.sum += value * times;
+  }
+}
+
+/** Every method that declares a metric throws if the series exists, or if the name has another type or help text. */
+export class MetricsRegistry {
+  readonly #families = new Map<string, Family>();
+
+  counter(name: string, help: string, labels: Labels = {}): Counter {
+    const counter = new Counter();
+    this.#declare({ name, type: 'counter', help }, labels, () => line(name, labels, counter.value));
+    return counter;
+  }
+
+  /** Declares a counter whose value is kept elsewhere, such as in the Raft driver. */
+  collectedCounter(name: string, help: string, collect: Collector): void {
+    this.#declare({ name, type: 'counter', help }, {}, () => collectedLines(name, collect));
+  }
+
+  gauge(name: string, help: string, collect: Collector): void {
+    this.#declare({ name, type: 'gauge', help }, {}, () => collectedLines(name, collect));
+  }
+
+  /** `bounds` are the inclusive upper bounds of the buckets, in ascending order and without `Infinity`. */
+  histogram(name: string, help: string, bounds: readonly number[], labels: Labels = {}): Histogram {
+    const ascends = bounds.every((bound, at) => Number.isFinite(bound) && bound > (bounds[at - 1] ?? -Infinity));
+    invariant(ascends, `the buckets of ${name} are finite and ascend`);
+    const histogram = new Histogram(bounds);
+    this.#declare({ name, type: 'histogram', help }, labels, () => histogramLines(name, labels, histogram));
+    return histogram;
+  }
+
+  /** Returns all metrics in the order of their declaration. */
+  describe(): MetricDescription[] {
+    return [...this.#families.values()].map(({ name, type, help }) => ({ name, type, help }));
+  }
+
+  /** Returns the body of `/metrics`. */
+  render(): string {
+    let text = '';
+    for (const { name, type, help, series } of this.#families.values()) {
+      text += `# HELP ${name} ${escaped(help)}\n# TYPE ${name} ${type}\n`;
+      for (const lines of series.values()) text += lines();
+    }
+    return text;
+  }
+
+  #declare(description: MetricDescription, labels: Labels, lines: () => string): void {
+    const { name, type, help } = description;
+    const family = this.#families.get(name) ?? { ...description, series: new Map() };
+    const key = labelText(labels);
+    invariant(family.type === type && family.help === help, `${name} has one type and one help text`);
+    invariant(!family.series.has(key), `${name}${key} is declared once`);
+    family.series.set(key, lines);
+    this.#families.set(name, family);
+  }
+}
+
+function collectedLines(name: string, collect: Collector): string {
+  const collected = collect();
+  if (typeof collected === 'number') return line(name, {}, collected);
+  return collected.map(({ labels, value }) => line(name, labels, value)).join('');
+}
+
+function histogramLines(name: string, labels: Labels, { bounds, counts, sum }: Histogram): string {
+  let text = '';
+  let count = 0;
+  for (const [bucket, bound] of bounds.entries()) {
+    count += counts[bucket] as number;
+    text += line(`${name}_bucket`, { ...labels, le: numberText(bound) }, count);
+  }
+  return text + line(`${name}_sum`, labels, sum) + line(`${name}_count`, labels, count);
+}
+
+function line(name: string, labels: Labels, value: number): string {
+  return `${name}${labelText(labels)} ${numberText(value)}\n`;
+}
+
+function labelText(labels: Labels): string {
+  const pairs = Object.entries(labels).map(([label, value]) => `${label}="${escaped(value).replaceAll('"', '\\"')}"`);
+  return pairs.length === 0 ? '' : `{${pairs.join(',')}}`;
+}
+
+function escaped(text: string): string {
+  return text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n');
+}
+
+function numberText(value: number): string {
+  return value === Number.POSITIVE_INFINITY ? '+Inf' : String(value);
+}
