@@ -22,9 +22,8 @@ export function remainsOf(table: LockTable, index: number, term: number): LockTa
 }
 
 function* remainingRecords(state: TableState, index: number, term: number): Generator<StateRecord, void, void> {
-  const [kind, , , grantCount, , ...counters] = globalsRecord(state);
   // The nonces of ended sessions are dropped, so their watermark is 0.
-  yield [kind, index, term, grantCount, 0, ...counters];
+  yield globalsRecord(state, { index, term, watermark: 0 });
   yield levelRecord(state.level);
   for (const completion of state.completions.values()) yield completionRecord(completion);
   const limited = new Set<string>();

@@ -1,12 +1,12 @@
 import { ContentHash } from '@lockd/raft/node';
 import { BLOCK_HEADER_BYTES, decodeBlock, encodeBlock, MAX_BLOCK_BYTES } from '../lock-table/snapshot/format.ts';
-import { RECORD, type StateRecord } from '../lock-table/state/records.ts';
+import { FIELD, KIND, RECORD, type StateRecord } from '../lock-table/state/records.ts';
 import { BackupFileError, type BackupHeader, backupOf, verified } from './backup-file.ts';
 
 /** Position of the secret in each kind of record that has one. Recovery never uses these fields. */
 const SECRET_FIELDS: ReadonlyMap<unknown, number> = new Map([
-  [RECORD.session, 2],
-  [RECORD.nonce, 1],
+  [RECORD.session, FIELD.session.nonce],
+  [RECORD.nonce, FIELD.nonce.nonce],
 ]);
 
 /** A snapshot starts with Raft's registry, which is preceded by its length (little-endian). */
@@ -64,7 +64,7 @@ function redactedBlock(block: Buffer): Uint8Array {
   }
   if (!records.some(([kind]) => SECRET_FIELDS.has(kind))) return block;
   return encodeBlock(
-    records.map((record) => record.map((field, place) => (place === SECRET_FIELDS.get(record[0]) ? '' : field))),
+    records.map((record) => record.map((field, place) => (place === SECRET_FIELDS.get(record[KIND]) ? '' : field))),
   );
 }
 

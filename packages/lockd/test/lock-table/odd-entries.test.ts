@@ -89,6 +89,6 @@ describe('records of a snapshot whose checksum is right', () => {
     ['with a permit in no slot', [session, [RECORD.limit, 's', 3], permit(0)]],
     ['with work that nobody knows', [session, [RECORD.work, 1, 'constructor', 1]]],
   ])('%s are refused with a reason', (_what, records) => {
-    expect(() => restored(...records)).toThrow(/^the snapshot has a record of kind .* that fits no state: /);
+    expect(() => restored(...records)).toThrow(/^the snapshot has an invalid record of kind .*: /);
   });
 });

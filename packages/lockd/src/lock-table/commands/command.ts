@@ -1,7 +1,7 @@
 /** The encoding of commands: a byte with the cluster level that introduced the command, then its tuple (definitions.ts) as MessagePack. */
 import { type MsgpackRules, readMsgpack } from '@lockd/client/protocol';
 import { Packr } from 'msgpackr';
-import { type Command, LEVELS, OP, OPTION, type Options, SHAPES } from './definitions.ts';
+import { COMMAND, type Command, LEVELS, OP, OPCODE, OPTION, type Options, SHAPES } from './definitions.ts';
 import { decodeFlat, FLAT_BYTES_MAX, writeFlat } from './flat-tuple.ts';
 import { FIRST_LEVEL } from './levels.ts';
 import { hasShape } from './shape.ts';
@@ -46,9 +46,12 @@ export function writeCommand(command: Command, target: Uint8Array, start: number
 }
 
 function levelOf(command: Command): number {
-  const op = command[0];
-  if (op <= OP.acquireAll)
-    return command.length > 8 && (command[8] as Options).length > OPTION.confirms ? 2 : FIRST_LEVEL;
+  const op = command[OPCODE];
+  if (op <= OP.acquireAll) {
+    // An acquire-all has its options at the same position.
+    const { options } = COMMAND.acquire;
+    return command.length > options && (command[options] as Options).length > OPTION.confirms ? 2 : FIRST_LEVEL;
+  }
   return LEVELS[op] ?? FIRST_LEVEL;
 }
 
@@ -72,7 +75,7 @@ function decodeAny(bytes: Uint8Array, start: number, end: number): unknown {
 
 function isCommand(value: unknown): value is Command {
   if (!Array.isArray(value)) return false;
-  const shape = shapeOf(value[0]);
+  const shape = shapeOf(value[OPCODE]);
   return shape !== undefined && hasShape(value, 1, shape);
 }
 

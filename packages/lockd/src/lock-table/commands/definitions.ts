@@ -99,14 +99,16 @@ const LATER_OPTION_FIELDS = ['confirms: count', 'count: count', 'stealAfterMs: c
 
 interface FieldTypes {
   readonly count: number;
+  readonly integer: number;
   readonly string: string;
   readonly counts: readonly number[];
   readonly strings: readonly string[];
   readonly options: Options;
 }
 
-type Field = `${string}: ${keyof FieldTypes}`;
-type Values<Fields extends readonly Field[]> = {
+/** A field of a command or of a snapshot record: its name and its type. */
+export type Field = `${string}: ${keyof FieldTypes}`;
+export type Values<Fields extends readonly Field[]> = {
   [Index in keyof Fields]: Fields[Index] extends `${string}: ${infer Type extends keyof FieldTypes}`
     ? FieldTypes[Type]
     : never;
@@ -177,17 +179,18 @@ export const OPTION: Positions<[...typeof OPTION_FIELDS, ...typeof LATER_OPTION_
 
 const LETTERS: Readonly<Record<keyof FieldTypes, string>> = {
   count: 'i',
+  integer: 'n',
   string: 's',
   counts: 'I',
   strings: 'S',
   options: 'o',
 };
 
-/** Returns the shape of these fields: see shape.ts. */
-function shapeOf(required: readonly Field[], optional: readonly Field[] = []): string {
+/** Returns the shape (shape.ts) of the required fields, followed by groups of optional fields. */
+export function shapeOf(required: readonly Field[], ...optional: readonly (readonly Field[])[]): string {
   const letters = (fields: readonly Field[]): string =>
     fields.map((field) => LETTERS[field.slice(field.indexOf(' ') + 1) as keyof FieldTypes]).join('');
-  return optional.length === 0 ? letters(required) : `${letters(required)}?${letters(optional)}`;
+  return [required, ...optional.filter((group) => group.length > 0)].map(letters).join('?');
 }
 
 export const OPTIONS_SHAPE: string = shapeOf(OPTION_FIELDS, LATER_OPTION_FIELDS);
@@ -199,7 +202,9 @@ function byOp<Value>(valueOf: (definition: Definition) => Value): readonly (Valu
 }
 
 /** By `op`: the shape of the command after its `op`, and the level that introduced it. */
-export const SHAPES: readonly (string | undefined)[] = byOp((each) => shapeOf(requiredFields(each), each.optional));
+export const SHAPES: readonly (string | undefined)[] = byOp((each) =>
+  shapeOf(requiredFields(each), each.optional ?? []),
+);
 export const LEVELS: readonly (number | undefined)[] = byOp(({ level }) => level);
 
 /** Bits of `flags` in an `open` command. */

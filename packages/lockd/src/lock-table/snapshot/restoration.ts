@@ -1,24 +1,29 @@
+import { assertNever } from '@lockd/raft';
 import { addBelieved, addOrphan, indexWaiter } from '../apply/grants.ts';
 import { MODE } from '../commands/definitions.ts';
-import { beginsWithShape, hasShape } from '../commands/shape.ts';
 import { completionBytes, reservationBytes } from '../state/footprint.ts';
 import { LimitTally } from '../state/limit-tally.ts';
 import type { TableLimits } from '../state/limits.ts';
-import { FLAG, LockRequest, limitOf, partsOf, RequestExtra, slotsOf } from '../state/lock-request.ts';
+import { FLAG, LockRequest, limitOf, partsOf, type RequestExtra, slotsOf } from '../state/lock-request.ts';
 import { NameMap } from '../state/name-map.ts';
 import { NameRecord } from '../state/name-record.ts';
 import {
   answerFrom,
   checkRecord,
+  extraFrom,
+  FIELD,
+  KIND,
+  partsFrom,
   RECORD,
-  type RequestRecord,
+  type RecordOf,
   type StateRecord,
+  timesFrom,
   UnfitRecord,
+  workFrom,
 } from '../state/records.ts';
 import { NOBODY, Session } from '../state/session.ts';
 import { Slots } from '../state/slots.ts';
 import { TableState } from '../state/state.ts';
-import { TimeNotes } from '../state/time-notes.ts';
 import { sortedInSteps } from './sorted-in-steps.ts';
 
 /** Requests, grouped by the name that they hold or wait for. */
@@ -26,12 +31,12 @@ type Lines = NameMap<{ readonly name: string; readonly record: NameRecord; reado
 
 /**
  * Rebuilds the state of a table from the records of a snapshot, which may come in any order. Time and memory are proportional to the records. Throws on
- * records that fit no state, so the table can continue with any state that this returns.
+ * invalid records, so the table can continue with any state that this returns.
  */
 export class Restoration {
   readonly #state: TableState;
   /** Records that came before the session they belong to. */
-  #early: StateRecord[] = [];
+  #early: RecordOf<'answer' | 'request'>[] = [];
   readonly #waiters: Lines = new NameMap();
   /** Holders of shared locks and of permits: several can hold one name. */
   readonly #crowds: Lines = new NameMap();
@@ -41,8 +46,8 @@ export class Restoration {
   readonly #reentries: { readonly request: LockRequest; readonly root: number }[] = [];
   /** Reservations that wait for their former holder to let go. */
   readonly #believed: LockRequest[] = [];
-  readonly #nonces: (readonly [nonce: string, endedAt: number])[] = [];
-  readonly #work: StateRecord[] = [];
+  readonly #nonces: { readonly nonce: string; readonly endedAt: number }[] = [];
+  readonly #work: RecordOf<'work'>[] = [];
   readonly #remaining: Generator<void, void, void> = this.#join();
   #hasGlobals = false;
   #watermark = 0;
@@ -54,24 +59,28 @@ export class Restoration {
   add(record: StateRecord): void {
     const state = this.#state;
     checkRecord(record);
-    switch (record[0]) {
+    switch (record[KIND]) {
       case RECORD.globals:
-        [, state.index, state.term, state.grantCount, this.#watermark, state.minutes = 0, state.steps = 0] =
-          record as number[] as [number, number, number, number, number, number?, number?];
-        state.longestTtlMs = (record[7] as number | undefined) ?? 0;
+        state.index = record[FIELD.globals.index];
+        state.term = record[FIELD.globals.term];
+        state.grantCount = record[FIELD.globals.grantCount];
+        state.minutes = record[FIELD.globals.minutes] ?? 0;
+        state.steps = record[FIELD.globals.steps] ?? 0;
+        state.longestTtlMs = record[FIELD.globals.longestTtlMs] ?? 0;
+        this.#watermark = record[FIELD.globals.watermark];
         this.#hasGlobals = true;
         return;
       case RECORD.session:
         this.#addSession(record);
         return;
       case RECORD.answer: {
-        const session = state.sessions.get(record[1] as number);
+        const session = state.sessions.get(record[FIELD.answer.session]);
         if (session === undefined) this.#early.push(record);
         else this.#addAnswer(session, record);
         return;
       }
       case RECORD.request: {
-        const id = record[1] as number;
+        const id = record[FIELD.request.session];
         const session = id === 0 ? NOBODY : state.sessions.get(id);
         if (session === undefined) this.#early.push(record);
         else this.#addRequest(session, record);
@@ -79,39 +88,28 @@ export class Restoration {
       }
       case RECORD.limit:
         this.#limits.push({
-          record: this.#nameOf(record[1] as string),
-          limit: record[2] as number,
-          setAt: (record[3] as number | undefined) ?? 0,
+          record: this.#nameOf(record[FIELD.limit.name]),
+          limit: record[FIELD.limit.limit],
+          setAt: record[FIELD.limit.setAt] ?? 0,
         });
         return;
-      case RECORD.completion: {
-        const [, key, keepMs, generation, minute = 0, list] = record as [
-          number,
-          string,
-          number,
-          number,
-          number?,
-          string[]?,
-        ];
-        const keys = list === undefined ? undefined : new Set(list);
-        state.completions.set(key, { key, keepMs, generation, minute, keys, stamp: 0 });
-        state.footprint.bytes += completionBytes({ key, keys });
+      case RECORD.completion:
+        this.#addCompletion(record);
         return;
-      }
       case RECORD.nonce:
-        this.#nonces.push([record[1] as string, record[2] as number]);
+        this.#nonces.push({ nonce: record[FIELD.nonce.nonce], endedAt: record[FIELD.nonce.endedAt] });
         return;
       case RECORD.work:
         this.#work.push(record);
         return;
       case RECORD.times:
-        state.times = new TimeNotes(record.slice(1) as number[]);
+        state.times = timesFrom(record);
         return;
       case RECORD.level:
-        state.level = record[1] as number;
+        state.level = record[FIELD.level.level];
         return;
       default:
-        throw new Error(`unknown kind of record in a snapshot: ${String(record[0])}`);
+        assertNever(record);
     }
   }
 
@@ -133,7 +131,8 @@ export class Restoration {
     const early = this.#early;
     this.#early = [];
     for (const record of early) yield this.add(record);
-    if (this.#early.length > 0) throw new Error(`the snapshot lacks session ${String(this.#early[0]?.[1])}`);
+    const [unowned] = this.#early;
+    if (unowned !== undefined) throw new Error(`the snapshot lacks session ${unowned[FIELD.request.session]}`);
 
     for (const { record, limit, setAt } of this.#limits) {
       yield;
@@ -143,54 +142,70 @@ export class Restoration {
     for (const { record, requests } of this.#waiters.values()) yield* this.#queue(record, requests);
     yield* this.#joinReentries();
     for (const reservation of yield* sortedInSteps(this.#believed, byOrder)) yield addBelieved(state, reservation);
-    for (const [nonce, endedAt] of yield* sortedInSteps(this.#nonces, (a, b) => a[1] - b[1]))
+    for (const { nonce, endedAt } of yield* sortedInSteps(this.#nonces, (a, b) => a.endedAt - b.endedAt))
       yield void state.endedNonces.add(nonce, endedAt);
     state.endedNonces.watermark = this.#watermark;
-    for (const record of yield* sortedInSteps(this.#work, (a, b) => (a[1] as number) - (b[1] as number)))
+    const { position } = FIELD.work;
+    for (const record of yield* sortedInSteps(this.#work, (a, b) => a[position] - b[position]))
       yield this.#addWork(record);
   }
 
-  #addAnswer(session: Session, record: StateRecord): void {
-    const seq = record[2] as number;
+  #addCompletion(record: RecordOf<'completion'>): void {
+    const key = record[FIELD.completion.key];
+    const storedKeys = record[FIELD.completion.keys];
+    const keys = storedKeys === undefined ? undefined : new Set(storedKeys);
+    this.#state.completions.set(key, {
+      key,
+      keepMs: record[FIELD.completion.keepMs],
+      generation: record[FIELD.completion.generation],
+      minute: record[FIELD.completion.minute] ?? 0,
+      keys,
+      stamp: 0,
+    });
+    this.#state.footprint.bytes += completionBytes({ key, keys });
+  }
+
+  #addAnswer(session: Session, record: RecordOf<'answer'>): void {
+    const seq = record[FIELD.answer.seq];
     // The table keeps no answers beyond the window, and memory grows with the largest `seq`.
     if (seq > session.answers.acked + this.#state.limits.window)
-      throw new UnfitRecord(record, 'it is beyond the window');
+      throw new UnfitRecord(record, 'its sequence number is outside the window');
     session.answers.set(seq, answerFrom(record));
   }
 
-  #addSession(record: StateRecord): void {
-    const [, id, nonce, ttlMs, flags, metadata, epoch, attachment, isDetached, isDead, acked, highestSeq] = record as [
-      number,
-      number,
-      string,
-      number,
-      number,
-      string[],
-      number,
-      number,
-      number,
-      number,
-      number,
-      number,
-    ];
-    if (id === NOBODY.id || this.#state.sessions.has(id))
-      throw new UnfitRecord(record, `session ${id} is there already`);
-    const session = new Session(id, nonce, ttlMs, flags, metadata, attachment, this.#state.footprint);
-    session.epoch = epoch;
-    session.isDetached = isDetached === 1;
-    session.isDead = isDead === 1;
-    session.answers.acknowledge(acked);
-    session.highestSeq = highestSeq;
+  #addSession(record: RecordOf<'session'>): void {
+    const id = record[FIELD.session.id];
+    const nonce = record[FIELD.session.nonce];
+    if (id === NOBODY.id || this.#state.sessions.has(id)) throw new UnfitRecord(record, `duplicate session ${id}`);
+    const session = new Session(
+      id,
+      nonce,
+      record[FIELD.session.ttlMs],
+      record[FIELD.session.flags],
+      record[FIELD.session.metadata],
+      record[FIELD.session.attachment],
+      this.#state.footprint,
+    );
+    session.epoch = record[FIELD.session.epoch];
+    session.isDetached = record[FIELD.session.isDetached] === 1;
+    session.isDead = record[FIELD.session.isDead] === 1;
+    session.answers.acknowledge(record[FIELD.session.acked]);
+    session.highestSeq = record[FIELD.session.highestSeq];
     this.#state.addSession(session);
     if (session.isDead) return;
     this.#state.byNonce.set(nonce, session);
     this.#state.liveSessionCount++;
   }
 
-  #addRequest(session: Session, record: StateRecord): void {
+  #addRequest(session: Session, record: RecordOf<'request'>): void {
     const state = this.#state;
-    const [, , handle, name, flags, token, order, waitMs] = record as RequestRecord;
-    const extra = record.length > 8 ? extraFrom(record) : undefined;
+    const handle = record[FIELD.request.handle];
+    const name = record[FIELD.request.name];
+    const flags = record[FIELD.request.flags];
+    const token = record[FIELD.request.token];
+    const order = record[FIELD.request.order];
+    const waitMs = record[FIELD.request.waitMs];
+    const extra = extraFrom(record);
     const problem = problemOf(session, handle, flags, extra);
     if (problem !== undefined) throw new UnfitRecord(record, problem);
     const isPlain = flags === FLAG.granted && extra === undefined;
@@ -198,7 +213,7 @@ export class Restoration {
     const request = new LockRequest(session, handle, place, flags, order, waitMs, extra, 0);
     if (request.isAlone) state.names.add(request);
     request.token = token;
-    const parts = partsIn(record);
+    const parts = partsFrom(record);
     if (parts !== undefined && extra !== undefined) {
       extra.parts = parts.map(([partName, partOrder, partFlags], place) => {
         if (place === 0) return request;
@@ -213,7 +228,7 @@ export class Restoration {
     if ((extra?.believer ?? 0) > 0) this.#believed.push(request);
     if ((flags & FLAG.shared) !== 0) this.#roots.set(order, request);
     if ((flags & FLAG.reentry) !== 0) {
-      this.#reentries.push({ request, root: record[18] as number });
+      this.#reentries.push({ request, root: record[FIELD.request.root] ?? 0 });
       return;
     }
     for (const part of partsOf(request)) this.#place(part);
@@ -283,27 +298,22 @@ export class Restoration {
     }
   }
 
-  #addWork(record: StateRecord): void {
+  #addWork(record: RecordOf<'work'>): void {
     const state = this.#state;
-    const [, , type, subject, first, second] = record as [number, number, string, unknown, number, number];
-    const shape = WORK_SHAPES.get(type);
-    if (shape === undefined || !beginsWithShape(record, 3, shape)) throw new UnfitRecord(record, 'no such work');
-    if (type === 'answer') {
-      state.work.push({ type, key: subject as string });
-      return;
-    }
-    if (type === 'pump') {
-      const name = this.#nameOf(subject as string);
+    const work = workFrom(record);
+    if (work.type === 'clear' || work.type === 'revisit') {
+      const session = state.sessions.get(work.session);
+      if (session === undefined) throw new Error('the snapshot has work for an unknown session');
+      // Clearing finally deletes the session. If the session were alive, its nonce would still refer to it.
+      if (work.type === 'clear' && !session.isDead) throw new UnfitRecord(record, 'the session is alive');
+      state.work.push({ ...work, session });
+    } else if (work.type === 'pump') {
+      const name = this.#nameOf(work.key);
       name.isDue = true;
-      state.work.push({ type, record: name });
-      return;
+      state.work.push({ type: 'pump', record: name });
+    } else {
+      state.work.push({ type: 'answer', key: work.key });
     }
-    const session = state.sessions.get(subject as number);
-    if (session === undefined) throw new Error('the snapshot has work for a session that it lacks');
-    // This work ends with forgetting the session. If the session were alive, its nonce would still lead to it.
-    if (type === 'clear' && !session.isDead) throw new UnfitRecord(record, 'the session is alive');
-    if (type === 'clear') state.work.push({ type, session, isClean: first === 1 });
-    else state.work.push({ type: 'revisit', session, after: first, upTo: second });
   }
 
   #nameOf(name: string): NameRecord {
@@ -316,15 +326,7 @@ export class Restoration {
   }
 }
 
-/** Shape of the fields that follow the type, for each type of work. */
-const WORK_SHAPES: ReadonlyMap<string, string> = new Map([
-  ['pump', 's'],
-  ['answer', 's'],
-  ['clear', 'ii'],
-  ['revisit', 'iii'],
-]);
-
-/** Returns why such a request cannot exist, in words for people, or undefined if it can. */
+/** Returns why the request is invalid, or undefined if it is valid. */
 function problemOf(
   session: Session,
   handle: number,
@@ -333,29 +335,19 @@ function problemOf(
 ): string | undefined {
   const isGranted = (flags & FLAG.granted) !== 0;
   const isGhost = (flags & FLAG.ghost) !== 0;
-  if ((flags & FLAG.mode) === MODE.latch && isGranted) return 'a latch holds nothing';
-  if (isGhost !== (session === NOBODY)) return 'only a reservation has no owner';
-  if (!isGranted && (flags & HELD) !== 0) return 'it waits, and has what only a grant can have';
-  if (extra === undefined && (flags & HELD) !== 0) return 'it lacks fields';
+  if ((flags & FLAG.mode) === MODE.latch && isGranted) return 'a latch request cannot be granted';
+  if (isGhost !== (session === NOBODY)) return 'a request must have a session, and a reservation must not';
+  if (!isGranted && (flags & HELD) !== 0) return 'a waiting request has the flags of a grant';
+  if (extra === undefined && (flags & HELD) !== 0) return 'fields are missing';
   // A re-entry needs no slot of its own: it shares that of its permit.
   const needsSlot = isGranted && (flags & FLAG.mode) === MODE.permit && (flags & FLAG.reentry) === 0;
-  if (needsSlot && (extra?.slot ?? 0) === 0) return 'a permit has a slot';
+  if (needsSlot && (extra?.slot ?? 0) === 0) return 'a permit needs a slot';
   const isKnown = (flags & FLAG.orphan) === 0 ? session.requests.get(handle) : session.orphans?.get(handle);
-  return isKnown === undefined ? undefined : `${handle} is there already`;
+  return isKnown === undefined ? undefined : `duplicate handle ${handle}`;
 }
 
-/** Flags that only a granted request can have, and only if its record has the optional fields (from index 8 on). */
+/** Flags that only a granted request can have, and only if its record has the optional fields. */
 const HELD = FLAG.ghost | FLAG.reentry | FLAG.shared | FLAG.orphan | FLAG.minHoldPending | FLAG.delayPending;
-
-/** Returns name, order and flags of each part of an acquire-all, or undefined if the request is for one name. */
-function partsIn(record: StateRecord): readonly (readonly [string, number, number])[] | undefined {
-  const parts = record[19];
-  if (parts === undefined || (Array.isArray(parts) && parts.length === 0)) return undefined;
-  const isRight =
-    Array.isArray(parts) && parts.length > 1 && parts.every((part) => Array.isArray(part) && hasShape(part, 0, 'sni'));
-  if (!isRight) throw new UnfitRecord(record, 'no such names');
-  return parts as (readonly [string, number, number])[];
-}
 
 function byOrder(a: LockRequest, b: LockRequest): number {
   return a.order - b.order;
@@ -365,25 +357,4 @@ function pushTo(lines: Lines, record: NameRecord, request: LockRequest): void {
   const line = lines.get(record.name);
   if (line === undefined) lines.add({ name: record.name, record, requests: [request] });
   else line.requests.push(request);
-}
-
-/** Reads the optional fields of a request's record, from index 8 on, as `requestRecord` writes them. */
-function extraFrom(record: StateRecord): RequestExtra {
-  const extra = new RequestExtra();
-  extra.leaseMs = record[8] as number;
-  extra.generation = record[9] as number;
-  extra.after = record[10] as number;
-  extra.maxHoldMs = record[11] as number;
-  extra.minHoldMs = record[12] as number;
-  extra.lockDelayMs = record[13] as number;
-  extra.slot = record[14] as number;
-  extra.onceKey = record[15] as string;
-  extra.metadata = record[16] as string[];
-  extra.holding = record[17] as number[];
-  // Records of earlier versions are shorter.
-  const later = record.slice(20) as number[];
-  [extra.grantedStep = 0, extra.countedStep = 0, extra.innerMinHoldMs = 0, extra.innerStep = 0] = later;
-  [extra.believer = 0, extra.limit = 0, extra.askedAt = 0, extra.grantedAt = 0] = later.slice(4);
-  [extra.stealAfterMs = 0, extra.takesUpTo = 0, extra.count = 1, ...extra.moreSlots] = later.slice(8);
-  return extra;
 }

@@ -7,10 +7,10 @@ import {
   levelRecord,
   limitRecord,
   nonceRecord,
-  RECORD,
   requestRecord,
   type StateRecord,
   sessionRecords,
+  timesRecord,
   workRecord,
 } from '../state/records.ts';
 import type { TableState } from '../state/state.ts';
@@ -29,7 +29,7 @@ export function* walk(state: TableState, visits: Visits): Generator<StateRecord 
   // The table saves no copies of these. They are small, so the first step reads them all.
   const first = [globalsRecord(state), ...state.work.toArray().map((item, place) => workRecord(place, item))];
   if (state.level > FIRST_LEVEL) first.push(levelRecord(state.level));
-  if (!state.times.isEmpty) first.push([RECORD.times, ...state.times.toFlat()]);
+  if (!state.times.isEmpty) first.push(timesRecord(state.times));
   yield* first;
   for (const session of state.sessions.values()) {
     if (visits.take(session)) yield* sessionRecords(session);

@@ -1,5 +1,5 @@
 import { FIRST_LEVEL, LATEST_LEVEL, LaterLevel } from '../commands/levels.ts';
-import type { StateRecord } from '../state/records.ts';
+import { KIND, type StateRecord } from '../state/records.ts';
 import type { TableState } from '../state/state.ts';
 import { BLOCK_HEADER_BYTES, decodeBlock, MAX_BLOCK_BYTES, SNAPSHOT_NAME, TRAILER } from './format.ts';
 import type { Restoration } from './restoration.ts';
@@ -65,9 +65,10 @@ export class TableSnapshotWriter {
       if (this.#hasTrailer) throw new Error('the snapshot goes on after its end');
       if (!this.#hasHeader) {
         this.#takeHeader(record);
-      } else if (record[0] === TRAILER) {
-        if (record[1] !== this.#recordCount)
-          throw new Error(`the snapshot has ${this.#recordCount} records, not ${String(record[1])}`);
+      } else if (record[KIND] === TRAILER) {
+        const [, expected] = record;
+        if (expected !== this.#recordCount)
+          throw new Error(`the snapshot has ${this.#recordCount} records, not ${String(expected)}`);
         this.#hasTrailer = true;
       } else {
         this.#recordCount++;
@@ -76,9 +77,8 @@ export class TableSnapshotWriter {
     }
   }
 
-  #takeHeader(record: StateRecord): void {
-    if (record[0] !== SNAPSHOT_NAME) throw new Error('this is no snapshot of a lock table');
-    const level = record[1];
+  #takeHeader([name, level]: StateRecord): void {
+    if (name !== SNAPSHOT_NAME) throw new Error('this is no snapshot of a lock table');
     if (typeof level !== 'number' || level < FIRST_LEVEL) throw new Error('the snapshot does not say its level');
     if (level > LATEST_LEVEL) throw new LaterLevel(level, 'a snapshot');
     this.#hasHeader = true;

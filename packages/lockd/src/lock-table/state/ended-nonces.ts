@@ -25,8 +25,9 @@ export class EndedNonces {
     this.#ended.set(nonce, index);
     if (this.#ended.size <= this.#max) return undefined;
     const oldest = this.#oldest.next().value as [string, number];
-    this.#ended.delete(oldest[0]);
-    this.watermark = oldest[1];
+    const [oldestNonce, endedAt] = oldest;
+    this.#ended.delete(oldestNonce);
+    this.watermark = endedAt;
     return oldest;
   }
 

@@ -1,73 +1,182 @@
-import type { EndReason, ErrorCode, ErrorDetail } from '@lockd/client/protocol';
-import { beginsWithShape } from '../commands/shape.ts';
+/**
+ * The codec of snapshot records. Records contain all replicated state: snapshots consist of them, and replicas compare them. Everything else in a table is
+ * derived from them.
+ *
+ * Released snapshots contain these forms. A new field goes at the end of its record and is omitted while it has its default, so that older logs still replay
+ * to the same bytes.
+ */
+import { type EndReason, type ErrorCode, type ErrorDetail, type Positions, positionsOf } from '@lockd/client/protocol';
+import { type Field, shapeOf, type Values } from '../commands/definitions.ts';
+import { beginsWithShape, hasShape } from '../commands/shape.ts';
 import { type Answer, DONE, endedAnswer, LIVE } from './answers.ts';
-import { type LockRequest, partsOf } from './lock-request.ts';
+import { type LockRequest, partsOf, RequestExtra } from './lock-request.ts';
 import type { Crowd } from './name-record.ts';
 import type { Session } from './session.ts';
 import type { Completion, TableState, WorkItem } from './state.ts';
+import { TimeNotes } from './time-notes.ts';
 
 /**
- * Kinds of records, the first element of each. A snapshot consists of records, and replicas compare them. They contain all of the replicated state. Everything
- * else in a table is derived from them.
+ * Every record, declared once. Its tuple type, its shape check and the positions of its fields derive from this declaration.
+ * - `kind` is the first element of the tuple.
+ * - Each group of `optional` fields is present or absent as a whole, and needs the groups before it.
+ * - `checkRecord` does not check the `tail`. Only this file reads it.
  */
-export const RECORD = {
-  session: 1,
-  answer: 2,
-  request: 3,
-  limit: 4,
-  completion: 5,
-  nonce: 6,
-  work: 7,
-  globals: 8,
-  /** From cluster level 2 on. */
-  level: 9,
-  times: 10,
+const DEFINITIONS = {
+  session: {
+    kind: 1,
+    fields: [
+      'id: count',
+      'nonce: string',
+      'ttlMs: count',
+      'flags: count',
+      'metadata: strings',
+      'epoch: count',
+      'attachment: count',
+      'isDetached: count',
+      'isDead: count',
+      'acked: count',
+      'highestSeq: count',
+    ],
+  },
+  answer: { kind: 2, fields: ['session: count', 'seq: count', 'type: string'], tail: ['details'] },
+  request: {
+    kind: 3,
+    fields: [
+      'session: count',
+      'handle: count',
+      'name: string',
+      'flags: count',
+      'token: count',
+      'order: integer',
+      'waitMs: count',
+    ],
+    optional: [
+      [
+        'leaseMs: count',
+        'generation: count',
+        'after: count',
+        'maxHoldMs: count',
+        'minHoldMs: count',
+        'lockDelayMs: count',
+        'slot: count',
+        'onceKey: string',
+        'metadata: strings',
+        'holding: counts',
+        'root: count',
+      ],
+    ],
+    // `count` is present only for several permits, and `moreSlots` then takes the rest of the record.
+    tail: [
+      'parts',
+      'grantedStep',
+      'countedStep',
+      'innerMinHoldMs',
+      'innerStep',
+      'believer',
+      'limit',
+      'askedAt',
+      'grantedAt',
+      'stealAfterMs',
+      'takesUpTo',
+      'count',
+      'moreSlots',
+    ],
+  },
+  limit: { kind: 4, fields: ['name: string', 'limit: count'], optional: [['setAt: count']] },
+  completion: {
+    kind: 5,
+    fields: ['key: string', 'keepMs: count', 'generation: count'],
+    optional: [['minute: count'], ['keys: strings']],
+  },
+  nonce: { kind: 6, fields: ['nonce: string', 'endedAt: count'] },
+  work: { kind: 7, fields: ['position: count', 'type: string'], tail: ['details'] },
+  globals: {
+    kind: 8,
+    fields: ['index: count', 'term: count', 'grantCount: count', 'watermark: count'],
+    optional: [['minutes: count'], ['steps: count'], ['longestTtlMs: count']],
+  },
+  // From cluster level 2 on.
+  level: { kind: 9, fields: ['level: count'] },
+  times: { kind: 10, fields: [], tail: ['notes'] },
 } as const;
 
+interface Definition {
+  readonly kind: number;
+  readonly fields: readonly Field[];
+  readonly optional?: readonly (readonly Field[])[];
+  readonly tail?: readonly string[];
+}
+
+type Definitions = typeof DEFINITIONS;
+type RecordName = keyof Definitions;
+type Flat<Groups> = Groups extends readonly [infer First extends readonly Field[], ...infer Rest]
+  ? [...First, ...Flat<Rest>]
+  : [];
+type OptionalFields<Name extends RecordName> = Definitions[Name] extends { readonly optional: infer Groups }
+  ? Flat<Groups>
+  : [];
+type Tail<Name extends RecordName> = Definitions[Name] extends { readonly tail: infer Names extends readonly string[] }
+  ? Names
+  : [];
+
+/** Any record, not yet checked. */
 export type StateRecord = readonly unknown[];
 
-/** How each record of a request begins. */
-export type RequestRecord = readonly [
-  kind: number,
-  session: number,
-  handle: number,
-  name: string,
-  flags: number,
-  token: number,
-  order: number,
-  waitMs: number,
-];
+/** The checked records with these names. */
+export type RecordOf<Name extends RecordName> = {
+  [Each in Name]: readonly [
+    Definitions[Each]['kind'],
+    ...Values<Definitions[Each]['fields']>,
+    ...Partial<Values<OptionalFields<Each>>>,
+    ...unknown[],
+  ];
+}[Name];
 
-/** Thrown if a snapshot has correct checksums, but a record that fits no state. */
+function mapDefinitions<Result>(map: (definition: Definition) => unknown): Result {
+  const entries = Object.entries<Definition>(DEFINITIONS).map(([name, definition]) => [name, map(definition)]);
+  return Object.fromEntries(entries) as Result;
+}
+
+/** The kind of each record. */
+export const RECORD: { readonly [Name in RecordName]: Definitions[Name]['kind'] } = mapDefinitions(({ kind }) => kind);
+
+/** Position of the kind in a record. */
+export const KIND = 0;
+
+/** Positions of each record's fields: `record[FIELD.session.nonce]`. */
+export const FIELD: {
+  readonly [Name in RecordName]: Positions<
+    ['kind', ...Definitions[Name]['fields'], ...OptionalFields<Name>, ...Tail<Name>]
+  >;
+} = mapDefinitions(({ fields, optional = [], tail = [] }) =>
+  positionsOf(['kind', ...fields, ...optional.flat(), ...tail]),
+);
+
+/** Numbers of `RequestExtra` that a request's record has from cluster level 2 on, unless all are 0. */
+const LEVEL_2_REQUEST_FIELDS = DEFINITIONS.request.tail.filter(
+  (name) => name !== 'parts' && name !== 'count' && name !== 'moreSlots',
+);
+
+/** By kind: the shape of the record after its kind. */
+const SHAPES: ReadonlyMap<unknown, string> = new Map(
+  Object.values<Definition>(DEFINITIONS).map(({ kind, fields, optional = [] }) => [kind, shapeOf(fields, ...optional)]),
+);
+
+/** Thrown if a snapshot has correct checksums, but contains a record that no valid state can produce. */
 export class UnfitRecord extends Error {
   override readonly name = 'UnfitRecord';
 
   constructor(record: StateRecord, why: string) {
-    super(`the snapshot has a record of kind ${String(record[0])} that fits no state: ${why}`);
+    super(`the snapshot has an invalid record of kind ${String(record[KIND])}: ${why}`);
   }
 }
 
-/** Shape of each record after its kind: see shape.ts. A later version may add fields at the end. */
-const RECORD_SHAPES: readonly (string | undefined)[] = [
-  undefined,
-  'isiiSiiiiii',
-  'iis',
-  'iisiini?iiiiiiisSIi',
-  'si?i',
-  'sii?i?S',
-  'si',
-  'is',
-  'iiii?i?i?i',
-  'i',
-  '',
-];
-
-/** Throws UnfitRecord if the record has an unknown kind or a field of the wrong type. */
-export function checkRecord(record: StateRecord): void {
-  const kind = record[0];
-  const shape = typeof kind === 'number' ? RECORD_SHAPES[kind] : undefined;
-  if (shape === undefined) throw new UnfitRecord(record, 'this kind is not known');
-  if (!beginsWithShape(record, 1, shape)) throw new UnfitRecord(record, 'its fields are of another form');
+/** Throws UnfitRecord if the record has an unknown kind or a field of the wrong type. Allows further fields, which a later version may add. */
+export function checkRecord(record: StateRecord): asserts record is RecordOf<RecordName> {
+  const shape = SHAPES.get(record[KIND]);
+  if (shape === undefined) throw new UnfitRecord(record, 'unknown kind');
+  if (!beginsWithShape(record, KIND + 1, shape))
+    throw new UnfitRecord(record, 'a field is missing or has the wrong type');
 }
 
 export function sessionRecords(session: Session): StateRecord[] {
@@ -105,10 +214,11 @@ function answerFields(answer: Answer): readonly unknown[] {
   }
 }
 
-/** Returns the answer in a record. Call `checkRecord` on the record first. */
-export function answerFrom(record: StateRecord): Answer {
-  const [type, first, second, third] = record.slice(3) as string[];
-  if (!record.slice(4).every((field) => typeof field === 'string')) throw new UnfitRecord(record, 'no such answer');
+export function answerFrom(record: RecordOf<'answer'>): Answer {
+  const type = record[FIELD.answer.type];
+  const details = record.slice(FIELD.answer.details);
+  if (!details.every((field) => typeof field === 'string')) throw new UnfitRecord(record, 'malformed answer');
+  const [first, second, third] = details;
   switch (type) {
     case 'live':
       return LIVE;
@@ -124,7 +234,7 @@ export function answerFrom(record: StateRecord): Answer {
     case 'ended':
       return endedAnswer(first as EndReason);
     default:
-      throw new UnfitRecord(record, 'no such answer');
+      throw new UnfitRecord(record, 'unknown type of answer');
   }
 }
 
@@ -132,7 +242,7 @@ function parsed(record: StateRecord, json: string): unknown {
   try {
     return JSON.parse(json);
   } catch {
-    throw new UnfitRecord(record, 'no JSON');
+    throw new UnfitRecord(record, 'invalid JSON');
   }
 }
 
@@ -157,25 +267,46 @@ export function requestRecord(request: LockRequest): StateRecord {
     extra.root === undefined ? 0 : extra.root.order,
   ];
   const record: unknown[] = [...head, request.token, request.order, request.waitMs, ...fields];
-  // From cluster level 2 on.
-  const later = [
-    extra.grantedStep,
-    extra.countedStep,
-    extra.innerMinHoldMs,
-    extra.innerStep,
-    extra.believer,
-    extra.limit,
-    extra.askedAt,
-    extra.grantedAt,
-    extra.stealAfterMs,
-    extra.takesUpTo,
-    ...(extra.count > 1 ? [extra.count, ...extra.moreSlots] : []),
-  ];
+  const later = LEVEL_2_REQUEST_FIELDS.map((name) => extra[name]);
+  if (extra.count > 1) later.push(extra.count, ...extra.moreSlots);
   const hasLater = later.some((field) => field > 0);
   if (parts.length > 1) record.push(parts.map((part) => [part.name, part.order, part.flags]));
   else if (hasLater) record.push([]);
   if (hasLater) record.push(...later);
   return record;
+}
+
+/** Returns the optional fields of a request, or undefined if its record has none. */
+export function extraFrom(record: RecordOf<'request'>): RequestExtra | undefined {
+  const { request } = FIELD;
+  if (record.length <= request.leaseMs) return undefined;
+  const extra = new RequestExtra();
+  extra.leaseMs = record[request.leaseMs] ?? 0;
+  extra.generation = record[request.generation] ?? 0;
+  extra.after = record[request.after] ?? 0;
+  extra.maxHoldMs = record[request.maxHoldMs] ?? 0;
+  extra.minHoldMs = record[request.minHoldMs] ?? 0;
+  extra.lockDelayMs = record[request.lockDelayMs] ?? 0;
+  extra.slot = record[request.slot] ?? 0;
+  extra.onceKey = record[request.onceKey] ?? '';
+  extra.metadata = record[request.metadata] ?? [];
+  extra.holding = record[request.holding] ?? [];
+  for (const name of LEVEL_2_REQUEST_FIELDS) extra[name] = (record[request[name]] as number | undefined) ?? 0;
+  extra.count = (record[request.count] as number | undefined) ?? 1;
+  extra.moreSlots = record.slice(request.moreSlots) as number[];
+  return extra;
+}
+
+type StoredPart = readonly [name: string, order: number, flags: number];
+
+/** Returns the parts of an acquire-all, or undefined if the request is for one name. */
+export function partsFrom(record: RecordOf<'request'>): readonly StoredPart[] | undefined {
+  const parts = record[FIELD.request.parts];
+  if (parts === undefined || (Array.isArray(parts) && parts.length === 0)) return undefined;
+  const isValid =
+    Array.isArray(parts) && parts.length > 1 && parts.every((part) => Array.isArray(part) && hasShape(part, 0, 'sni'));
+  if (!isValid) throw new UnfitRecord(record, 'malformed names of an acquire-all');
+  return parts as StoredPart[];
 }
 
 export function limitRecord(name: string, { limit, limitSetAt }: Crowd): StateRecord {
@@ -192,26 +323,62 @@ export function nonceRecord(nonce: string, endedAt: number): StateRecord {
   return [RECORD.nonce, nonce, endedAt];
 }
 
-/** `place` is the position of the item in the queue of work. */
-export function workRecord(place: number, item: WorkItem): StateRecord {
+/** `position` is that of the item in the work queue. */
+export function workRecord(position: number, item: WorkItem): StateRecord {
   switch (item.type) {
     case 'clear':
-      return [RECORD.work, place, item.type, item.session.id, item.isClean ? 1 : 0];
+      return [RECORD.work, position, item.type, item.session.id, item.isClean ? 1 : 0];
     case 'revisit':
-      return [RECORD.work, place, item.type, item.session.id, item.after, item.upTo];
+      return [RECORD.work, position, item.type, item.session.id, item.after, item.upTo];
     case 'answer':
-      return [RECORD.work, place, item.type, item.key];
+      return [RECORD.work, position, item.type, item.key];
     default:
-      return [RECORD.work, place, item.type, item.record.name];
+      return [RECORD.work, position, item.type, item.record.name];
   }
 }
 
-/** The counters with which a restored table continues. */
-export function globalsRecord(state: TableState): StateRecord {
-  const counters = [state.index, state.term, state.grantCount, state.endedNonces.watermark];
-  if (state.longestTtlMs > 0) return [RECORD.globals, ...counters, state.minutes, state.steps, state.longestTtlMs];
-  if (state.steps > 0) return [RECORD.globals, ...counters, state.minutes, state.steps];
-  return withMinutes([RECORD.globals, ...counters], state.minutes);
+/** A work item with ids and names in place of references. */
+type StoredWork =
+  | { readonly type: 'answer' | 'pump'; readonly key: string }
+  | { readonly type: 'clear'; readonly session: number; readonly isClean: boolean }
+  | { readonly type: 'revisit'; readonly session: number; readonly after: number; readonly upTo: number };
+
+export function workFrom(record: RecordOf<'work'>): StoredWork {
+  const type = record[FIELD.work.type];
+  const details = record.slice(FIELD.work.details);
+  if ((type === 'answer' || type === 'pump') && beginsWithShape(details, 0, 's')) {
+    const [key] = details as [string];
+    return { type, key };
+  }
+  if (type === 'clear' && beginsWithShape(details, 0, 'ii')) {
+    const [session, isClean] = details as [number, number];
+    return { type, session, isClean: isClean === 1 };
+  }
+  if (type === 'revisit' && beginsWithShape(details, 0, 'iii')) {
+    const [session, after, upTo] = details as [number, number, number];
+    return { type, session, after, upTo };
+  }
+  throw new UnfitRecord(record, 'malformed work item');
+}
+
+/** The counters with which a restored table continues. Recovery from a backup passes its own `start`. */
+export function globalsRecord(
+  state: TableState,
+  start?: { readonly index: number; readonly term: number; readonly watermark: number },
+): StateRecord {
+  const { index, term } = start ?? state;
+  const record = [RECORD.globals, index, term, state.grantCount, (start ?? state.endedNonces).watermark];
+  if (state.longestTtlMs > 0) return [...record, state.minutes, state.steps, state.longestTtlMs];
+  if (state.steps > 0) return [...record, state.minutes, state.steps];
+  return withMinutes(record, state.minutes);
+}
+
+export function timesRecord(times: TimeNotes): StateRecord {
+  return [RECORD.times, ...times.toFlat()];
+}
+
+export function timesFrom(record: RecordOf<'times'>): TimeNotes {
+  return new TimeNotes(record.slice(FIELD.times.notes) as number[]);
 }
 
 export function levelRecord(level: number): StateRecord {

@@ -233,9 +233,9 @@ export class TableState {
   /** Remembers the nonce of a session that ends in this entry. May forget the oldest nonce for it. */
   rememberEnded(nonce: string): void {
     const forgotten = this.endedNonces.add(nonce, this.index);
-    if (forgotten !== undefined && this.aside?.wantsNonce(forgotten[1]) === true) {
-      this.aside.save(nonceRecord(forgotten[0], forgotten[1]));
-    }
+    if (forgotten === undefined) return;
+    const [forgottenNonce, endedAt] = forgotten;
+    if (this.aside?.wantsNonce(endedAt) === true) this.aside.save(nonceRecord(forgottenNonce, endedAt));
   }
 
   /** Answers that the operation succeeded, without a value. Call `touchSession` before this method, `done` and `refuse`. */
