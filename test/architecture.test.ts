@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { modulesOf, readRepository } from './architecture/repository.ts';
-import { type CircleException, checkArchitecture, type Violation } from './architecture/rules.ts';
+import { type CycleException, checkArchitecture, type Violation } from './architecture/rules.ts';
 import { findLeftovers } from './architecture/tidy.ts';
 
-const circleExceptions: readonly CircleException[] = [
+const cycleExceptions: readonly CycleException[] = [
   {
     files: ['lock-request', 'name-record', 'request-map', 'session'].map(
       (name) => `packages/lockd/src/lock-table/state/${name}.ts`,
     ),
-    reason: 'records: a request stands in the queue of its name and in the map of its session, and knows both',
+    reason: 'records: a request is in the queue of its name and in the map of its session, and refers to both',
   },
 ];
 
@@ -29,7 +29,7 @@ describe('this repository', () => {
   });
 
   test('keeps its dependencies pointing inward, without cycles, and one clock in a package', () => {
-    expect(checkArchitecture(modules, circleExceptions).map(asLine)).toEqual([]);
+    expect(checkArchitecture(modules, cycleExceptions).map(asLine)).toEqual([]);
   }, 120_000);
 
   test('has no leftovers', () => {
@@ -47,8 +47,8 @@ describe('the rules', () => {
     'packages/client/src/protocol/index.ts': `export const version = 1;\n`,
     'packages/lockd/src/index.ts': `export const lockd = 1;\n`,
   };
-  const check = (files: Readonly<Record<string, string>>, circles: readonly CircleException[] = []): string[] =>
-    checkArchitecture(new Map(Object.entries({ ...base, ...files })), circles).map(
+  const check = (files: Readonly<Record<string, string>>, cycles: readonly CycleException[] = []): string[] =>
+    checkArchitecture(new Map(Object.entries({ ...base, ...files })), cycles).map(
       ({ rule, path }) => `${rule} ${path}`,
     );
 
@@ -184,6 +184,18 @@ describe('the rules', () => {
       'cycle packages/lockd/src/a.ts',
       'unused-exception packages/lockd/src/a.ts',
     ]);
+  });
+
+  test('folders of the server may not import one another, even if no files do', () => {
+    const oneWay = {
+      'packages/lockd/src/gateway/a.ts': `import '../leases/inner/b.ts';`,
+      'packages/lockd/src/gateway/c.ts': `import './a.ts';`,
+      'packages/lockd/src/gateway/types.ts': '',
+      'packages/lockd/src/leases/inner/b.ts': '',
+    };
+    const back = { 'packages/lockd/src/leases/d.ts': `import type { X } from '../gateway/types.ts';` };
+    expect(check(oneWay)).toEqual([]);
+    expect(check({ ...oneWay, ...back })).toEqual(['folder-cycle packages/lockd/src/gateway/']);
   });
 
   test('a package has one clock', () => {

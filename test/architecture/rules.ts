@@ -3,19 +3,19 @@ import { type Import, parseSourceFile, type SourceFile } from './source-file.ts'
 
 /** One broken rule, as a line to read: where, and what the rule says. */
 export interface Violation {
-  readonly rule: 'imports' | 'unresolved' | 'cycle' | 'one-clock' | 'unused-exception';
+  readonly rule: 'imports' | 'unresolved' | 'cycle' | 'folder-cycle' | 'one-clock' | 'unused-exception';
   readonly path: string;
   readonly message: string;
 }
 
 /** Files that import one another, types included, though they are many; and why. */
-export interface CircleException {
+export interface CycleException {
   readonly files: readonly string[];
   readonly reason: string;
 }
 
-/** A larger circle has to be read as a whole, or walked around twice. */
-const circleFilesMax = 3;
+/** A larger cycle has to be read as a whole, or walked around twice. */
+const cycleFilesMax = 3;
 
 /** Folders of the SDK. Each may import those after it. */
 const clientLayers = ['api', 'core', 'requests', 'session', 'connection', 'time', 'errors', 'protocol'].map(
@@ -100,12 +100,13 @@ const entriesForTests = new Set(['packages/lockd/src/service.ts']);
 /** Checks all modules, given by path from the root. */
 export function checkArchitecture(
   texts: ReadonlyMap<string, string>,
-  circleExceptions: readonly CircleException[] = [],
+  cycleExceptions: readonly CycleException[] = [],
 ): Violation[] {
   const files = new Map([...texts].map(([path, text]) => [path, parseSourceFile(path, text)]));
   return [
     ...[...files.values()].flatMap((file) => checkImports(file, files, texts)),
-    ...checkCycles(files, circleExceptions),
+    ...checkCycles(files, cycleExceptions),
+    ...checkFolderCycles(files),
     ...checkClocks(texts.keys()),
   ];
 }
@@ -173,10 +174,10 @@ function checkImports(
 }
 
 /**
- * No module loads itself in a circle. Types may refer to one another within a folder, as records that point at one
- * another do, in up to `circleFilesMax` files of a package; across folders a circle of types means that the folders are one.
+ * No module loads itself in a cycle. Types may refer to one another within a folder, as records that point at one
+ * another do, in up to `cycleFilesMax` files of a package; across folders a cycle of types means that the folders are one.
  */
-function checkCycles(files: ReadonlyMap<string, SourceFile>, exceptions: readonly CircleException[]): Violation[] {
+function checkCycles(files: ReadonlyMap<string, SourceFile>, exceptions: readonly CycleException[]): Violation[] {
   const graph = (includeTypes: boolean): Map<string, string[]> =>
     new Map(
       [...files.values()].map(({ path, imports }) => {
@@ -186,24 +187,24 @@ function checkCycles(files: ReadonlyMap<string, SourceFile>, exceptions: readonl
         return [path, relative.map(({ specifier }) => resolveRelative(path, specifier))];
       }),
     );
-  const ofModules = circles(graph(false));
-  const withTypes = circles(graph(true));
-  const isExcepted = (circle: readonly string[], { files: allowed }: CircleException): boolean =>
-    circle.every((path) => allowed.includes(path));
-  const forbidden = withTypes.filter((circle) => {
-    if (new Set(circle.map((path) => posix.dirname(path))).size > 1) return true;
+  const ofModules = cycles(graph(false));
+  const withTypes = cycles(graph(true));
+  const isExcepted = (cycle: readonly string[], { files: allowed }: CycleException): boolean =>
+    cycle.every((path) => allowed.includes(path));
+  const forbidden = withTypes.filter((cycle) => {
+    if (new Set(cycle.map((path) => posix.dirname(path))).size > 1) return true;
     const isTooLarge =
-      circle.length > circleFilesMax && circle.every((path) => path.startsWith('packages/') && inSources(path));
-    return isTooLarge && !exceptions.some((exception) => isExcepted(circle, exception));
+      cycle.length > cycleFilesMax && cycle.every((path) => path.startsWith('packages/') && inSources(path));
+    return isTooLarge && !exceptions.some((exception) => isExcepted(cycle, exception));
   });
   const reported = new Set(ofModules.flat());
-  const unused = exceptions.filter((exception) => !withTypes.some((circle) => isExcepted(circle, exception)));
+  const unused = exceptions.filter((exception) => !withTypes.some((cycle) => isExcepted(cycle, exception)));
   return [
-    ...[...ofModules, ...forbidden.filter((circle) => !circle.some((path) => reported.has(path)))].map(
-      (circle): Violation => ({
+    ...[...ofModules, ...forbidden.filter((cycle) => !cycle.some((path) => reported.has(path)))].map(
+      (cycle): Violation => ({
         rule: 'cycle',
-        path: circle[0] ?? '',
-        message: `these import one another: ${circle.join(', ')}`,
+        path: cycle[0] ?? '',
+        message: `these import one another: ${cycle.join(', ')}`,
       }),
     ),
     ...unused.map(
@@ -216,8 +217,28 @@ function checkCycles(files: ReadonlyMap<string, SourceFile>, exceptions: readonl
   ];
 }
 
+/** The top-level folders of the server form no import cycle, even through types or through different files. */
+function checkFolderCycles(files: ReadonlyMap<string, SourceFile>): Violation[] {
+  const folderOf = (path: string): string | undefined => /^packages\/lockd\/src\/[^/]+\//.exec(path)?.[0];
+  const graph = new Map<string, string[]>();
+  for (const { path, imports } of files.values()) {
+    const folder = folderOf(path);
+    if (folder === undefined) continue;
+    const targets = imports
+      .filter(({ specifier }) => specifier.startsWith('.'))
+      .flatMap(({ specifier }) => folderOf(resolveRelative(path, specifier)) ?? [])
+      .filter((target) => target !== folder);
+    graph.set(folder, [...(graph.get(folder) ?? []), ...targets]);
+  }
+  return cycles(graph).map((folders) => ({
+    rule: 'folder-cycle',
+    path: folders[0] ?? '',
+    message: `these folders import one another: ${folders.join(', ')}`,
+  }));
+}
+
 /** The strongly connected parts with an edge inside (Tarjan's algorithm), each sorted. */
-function circles(graph: ReadonlyMap<string, readonly string[]>): string[][] {
+function cycles(graph: ReadonlyMap<string, readonly string[]>): string[][] {
   const order = new Map<string, number>();
   const open: string[] = [];
   const isOpen = new Set<string>();

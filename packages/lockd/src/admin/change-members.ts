@@ -1,11 +1,11 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
 import { type ConfigurationChange, membersOf, type NodeId } from '@lockd/raft';
-import { OPERATION_LIMITS } from './limits.ts';
 import {
   ASK_LEADER,
   type Cluster,
   isReachable,
   isStalled,
+  OPERATION_LIMITS,
   type Operation,
   type OperationArguments,
   refused,
@@ -54,7 +54,7 @@ abstract class MemberChange implements Operation {
     return undefined;
   }
 
-  late(): AdminAnswer {
+  timeoutAnswer(): AdminAnswer {
     if (this.isProposed) {
       return refused(
         'unknown',

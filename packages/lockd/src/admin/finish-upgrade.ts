@@ -16,15 +16,15 @@ export class FinishUpgrade implements Operation {
     const { levels } = this.#cluster;
     const { current } = levels;
     if (this.#target !== undefined) return current >= this.#target ? { ok: true, level: current } : undefined;
-    const obstacle = levels.obstacle();
-    if (obstacle !== undefined) return refused(obstacle.reason, obstacle.message, { level: current });
+    const blocker = levels.blocker();
+    if (blocker !== undefined) return refused(blocker.reason, blocker.message, { level: current });
     const { commonLevel } = levels;
     if (commonLevel <= current) return { ok: true, level: current, already: true };
     if (levels.raise()) this.#target = commonLevel;
     return undefined;
   }
 
-  late(): AdminAnswer {
+  timeoutAnswer(): AdminAnswer {
     return refused('unknown', 'the level has not risen yet: look again with lockd status');
   }
 }

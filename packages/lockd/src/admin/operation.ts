@@ -26,7 +26,7 @@ export interface Cluster {
   >;
   /** The addresses at which this node and its clients reach the members. */
   readonly addresses: Pick<PeerAddresses, 'peerAddressOf' | 'clientAddressOf'>;
-  readonly levels: Pick<LevelKeeper, 'current' | 'commonLevel' | 'obstacle' | 'raise'>;
+  readonly levels: Pick<LevelKeeper, 'current' | 'commonLevel' | 'blocker' | 'raise'>;
   readonly guard?: Pick<SplitBrainGuard, 'bootstrapWarning'>;
 }
 
@@ -42,7 +42,7 @@ export interface Operation {
   /** Takes the next step. Returns undefined if the operation is not done yet. Then call it again. */
   step(): Step;
   /** Returns the operator's answer if the operation is not done in time. */
-  late(): AdminAnswer;
+  timeoutAnswer(): AdminAnswer;
 }
 
 export interface OperationArguments {
@@ -102,3 +102,17 @@ export function replicationOf(cluster: Cluster, node: NodeId): { readonly progre
   const lag = matchIndex === 0 ? kept : lastIndex - matchIndex;
   return { progress: Math.max(0, 1 - lag / kept), lag };
 }
+
+/** Bounds of operators' requests. */
+export const OPERATION_LIMITS = {
+  /** Operators' requests that are under way on one node. */
+  maxPending: 64,
+  /** When this time is over, the operator is told what is known by then. */
+  timeoutMs: 15_000,
+  /** Time between two steps of an operation. */
+  stepMs: 20,
+  /** A learner that lacks more entries than this is not promoted, because commits would wait for it. */
+  promoteLagEntries: 2000,
+  /** The log keeps no longer address. Without this check, a member would be added that nobody can reach. */
+  maxAddressLength: 1024,
+} as const;

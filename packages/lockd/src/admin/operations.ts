@@ -1,15 +1,25 @@
 import { type AdminAnswer, printableJson, readJson, withoutSecrets } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
+import { membersOf } from '@lockd/raft';
 import { clientUrlProblem, hostPortProblem } from '../config/addresses.ts';
 import { isNodeName, NODE_NAME_RULE } from '../config/config.ts';
-import type { AppPayload } from '../peers/app-payload.ts';
-import type { AppSender } from '../peers/app-sender.ts';
+import type { AppPayload, AppSender } from '../peers/app-payload.ts';
 import type { Clock } from '../support/clock.ts';
 import { AddMember, PromoteMember, RemoveMember } from './change-members.ts';
 import { FinishUpgrade } from './finish-upgrade.ts';
-import { OPERATION_LIMITS } from './limits.ts';
-import { listMembers } from './list-members.ts';
-import { ASK_LEADER, type Cluster, type Operation, type OperationArguments, refused, type Step } from './operation.ts';
+import {
+  ASK_LEADER,
+  type Cluster,
+  isReachable,
+  isStalled,
+  OPERATION_LIMITS,
+  type Operation,
+  type OperationArguments,
+  refused,
+  replicationOf,
+  roleOf,
+  type Step,
+} from './operation.ts';
 import { TransferLeader } from './transfer-leader.ts';
 
 export interface OperationsDependencies {
@@ -32,7 +42,7 @@ interface AskAgain {
 interface Pending {
   readonly op: string;
   readonly args: KnownArguments;
-  readonly endsMs: number;
+  readonly deadlineMs: number;
   readonly answer: (answer: AdminAnswer | AskAgain) => void;
   /** Whether the request came from a client. Only then may it be passed on to the leader. */
   readonly isOwn: boolean;
@@ -126,10 +136,10 @@ export class Operations {
       answer({ ok: true, name: cluster.self, appliedIndex: cluster.driver.status().appliedIndex });
       return;
     }
-    const endsMs = clock.nowMs() + OPERATION_LIMITS.timeoutMs;
+    const deadlineMs = clock.nowMs() + OPERATION_LIMITS.timeoutMs;
     const args = known(given);
     const isRepeated = given['repeated'] === true;
-    this.#pending.push({ op, args, endsMs, answer, isOwn, operation: undefined, asked: undefined, isRepeated });
+    this.#pending.push({ op, args, deadlineMs, answer, isOwn, operation: undefined, asked: undefined, isRepeated });
     this.#step();
   }
 
@@ -160,11 +170,11 @@ export class Operations {
         this.#askLeader(pending);
       }
     }
-    if (clock.nowMs() < pending.endsMs) return;
+    if (clock.nowMs() < pending.deadlineMs) return;
     const { leader } = cluster.driver.status();
     this.#finish(
       pending,
-      pending.operation?.late() ??
+      pending.operation?.timeoutAnswer() ??
         (leader === undefined
           ? refused('no-leader', 'nobody leads: see lockd status')
           : refused('unknown', `${leader} did not answer in time: look with lockd member list what came of it`)),
@@ -248,4 +258,24 @@ function isMap(value: unknown): value is Readonly<Record<string, unknown>> {
 
 function text(value: unknown): string | undefined {
   return typeof value === 'string' && value !== '' ? value : undefined;
+}
+
+/** Lists all members, as the leader sees them. */
+function listMembers(cluster: Cluster): AdminAnswer {
+  const status = cluster.driver.status();
+  const members = membersOf(status.configuration).map((name) => ({
+    name,
+    role: roleOf(status, name),
+    isLeader: name === cluster.self,
+    reachable: isReachable(cluster, name),
+    peer: cluster.addresses.peerAddressOf(name) ?? null,
+    client: cluster.addresses.clientAddressOf(name) ?? null,
+    instance: cluster.driver.instanceOf(name) ?? null,
+    ...replicationOf(cluster, name),
+    /** Last entry that the leader knows to be on the member's disk. */
+    matchIndex: name === cluster.self ? status.stableIndex : (cluster.driver.progressOf(name)?.matchIndex ?? 0),
+    isStalled: isStalled(cluster, name),
+  }));
+  const isChanging = status.configuration.outgoing.length > 0 || !cluster.driver.isConfigurationConfirmed();
+  return { ok: true, leader: cluster.self, term: status.term, lastIndex: status.lastIndex, isChanging, members };
 }

@@ -45,7 +45,7 @@ export class TransferLeader implements Operation {
     return undefined;
   }
 
-  late(): AdminAnswer {
+  timeoutAnswer(): AdminAnswer {
     return refused('unknown', 'nobody is known to lead yet: look again with lockd status');
   }
 

@@ -8,8 +8,8 @@ const MAX_OPEN = 4;
 /** A backup is closed if nobody reads from it for this long. */
 const IDLE_MS = 60_000;
 /** Time within which a request is answered. If the snapshot takes longer, the operator's command asks again. */
-const PATIENCE_MS = 10_000;
-const LOOK_MS = 50;
+const REQUEST_TIMEOUT_MS = 10_000;
+const POLL_INTERVAL_MS = 50;
 /** Bytes of the snapshot in one answer. As base64 they are a third longer. */
 const CHUNK_BYTES = 192 * 1024;
 
@@ -76,7 +76,7 @@ export class BackupService {
 
   async #openAt(atLeast: number): Promise<AdminAnswer> {
     const { self, clock, driver, storage } = this.#dependencies;
-    const endMs = clock.nowMs() + PATIENCE_MS;
+    const endMs = clock.nowMs() + REQUEST_TIMEOUT_MS;
     let isAsked = false;
     while (!this.#isStopped && clock.nowMs() < endMs) {
       const condition = driver.condition();
@@ -93,7 +93,7 @@ export class BackupService {
         isAsked = true;
       }
       await new Promise<void>((resolve) => {
-        clock.after(LOOK_MS, resolve);
+        clock.after(POLL_INTERVAL_MS, resolve);
       });
     }
     return refused('not-yet', `${self} has not finished its snapshot yet: is there room on its disk?`);

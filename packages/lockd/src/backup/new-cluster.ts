@@ -7,8 +7,8 @@ import type { LockTable } from '../lock-table/lock-table.ts';
 import { logDirectory } from '../storage/data-directory.ts';
 import { asOwnerOf, giveDirectories, type Owner } from '../storage/directory-owner.ts';
 import type { Clock } from '../support/clock.ts';
+import { recoveredState } from './recovered-state.ts';
 import type { RecoverySource } from './recovery-source.ts';
-import { remainsOf } from './remains.ts';
 
 export interface NewCluster {
   readonly clusterId: string;
@@ -34,7 +34,7 @@ export interface Recovery extends Pick<NewCluster, 'clusterId' | 'index' | 'foun
 
 export function recoveredCluster(source: RecoverySource, { isSuccessor, ...decided }: Recovery): NewCluster {
   const term = source.term + 1;
-  const table = remainsOf(source.table, decided.index, term);
+  const table = recoveredState(source.table, decided.index, term);
   return { ...decided, term, table, source: source.clusterId ?? '', family: isSuccessor ? source.family : undefined };
 }
 

@@ -12,7 +12,7 @@ export interface ClusterViewDependencies {
   clientAddressOf(node: NodeId): string | undefined;
   /** Whether the member, if it leads, ends a lease only after one sixth more than its length. */
   givesLeaseGrace(node: NodeId): boolean;
-  tell(
+  broadcast(
     message:
       | readonly ['leader', LeaderAddress | null]
       | readonly ['members', readonly Member[]]
@@ -38,12 +38,12 @@ export class ClusterView {
   update(status: RaftStatus, leader: NodeId | undefined): void {
     this.#status = status;
     this.#leader = leader;
-    this.#tellChanges();
+    this.#broadcastChanges();
   }
 
   /** Called when the addresses or abilities that members tell about themselves may have changed. */
   peersChanged(): void {
-    this.#tellChanges();
+    this.#broadcastChanges();
   }
 
   leader(): LeaderAddress | null {
@@ -74,23 +74,23 @@ export class ClusterView {
     return this.#dependencies.clientAddressOf(node) ?? null;
   }
 
-  #tellChanges(): void {
+  #broadcastChanges(): void {
     const leader = this.leader();
     const members = this.members();
     const leaderText = JSON.stringify(leader);
     const membersText = JSON.stringify(members);
     if (leaderText !== this.#leaderShown) {
       this.#leaderShown = leaderText;
-      this.#dependencies.tell(['leader', leader]);
+      this.#dependencies.broadcast(['leader', leader]);
     }
     if (membersText !== this.#membersShown) {
       this.#membersShown = membersText;
-      this.#dependencies.tell(['members', members]);
+      this.#dependencies.broadcast(['members', members]);
     }
     const hasLeaseGrace = this.hasLeaseGrace();
     if (hasLeaseGrace !== this.#graceShown) {
       this.#graceShown = hasLeaseGrace;
-      this.#dependencies.tell(['lease-grace', hasLeaseGrace]);
+      this.#dependencies.broadcast(['lease-grace', hasLeaseGrace]);
     }
   }
 }

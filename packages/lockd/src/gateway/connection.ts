@@ -8,7 +8,7 @@ import type { FrameSocket } from '../support/frame-socket.ts';
 export interface ConnectionEvents {
   /**
    * Handles the messages from position `from` on (default: all). If this takes too long, the gateway hands the rest
-   * back with `putOff`.
+   * back with `defer`.
    */
   onFrame(connection: Connection, messages: RawMessage[], from?: number): void;
   /** Messages wait to be sent. The gateway must call `flush` at the end of the turn. */
@@ -24,13 +24,13 @@ export class Connection extends Responder {
    * Whether the connection came beyond the bound. It is served only if its client is the `lockd` command, or opens no
    * session.
    */
-  isVisitor = false;
+  isOverflow = false;
   readonly #socket: FrameSocket;
   readonly #codec: Codec;
   readonly #events: ConnectionEvents;
   #outgoing: ServerMessage[] = [];
   /** Frames that are not handled completely, in order. Meanwhile nothing is read from the socket. */
-  #putOff: { readonly messages: RawMessage[]; readonly from: number }[] = [];
+  #defer: { readonly messages: RawMessage[]; readonly from: number }[] = [];
   #cancelHelloTimeout: (() => void) | undefined;
 
   constructor(socket: FrameSocket, codec: Codec, cancelHelloTimeout: () => void, events: ConnectionEvents) {
@@ -63,17 +63,17 @@ export class Connection extends Responder {
     this.#outgoing.push(message);
   }
 
-  /** Keeps the messages from position `from` on until `goOn` is called, in a later turn. */
-  putOff(messages: RawMessage[], from: number): void {
-    if (this.#putOff.length === 0) this.#socket.pause?.();
-    this.#putOff.push({ messages, from });
+  /** Keeps the messages from position `from` on until `resume` is called, in a later turn. */
+  defer(messages: RawMessage[], from: number): void {
+    if (this.#defer.length === 0) this.#socket.pause?.();
+    this.#defer.push({ messages, from });
   }
 
-  goOn(): void {
-    const frames = this.#putOff;
-    this.#putOff = [];
+  resume(): void {
+    const frames = this.#defer;
+    this.#defer = [];
     for (const { messages, from } of frames) this.#take(messages, from);
-    if (this.#putOff.length === 0) this.#socket.resume?.();
+    if (this.#defer.length === 0) this.#socket.resume?.();
   }
 
   /** Tells the client what is wrong with the connection, and closes it. */
@@ -87,7 +87,7 @@ export class Connection extends Responder {
    * Sends the reason and ends the connection as soon as the kernel has taken it. Does not wait for the client, because
    * there is no room for the connection.
    */
-  turnAway(message: string): void {
+  reject(message: string): void {
     const frame = this.#codec.encode([['error', 0, 0, 'LOCKD_OVERLOADED', message, 'not-applied', true, null]]);
     this.#socket.send(frame, () => this.#socket.terminate());
     this.#end();
@@ -158,8 +158,8 @@ export class Connection extends Responder {
 
   #take(messages: RawMessage[], from: number): void {
     if (this.state === 'closed') return;
-    if (this.#putOff.length > 0) {
-      this.#putOff.push({ messages, from });
+    if (this.#defer.length > 0) {
+      this.#defer.push({ messages, from });
       return;
     }
     try {
@@ -179,8 +179,8 @@ export class Connection extends Responder {
     this.state = 'closed';
     this.#outgoing = [];
     // Read on, to receive the other side's closing frame.
-    if (this.#putOff.length > 0) this.#socket.resume?.();
-    this.#putOff = [];
+    if (this.#defer.length > 0) this.#socket.resume?.();
+    this.#defer = [];
     this.#cancelHelloTimeout?.();
     this.#events.onClosed(this);
   }

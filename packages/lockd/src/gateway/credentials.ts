@@ -6,9 +6,9 @@ import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 
-const LOOK_EVERY_MS = 60_000;
+const POLL_INTERVAL_MS = 60_000;
 /** After an unknown token the node reads the files again at once, but not more often than this. */
-const LOOK_AGAIN_MS = 1000;
+const MIN_POLL_INTERVAL_MS = 1000;
 /** A shorter word before a `#` may be the beginning of a passphrase, and would be easy to guess alone. */
 const MIN_COMMENTED_LENGTH = 8;
 
@@ -21,7 +21,7 @@ export class ClientTokens {
   readonly #files: readonly TokenFile[];
   readonly #clock: Clock;
   readonly #log: Logger;
-  #lookedMs: number;
+  #polledMs: number;
 
   /**
    * Returns undefined if clients need no token. Throws a {@link ConfigurationError} if a file cannot be read or is
@@ -48,7 +48,7 @@ export class ClientTokens {
         `--client-token-file ${clientTokenFiles.join(', ')}: every line is a comment. Add a token, and put it in double quotes if it begins with #`,
       );
     for (const file of this.#files) this.#warn(file);
-    this.#lookedMs = clock.nowMs();
+    this.#polledMs = clock.nowMs();
     for (const token of [clientToken, ...clientTokens])
       if (token?.startsWith('/') === true && existsSync(bareToken(token)))
         log.warn(
@@ -63,20 +63,20 @@ export class ClientTokens {
   nameOf(given: string): string | undefined {
     const name = this.#find(given);
     // The token may be new in the files.
-    const mayBeNew = this.#files.length > 0 && this.#clock.nowMs() - this.#lookedMs >= LOOK_AGAIN_MS;
+    const mayBeNew = this.#files.length > 0 && this.#clock.nowMs() - this.#polledMs >= MIN_POLL_INTERVAL_MS;
     if (name !== undefined || !mayBeNew) return name;
-    this.#look();
+    this.#poll();
     return this.#find(given);
   }
 
   /** Checks the files for changes once a minute. Returns a function that stops this. */
   keepFresh(): () => void {
     if (this.#files.length === 0) return () => {};
-    const look = (): void => {
-      cancel = this.#clock.after(LOOK_EVERY_MS, look);
-      this.#look();
+    const poll = (): void => {
+      cancel = this.#clock.after(POLL_INTERVAL_MS, poll);
+      this.#poll();
     };
-    let cancel = this.#clock.after(LOOK_EVERY_MS, look);
+    let cancel = this.#clock.after(POLL_INTERVAL_MS, poll);
     return () => cancel();
   }
 
@@ -93,8 +93,8 @@ export class ClientTokens {
     return found;
   }
 
-  #look(): void {
-    this.#lookedMs = this.#clock.nowMs();
+  #poll(): void {
+    this.#polledMs = this.#clock.nowMs();
     for (const file of this.#files) {
       if (file.isPipe) continue;
       try {

@@ -17,8 +17,7 @@ import type { NodeCondition, Succession, TurnSchedule } from '@lockd/raft/node';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
-import type { AppPayload, GatewayPayload } from '../peers/app-payload.ts';
-import type { AppSender } from '../peers/app-sender.ts';
+import type { AppPayload, AppSender, GatewayPayload } from '../peers/app-payload.ts';
 import { Audit, COMMAND_CLIENT } from '../requests/audit.ts';
 import { CommandRoute } from '../requests/command-route.ts';
 import { Dispatcher } from '../requests/dispatcher.ts';
@@ -28,18 +27,18 @@ import { type OperatorRequests, Queries, type StatusSource } from '../requests/q
 import { Reads } from '../requests/reads.ts';
 import { Renewals } from '../requests/renewals.ts';
 import { entryOf } from '../requests/request-table.ts';
+import type { Caller } from '../requests/responder.ts';
 import { Sessions } from '../requests/sessions.ts';
 import type { Clock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import type { Logger } from '../support/log.ts';
-import type { Arrival } from './arrival.ts';
 import { ClusterView } from './cluster-view.ts';
 import { Connection, type ConnectionEvents } from './connection.ts';
 import type { ClientTokens } from './credentials.ts';
 import { RefusalLog } from './refusal-log.ts';
 
 /** Number of messages between two looks at the clock. */
-const MESSAGES_A_LOOK = 16;
+const MESSAGES_PER_CLOCK_CHECK = 16;
 
 /** Name that the page gives in its hello. */
 const PAGE_CLIENT = 'lockd-page';
@@ -110,7 +109,7 @@ export class Gateway {
   #detachedInTurn = 0;
   #isStopping = false;
   /** The cluster level that clients know of. */
-  #toldLevel: number;
+  #announcedLevel: number;
 
   constructor(dependencies: GatewayDependencies) {
     this.#dependencies = dependencies;
@@ -128,15 +127,15 @@ export class Gateway {
       'lockd_refused_unauthorized_total',
       'Connections refused because of their auth token, certificate or origin.',
     );
-    this.#toldLevel = table.level;
+    this.#announcedLevel = table.level;
     this.#refusalLog = new RefusalLog(dependencies.log, clock);
     const common = { self, clock, turns, driver, peers };
     this.route = new CommandRoute({
       ...common,
       metrics,
-      patienceMs: electionTimeoutMs,
+      timeoutMs: electionTimeoutMs,
       mayGather: dependencies.mayGather,
-      onMayBeLost: () => this.sessions.tellWhatMayBeLost(),
+      onMayBeLost: () => this.sessions.notifyPossibleLoss(),
     });
     this.memory = new MemoryGuard({ self, clock, table, log: dependencies.log, budgetOf: dependencies.tableBudgetOf });
     this.memory.update(driver.status());
@@ -147,12 +146,12 @@ export class Gateway {
       refusalOf: (connection, command) => this.#dispatcher.openRefusal(connection, command),
       lowestTtlMs: Math.max(LIMITS.minTtlMs, 4 * electionTimeoutMs),
     });
-    this.#reads = new Reads({ ...common, table, patienceMs: electionTimeoutMs * 2 });
+    this.#reads = new Reads({ ...common, table, timeoutMs: electionTimeoutMs * 2 });
     this.#renewals = new Renewals({ ...common, leases, sessions: this.sessions });
     this.#cluster = new ClusterView(driver.status(), {
       clientAddressOf: (node) => addresses.clientAddressOf(node),
       givesLeaseGrace: (node) => node === self || peers.givesLeaseGrace(node),
-      tell: (message) => this.#tellAll(message),
+      broadcast: (message) => this.#broadcast(message),
     });
     const audit = new Audit(dependencies.log, clock);
     this.#queries = new Queries({
@@ -208,9 +207,9 @@ export class Gateway {
 
   // From the listener and the node -----------------------------------------------------------------------------------
 
-  accept(socket: FrameSocket, codec: Codec, { refusal, isVisitor = false, ...origin }: Arrival = {}): void {
+  accept(socket: FrameSocket, codec: Codec, { refusal, isVisitor: isOverflow = false, ...origin }: Arrival = {}): void {
     // Visitors have a bound of their own, in the listener.
-    const isFull = !isVisitor && this.#connections.size >= GATEWAY_LIMITS.maxConnections;
+    const isFull = !isOverflow && this.#connections.size >= GATEWAY_LIMITS.maxConnections;
     if (this.#isStopping || isFull) {
       // The client may send anything until it hears of the closing. An 'error' event without a listener would end the
       // process.
@@ -222,7 +221,7 @@ export class Gateway {
       connection.fail('LOCKD_PROTOCOL', `no hello within ${GATEWAY_LIMITS.helloTimeoutMs} ms`);
     });
     const connection: Connection = new Connection(socket, codec, cancel, this.#events);
-    connection.isVisitor = isVisitor;
+    connection.isOverflow = isOverflow;
     connection.caller = origin;
     this.#connections.add(connection);
     if (refusal !== undefined) this.#refuse(connection, refusal);
@@ -265,18 +264,18 @@ export class Gateway {
     this.#reads.onApplied(this.#dependencies.table.index);
     if (this.#queries.answerSome()) this.#dependencies.turns.wake();
     this.#dispatcher.updateOverload();
-    this.#tellLevel();
+    this.#broadcastLevel();
     this.flush();
   }
 
-  #tellLevel(): void {
+  #broadcastLevel(): void {
     const { level } = this.#dependencies.table;
-    if (level === this.#toldLevel) return;
-    this.#toldLevel = level;
-    this.#tellAll(['level', level]);
+    if (level === this.#announcedLevel) return;
+    this.#announcedLevel = level;
+    this.#broadcast(['level', level]);
   }
 
-  #tellAll(message: ServerMessage): void {
+  #broadcast(message: ServerMessage): void {
     for (const connection of this.#connections) if (connection.state === 'open') connection.send(message);
   }
 
@@ -365,9 +364,12 @@ export class Gateway {
     const startMs = clock.nowMs();
     let wasSlow = false;
     for (let position = from; position < messages.length; position++) {
-      if ((wasSlow || position % MESSAGES_A_LOOK === 0) && clock.nowMs() - startMs > GATEWAY_LIMITS.maxFrameMs) {
-        connection.putOff(messages, position);
-        clock.endOfTurn(() => connection.goOn());
+      if (
+        (wasSlow || position % MESSAGES_PER_CLOCK_CHECK === 0) &&
+        clock.nowMs() - startMs > GATEWAY_LIMITS.maxFrameMs
+      ) {
+        connection.defer(messages, position);
+        clock.endOfTurn(() => connection.resume());
         return;
       }
       const raw = messages[position] as RawMessage;
@@ -377,8 +379,8 @@ export class Gateway {
       if (connection.state !== 'open') {
         if (message[TYPE] !== 'hello') throw new ProtocolError('the first message of a connection is hello');
         this.#onHello(connection, message[REQUEST.hello.hello]);
-      } else if (connection.isVisitor && entryOf(message).kind !== 'query') {
-        connection.turnAway(TOO_MANY);
+      } else if (connection.isOverflow && entryOf(message).kind !== 'query') {
+        connection.reject(TOO_MANY);
       } else {
         this.#dispatcher.dispatch(connection, message);
       }
@@ -404,16 +406,16 @@ export class Gateway {
       return;
     }
     connection.caller = { ...connection.caller, client: hello.client, token };
-    if (connection.isVisitor) {
+    if (connection.isOverflow) {
       // A client sets `onlyLeader` when it looks for a node for its sessions. Operators get in even at the bound.
       if (hello.onlyLeader === true && hello.client !== COMMAND_CLIENT) {
-        connection.turnAway(TOO_MANY);
+        connection.reject(TOO_MANY);
         return;
       }
-      connection.isVisitor = hello.client !== COMMAND_CLIENT;
+      connection.isOverflow = hello.client !== COMMAND_CLIENT;
     }
     if (hello.onlyLeader === true && driver.condition() === 'quarantined') {
-      connection.turnAway(`${self} is quarantined: see lockd status`);
+      connection.reject(`${self} is quarantined: see lockd status`);
       return;
     }
     const clusterId = driver.clusterId();
@@ -470,4 +472,15 @@ export class Gateway {
     this.#dirty.push(connection);
     this.#dependencies.turns.wakeToSend();
   }
+}
+
+/** What the listener knows about a new connection. */
+export interface Arrival extends Pick<Caller, 'address' | 'certificate'> {
+  /** Why the connection is refused. The client is told. Undefined if it is not refused. */
+  readonly refusal?: string | undefined;
+  /**
+   * Whether the connection came beyond the bound. A visitor may only ask questions, and open no session. Default:
+   * false.
+   */
+  readonly isVisitor?: boolean | undefined;
 }

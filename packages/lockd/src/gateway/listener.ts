@@ -7,7 +7,6 @@ import { type WebSocket, WebSocketServer } from 'ws';
 import { formatHostPort, type HostPort, hostPortProblem, isLoopback } from '../config/addresses.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import type { Pem } from '../tls/certificates.ts';
-import { Streams } from './streams.ts';
 
 /** The system probes a connection that has been silent for this long, and closes it if nothing answers. */
 const KEEP_ALIVE_AFTER_MS = 60_000;
@@ -42,7 +41,7 @@ export interface ListenerOptions {
    * Number of visitors: connections beyond `maxConnections` that may only ask questions. A new one replaces the oldest.
    * Default: none.
    */
-  readonly maxVisitors?: number;
+  readonly maxOverflow?: number;
   /**
    * A connection becomes a visitor if its file handle has this number or a higher one, because the process can open
    * only few more. Default: no bound.
@@ -67,7 +66,7 @@ export interface SocketRequest {
   /** IP address of the other end. */
   readonly address: string | undefined;
   /** Whether the connection came beyond the bound. */
-  readonly isVisitor: boolean;
+  readonly isOverflow: boolean;
   /** Origin of the web page that opened the connection. Only browsers send it, and they always do. */
   readonly origin: string | undefined;
   /** Host and port by which the client reached this node. */
@@ -101,7 +100,7 @@ export class Listener {
     const { requestTimeoutMs = GATEWAY_LIMITS.helloTimeoutMs } = options;
     const {
       maxConnections = Number.POSITIVE_INFINITY,
-      maxVisitors = 0,
+      maxOverflow = 0,
       scarceFromHandle = Number.POSITIVE_INFINITY,
       onTurnedAway = () => {},
     } = options;
@@ -112,10 +111,10 @@ export class Listener {
     };
     // Without probes, a client that vanished without a word would keep its connection for ever.
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_AFTER_MS };
-    const streams = new Streams({ maxConnections, maxVisitors, scarceFromHandle, onTurnedAway });
+    const streams = new Streams({ maxConnections, maxOverflow, scarceFromHandle, onTurnedAway });
     const server = serverFor({ ...timeouts, ...keepAlive }, options, streams);
     // With visitors, `streams` keeps the bound. The server's own count includes connections that were just closed.
-    if (maxVisitors === 0) server.maxConnections = maxConnections;
+    if (maxOverflow === 0) server.maxConnections = maxConnections;
     server.on('drop', onTurnedAway);
     server.on('connection', (stream: Socket) => streams.add(stream));
     const { chooseProtocol } = options;
@@ -133,7 +132,7 @@ export class Listener {
         isCertified: certificate !== undefined,
         certificate: subjectOf(certificate),
         address: stream.remoteAddress,
-        isVisitor: streams.isVisitor(stream),
+        isOverflow: streams.isOverflow(stream),
         origin: headers.origin,
         host: headers.host,
       });
@@ -200,7 +199,7 @@ function serverFor(
   streams: Streams,
 ): Server | TlsServer {
   const answer = (request: IncomingMessage, response: ServerResponse): void => {
-    if (streams.isVisitor(request.socket)) response.setHeader('connection', 'close');
+    if (streams.isOverflow(request.socket)) response.setHeader('connection', 'close');
     onRequest(request, response);
   };
   if (tls === undefined) return createServer(bounds, answer);
@@ -216,4 +215,66 @@ function serverFor(
   );
   server.on('tlsClientError', (error, socket) => tls.onFailure?.(socket.remoteAddress ?? '', error.message));
   return server;
+}
+
+interface StreamBounds {
+  readonly maxConnections: number;
+  /** Highest number of visitors. 0 means that there are none. */
+  readonly maxOverflow: number;
+  readonly scarceFromHandle: number;
+  readonly onTurnedAway: () => void;
+}
+
+/** The TCP connections of a listener. Those beyond its bound are visitors, which may only ask questions. */
+class Streams {
+  readonly #bounds: StreamBounds;
+  readonly #ordinary = new Set<Socket>();
+  /**
+   * Visitors, the oldest first. The key is the remote address, because a TLS socket and the TCP socket under it have
+   * the same one.
+   */
+  readonly #overflow = new Map<string, Socket>();
+
+  constructor(bounds: StreamBounds) {
+    this.#bounds = bounds;
+  }
+
+  add(stream: Socket): void {
+    const { maxConnections, maxOverflow, scarceFromHandle, onTurnedAway } = this.#bounds;
+    const isBeyond = this.#ordinary.size >= maxConnections || handleOf(stream) >= scarceFromHandle;
+    if (maxOverflow === 0 || !isBeyond) {
+      this.#ordinary.add(stream);
+      stream.once('close', () => this.#ordinary.delete(stream));
+      return;
+    }
+    onTurnedAway();
+    const from = addressOf(stream);
+    const [oldest] = this.#overflow;
+    if (oldest !== undefined && this.#overflow.size >= maxOverflow) {
+      this.#overflow.delete(oldest[0]);
+      oldest[1].destroy();
+    }
+    this.#overflow.set(from, stream);
+    stream.once('close', () => {
+      if (this.#overflow.get(from) === stream) this.#overflow.delete(from);
+    });
+  }
+
+  isOverflow(stream: Socket): boolean {
+    return this.#overflow.has(addressOf(stream));
+  }
+
+  /** Ends all connections at once. */
+  close(): void {
+    for (const stream of [...this.#ordinary, ...this.#overflow.values()]) stream.destroy();
+  }
+}
+
+function addressOf({ remoteAddress, remotePort }: Socket): string {
+  return `${remoteAddress} ${remotePort}`;
+}
+
+/** Returns the number of the connection's file handle, on systems that have such numbers. */
+function handleOf(stream: Socket): number {
+  return (stream as { readonly _handle?: { readonly fd?: number } })._handle?.fd ?? -1;
 }

@@ -33,7 +33,7 @@ export class LeaseDriver {
   #timer: { readonly dueMs: number; readonly cancel: () => void } | undefined;
   readonly #delayedMs: Counter;
   #notBeforeMs = 0;
-  /** When the timer fired whose deadlines `proposeEnds` has not looked at yet. */
+  /** When the timer fired whose deadlines `proposeExpiries` has not looked at yet. */
   #firedAtMs: number | undefined;
   #readyTerm: number | undefined;
 
@@ -93,7 +93,7 @@ export class LeaseDriver {
    * Called at the beginning of each turn. Proposes the ends that were due when the timer fired. Renewals that arrived
    * later may still wait in a socket, however long this turn has taken.
    */
-  proposeEnds(): void {
+  proposeExpiries(): void {
     const firedAtMs = this.#firedAtMs;
     if (firedAtMs === undefined) return;
     this.#firedAtMs = undefined;

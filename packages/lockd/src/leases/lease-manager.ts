@@ -188,7 +188,7 @@ export class LeaseManager {
       keptMs,
       expiresMs,
       heardUntilMs: expiresMs,
-      isEndProposed: false,
+      isExpiryProposed: false,
       heldBack: undefined,
     };
     this.#sessions.set(session, lease);
@@ -203,12 +203,12 @@ export class LeaseManager {
     const lease = this.#sessions.get(session);
     if (lease === undefined) return;
     this.#heard(session, nowMs);
-    if (lease.isEndProposed) this.#revive(lease);
+    if (lease.isExpiryProposed) this.#revive(lease);
   }
 
   /** The proposed end was refused or not accepted. All renewals that arrived in the meantime count. */
   #revive(lease: SessionLease): void {
-    lease.isEndProposed = false;
+    lease.isExpiryProposed = false;
     lease.expiresMs = lease.heardUntilMs;
     // The session's entry left the heap when its end was proposed.
     this.#heaps.session.add({ kind: 'session', dueMs: lease.expiresMs, lease });
@@ -277,7 +277,7 @@ export class LeaseManager {
     for (const renewal of this.#renewals.take(round)) {
       const lease = this.#sessions.get(renewal.session);
       if (lease === undefined || this.#table?.isAlive(renewal.session) !== true) continue;
-      if (lease.isEndProposed) {
+      if (lease.isExpiryProposed) {
         lease.heldBack ??= [];
         lease.heldBack.push(renewal);
         this.heldBackRenewals.add();
@@ -297,7 +297,7 @@ export class LeaseManager {
     const sent = acks.filter((ack) => {
       const lease = this.#sessions.get(ack.session);
       if (lease === undefined) return false;
-      if (!lease.isEndProposed) return true;
+      if (!lease.isExpiryProposed) return true;
       lease.heldBack ??= [];
       lease.heldBack.push(ack);
       return false;
@@ -343,13 +343,15 @@ export class LeaseManager {
     }
     this.#armSome(nowMs);
     // After a change of leader all deadlines are due at the same time, but most sessions have been renewed since.
-    for (let looked = 0; looked < DEADLINES_AT_ONCE && proposals.length < this.#options.maxProposals; looked++) {
+    for (let visited = 0; visited < DEADLINES_AT_ONCE && proposals.length < this.#options.maxProposals; visited++) {
       const heap = this.#next;
       const first = heap.first;
       if (first === undefined || first.dueMs > nowMs) break;
       heap.takeFirst();
       const command =
-        first.kind === 'session' ? this.#sessionEnd(first.lease, table, term, nowMs) : grantEnd(first, table, term);
+        first.kind === 'session'
+          ? this.#sessionExpiry(first.lease, table, term, nowMs)
+          : grantExpiry(first, table, term);
       if (command === undefined) continue;
       proposals.push({ command, deadline: first });
       this.#proposedExpiries.add();
@@ -366,7 +368,7 @@ export class LeaseManager {
       this.#stepProposedAt = -1;
     } else if (deadline.kind !== 'session') {
       this.#heaps[deadline.kind].add(deadline);
-    } else if (deadline.lease.isEndProposed) {
+    } else if (deadline.lease.isExpiryProposed) {
       this.#revive(deadline.lease);
     }
   }
@@ -386,16 +388,16 @@ export class LeaseManager {
   get #countsDown(): boolean {
     return AGING.some((kind) => {
       const heap = this.#heaps[kind];
-      for (let looked = 0; looked < DEADLINES_AT_ONCE; looked++) {
+      for (let visited = 0; visited < DEADLINES_AT_ONCE; visited++) {
         if (heap.first === undefined) return false;
-        if (this.#stands(heap.first)) return true;
+        if (this.#isCurrent(heap.first)) return true;
         heap.takeFirst();
       }
       return true;
     });
   }
 
-  #sessionEnd(lease: SessionLease, table: LeaseTable, term: number, nowMs: number): Command | undefined {
+  #sessionExpiry(lease: SessionLease, table: LeaseTable, term: number, nowMs: number): Command | undefined {
     if (this.#sessions.get(lease.session) !== lease) return undefined;
     const attachment = table.attachmentOf(lease.session);
     if (attachment === undefined) return undefined;
@@ -404,7 +406,7 @@ export class LeaseManager {
       this.#heaps.session.add({ kind: 'session', dueMs: lease.expiresMs, lease });
       return undefined;
     }
-    lease.isEndProposed = true;
+    lease.isExpiryProposed = true;
     return [OP.endSession, lease.session, term, attachment];
   }
 
@@ -416,7 +418,7 @@ export class LeaseManager {
     const lease = this.#sessions.get(session);
     if (lease === undefined) return false;
     lease.heardUntilMs = Math.max(lease.heardUntilMs, nowMs + lease.keptMs);
-    if (!lease.isEndProposed) lease.expiresMs = lease.heardUntilMs;
+    if (!lease.isExpiryProposed) lease.expiresMs = lease.heardUntilMs;
     return true;
   }
 
@@ -431,16 +433,16 @@ export class LeaseManager {
 
   /** Most waits end long before their deadline. Their entries must not pile up until then. */
   #cleanUp(): void {
-    for (const heap of this.#allHeaps) heap.cleanUp(this.#stands);
+    for (const heap of this.#allHeaps) heap.cleanUp(this.#isCurrent);
   }
 
-  readonly #stands = (entry: Deadline): boolean =>
+  readonly #isCurrent = (entry: Deadline): boolean =>
     entry.kind === 'session'
       ? this.#sessions.get(entry.lease.session) === entry.lease
       : this.#table?.deadlineStands(entry.kind, entry.session, entry.handle, entry.key, entry.generation) === true;
 }
 
-function grantEnd(deadline: GrantDeadline, table: LeaseTable, term: number): Command | undefined {
+function grantExpiry(deadline: GrantDeadline, table: LeaseTable, term: number): Command | undefined {
   const { kind, session, handle, key, generation } = deadline;
   if (!table.deadlineStands(kind, session, handle, key, generation)) return undefined;
   switch (kind) {

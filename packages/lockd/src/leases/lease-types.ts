@@ -40,7 +40,7 @@ export interface SessionLease {
   /** When the session would end if no end had been proposed. Valid again if the proposal fails. */
   heardUntilMs: number;
   /** Whether the session's end was proposed. Until the outcome is known, no renewal is acknowledged. */
-  isEndProposed: boolean;
+  isExpiryProposed: boolean;
   /** Confirmed renewals that wait until the outcome of the proposed end is known. */
   heldBack: RenewalAck[] | undefined;
 }

@@ -11,7 +11,7 @@ import type { Proposer } from '../support/proposer.ts';
  * version.
  */
 const DELAY_MS = 24 * 3600 * 1000;
-const LOOK_MS = 1000;
+const CHECK_INTERVAL_MS = 1000;
 
 export interface LevelKeeperDependencies {
   readonly self: NodeId;
@@ -32,7 +32,7 @@ export interface LevelKeeperDependencies {
 }
 
 /** Why the cluster level cannot rise. The message names the member and what to do. */
-export interface Obstacle {
+export interface UpgradeBlocker {
   readonly reason: 'not-connected' | 'not-upgraded' | 'change-pending';
   readonly message: string;
 }
@@ -44,7 +44,7 @@ export interface Obstacle {
  */
 export class LevelKeeper {
   readonly #dependencies: LevelKeeperDependencies;
-  #nextLookMs = 0;
+  #nextCheckMs = 0;
 
   constructor(dependencies: LevelKeeperDependencies) {
     this.#dependencies = dependencies;
@@ -70,16 +70,16 @@ export class LevelKeeper {
   }
 
   /** Called at the end of each turn. Checks about once a second whether the level can rise. */
-  look(): void {
+  tick(): void {
     const { clock, own } = this.#dependencies;
-    if (own.level <= this.requiredLevel || clock.nowMs() < this.#nextLookMs || !this.#leads) return;
-    this.#nextLookMs = clock.nowMs() + LOOK_MS;
-    if (this.obstacle() !== undefined || !this.#isTime()) return;
+    if (own.level <= this.requiredLevel || clock.nowMs() < this.#nextCheckMs || !this.#leads) return;
+    this.#nextCheckMs = clock.nowMs() + CHECK_INTERVAL_MS;
+    if (this.blocker() !== undefined || !this.#isTime()) return;
     this.raise();
   }
 
   /** Returns why the level cannot rise, or undefined if it can or is the highest already. */
-  obstacle(): Obstacle | undefined {
+  blocker(): UpgradeBlocker | undefined {
     const { own, table, driver } = this.#dependencies;
     const members = this.#members();
     const isHeld = (version: NodeVersion): boolean =>

@@ -2,7 +2,7 @@ import type { NodeId } from '@lockd/raft';
 import { OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
-import type { AppSender } from '../peers/app-sender.ts';
+import type { AppSender } from '../peers/app-payload.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { type Proposer, proposeCommand } from '../support/proposer.ts';
@@ -66,7 +66,7 @@ export class StateComparison {
   }
 
   /** Begins or continues a comparison if one is due. To be called at the end of each turn. */
-  look(): void {
+  tick(): void {
     this.#propose();
     if (this.#isTimed || this.#dependencies.table.sum === undefined) return;
     this.#isTimed = true;
@@ -85,8 +85,8 @@ export class StateComparison {
     const { voters } = configuration;
     const counts = new Map<string, number>();
     for (const voter of voters) {
-      const said = round.hashes.get(voter);
-      if (said !== undefined) counts.set(said, (counts.get(said) ?? 0) + 1);
+      const logged = round.hashes.get(voter);
+      if (logged !== undefined) counts.set(logged, (counts.get(logged) ?? 0) + 1);
     }
     const [right] = [...counts].find(([, count]) => count * 2 > voters.length) ?? [];
     if (right !== undefined) this.#judge(round, right);
@@ -123,7 +123,7 @@ export class StateComparison {
     if (sum === undefined) return;
     const hash = sum.advance(SLICE_RECORDS);
     if (hash === undefined) {
-      this.look();
+      this.tick();
       return;
     }
     table.dropSum();

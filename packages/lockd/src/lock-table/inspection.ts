@@ -1,4 +1,4 @@
-import type { HolderInfo, NameInfo, RequestState, ReservationInfo } from '@lockd/client/protocol';
+import type { BlockedBy, HolderInfo, NameInfo, RequestState, ReservationInfo } from '@lockd/client/protocol';
 import { limitInUse, metadataOf } from './apply/acquire.ts';
 import { grantDetail } from './apply/grants.ts';
 import { reservationInfo } from './apply/reservation-info.ts';
@@ -6,7 +6,6 @@ import { LATCH_QUEUE_PREFIX } from './state/latches.ts';
 import { type LockRequest, modeName, partsOf } from './state/lock-request.ts';
 import { type NameRecord, POSITIONS_COUNTED } from './state/name-record.ts';
 import type { TableState } from './state/state.ts';
-import { waitsOf } from './waits-of.ts';
 
 /** Most holders, and most waiters, that are shown of one name. A list of names shows fewer of each. */
 const SHOWN = 1000;
@@ -14,7 +13,7 @@ const SHOWN_IN_LIST = 20;
 /** Most reservations that are shown of one name. */
 const RESERVATIONS_SHOWN = 20;
 /** Names that a list looks at in one step. That takes 2 ms, and a few more if many of them have to be sorted. */
-const LOOKS_A_STEP = 20_000;
+const NAMES_PER_STEP = 20_000;
 /** Most names of an acquire-all whose queues `requestState` reads. */
 const QUEUES_READ = 64;
 /** Most metadata in one answer: keys and values, in UTF-16 code units. Further holders and waiters are shown without theirs. */
@@ -61,7 +60,7 @@ export function* listNames(
   const { names } = state;
   let found = new Set<string>();
   let worst: string | undefined;
-  const look = (name: string): void => {
+  const visit = (name: string): void => {
     if (!name.startsWith(prefix) || (after !== undefined && name <= after)) return;
     if ((worst !== undefined && name > worst) || name.startsWith(LATCH_QUEUE_PREFIX)) return;
     found.add(name);
@@ -71,17 +70,17 @@ export function* listNames(
     worst = first.at(-1);
     found = new Set(first);
   };
-  names.watchers.add(look);
-  let looks = 0;
+  names.observers.add(visit);
+  let visited = 0;
   for (const map of names.maps()) {
-    if (looks >= LOOKS_A_STEP) {
-      looks = 0;
+    if (visited >= NAMES_PER_STEP) {
+      visited = 0;
       yield;
     }
-    for (const name of map.keys()) look(name);
-    looks += map.size;
+    for (const name of map.keys()) visit(name);
+    visited += map.size;
   }
-  names.watchers.delete(look);
+  names.observers.delete(visit);
   const standing = [...found].filter((name) => names.get(name) !== undefined).sort(byCodeUnits);
   // So many names have gone that some of those cut off belong in the list. Search again, this time without a pause.
   if (standing.length < limit && worst !== undefined) return atOnce(listNames(state, prefix, limit, after, wallMs));
@@ -107,7 +106,7 @@ function nameInfo(state: TableState, record: NameRecord, shown: number, room: Ro
   const { holderCount } = record;
   const shownCount = Math.min(holderCount, shown);
   for (let holder = record.firstHolding; holder !== undefined && holders.length < shownCount; holder = holder.next) {
-    if (!holder.isGhost) holders.push(shownHolder(state, holder, room, holders.length === 0));
+    if (!holder.isReservation) holders.push(shownHolder(state, holder, room, holders.length === 0));
   }
   const limit = state.level < 2 ? record.limit || undefined : limitInUse(record);
   const waiters = [];
@@ -142,12 +141,12 @@ function reservationsOn(
   holderCount: number,
   room: Room,
 ): Pick<NameInfo, 'reservations' | 'reservationCount'> {
-  const reservationCount = (record.crowd?.count ?? (record.holder === undefined ? 0 : 1)) - holderCount;
+  const reservationCount = (record.sharing?.count ?? (record.holder === undefined ? 0 : 1)) - holderCount;
   if (reservationCount === 0) return {};
   const reservations: ReservationInfo[] = [];
   const shown = Math.min(reservationCount, RESERVATIONS_SHOWN);
   for (let holder = record.holder; holder !== undefined && reservations.length < shown; holder = holder.next) {
-    if (!holder.isGhost) continue;
+    if (!holder.isReservation) continue;
     const metadata = room.isList ? {} : withinRoom(metadataOf(holder.extra?.metadata ?? []), room);
     reservations.push({ ...reservationInfo(state, holder), ...metadata });
   }
@@ -213,4 +212,31 @@ function estimatedPosition(request: LockRequest): number {
     counted += own;
   }
   return position;
+}
+
+/** Most requests of a session that are looked at, and most waits that are shown. */
+const MAX_REQUESTS_VISITED = 10_000;
+const MAX_WAITS_PER_HOLDER = 10;
+
+/**
+ * What the session of a holder waits for. `isCertain` means that the waiting caller said it holds this lock. Otherwise the lock and the wait may belong to
+ * different work of one program.
+ */
+function waitsOf(holder: LockRequest): readonly BlockedBy[] {
+  const { session } = holder;
+  if (session.waitingCount === 0) return [];
+  const handles = new Set([holder.handle, ...(holder.extra?.children ?? []).map((child) => child.handle)]);
+  const waits: LockRequest[] = [];
+  let visited = 0;
+  for (const request of session.requests.values()) {
+    if (++visited > MAX_REQUESTS_VISITED) break;
+    if (!request.isGranted) waits.push(request);
+  }
+  const found: BlockedBy[] = [];
+  for (const { name, extra } of waits.sort((a, b) => a.handle - b.handle)) {
+    const holding = extra?.holding ?? [];
+    const isCertain = holding.some((handle) => handles.has(handle));
+    if (isCertain || holding.length === 0) found.push({ name, isCertain });
+  }
+  return found.sort((a, b) => Number(b.isCertain) - Number(a.isCertain)).slice(0, MAX_WAITS_PER_HOLDER);
 }

@@ -3,12 +3,12 @@ import { acquire, acquireAll } from './apply/acquire.ts';
 import {
   type DeadlineVisitor,
   deadlineStands,
-  endAsking,
-  endCompletion,
-  endLease,
-  endMaxHold,
-  endReserve,
-  endWait,
+  expireCompletion,
+  expireLease,
+  expireMaxHold,
+  expireReservation,
+  expireStealNotice,
+  expireWait,
   standingDeadlines,
 } from './apply/deadlines.ts';
 import { settleDue } from './apply/grants.ts';
@@ -43,8 +43,7 @@ import { type Deadlock, searchDeadlocks } from './deadlocks/search.ts';
 import { firstHolderOf, inspectName, listNames, requestState } from './inspection.ts';
 import { TableSnapshotReader } from './snapshot/reader.ts';
 import { Restoration } from './snapshot/restoration.ts';
-import { hashOf, quickHashOf, stateLines } from './snapshot/state-hash.ts';
-import { StateSum } from './snapshot/state-sum.ts';
+import { hashOf, quickHashOf, StateSum, stateLines } from './snapshot/state-hash.ts';
 import { TableSnapshotWriter } from './snapshot/writer.ts';
 import { completionKey } from './state/completions.ts';
 import { MAX_OVERTAKING_STEPS, TABLE_LIMITS, type TableLimits } from './state/limits.ts';
@@ -75,7 +74,7 @@ export class LockTable {
   #state: TableState;
   #workRounds = 0;
   /** Whether sessions have sent operations since the last `noteTime` command. */
-  #hasNews = false;
+  #hasNewOperations = false;
   #sum: StateSum | undefined;
 
   /** Only tests pass `limits`. Every replica must have the same ones. */
@@ -172,7 +171,7 @@ export class LockTable {
         );
         return;
       case OP.endGrant:
-        endLease(
+        expireLease(
           state,
           command[COMMAND.endGrant.session],
           command[COMMAND.endGrant.handle],
@@ -181,7 +180,7 @@ export class LockTable {
         );
         return;
       case OP.endWait:
-        endWait(
+        expireWait(
           state,
           command[COMMAND.endWait.session],
           command[COMMAND.endWait.handle],
@@ -189,7 +188,7 @@ export class LockTable {
         );
         return;
       case OP.endAsking:
-        endAsking(
+        expireStealNotice(
           state,
           command[COMMAND.endAsking.session],
           command[COMMAND.endAsking.handle],
@@ -200,7 +199,7 @@ export class LockTable {
         breakDeadlock(state, command[COMMAND.breakDeadlock.term], command[COMMAND.breakDeadlock.waits]);
         return;
       case OP.endMaxHold:
-        endMaxHold(
+        expireMaxHold(
           state,
           command[COMMAND.endMaxHold.session],
           command[COMMAND.endMaxHold.handle],
@@ -208,10 +207,10 @@ export class LockTable {
         );
         return;
       case OP.endReserve:
-        endReserve(state, command[COMMAND.endReserve.generation], command[COMMAND.endReserve.term]);
+        expireReservation(state, command[COMMAND.endReserve.generation], command[COMMAND.endReserve.term]);
         return;
       case OP.endOnce:
-        endCompletion(
+        expireCompletion(
           state,
           command[COMMAND.endOnce.key],
           command[COMMAND.endOnce.generation],
@@ -228,14 +227,14 @@ export class LockTable {
         state.steps++;
         return;
       case OP.noteTime:
-        this.#hasNews = false;
+        this.#hasNewOperations = false;
         state.times.add(state.index, command[COMMAND.noteTime.wallMs]);
         return;
       case OP.compareState:
         this.#beginSum();
         return;
       default: {
-        this.#hasNews = true;
+        this.#hasNewOperations = true;
         const session = admit(state, command);
         if (session !== undefined) operate(state, session, command);
       }
@@ -265,12 +264,12 @@ export class LockTable {
 
   /** True if the leader should propose a `noteTime` command. From these notes people learn since when a lock is held. */
   get wantsTimeNote(): boolean {
-    return this.#hasNews && this.#state.level >= 2;
+    return this.#hasNewOperations && this.#state.level >= 2;
   }
 
   /** True if there are waits that `searchDeadlocks` would examine. */
   get mayDeadlock(): boolean {
-    return this.#state.entangled.size > 0 && this.#state.level >= 2;
+    return this.#state.deadlockCandidates.size > 0 && this.#state.level >= 2;
   }
 
   /** Yields each deadlock among the requests up to the entry `upTo`, and undefined after each slice of work. Entries may be applied between the steps. */
@@ -352,7 +351,7 @@ export class LockTable {
 
   /** Number of holders, reservations included, if several can hold the name at once. Otherwise 0. */
   holderCount(name: string): number {
-    return this.#state.recordOf(name)?.crowd?.count ?? 0;
+    return this.#state.recordOf(name)?.sharing?.count ?? 0;
   }
 
   askRequest(session: number, handle: number): RequestState {
@@ -399,7 +398,7 @@ export class LockTable {
   /** Begins no sum while a snapshot is being read. This replica is then left out of the comparison. */
   #beginSum(): void {
     this.dropSum();
-    if (this.#state.aside === undefined) this.#sum = new StateSum(this.#state);
+    if (this.#state.copyOnWrite === undefined) this.#sum = new StateSum(this.#state);
   }
 
   /** Begins a snapshot of the state as it is now. Read it in slices while `apply` goes on. Only one can run at a time. */
@@ -464,7 +463,7 @@ export class LockTable {
 
 function operate(state: TableState, session: Session, command: SessionCommand): void {
   const seq = command[SESSION_COMMAND.seq];
-  if (!session.isListening && command[OPCODE] <= OP.acquireAll) {
+  if (!session.isEligible && command[OPCODE] <= OP.acquireAll) {
     state.refuse(session, seq, 'LOCKD_SESSION_EXPIRED', 'the connection to which this session belongs is closed');
     return;
   }

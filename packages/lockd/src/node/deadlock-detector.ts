@@ -10,7 +10,7 @@ const MIN_AGE_MS = 3000;
 /** Pause between two searches. */
 const INTERVAL_MS = 1000;
 
-export interface DeadlockWatchDependencies {
+export interface DeadlockDetectorDependencies {
   readonly clock: Clock;
   readonly log: Logger;
   readonly table: Pick<LockTable, 'mayDeadlock' | 'index' | 'searchDeadlocks'>;
@@ -19,15 +19,15 @@ export interface DeadlockWatchDependencies {
 }
 
 /** Searches, on the leader, for callers that have waited for each other for some time, and proposes to break each deadlock. */
-export class DeadlockWatch {
-  readonly #dependencies: DeadlockWatchDependencies;
+export class DeadlockDetector {
+  readonly #dependencies: DeadlockDetectorDependencies;
   #nextMs = 0;
   /** Time and index of the log at the last searches, the oldest first. */
   #marks: readonly { readonly atMs: number; readonly index: number }[] = [];
   #search: Iterator<Deadlock | undefined, void> | undefined;
   #hasFailed = false;
 
-  constructor(dependencies: DeadlockWatchDependencies) {
+  constructor(dependencies: DeadlockDetectorDependencies) {
     this.#dependencies = dependencies;
   }
 

@@ -147,7 +147,7 @@ export class Health implements StatusSource {
   /** Without these links, the cluster may be unable to lose another node. */
   #wrongAddress(): string | undefined {
     const { configuration, transport, addresses } = this.#dependencies;
-    const peers = transport.lookingElsewhere();
+    const peers = transport.dialingWrongAddress();
     if (peers.length === 0) return undefined;
     const own = addresses.peerAddressOf(configuration.name as NodeId);
     return `${peers.join(', ')} cannot reach this node at ${own}: open the way there, or correct this address in the node's own --initial-cluster or --advertise-peer`;

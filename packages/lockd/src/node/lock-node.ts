@@ -135,7 +135,7 @@ export class LockNode {
       });
       client = await listenForClients(configuration, service, {
         ...boundOf(Math.min(shares.clients, GATEWAY_LIMITS.maxConnections)),
-        maxVisitors: shares.visitors,
+        maxOverflow: shares.visitors,
         scarceFromHandle: shares.scarceFromHandle,
         tls: clientTls === undefined ? undefined : { pem: clientTls.current, isCertificateNeeded: false },
       });
@@ -276,12 +276,14 @@ async function warnOfRights(dataDir: string, log: Logger): Promise<void> {
 function tlsLog(log: Logger): (address: string, reason: string) => void {
   const peers = new PeerLog(log);
   return (address, reason) =>
-    peers.say(address, 'warn', 'a peer fails to connect with TLS: is its certificate from --peer-tls-ca?', { reason });
+    peers.logOnce(address, 'warn', 'a peer fails to connect with TLS: is its certificate from --peer-tls-ca?', {
+      reason,
+    });
 }
 
 type ConnectionBound = Pick<ListenerOptions, 'maxConnections' | 'onTurnedAway'>;
 /** The options of a listener that differ between nodes. */
-type Conditions = ConnectionBound & Pick<ListenerOptions, 'tls' | 'maxVisitors' | 'scarceFromHandle'>;
+type Conditions = ConnectionBound & Pick<ListenerOptions, 'tls' | 'maxOverflow' | 'scarceFromHandle'>;
 
 const NOT_CERTIFIED =
   'this cluster asks for a TLS certificate, and none of its authority was shown (`tls.cert`, --tls-cert)';
@@ -300,12 +302,12 @@ function listenForClients(
     // Accept more than a frame may have, so that a frame that is too large gets an answer that says so.
     maxPayloadBytes: 4 * LIMITS.maxFrameBytes,
     chooseProtocol: (offered) => [...offered].find((name) => codecFor(name) !== undefined),
-    onSocket: (socket, { isCertified, origin, host, ...arrival }) => {
+    onSocket: (socket, { isCertified, isOverflow, origin, host, ...arrival }) => {
       let refusal = clientTls?.ca === undefined || isCertified ? undefined : NOT_CERTIFIED;
       // If clients need a token, any web page may connect: it knows the token only if somebody gave it to the page.
       if (!asksForToken(configuration) && origin !== undefined)
         refusal ??= originProblem(origin, { host, members: service.status().members, allowed });
-      service.acceptClient(socket, socket.protocol, { ...arrival, refusal });
+      service.acceptClient(socket, socket.protocol, { ...arrival, isVisitor: isOverflow, refusal });
     },
     onRequest: (request, response) =>
       handleHttp(

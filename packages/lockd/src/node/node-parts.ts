@@ -31,7 +31,7 @@ import type { FrameSocket } from '../support/frame-socket.ts';
 import type { Logger } from '../support/log.ts';
 import { VERSION } from '../support/version.ts';
 import { ConditionLog } from './condition-log.ts';
-import { DeadlockWatch } from './deadlock-detector.ts';
+import { DeadlockDetector } from './deadlock-detector.ts';
 import { DiskHandover } from './disk-handover.ts';
 import { Health } from './health.ts';
 import { NodeSink } from './node-sink.ts';
@@ -118,7 +118,7 @@ export interface NodeParts {
   readonly levels: LevelKeeper;
   readonly comparison: StateComparison;
   readonly timeKeeper: TimeKeeper;
-  readonly deadlocks: DeadlockWatch;
+  readonly deadlocks: DeadlockDetector;
   readonly diskHandover: DiskHandover;
   readonly conditionLog: ConditionLog;
   readonly roleLog: RoleLog;
@@ -230,7 +230,7 @@ export async function openParts(
       environment.compareEveryMs,
     ),
     timeKeeper: new TimeKeeper({ clock, driver, table }),
-    deadlocks: new DeadlockWatch({ clock, log, driver, table, turns }),
+    deadlocks: new DeadlockDetector({ clock, log, driver, table, turns }),
     diskHandover: new DiskHandover({ self, clock, electionTimeoutMs, driver }),
     conditionLog: new ConditionLog(log),
     roleLog: new RoleLog(log, () => driver.pendingWriteMs > electionTimeoutMs),

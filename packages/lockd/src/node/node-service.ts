@@ -2,7 +2,7 @@ import { codecFor, type NodeStatus } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
 import { DEFAULTS } from '../config/config.ts';
-import type { Arrival } from '../gateway/arrival.ts';
+import type { Arrival } from '../gateway/gateway.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type NodeParts, openParts, type ServiceConfiguration, type ServiceEnvironment } from './node-parts.ts';
@@ -68,7 +68,7 @@ export class NodeService {
           else if (payload.type === 'state-differs') comparison.onDiffers(payload.index);
           else gateway.onPayload(from, payload);
         },
-        onMembersTold: (told) => addresses.told(told),
+        onMembersReported: (members) => addresses.onReported(members),
         onPeerUp: () => {
           addresses.refresh();
           gateway.onPeerUp();

@@ -14,7 +14,7 @@ export function turn(node: NodeParts): void {
 
   // Into the log: what clients have sent, and then the ends of leases that have run out.
   gateway.propose();
-  leaseDriver.proposeEnds();
+  leaseDriver.proposeExpiries();
   turns.begun();
 
   // Raft steps, sends its messages, begins its write, and applies what is committed. The lock table tells the gateway's
@@ -34,8 +34,8 @@ export function turn(node: NodeParts): void {
   // What a leader does now and then. Each of these proposes entries for the next turn. Nodes that could not read them
   // are cut off first.
   transport.requireLevel(node.levels.requiredLevel);
-  node.levels.look();
-  node.comparison.look();
+  node.levels.tick();
+  node.comparison.tick();
   node.timeKeeper.look();
   node.deadlocks.look();
 

@@ -1,3 +1,4 @@
+import type { NodeId } from '@lockd/raft';
 /** Messages between two nodes over the peer link that are not Raft's. */
 export type AppPayload = GatewayPayload | StatePayload;
 
@@ -36,3 +37,8 @@ export type GatewayPayload =
   /** An operator's request for the leader, and its answer, as JSON text (../operations). */
   | { readonly type: 'admin'; readonly id: number; readonly json: string }
   | { readonly type: 'admin-answer'; readonly id: number; readonly json: string };
+
+export interface AppSender {
+  /** Sends a message to a node. Returns false if there is no link to it, or if the link's queue is full. */
+  sendApp(to: NodeId, payload: AppPayload): boolean;
+}

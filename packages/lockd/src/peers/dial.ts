@@ -8,8 +8,8 @@ import type { FrameSocket } from '../support/frame-socket.ts';
 import type { Pem } from '../tls/certificates.ts';
 import { PEER_LIMITS } from './limits.ts';
 
-const systemLookUp: LookupFunction = lookup;
-const lookUp: LookupFunction = oneAtATime(systemLookUp);
+const systemLookup: LookupFunction = lookup;
+const queuedLookup: LookupFunction = oneAtATime(systemLookup);
 
 /**
  * Opens a WebSocket to a peer's listener, with TLS if this node has a certificate. Throws if `address` is not
@@ -26,12 +26,12 @@ export function dialPeer(address: string, pem?: Pem): FrameSocket {
     maxPayload: PEER_LIMITS.maxFrameBytes,
     handshakeTimeout: PEER_LIMITS.handshakeTimeoutMs,
     followRedirects: false,
-    lookup: lookUp,
+    lookup: queuedLookup,
     // Masks protect proxies from data of web pages. Between nodes they would only cost a pass over every byte. So use
     // zeros.
     generateMask: (mask) => mask.fill(0),
   });
-  socket.on('error', pem === undefined ? sayThatTlsMayBeMissing : sayWhatTlsHides);
+  socket.on('error', pem === undefined ? explainMissingTls : explainTlsError);
   return socket;
 }
 
@@ -41,7 +41,7 @@ export function dialPeer(address: string, pem?: Pem): FrameSocket {
  */
 export function speaksTls(address: string): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect({ ...splitHostPort(address), lookup: lookUp, rejectUnauthorized: false });
+    const socket = connect({ ...splitHostPort(address), lookup: queuedLookup, rejectUnauthorized: false });
     const end = (isTls: boolean): void => {
       resolve(isTls);
       socket.destroy();
@@ -57,7 +57,7 @@ export function speaksTls(address: string): Promise<boolean> {
  * Adds a hint to errors that may come from TLS. With TLS 1.3, a certificate is refused after the handshake, and often
  * this node only sees that the connection has ended.
  */
-function sayWhatTlsHides(error: NodeJS.ErrnoException): void {
+function explainTlsError(error: NodeJS.ErrnoException): void {
   if (/wrong version number|packet length too long/i.test(error.message))
     error.message = 'that node speaks no TLS with other nodes: start all nodes with --peer-tls-cert, or none';
   if (error.code === 'ECONNRESET' || error.code === 'EPIPE')
@@ -65,7 +65,7 @@ function sayWhatTlsHides(error: NodeJS.ErrnoException): void {
 }
 
 /** A port that speaks TLS closes the connection without an answer. */
-function sayThatTlsMayBeMissing(error: NodeJS.ErrnoException): void {
+function explainMissingTls(error: NodeJS.ErrnoException): void {
   if (error.message === 'socket hang up')
     error.message += ' (perhaps that node speaks TLS with other nodes: start all nodes with --peer-tls-cert, or none)';
 }

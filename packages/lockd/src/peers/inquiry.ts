@@ -35,7 +35,7 @@ export function inquire(
   const link = new PeerLink(socket, false, undefined, clock, {
     onConnected: () => {
       result = { type: 'connected' };
-      link.sayHello({ ...ownHello(), probe: true, to: INQUIRY });
+      link.sendHello({ ...ownHello(), probe: true, to: INQUIRY });
     },
     onHello: (_link, hello) => {
       result = { type: 'hello', hello };

@@ -26,10 +26,10 @@ export const PEER_LIMITS = {
   answersWithoutLink: 3,
   /**
    * If a peer cannot be reached, the log gives the reason after this time. It gives a new reason too, but not more
-   * often than `complainEveryMs`.
+   * often than `warnEveryMs`.
    */
-  complainAfterMs: 5000,
-  complainEveryMs: 60_000,
+  warnAfterMs: 5000,
+  warnEveryMs: 60_000,
   /**
    * A ping is sent if nothing else was sent for `pingAfterMs`. The link is cut and dialled again if nothing arrives for
    * `silentAfterMs`.
@@ -44,7 +44,7 @@ export const PEER_LIMITS = {
   /** An answer is a sign of life only if it comes this long after the question. An earlier one may be from a process that has died. */
   rivalProofMs: 1000,
   /** How long a node reports a copy of a member's data directory after it was last seen. */
-  copyToldMs: 30_000,
+  copyReportedMs: 30_000,
   /** How long a node reports another cluster after the last contact with it. */
   alarmMs: 30_000,
   /** These two bound the entries in one run and the items in one frame, against invalid input. */

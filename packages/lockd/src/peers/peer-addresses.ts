@@ -11,7 +11,7 @@ export interface PeerAddressesDependencies {
 }
 
 /** Number of members that are remembered because peers have named them. */
-const TOLD_MAX = 64;
+const REPORTED_MAX = 64;
 
 /**
  * Where each node is reached, and to which nodes this one makes links: to the members, as far as their log is known here.
@@ -20,7 +20,7 @@ const TOLD_MAX = 64;
 export class PeerAddresses {
   readonly #dependencies: PeerAddressesDependencies;
   /** Members and addresses that peers have told, for a node that does not have the log yet. */
-  readonly #told = new Map<string, string>();
+  readonly #reported = new Map<string, string>();
   /**
    * Members that once gave the same address as this node's settings. So the settings lead to them directly, and not
    * through a proxy or tunnel. If such a member gives another address later, it has moved.
@@ -63,7 +63,7 @@ export class PeerAddresses {
       if (inLog.isGiven) return [inLog.peer, listed];
       return this.#direct.has(node) ? [listed, inLog.peer] : [listed];
     }
-    const known = listed ?? inLog?.peer ?? this.#told.get(node);
+    const known = listed ?? inLog?.peer ?? this.#reported.get(node);
     return known === undefined ? [] : [known];
   }
 
@@ -84,12 +84,12 @@ export class PeerAddresses {
     return Object.fromEntries(known);
   }
 
-  told(members: Readonly<Record<string, string>>): void {
+  onReported(members: Readonly<Record<string, string>>): void {
     for (const [name, address] of Object.entries(members)) {
       // Move it to the end. At the bound, the member that was told longest ago is forgotten.
-      this.#told.delete(name);
-      this.#told.set(name, address);
-      if (this.#told.size > TOLD_MAX) this.#told.delete(this.#told.keys().next().value as string);
+      this.#reported.delete(name);
+      this.#reported.set(name, address);
+      if (this.#reported.size > REPORTED_MAX) this.#reported.delete(this.#reported.keys().next().value as string);
     }
     this.refresh();
   }
@@ -105,7 +105,7 @@ export class PeerAddresses {
     // A node that was just added, or was away for long, may have to ask nodes that its log does not know. And until a
     // change is confirmed, nodes that it removes may still be needed to decide it.
     const isBehind = !members.includes(self) || status.leader === undefined || !members.includes(status.leader);
-    if (isBehind) for (const name of [...settings.keys(), ...this.#told.keys()]) names.add(name as NodeId);
+    if (isBehind) for (const name of [...settings.keys(), ...this.#reported.keys()]) names.add(name as NodeId);
     else if (!driver.isConfigurationConfirmed()) for (const name of this.#lastNames) names.add(name);
     names.delete(self);
     for (const name of names) {

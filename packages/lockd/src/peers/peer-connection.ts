@@ -7,7 +7,7 @@ import type { PeerLog } from './peer-log.ts';
 import type { PeerTransportOptions } from './transport-options.ts';
 
 /** The parts that all connections of a node share. */
-export interface ConnectionSurroundings {
+export interface ConnectionContext {
   readonly options: PeerTransportOptions;
   readonly log: PeerLog;
   /** Makes a link, not open yet, over a socket that was dialled for this peer. */
@@ -27,7 +27,7 @@ export class PeerConnection {
   readonly name: NodeId;
   /** Whether this node dials. If not, the peer does, and this node only asks whether the peer is there. */
   readonly dials: boolean;
-  readonly #around: ConnectionSurroundings;
+  readonly #context: ConnectionContext;
   #addresses: readonly string[];
   /** Number of attempts that nobody answered. After each, the next address is tried. */
   #turn = 0;
@@ -57,13 +57,13 @@ export class PeerConnection {
   #missedSinceMs: number;
 
   /** If `addresses` is empty, only the peer can dial. */
-  constructor(name: NodeId, addresses: readonly string[], around: ConnectionSurroundings) {
+  constructor(name: NodeId, addresses: readonly string[], context: ConnectionContext) {
     this.name = name;
-    this.dials = around.options.name < name;
+    this.dials = context.options.name < name;
     this.#addresses = addresses;
-    this.#around = around;
-    this.#missedSinceMs = around.options.clock.nowMs();
-    this.#quietUntilMs = this.#missedSinceMs + PEER_LIMITS.complainAfterMs;
+    this.#context = context;
+    this.#missedSinceMs = context.options.clock.nowMs();
+    this.#quietUntilMs = this.#missedSinceMs + PEER_LIMITS.warnAfterMs;
   }
 
   /** The open link, or undefined if there is none. */
@@ -91,7 +91,7 @@ export class PeerConnection {
   }
 
   /** Whether the peer answers, but does not reach this node. */
-  get looksElsewhere(): boolean {
+  get dialsWrongAddress(): boolean {
     return this.#link === undefined && !this.#isRefused && this.#answers >= PEER_LIMITS.answersWithoutLink;
   }
 
@@ -105,7 +105,7 @@ export class PeerConnection {
    * removed.
    */
   askIfMissed(): void {
-    const nowMs = this.#around.options.clock.nowMs();
+    const nowMs = this.#context.options.clock.nowMs();
     if (this.dials || this.#link !== undefined || nowMs - this.#missedSinceMs < PEER_LIMITS.askAfterMs) return;
     this.#missedSinceMs = nowMs;
     this.#dial(false);
@@ -149,7 +149,7 @@ export class PeerConnection {
   hasOnlyAnswered(ownAddress: string): void {
     this.#answers++;
     this.answered();
-    if (this.looksElsewhere) this.#complain(`it answers, but does not reach this node at ${ownAddress}`);
+    if (this.dialsWrongAddress) this.#warnUnreachable(`it answers, but does not reach this node at ${ownAddress}`);
   }
 
   /** One side has refused the other. So the next attempt may take its time. `reason` is given if this node has refused the peer. */
@@ -179,7 +179,7 @@ export class PeerConnection {
       this.#failure = link.failure;
       if (link.failure !== undefined) {
         this.#refusal = undefined;
-        this.#complain(link.failure);
+        this.#warnUnreachable(link.failure);
       }
       this.#concludeTrial(true);
       this.#redialLater();
@@ -187,8 +187,8 @@ export class PeerConnection {
     }
     if (this.#link !== link) return false;
     this.#link = undefined;
-    this.#missedSinceMs = this.#around.options.clock.nowMs();
-    this.#quietUntilMs = this.#missedSinceMs + PEER_LIMITS.complainAfterMs;
+    this.#missedSinceMs = this.#context.options.clock.nowMs();
+    this.#quietUntilMs = this.#missedSinceMs + PEER_LIMITS.warnAfterMs;
     return true;
   }
 
@@ -214,7 +214,7 @@ export class PeerConnection {
     if (this.#isStopped || this.#link !== undefined || this.#attempt !== undefined) return;
     // Without an address this node cannot ask whether the peer is there, so it learns nothing about the peer.
     if (address === undefined) return;
-    const { options, log, linkOver } = this.#around;
+    const { options, log, linkOver } = this.#context;
     this.#cancelRedial?.();
     this.#cancelRedial = undefined;
     this.#isAnswered = false;
@@ -227,7 +227,7 @@ export class PeerConnection {
       socket = options.dial(address);
     } catch (error) {
       const fields = { address, error: String(error) };
-      log.say(this.name, 'error', 'the address of a peer cannot be used', fields);
+      log.logOnce(this.name, 'error', 'the address of a peer cannot be used', fields);
       this.#turn++;
       this.#concludeTrial(true);
       // The address may come from the peer itself, and may be corrected later.
@@ -241,12 +241,12 @@ export class PeerConnection {
    * Logs why a peer cannot be reached, because the operator may have given a wrong address. Stays quiet at first, in
    * case the peer is only restarting.
    */
-  #complain(reason: string): void {
-    const { options, log } = this.#around;
+  #warnUnreachable(reason: string): void {
+    const { options, log } = this.#context;
     const nowMs = options.clock.nowMs();
     if (nowMs < this.#quietUntilMs) return;
-    this.#quietUntilMs = nowMs + PEER_LIMITS.complainEveryMs;
-    log.say(this.name, 'warn', 'cannot reach a peer', { address: this.#dialled, reason });
+    this.#quietUntilMs = nowMs + PEER_LIMITS.warnEveryMs;
+    log.logOnce(this.name, 'warn', 'cannot reach a peer', { address: this.#dialled, reason });
   }
 
   /** Ends the trial, if there is one. `isGone` means that nobody was there. */
@@ -255,12 +255,12 @@ export class PeerConnection {
     this.#cancelTrial = undefined;
     if (!this.#isTrial) return;
     this.#isTrial = false;
-    if (isGone && this.#link === undefined && !this.#isStopped) this.#around.onGone(this.name);
+    if (isGone && this.#link === undefined && !this.#isStopped) this.#context.onGone(this.name);
   }
 
   #redialLater(): void {
     if (this.#isStopped || !this.dials || this.#link !== undefined) return;
-    const { clock, random } = this.#around.options;
+    const { clock, random } = this.#context.options;
     this.#cancelRedial?.();
     const delayMs = this.#redialDelayMs + random(Math.ceil(this.#redialDelayMs / 2));
     this.#redialDelayMs = Math.min(

@@ -73,7 +73,7 @@ export class PeerLink {
     return this.#socket.bufferedAmount;
   }
 
-  sayHello(hello: PeerHello): void {
+  sendHello(hello: PeerHello): void {
     this.#sendText(encodeText({ type: 'hello', hello }));
   }
 

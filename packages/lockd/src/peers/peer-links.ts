@@ -5,7 +5,7 @@ import type { FrameSocket } from '../support/frame-socket.ts';
 import { areRivals, otherClusterOf, PEER_PROTOCOL_VERSION, type PeerHello, refusalOf } from './handshake.ts';
 import { INQUIRY, inquire } from './inquiry.ts';
 import { PEER_LIMITS } from './limits.ts';
-import { type ConnectionSurroundings, PeerConnection } from './peer-connection.ts';
+import { type ConnectionContext, PeerConnection } from './peer-connection.ts';
 import { type LinkEvents, PeerLink } from './peer-link.ts';
 import type { PeerLog } from './peer-log.ts';
 import type { PeerTransportOptions, TransportDependencies } from './transport-options.ts';
@@ -33,7 +33,7 @@ export interface SeenCopy {
 }
 
 /** Time between two looks whether the connected peer has answered. Milliseconds. */
-const RIVAL_LOOK_MS = 50;
+const RIVAL_POLL_MS = 50;
 
 /**
  * The links to all peers. Each pair of nodes has one, which the node with the smaller name dials. Handles the hellos,
@@ -43,7 +43,7 @@ export class PeerLinks {
   readonly #options: PeerTransportOptions;
   readonly #log: PeerLog;
   readonly #traffic: LinkTraffic;
-  readonly #around: ConnectionSurroundings;
+  readonly #context: ConnectionContext;
   readonly #events: LinkEvents;
   readonly #peers = new Map<string, PeerConnection>();
   /** All links, also those in the handshake. */
@@ -52,7 +52,7 @@ export class PeerLinks {
   readonly #inquiries = new Set<{ cancel(): void }>();
   #dependencies: TransportDependencies | undefined;
   #isStopped = false;
-  #cancelWatch: (() => void) | undefined;
+  #cancelKeepAlive: (() => void) | undefined;
   /** The copies of members' data directories that were seen, by the name of the member. */
   readonly #copies = new Map<NodeId, SeenCopy>();
   /**
@@ -65,7 +65,7 @@ export class PeerLinks {
     this.#options = options;
     this.#log = log;
     this.#traffic = traffic;
-    this.#around = {
+    this.#context = {
       options,
       log,
       linkOver: (socket, peer) => this.#newLink(socket, peer),
@@ -86,7 +86,7 @@ export class PeerLinks {
   start(dependencies: TransportDependencies): void {
     this.#dependencies = dependencies;
     for (const peer of this.#peers.values()) peer.connect();
-    this.#watch();
+    this.#scheduleKeepAlive();
   }
 
   /** Takes a WebSocket that has arrived on the peer listener. */
@@ -98,7 +98,7 @@ export class PeerLinks {
   /** Says goodbye on every link, and makes no new ones. */
   stop(reason: string): void {
     this.#isStopped = true;
-    this.#cancelWatch?.();
+    this.#cancelKeepAlive?.();
     for (const peer of this.#peers.values()) peer.stop();
     for (const link of [...this.#links]) link.goodbye(reason);
     for (const inquiry of this.#inquiries) inquiry.cancel();
@@ -146,8 +146,8 @@ export class PeerLinks {
   }
 
   /** Returns the peers that answer, but do not reach this node. */
-  lookingElsewhere(): NodeId[] {
-    return [...this.#peers.values()].filter((peer) => peer.looksElsewhere).map(({ name }) => name);
+  dialingWrongAddress(): NodeId[] {
+    return [...this.#peers.values()].filter((peer) => peer.dialsWrongAddress).map(({ name }) => name);
   }
 
   /** Returns the reason for each peer that this node refuses, by name. */
@@ -163,9 +163,9 @@ export class PeerLinks {
     return this.#peers.get(peer)?.hello;
   }
 
-  /** Returns the copies of members' directories that were seen in the last `copyToldMs`. */
+  /** Returns the copies of members' directories that were seen in the last `copyReportedMs`. */
   copies(): readonly SeenCopy[] {
-    const sinceMs = this.#options.clock.nowMs() - PEER_LIMITS.copyToldMs;
+    const sinceMs = this.#options.clock.nowMs() - PEER_LIMITS.copyReportedMs;
     return [...this.#copies.values()].filter(({ seenMs }) => seenMs >= sinceMs);
   }
 
@@ -179,11 +179,11 @@ export class PeerLinks {
     link.isAnnounced = true;
     peer.accepted();
     this.#log.begin(peer.name);
-    this.#log.say(peer.name, 'info', 'connected to a peer');
+    this.#log.logOnce(peer.name, 'info', 'connected to a peer');
   }
 
   #add(name: NodeId, addresses: readonly string[]): PeerConnection {
-    const peer = new PeerConnection(name, addresses, this.#around);
+    const peer = new PeerConnection(name, addresses, this.#context);
     this.#peers.set(name, peer);
     this.#log.begin(name);
     return peer;
@@ -213,7 +213,7 @@ export class PeerLinks {
     const peer = this.#peers.get(link.peer as string);
     const hello = this.#ownHello(peer !== undefined && !peer.dials, link.peer);
     if (hello === undefined) link.cut();
-    else link.sayHello(hello);
+    else link.sendHello(hello);
   }
 
   /** Returns this node's hello, or undefined if this node does not know its identity. */
@@ -267,15 +267,15 @@ export class PeerLinks {
     }
     const { name, bootstrapHash } = this.#options;
     const own = { name, bootstrapHash, identity, requiredLevel: this.#requiredLevel };
-    const isStranger = otherClusterOf(identity, hello.identity) !== undefined;
+    const isForeign = otherClusterOf(identity, hello.identity) !== undefined;
     const isInquiry = link.isInbound && hello.to === INQUIRY;
     // A recovered node needs this node's hello to decide which of the two clusters stops. A refusal has no evidence.
-    if (isInquiry || (link.isInbound && isStranger && hello.standing?.recovery !== undefined))
-      link.sayHello(this.#ownHello(false) as PeerHello);
+    if (isInquiry || (link.isInbound && isForeign && hello.standing?.recovery !== undefined))
+      link.sendHello(this.#ownHello(false) as PeerHello);
     this.#reportOtherCluster(hello);
     if (isInquiry) return;
     if (
-      !isStranger &&
+      !isForeign &&
       isNodeName(hello.name) &&
       !this.#peers.has(hello.name) &&
       hello.members?.[own.name] !== undefined
@@ -283,7 +283,7 @@ export class PeerLinks {
       // A node that this one does not know takes this one for a member. It may be right, and this node may not know
       // yet.
       const { members, peer: address } = hello;
-      dependencies.app.onMembersTold(address === undefined ? members : { ...members, [hello.name]: address });
+      dependencies.app.onMembersReported(address === undefined ? members : { ...members, [hello.name]: address });
     }
     const refusal = refusalOf(
       own,
@@ -297,14 +297,14 @@ export class PeerLinks {
       const { code, reason } = refusal ?? { code: 'unknown-node', reason: `unknown node ${hello.name}` };
       // If the node at a peer's address gave another name, the refusal concerns the peer that was dialled. The node
       // with that name has a link of its own. So has a member whose name a node of another cluster uses.
-      const named = isStranger && peer?.link !== undefined ? undefined : peer;
+      const named = isForeign && peer?.link !== undefined ? undefined : peer;
       this.#refuse(link, this.#peers.get(link.peer ?? '') ?? named, hello.name, code, reason);
       return;
     }
     if (link.isInbound && hello.to !== undefined && hello.to !== own.name) {
       // The sender looks for another node, and will refuse this link when it hears this node's name. An existing link
       // to it stays.
-      link.sayHello(this.#ownHello(false) as PeerHello);
+      link.sendHello(this.#ownHello(false) as PeerHello);
       return;
     }
     link.peer = hello.name;
@@ -327,7 +327,7 @@ export class PeerLinks {
       return;
     }
     if (link.isInbound && hello.probe) {
-      link.sayHello(this.#ownHello(false) as PeerHello);
+      link.sendHello(this.#ownHello(false) as PeerHello);
       peer.isAskedFor(hello.peer);
       return;
     }
@@ -340,7 +340,7 @@ export class PeerLinks {
       this.#refuse(link, peer, hello.name, verdict.code, verdict.reason);
       return;
     }
-    if (link.isInbound) link.sayHello(this.#ownHello(false) as PeerHello);
+    if (link.isInbound) link.sendHello(this.#ownHello(false) as PeerHello);
     this.#open(peer, link, hello);
   }
 
@@ -363,7 +363,7 @@ export class PeerLinks {
     const askedMs = isOpen ? before : clock.nowMs();
     this.#askedMs.set(rival, askedMs);
     this.#traffic.onQuiet(peer.name);
-    const look = (): void => {
+    const poll = (): void => {
       if (this.#isStopped || link.state !== 'handshake') return;
       if (peer.link !== rival) this.#onHello(link, hello);
       // Messages that the peer sent before it was asked may arrive later, so they do not count.
@@ -375,13 +375,13 @@ export class PeerLinks {
         // The existing link stays as it is.
         this.#refuse(link, undefined, peer.name, 'already-running', reason);
       } else if (clock.nowMs() - askedMs >= PEER_LIMITS.rivalTimeoutMs) this.#onHello(link, hello, true);
-      else lookLater();
+      else pollLater();
     };
     // Timers run before the sockets are read, so look only at the end of the turn.
-    const lookLater = (): void => {
-      clock.after(RIVAL_LOOK_MS, () => clock.endOfTurn(look));
+    const pollLater = (): void => {
+      clock.after(RIVAL_POLL_MS, () => clock.endOfTurn(poll));
     };
-    lookLater();
+    pollLater();
   }
 
   #sawCopy({ name, link }: PeerConnection, { client, identity: { start } }: PeerHello): void {
@@ -392,7 +392,7 @@ export class PeerLinks {
   /** `peer` is undefined if the name belongs to no peer. */
   #refuse(link: PeerLink, peer: PeerConnection | undefined, name: string, code: string, reason: string): void {
     peer?.refused(reason);
-    this.#log.say(peer?.name ?? name, 'error', 'refused a peer', { code, reason });
+    this.#log.logOnce(peer?.name ?? name, 'error', 'refused a peer', { code, reason });
     link.refuse(code, reason);
   }
 
@@ -404,7 +404,7 @@ export class PeerLinks {
     // The other end may still refuse the link. After an earlier refusal, wait for its first frame before logging that
     // the link is open.
     if (!link.isInbound || !peer.isRefused) this.announce(link);
-    if (hello.members !== undefined) this.#dependencies?.app.onMembersTold(hello.members);
+    if (hello.members !== undefined) this.#dependencies?.app.onMembersReported(hello.members);
     this.#dependencies?.app.onPeerUp(peer.name);
   }
 
@@ -413,7 +413,7 @@ export class PeerLinks {
     const peer = this.#peers.get(link.peer);
     if (peer === undefined) return;
     peer.refused();
-    this.#log.say(peer.name, 'error', 'refused by a peer', { code, reason });
+    this.#log.logOnce(peer.name, 'error', 'refused by a peer', { code, reason });
     this.#dependencies?.handler.onRefused(peer.name, code, reason);
     // The member itself must find its place free, so end all links.
     if (this.#isApart) for (const { link: open } of this.#peers.values()) open?.goodbye('this node may be a copy');
@@ -428,7 +428,7 @@ export class PeerLinks {
     const { isAnnounced, endedOnPurpose } = link;
     if (isAnnounced) {
       this.#log.begin(peer.name);
-      this.#log.say(peer.name, endedOnPurpose ? 'info' : 'warn', 'the link to a peer ended', {
+      this.#log.logOnce(peer.name, endedOnPurpose ? 'info' : 'warn', 'the link to a peer ended', {
         onPurpose: endedOnPurpose,
       });
     }
@@ -438,25 +438,25 @@ export class PeerLinks {
   }
 
   /** Keeps quiet links alive, cuts links that are dead but not closed, and asks peers that should have dialled. */
-  #watch(): void {
-    this.#cancelWatch = this.#options.clock.after(PEER_LIMITS.pingAfterMs / 2, () => {
+  #scheduleKeepAlive(): void {
+    this.#cancelKeepAlive = this.#options.clock.after(PEER_LIMITS.pingAfterMs / 2, () => {
       // Timers run before the sockets are read. If this process stood still for a while, all peers would seem to have
       // been silent.
       this.#options.clock.endOfTurn(() => {
         if (this.#isStopped) return;
-        this.#look();
-        this.#watch();
+        this.#checkLinks();
+        this.#scheduleKeepAlive();
       });
     });
   }
 
-  #look(): void {
+  #checkLinks(): void {
     const nowMs = this.#options.clock.nowMs();
     for (const peer of this.#peers.values()) {
       const { name, link } = peer;
       if (link === undefined) peer.askIfMissed();
       else if (nowMs - link.lastReceivedMs > PEER_LIMITS.silentAfterMs) {
-        this.#log.say(name, 'warn', 'cut the link to a silent peer');
+        this.#log.logOnce(name, 'warn', 'cut the link to a silent peer');
         link.cut();
       } else if (nowMs - link.lastSentMs > PEER_LIMITS.pingAfterMs) {
         this.#traffic.onQuiet(name);

@@ -4,7 +4,7 @@ import type { Logger } from '../support/log.ts';
  * Number of messages that are remembered for each peer, and for all strangers together. Beyond this all are forgotten,
  * and may be logged once more.
  */
-const WORDS_MAX = 64;
+const MESSAGES_MAX = 64;
 
 /**
  * Logs what happens with peers, but each change only once. Two nodes that refuse each other again and again would fill
@@ -15,7 +15,7 @@ export class PeerLog {
   /** Messages logged about each peer since its link was last opened or ended. */
   readonly #peers = new Map<string, Set<string>>();
   /** Messages logged about names that are not peers. */
-  readonly #strangers = new Set<string>();
+  readonly #nonPeers = new Set<string>();
 
   constructor(log: Logger) {
     this.#log = log;
@@ -32,17 +32,17 @@ export class PeerLog {
   }
 
   /** Logs a message, unless the same was logged before. */
-  say(
+  logOnce(
     about: string,
     level: 'info' | 'warn' | 'error',
     message: string,
     fields: Record<string, string | number | boolean> = {},
   ): void {
-    const words = `${about} ${message} ${JSON.stringify(fields)}`;
-    const said = this.#peers.get(about) ?? this.#strangers;
-    if (said.has(words)) return;
-    if (said.size >= WORDS_MAX) said.clear();
-    said.add(words);
+    const key = `${about} ${message} ${JSON.stringify(fields)}`;
+    const logged = this.#peers.get(about) ?? this.#nonPeers;
+    if (logged.has(key)) return;
+    if (logged.size >= MESSAGES_MAX) logged.clear();
+    logged.add(key);
     this.#log[level](message, { peer: about, ...fields });
   }
 }

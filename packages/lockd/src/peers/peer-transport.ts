@@ -3,8 +3,7 @@ import type { JoinProbe, SnapshotTransfer, Transport } from '@lockd/raft/node';
 import { FIRST_LEVEL } from '../lock-table/commands/levels.ts';
 import type { Counter } from '../metrics/registry.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
-import type { AppPayload } from './app-payload.ts';
-import type { AppSender } from './app-sender.ts';
+import type { AppPayload, AppSender } from './app-payload.ts';
 import { PEER_LIMITS } from './limits.ts';
 import type { NodeVersion } from './node-version.ts';
 import {
@@ -105,8 +104,8 @@ export class PeerTransport implements Transport, AppSender {
   }
 
   /** Returns the peers that answer, but do not reach this node. */
-  lookingElsewhere(): NodeId[] {
-    return this.#links.lookingElsewhere();
+  dialingWrongAddress(): NodeId[] {
+    return this.#links.dialingWrongAddress();
   }
 
   /** Returns the reason for each peer that this node refuses, by name. */
@@ -237,7 +236,7 @@ export class PeerTransport implements Transport, AppSender {
     let bufferedBytes = link.bufferedBytes;
     if (bufferedBytes > PEER_LIMITS.maxBufferedBytes) {
       const message = 'cut the link to a peer that does not take what it is sent';
-      this.#log.say(link.peer as string, 'warn', message, { bufferedBytes });
+      this.#log.logOnce(link.peer as string, 'warn', message, { bufferedBytes });
       link.cut();
       return;
     }
@@ -274,7 +273,7 @@ export class PeerTransport implements Transport, AppSender {
       items = unpackFrame(bytes, from, this.#options.name);
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      this.#log.say(from, 'error', 'a peer sent a frame that cannot be read', { reason });
+      this.#log.logOnce(from, 'error', 'a peer sent a frame that cannot be read', { reason });
       link.refuse('malformed', reason);
       return;
     }

@@ -31,7 +31,7 @@ export interface PeerTransportOptions {
 export interface AppHandler {
   onPayload(from: NodeId, payload: AppPayload): void;
   /** Called before `onPeerUp`, with the members that a peer knows and their addresses. */
-  onMembersTold(members: Readonly<Record<string, string>>): void;
+  onMembersReported(members: Readonly<Record<string, string>>): void;
   /** The link to this peer is open. `clientAddressOf(peer)` may have changed. */
   onPeerUp(peer: NodeId): void;
   /** Messages that were sent to this peer and not answered may be lost. */

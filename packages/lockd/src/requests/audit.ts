@@ -21,7 +21,7 @@ const CHANGES: ReadonlyMap<string, string> = new Map([
   ['backup-open', 'an operator takes a backup'],
 ]);
 /** After one of these refusals the change may still happen. */
-const OPEN_ENDS: ReadonlySet<unknown> = new Set(['unknown', 'stopping']);
+const INDETERMINATE_REASONS: ReadonlySet<unknown> = new Set(['unknown', 'stopping']);
 
 /** Who asks, and why, in the caller's own words. Nothing checks them. */
 export interface Statement {
@@ -50,7 +50,7 @@ export class Audit {
     caller: Caller,
     statement: Statement,
   ): void {
-    this.#say(forcedBy(caller), 'a client takes a lock from its holder', caller, statement, {
+    this.#record(forcedBy(caller), 'a client takes a lock from its holder', caller, statement, {
       lock: originalName(lock),
       fromSession: holder.session,
       fromToken: holder.token,
@@ -59,19 +59,25 @@ export class Audit {
 
   /** Logs that a client ends a reservation. A former holder of the lock may still be at work. */
   unreserved(lock: string, caller: Caller): void {
-    this.#say(forcedBy(caller), 'a client ends what keeps a lock reserved', caller, {}, { lock: originalName(lock) });
+    this.#record(
+      forcedBy(caller),
+      'a client ends what keeps a lock reserved',
+      caller,
+      {},
+      { lock: originalName(lock) },
+    );
   }
 
   /** Logs what an operator has changed. Does nothing if `op` changes nothing, or was refused. */
   operated(op: string, args: Statement & { readonly name?: unknown }, answer: AdminAnswer, caller: Caller): void {
     const change = CHANGES.get(op);
-    const hasOpenEnd = !answer.ok && OPEN_ENDS.has(answer.reason);
-    if (change === undefined || !(answer.ok || hasOpenEnd)) return;
+    const isIndeterminate = !answer.ok && INDETERMINATE_REASONS.has(answer.reason);
+    if (change === undefined || !(answer.ok || isIndeterminate)) return;
     const member = text(args.name) ?? text(answer['leader']);
-    this.#say('cluster', change, caller, args, { member, outcome: hasOpenEnd ? 'not known' : undefined });
+    this.#record('cluster', change, caller, args, { member, outcome: isIndeterminate ? 'not known' : undefined });
   }
 
-  #say(kind: Kind, message: string, caller: Caller, { by, reason }: Statement, fields: LogFields): void {
+  #record(kind: Kind, message: string, caller: Caller, { by, reason }: Statement, fields: LogFields): void {
     const nowMs = this.#clock.nowMs();
     let budget = this.#budgets.get(kind);
     if (budget === undefined || nowMs - budget.sinceMs >= MINUTE_MS) {

@@ -2,11 +2,10 @@ import type { NodeId, ProposeResult, RaftStatus } from '@lockd/raft';
 import type { TurnSchedule } from '@lockd/raft/node';
 import type { Command } from '../lock-table/commands/definitions.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
-import type { AppPayload } from '../peers/app-payload.ts';
-import type { AppSender } from '../peers/app-sender.ts';
+import type { AppPayload, AppSender } from '../peers/app-payload.ts';
 import type { Clock } from '../support/clock.ts';
 import { CommandBatch, type CommandOwner, type TakenBatch, withoutStale } from './command-batch.ts';
-import { Gathering } from './group-commit.ts';
+import { GroupCommit } from './group-commit.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 
 /** What the route needs from the rest of the node. */
@@ -14,7 +13,7 @@ export interface RouteDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
   /** How long commands wait for a leader. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   /** If false, no command waits for others (see gathering.ts). For tests whose time may stand still. Default true. */
   readonly mayGather?: boolean | undefined;
   readonly turns: Pick<TurnSchedule, 'wake'>;
@@ -46,14 +45,14 @@ interface Waiting {
 export class CommandRoute {
   readonly #dependencies: RouteDependencies;
   readonly #batch = new CommandBatch();
-  readonly #gathering = new Gathering();
-  /** Whether the timer for `#onGatheringEnd` runs. */
-  #isGatheringTimed = false;
+  readonly #groupCommit = new GroupCommit();
+  /** Whether the timer for `#onBatchTimer` runs. */
+  #isBatchTimerSet = false;
   /** Batches that could not be sent yet, in order. Later commands queue behind them. */
   #waiting: Waiting[] = [];
   #waitingBytes = 0;
-  /** Whether the timer for `#onPatienceEnd` runs. */
-  #isPatienceTimed = false;
+  /** Whether the timer for `#onTimeout` runs. */
+  #isTimeoutSet = false;
   #isLeader = false;
   #leader: NodeId | undefined;
   #term = 0;
@@ -96,12 +95,12 @@ export class CommandRoute {
     // Raft would refuse a larger batch as a whole, and a link would not carry it.
     if (this.#batch.byteLength >= GATEWAY_LIMITS.maxBatchBytes) this.flush();
     // Commands that wait for others need no turn until there are enough of them.
-    if (!this.#isGatheringTimed || this.#batch.count >= this.#gathering.fullCount) this.#dependencies.turns.wake();
+    if (!this.#isBatchTimerSet || this.#batch.count >= this.#groupCommit.fullCount) this.#dependencies.turns.wake();
   }
 
   flush(): void {
     this.#drain();
-    if (this.#batch.count > 0 && !this.#isGathering()) this.#dispatch(this.#batch.take(), undefined, 0);
+    if (this.#batch.count > 0 && !this.#isBatching()) this.#dispatch(this.#batch.take(), undefined, 0);
   }
 
   /** Like `flush`, but no command waits for others. */
@@ -111,29 +110,29 @@ export class CommandRoute {
   }
 
   /** Whether commands of this node's clients go on waiting for others. Only on the leader. */
-  #isGathering(): boolean {
+  #isBatching(): boolean {
     if (this.#dependencies.mayGather === false) return false;
     if (!this.#isLeader || this.#batch.byteLength >= GATEWAY_LIMITS.maxBatchBytes) return false;
     const { clock, driver } = this.#dependencies;
     const nowMs = clock.nowMs();
     const { lastIndex, commitIndex } = driver.status();
-    if (this.#gathering.takes(this.#batch.count, lastIndex - commitIndex, nowMs)) return false;
-    this.#timeGathering(nowMs);
+    if (this.#groupCommit.shouldFlush(this.#batch.count, lastIndex - commitIndex, nowMs)) return false;
+    this.#setBatchTimer(nowMs);
     return true;
   }
 
-  #timeGathering(nowMs: number): void {
-    const { deadlineMs } = this.#gathering;
-    if (this.#isGatheringTimed || deadlineMs === undefined) return;
-    this.#isGatheringTimed = true;
-    this.#dependencies.clock.after(Math.max(1, deadlineMs - nowMs), () => this.#onGatheringEnd());
+  #setBatchTimer(nowMs: number): void {
+    const { deadlineMs } = this.#groupCommit;
+    if (this.#isBatchTimerSet || deadlineMs === undefined) return;
+    this.#isBatchTimerSet = true;
+    this.#dependencies.clock.after(Math.max(1, deadlineMs - nowMs), () => this.#onBatchTimer());
   }
 
   /**
    * The timer may have been set for earlier commands. So `flush` decides whether those that wait now have time left.
    */
-  #onGatheringEnd(): void {
-    this.#isGatheringTimed = false;
+  #onBatchTimer(): void {
+    this.#isBatchTimerSet = false;
     this.#dependencies.turns.wake();
   }
 
@@ -198,7 +197,7 @@ export class CommandRoute {
     }
     this.#waiting.push({ batch, from, number, sinceMs: this.#dependencies.clock.nowMs() });
     this.#waitingBytes += batch.bytes.length;
-    this.#timePatience(this.#dependencies.patienceMs);
+    this.#setTimeout(this.#dependencies.timeoutMs);
   }
 
   #drain(): void {
@@ -226,7 +225,7 @@ export class CommandRoute {
       if (from !== undefined) this.#refuseForward(from, number, result.reason);
       // This node's own commands can wait until it leads again, or another node does.
       else if (result.reason !== 'invalid') return false;
-      else this.#giveUp(live, 'invalid');
+      else this.#refuseBatch(live, 'invalid');
       return true;
     }
     if (from !== undefined) {
@@ -245,31 +244,31 @@ export class CommandRoute {
     return isSent;
   }
 
-  #timePatience(delayMs: number): void {
-    if (this.#isPatienceTimed) return;
-    this.#isPatienceTimed = true;
-    this.#dependencies.clock.after(delayMs, () => this.#onPatienceEnd());
+  #setTimeout(delayMs: number): void {
+    if (this.#isTimeoutSet) return;
+    this.#isTimeoutSet = true;
+    this.#dependencies.clock.after(delayMs, () => this.#onTimeout());
   }
 
-  #onPatienceEnd(): void {
-    this.#isPatienceTimed = false;
+  #onTimeout(): void {
+    this.#isTimeoutSet = false;
     // If this node leads, commands only wait for room. Keep them: releases and ends are never refused because of load.
     const isOverdue = (waiting: Waiting): boolean =>
-      !this.#isLeader && this.#dependencies.clock.nowMs() - waiting.sinceMs >= this.#dependencies.patienceMs;
+      !this.#isLeader && this.#dependencies.clock.nowMs() - waiting.sinceMs >= this.#dependencies.timeoutMs;
     while (this.#waiting.length > 0 && isOverdue(this.#waiting[0] as Waiting)) {
       const { batch, from, number } = this.#waiting.shift() as Waiting;
       this.#waitingBytes -= batch.bytes.length;
       if (from !== undefined) this.#refuseForward(from, number, 'not-leader');
-      else this.#giveUp(batch, 'no-leader');
+      else this.#refuseBatch(batch, 'no-leader');
     }
     if (this.#waiting.length > 0) {
       const oldest = this.#dependencies.clock.nowMs() - (this.#waiting[0] as Waiting).sinceMs;
-      const restMs = Math.max(10, this.#dependencies.patienceMs - oldest);
-      this.#timePatience(restMs);
+      const restMs = Math.max(10, this.#dependencies.timeoutMs - oldest);
+      this.#setTimeout(restMs);
     }
   }
 
-  #giveUp(batch: TakenBatch, reason: 'no-leader' | 'invalid'): void {
+  #refuseBatch(batch: TakenBatch, reason: 'no-leader' | 'invalid'): void {
     for (let i = 0; i < batch.owners.length; i++) {
       const owner = batch.owners[i];
       if (owner?.isStale === false) owner.notProposed(batch.tags[i] as number, reason);

@@ -21,7 +21,7 @@ const MOST_FAILURES = 6;
  * a few milliseconds at most (`gatherMs`). If no others come in that time, because clients are far away or do not wait
  * for answers, waiting is tried less and less often.
  */
-export class Gathering {
+export class GroupCommit {
   #sinceMs: number | undefined;
   /** The largest known number of commands under way at the same time since the last batch, which is included. */
   #most = 0;
@@ -29,7 +29,7 @@ export class Gathering {
   #lastMs = 0;
   #failures = 0;
   /** Number of batches that do not wait, before the next trial. */
-  #unhindered = 0;
+  #backoffBatches = 0;
 
   /** Number of commands that make a full batch, or 0 if none wait. */
   get fullCount(): number {
@@ -46,8 +46,8 @@ export class Gathering {
    * `fullCount` of them, or until `deadlineMs`. `uncommitted` is the number of entries that were proposed earlier and
    * are not committed.
    */
-  takes(count: number, uncommitted: number, nowMs: number): boolean {
-    if (this.#unhindered > 0) this.#unhindered--;
+  shouldFlush(count: number, uncommitted: number, nowMs: number): boolean {
+    if (this.#backoffBatches > 0) this.#backoffBatches--;
     else if (this.#isWorthWaiting(count, uncommitted, nowMs)) return false;
     this.#sinceMs = undefined;
     this.#most = 0;
@@ -67,7 +67,7 @@ export class Gathering {
     this.#sinceMs ??= nowMs;
     if (nowMs - this.#sinceMs < GATEWAY_LIMITS.gatherMs) return true;
     this.#failures = Math.min(this.#failures + 1, MOST_FAILURES);
-    this.#unhindered = 2 ** this.#failures - 1;
+    this.#backoffBatches = 2 ** this.#failures - 1;
     return false;
   }
 }

@@ -136,7 +136,7 @@ export class Queries {
   // oxlint-disable-next-line require-yield -- one name takes a single slice
   *#inspect(responder: Responder, id: number, name: string): Answering {
     const { table, clock } = this.#dependencies;
-    const info = table.inspect(lookedFor(name), clock.wallMs()) ?? nothingOn(name, table.index);
+    const info = table.inspect(storedName(name), clock.wallMs()) ?? nothingOn(name, table.index);
     responder.send(['result', id, info]);
     // To find what it shows, `inspect` may walk past all holders and reservations.
     const walked = info.reservationCount === undefined ? 0 : info.holderCount + info.reservationCount;
@@ -149,9 +149,9 @@ export class Queries {
     const { table, clock } = this.#dependencies;
     const after = message[REQUEST.list.after];
     const listing = table.list(
-      lookedFor(message[REQUEST.list.prefix]),
+      storedName(message[REQUEST.list.prefix]),
       Math.min(message[REQUEST.list.limit], LIMITS.maxRowsPerList),
-      after === null ? undefined : lookedFor(after),
+      after === null ? undefined : storedName(after),
       clock.wallMs(),
     );
     let step = listing.next();
@@ -165,7 +165,7 @@ export class Queries {
  * Returns a name, or the beginning of one, in the form that the table uses. Cuts texts that are longer than any name,
  * because escaping 4 MiB is slow. A cut text still equals, begins and precedes the same names.
  */
-function lookedFor(name: string): string {
+function storedName(name: string): string {
   return escapeLoneSurrogates(name.slice(0, LIMITS.maxNameBytes + 1));
 }
 

@@ -1,6 +1,6 @@
 import type { NodeId, RaftStatus, ReadRound } from '@lockd/raft';
 import type { TurnSchedule } from '@lockd/raft/node';
-import type { AppSender } from '../peers/app-sender.ts';
+import type { AppSender } from '../peers/app-payload.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Reader } from '../support/proposer.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
@@ -16,7 +16,7 @@ export interface PendingRead {
 export interface ReadDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   readonly turns: Pick<TurnSchedule, 'wake'>;
   readonly driver: Reader;
   readonly peers: AppSender;
@@ -55,8 +55,8 @@ export class Reads {
   #indexed: { readonly index: number; readonly reads: readonly Queued[] }[] = [];
   #nextId = 1;
   #count = 0;
-  /** Whether the timer for `#onPatienceEnd` runs. */
-  #isPatienceTimed = false;
+  /** Whether the timer for `#onTimeout` runs. */
+  #isTimeoutSet = false;
 
   constructor(dependencies: ReadDependencies) {
     this.#dependencies = dependencies;
@@ -75,7 +75,7 @@ export class Reads {
     this.#count++;
     this.#fresh.push({ read, sinceMs: this.#dependencies.clock.nowMs() });
     this.#begin();
-    this.#timePatience(this.#dependencies.patienceMs);
+    this.#setTimeout(this.#dependencies.timeoutMs);
   }
 
   onStatus(status: RaftStatus): void {
@@ -180,15 +180,15 @@ export class Reads {
     if (this.#fresh.length > 0) this.#begin();
   }
 
-  #timePatience(delayMs: number): void {
-    if (this.#isPatienceTimed) return;
-    this.#isPatienceTimed = true;
-    this.#dependencies.clock.after(delayMs, () => this.#onPatienceEnd());
+  #setTimeout(delayMs: number): void {
+    if (this.#isTimeoutSet) return;
+    this.#isTimeoutSet = true;
+    this.#dependencies.clock.after(delayMs, () => this.#onTimeout());
   }
 
-  #onPatienceEnd(): void {
-    this.#isPatienceTimed = false;
-    const oldestMs = this.#dependencies.clock.nowMs() - this.#dependencies.patienceMs;
+  #onTimeout(): void {
+    this.#isTimeoutSet = false;
+    const oldestMs = this.#dependencies.clock.nowMs() - this.#dependencies.timeoutMs;
     const isLate = (queued: Queued): boolean => queued.sinceMs <= oldestMs;
     const late: Queued[] = this.#fresh.filter(isLate);
     this.#fresh = this.#fresh.filter((queued) => !isLate(queued));
@@ -207,7 +207,7 @@ export class Reads {
     }
     if (this.#fresh.length > 0) this.#begin();
     if (this.#count > 0) {
-      this.#timePatience(this.#dependencies.patienceMs / 2);
+      this.#setTimeout(this.#dependencies.timeoutMs / 2);
     }
   }
 }

@@ -1,7 +1,7 @@
 import type { NodeId, RaftStatus, ReadRound } from '@lockd/raft';
 import type { TurnSchedule } from '@lockd/raft/node';
 import type { LeaseManager } from '../leases/lease-manager.ts';
-import type { AppSender } from '../peers/app-sender.ts';
+import type { AppSender } from '../peers/app-payload.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Reader } from '../support/proposer.ts';
 import { GATEWAY_LIMITS } from './limits.ts';

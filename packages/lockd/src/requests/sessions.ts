@@ -52,7 +52,7 @@ export class Sessions {
    */
   readonly #detaching = new Map<number, readonly number[]>();
   /** Connections that closed before this node had applied the opening of their session, by nonce. */
-  readonly #unheard = new Map<string, Closed>();
+  readonly #closedBeforeOpen = new Map<string, Closed>();
   readonly #owner: LocalSessionOwner;
   readonly #reattaches: Counter;
   /** Estimated bytes that the unanswered opens will add to the table. */
@@ -80,7 +80,7 @@ export class Sessions {
     return {
       openings: this.#opening.size,
       attachments: this.#attaching.size,
-      'ends of connections': this.#detaching.size + this.#unheard.size,
+      'ends of connections': this.#detaching.size + this.#closedBeforeOpen.size,
     };
   }
 
@@ -166,7 +166,7 @@ export class Sessions {
       }
       if (!local.isAttached) this.#forgetAttaching(local);
       const { session, nonce, earlier, epoch } = local;
-      this.#tellClosed({ session, nonce, epochs: [...earlier, epoch] });
+      this.#notifyClosed({ session, nonce, epochs: [...earlier, epoch] });
     }
     for (const pending of responder.opening) {
       this.#forgetOpening(pending.nonce);
@@ -190,21 +190,21 @@ export class Sessions {
   /** The table was replaced by a snapshot, so nothing here was told what happened in between. */
   stateReplaced(): void {
     const { table } = this.#dependencies;
-    for (const nonce of [...this.#unheard.keys()]) this.#nowHeard(nonce);
+    for (const nonce of [...this.#closedBeforeOpen.keys()]) this.#onOpenApplied(nonce);
     for (const local of [...this.#attached.values()]) {
       const epoch = table.epochOf(local.session);
       if (epoch === undefined) this.sessionEnded(local.session, 'ended while this node was behind');
-      else if (epoch > local.epoch) this.#letGo(local);
+      else if (epoch > local.epoch) this.#dropLocal(local);
       else this.#pushReattach(local);
     }
-    this.tellWhatMayBeLost();
+    this.notifyPossibleLoss();
   }
 
   /**
    * Commands that were proposed or forwarded may never be applied. Tells sessions that wait for an answer to attach
    * again and ask.
    */
-  tellWhatMayBeLost(): void {
+  notifyPossibleLoss(): void {
     for (const local of this.#attached.values()) if (local.hasUnanswered) this.#pushReattach(local);
     for (const others of [...this.#attaching.values()]) {
       for (const local of others) {
@@ -230,7 +230,7 @@ export class Sessions {
   // From the table, in log order (see TableSink) -----------------------------------------------------------------------
 
   sessionOpened(session: number, nonce: string, ttlMs: number): void {
-    this.#nowHeard(nonce);
+    this.#onOpenApplied(nonce);
     const pending = this.#forgetOpening(nonce);
     if (pending === undefined) return;
     const local = new LocalSession(session, nonce, 1, pending.responder, pending.id, this.#owner);
@@ -251,7 +251,7 @@ export class Sessions {
     this.#keepDetaching(session, (closed) => closed >= epoch);
     const local = this.#attaching.get(session)?.find((candidate) => candidate.epoch === epoch);
     const former = this.#attached.get(session);
-    if (former !== undefined && former !== local) this.#letGo(former);
+    if (former !== undefined && former !== local) this.#dropLocal(former);
     if (local === undefined) return;
     local.isAttached = true;
     local.earlier = [];
@@ -284,7 +284,7 @@ export class Sessions {
     this.#detaching.delete(session);
     const local = this.#attached.get(session);
     if (local === undefined) return;
-    this.#letGo(local);
+    this.#dropLocal(local);
     local.responder.send(['session-ended', session, reason]);
   }
 
@@ -370,13 +370,13 @@ export class Sessions {
    * Proposes detaches for a closed connection, unless it did not know the nonce. If this node has not applied the
    * opening of the session yet, keeps the detaches until then.
    */
-  #tellClosed(closed: Closed): void {
+  #notifyClosed(closed: Closed): void {
     const { session, nonce, epochs } = closed;
     const { table } = this.#dependencies;
     if (session > table.index) {
-      if (this.#unheard.size > GATEWAY_LIMITS.maxConnections * 4) this.#unheard.clear();
-      const before = this.#unheard.get(nonce)?.epochs ?? [];
-      this.#unheard.set(nonce, { ...closed, epochs: [...before, ...epochs].slice(-EPOCHS_KEPT) });
+      if (this.#closedBeforeOpen.size > GATEWAY_LIMITS.maxConnections * 4) this.#closedBeforeOpen.clear();
+      const before = this.#closedBeforeOpen.get(nonce)?.epochs ?? [];
+      this.#closedBeforeOpen.set(nonce, { ...closed, epochs: [...before, ...epochs].slice(-EPOCHS_KEPT) });
     } else if (table.epochOf(session) !== undefined && table.mayKnow(session, nonce)) {
       // Skip sessions that have ended: the log reports nothing about them any more, so `#detaching` would keep them
       // until the next leader.
@@ -384,11 +384,11 @@ export class Sessions {
     }
   }
 
-  #nowHeard(nonce: string): void {
-    const closed = this.#unheard.get(nonce);
+  #onOpenApplied(nonce: string): void {
+    const closed = this.#closedBeforeOpen.get(nonce);
     if (closed === undefined) return;
-    this.#unheard.delete(nonce);
-    this.#tellClosed(closed);
+    this.#closedBeforeOpen.delete(nonce);
+    this.#notifyClosed(closed);
   }
 
   /** Tells the log that no client listens for this session under this epoch any more. */
@@ -413,7 +413,7 @@ export class Sessions {
   }
 
   /** Called when the session has ended, or speaks through another connection, here or elsewhere. */
-  #letGo(local: LocalSession): void {
+  #dropLocal(local: LocalSession): void {
     this.#attached.delete(local.session);
     if (local.responder.sessions.get(local.session) === local) local.responder.sessions.delete(local.session);
   }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { pauseAfter, pauseAssumptions, pauseCoverage } from '../../src/backup/pause.ts';
-import { remainsOf } from '../../src/backup/remains.ts';
+import { recoveredState } from '../../src/backup/recovered-state.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { Bench } from '../lock-table/bench-client.ts';
@@ -26,7 +26,7 @@ test.each([
 });
 
 test('a recovered cluster remembers the longest TTL of its source', () => {
-  expect(pauseAfter(remainsOf(tableWith(3, 6 * MINUTE, 'open'), 100, 2))).toBe(7 * MINUTE);
+  expect(pauseAfter(recoveredState(tableWith(3, 6 * MINUTE, 'open'), 100, 2))).toBe(7 * MINUTE);
 });
 
 test('the operator is warned only if the source knows a TTL that the pause does not cover', () => {

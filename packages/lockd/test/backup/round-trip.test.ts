@@ -6,15 +6,15 @@ import { beginLog, ContentHash, type LogStorage } from '@lockd/raft/node';
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import { type BackupHeader, backupOf, writeBackup } from '../../src/backup/backup-file.ts';
+import { recoveredState, rehearseRecovery } from '../../src/backup/recovered-state.ts';
 import { readSource } from '../../src/backup/recovery-source.ts';
-import { rehearseRecovery, remainsOf } from '../../src/backup/remains.ts';
 import { backupWithoutSecrets } from '../../src/backup/secrets.ts';
 import { encodeCommand } from '../../src/lock-table/commands/command.ts';
 import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { FLAG } from '../../src/lock-table/state/lock-request.ts';
-import { RECORD, type RequestRecord } from '../../src/lock-table/state/records.ts';
+import { FIELD, RECORD, type RecordOf } from '../../src/lock-table/state/records.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { Bench, chunksOf, restored, tableAt } from '../lock-table/bench-client.ts';
 import { LeaderBooks } from '../lock-table/leader-books.ts';
@@ -57,7 +57,7 @@ async function backUpAndRecover(table: LockTable, chunkBytes: number): Promise<L
   const { header, download } = await snapshotOf(table, chunkBytes);
   await writeBackup(file, backupWithoutSecrets(header, download));
   const source = await readSource(file);
-  return restored(chunksOf(remainsOf(source.table, FIRST, 9).beginSnapshot()));
+  return restored(chunksOf(recoveredState(source.table, FIRST, 9).beginSnapshot()));
 }
 
 function recordsOf(table: LockTable, kind: number): unknown[][] {
@@ -71,8 +71,15 @@ function recordsOf(table: LockTable, kind: number): unknown[][] {
 function reservationsOf(table: LockTable): string[] {
   const pending = FLAG.minHoldPending | FLAG.delayPending | FLAG.mode;
   return recordsOf(table, RECORD.request).map((record) => {
-    const [, , , name, flags, token, order] = record as unknown as RequestRecord;
-    return JSON.stringify([order, name, flags & pending, token, record[14], record.slice(30)]);
+    const [, , , name, flags, token, order] = record as unknown as RecordOf<'request'>;
+    return JSON.stringify([
+      order,
+      name,
+      flags & pending,
+      token,
+      record[FIELD.request.slot],
+      record.slice(FIELD.request.count),
+    ]);
   });
 }
 
@@ -91,7 +98,7 @@ function play(level: number, steps: readonly Step[]) {
   let seq = 1_000_000;
   const operate = (op: typeof OP.cancel | typeof OP.confirm, session: number, handle: number): void =>
     apply([op, session, table.epochOf(session) ?? 0, ++seq, seq - 1, handle]);
-  const requests = (): RequestRecord[] => recordsOf(table, RECORD.request) as unknown as RequestRecord[];
+  const requests = (): RecordOf<'request'>[] => recordsOf(table, RECORD.request) as unknown as RecordOf<'request'>[];
   return { table, term: writer.term, apply, operate, requests };
 }
 
@@ -121,11 +128,11 @@ test.each(LEVELS)('level %i: any reachable table is backed up without secrets, a
       const recovered = await backUpAndRecover(table, chunkBytes);
 
       expect(readFileSync(file).includes('nonce-')).toBe(false);
-      expect(recovered.describe()).toEqual(remainsOf(table, FIRST, 9).describe());
+      expect(recovered.describe()).toEqual(recoveredState(table, FIRST, 9).describe());
       expect(recovered.counters()).toMatchObject({ sessions: 0, held: 0, waiting: 0 });
       expect(recordsOf(recovered, RECORD.completion)).toEqual(recordsOf(table, RECORD.completion));
       expect([recovered.level, recovered.longestTtlMs]).toEqual([level, table.longestTtlMs]);
-      expect(remainsOf(recovered, FIRST, 9).describe(), 'a second recovery').toEqual(recovered.describe());
+      expect(recoveredState(recovered, FIRST, 9).describe(), 'a second recovery').toEqual(recovered.describe());
     }),
     { numRuns: 60 },
   );
@@ -141,7 +148,7 @@ test.each(LEVELS)('level %i: a recovery leaves the same reservations as the expi
       for (const [, session, handle, , flags] of requests())
         if ((flags & FLAG.unconfirmed) !== 0) operate(OP.confirm, session, handle);
 
-      const recovered = remainsOf(table, FIRST, 9);
+      const recovered = recoveredState(table, FIRST, 9);
 
       for (const [, session] of recordsOf(table, RECORD.session) as number[][])
         apply([OP.endSession, session!, term, table.attachmentOf(session!) ?? 0]);

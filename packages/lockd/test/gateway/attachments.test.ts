@@ -448,7 +448,7 @@ test('a connection that closes after its session leaves nothing behind, though i
   bench.turn();
   const second = bench.connect('n2');
   second.say(['attach', 1, session, 'secret', 2]);
-  gateway.sessions.tellWhatMayBeLost();
+  gateway.sessions.notifyPossibleLoss();
   bench.turn();
   second.break();
   bench.turn();

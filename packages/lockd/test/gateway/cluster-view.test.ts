@@ -10,21 +10,21 @@ function statusOf(...voters: string[]): RaftStatus {
 
 test('clients are told that leases have grace while every member is known to give it', () => {
   const giving = new Set(['n1', 'n2']);
-  const told: boolean[] = [];
+  const broadcasts: boolean[] = [];
   const view = new ClusterView(statusOf(), {
     clientAddressOf: () => undefined,
     givesLeaseGrace: (node) => giving.has(node),
-    tell: (message: readonly [string, boolean | object | null | readonly Member[]]) => {
-      if (message[0] === 'lease-grace') told.push(message[1] as boolean);
+    broadcast: (message: readonly [string, boolean | object | null | readonly Member[]]) => {
+      if (message[0] === 'lease-grace') broadcasts.push(message[1] as boolean);
     },
   });
   expect(view.hasLeaseGrace()).toBe(false);
   // The third may be of another version, and may lead next.
   view.update(statusOf('n1', 'n2', 'n3'), nodeId('n1'));
-  expect([view.hasLeaseGrace(), told]).toEqual([false, []]);
+  expect([view.hasLeaseGrace(), broadcasts]).toEqual([false, []]);
   giving.add('n3');
   view.peersChanged();
-  expect([view.hasLeaseGrace(), told]).toEqual([true, [true]]);
+  expect([view.hasLeaseGrace(), broadcasts]).toEqual([true, [true]]);
   view.update(statusOf('n1', 'n2', 'n3', 'n4'), nodeId('n1'));
-  expect([view.hasLeaseGrace(), told]).toEqual([false, [true, false]]);
+  expect([view.hasLeaseGrace(), broadcasts]).toEqual([false, [true, false]]);
 });

@@ -35,7 +35,7 @@ class Bench {
     metrics: new MetricsRegistry(),
     self: SELF,
     clock: this.clock,
-    patienceMs: 500,
+    timeoutMs: 500,
     turns: this.#turns,
     driver: {
       propose: (bytes, start, ends, awaitedBy): ProposeResult => {
@@ -285,7 +285,7 @@ describe('commands on a leader that wait for others', () => {
   const numbers = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, at) => from + at);
 
   /** A leader with twenty commands under way; twenty more have come, and wait. */
-  function gathering(): Bench {
+  function groupCommit(): Bench {
     const bench = new Bench();
     bench.status('leader', SELF);
     for (const value of numbers(0, 20)) bench.route.add(command(value), bench.owner(), value);
@@ -299,7 +299,7 @@ describe('commands on a leader that wait for others', () => {
   }
 
   test('go with them in one proposal, in order, and ask for no turn before there are enough', () => {
-    const bench = gathering();
+    const bench = groupCommit();
     bench.uncommitted = 0;
     const turns = bench.turns;
     bench.clock.endTurn();
@@ -314,14 +314,14 @@ describe('commands on a leader that wait for others', () => {
   });
 
   test('go by themselves when nobody comes', () => {
-    const bench = gathering();
+    const bench = groupCommit();
     bench.clock.advance(GATEWAY_LIMITS.gatherMs);
     bench.clock.endTurn();
     expect(bench.proposed).toEqual(numbers(0, 40));
   });
 
   test('go to the next leader, in order, where this one loses its office meanwhile', () => {
-    const bench = gathering();
+    const bench = groupCommit();
     bench.status('follower', OTHER, 2);
     bench.route.add(command(40), bench.owner(), 40);
     bench.clock.advance(GATEWAY_LIMITS.gatherMs);
@@ -331,7 +331,7 @@ describe('commands on a leader that wait for others', () => {
   });
 
   test('do not keep later ones of a leader elected again from going', () => {
-    const bench = gathering();
+    const bench = groupCommit();
     bench.status('follower', OTHER, 2);
     bench.clock.advance(GATEWAY_LIMITS.gatherMs);
     bench.clock.endTurn();

@@ -77,7 +77,7 @@ describe('where there are as many connections as there may be', () => {
   };
 
   test('a probe is answered, and gives its place back', async () => {
-    await listen({ maxConnections: 1, maxVisitors: 2 });
+    await listen({ maxConnections: 1, maxOverflow: 2 });
     const client = await dial();
     for (let probe = 0; probe < 5; probe++) expect(await ask()).toEqual([200, 'close']);
     expect(client.closed).toBe(false);
@@ -86,7 +86,7 @@ describe('where there are as many connections as there may be', () => {
   });
 
   test('whoever stays too long makes room for a probe', async () => {
-    await listen({ maxConnections: 1, maxVisitors: 2 });
+    await listen({ maxConnections: 1, maxOverflow: 2 });
     const [client, first, second] = [await dial(), await dial(), await dial()];
     expect(await ask()).toEqual([200, 'close']);
     await until('the oldest to go', () => first.closed);
@@ -95,7 +95,7 @@ describe('where there are as many connections as there may be', () => {
 
   test('WebSockets are visitors too, which the gateway is told', async () => {
     const visits: boolean[] = [];
-    await listen({ maxConnections: 1, maxVisitors: 2, onSocket: (_socket, { isVisitor }) => visits.push(isVisitor) });
+    await listen({ maxConnections: 1, maxOverflow: 2, onSocket: (_socket, { isOverflow }) => visits.push(isOverflow) });
     const { port } = (listener as Listener).address;
     const open = async (): Promise<void> => {
       const socket = new WebSocket(`ws://127.0.0.1:${port}`);
@@ -109,7 +109,7 @@ describe('where there are as many connections as there may be', () => {
   test.skipIf(process.platform === 'win32')(
     'also where the process has few file handles left, whoever has the others',
     async () => {
-      await listen({ maxVisitors: 2, scarceFromHandle: 0 });
+      await listen({ maxOverflow: 2, scarceFromHandle: 0 });
       expect(await ask()).toEqual([200, 'close']);
     },
   );
@@ -137,10 +137,10 @@ test.skipIf(process.platform !== 'linux')(
 );
 
 test.each([120, 1024, 20_000])('of %d open files connections leave some for the log', (openFiles) => {
-  const { clients, peers, visitors, scarceFromHandle } = connectionShares(openFiles);
+  const { clients, peers, visitors: overflow, scarceFromHandle } = connectionShares(openFiles);
   expect(clients).toBeGreaterThanOrEqual(openFiles / 2);
   expect(peers).toBeGreaterThan(0);
-  expect(visitors).toBeGreaterThanOrEqual(8);
-  expect(scarceFromHandle + visitors).toBe(openFiles);
-  expect(openFiles - clients - peers - visitors).toBeGreaterThanOrEqual(Math.min(256, openFiles / 4));
+  expect(overflow).toBeGreaterThanOrEqual(8);
+  expect(scarceFromHandle + overflow).toBe(openFiles);
+  expect(openFiles - clients - peers - overflow).toBeGreaterThanOrEqual(Math.min(256, openFiles / 4));
 });

@@ -11,7 +11,7 @@ function readsOf(given: Partial<ReadDependencies>): Reads {
   return new Reads({
     self: 'n2' as NodeId,
     clock: new FakeClock(),
-    patienceMs: 1000,
+    timeoutMs: 1000,
     turns: { wake: () => {} },
     driver: { requestRead: () => ({ type: 'refused' }) },
     peers: { sendApp: () => true },

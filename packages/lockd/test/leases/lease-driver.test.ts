@@ -21,7 +21,7 @@ function leaseDriver({
   readonly propose: LeaseDriverDependencies['driver']['propose'];
   readonly isUpToDate?: () => boolean;
 }): LeaseDriver {
-  const turns = takeTurns(parts.clock, () => driver.proposeEnds());
+  const turns = takeTurns(parts.clock, () => driver.proposeExpiries());
   const driver = new LeaseDriver({
     metrics: new MetricsRegistry(),
     ...parts,

@@ -44,7 +44,7 @@ function risesAfter(
     transport: { versionOf: () => ({ ...own, sinceMs: own.sinceMs + (other.laterMs ?? 0), ...other }) },
   });
   clock.advance(ms);
-  keeper.look();
+  keeper.tick();
   return isRaised;
 }
 

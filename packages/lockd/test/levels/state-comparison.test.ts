@@ -73,7 +73,7 @@ class Replicas {
   /** As long as it takes for a leader to ask, and for everybody to add up. */
   compare(): void {
     for (let round = 0; round < 20; round++) {
-      for (const comparison of this.comparisons.values()) comparison.look();
+      for (const comparison of this.comparisons.values()) comparison.tick();
       this.clock.advance(INTERVAL_MS / 10);
     }
   }

@@ -52,7 +52,7 @@ export interface ModelReservation {
   /** The grant is over, and only the reservation is left. */
   isAlone: boolean;
   /** The reservation ends when the owner of the grant has let go of all these handles. */
-  readonly believed?: Set<number>;
+  readonly revoked?: Set<number>;
 }
 
 export interface ModelSession {
@@ -276,8 +276,8 @@ export class Model {
   private operate(session: ModelSession, seq: number, command: Command): string | undefined {
     if (session.detached && command[0] <= 2) return 'LOCKD_SESSION_EXPIRED';
     if (command[0] === 3 || (command[0] === 4 && command[5] < seq)) {
-      for (const { of, believed } of this.reservations) if (of.session === session.id) believed?.delete(command[5]);
-      this.reservations = this.reservations.filter(({ believed }) => believed?.size !== 0);
+      for (const { of, revoked } of this.reservations) if (of.session === session.id) revoked?.delete(command[5]);
+      this.reservations = this.reservations.filter(({ revoked }) => revoked?.size !== 0);
     }
     switch (command[0]) {
       case 1:
@@ -581,19 +581,19 @@ export class Model {
   /** The first waiter that listens. From level 3 on, a thief whose notice has ended goes before the others. */
   private firstOf(name: string): ModelRequest | undefined {
     const waiters = this.waitersOf(name).filter((waiter) => this.listens(waiter));
-    const thieves = this.level < 3 ? [] : waiters.filter((waiter) => waiter.steal);
-    const takes = (thief: ModelRequest): boolean =>
+    const stealers = this.level < 3 ? [] : waiters.filter((waiter) => waiter.steal);
+    const takes = (stealer: ModelRequest): boolean =>
       [...this.holdersOf(name), ...this.reservations.filter((r) => r.name === name && r.isAlone).map((r) => r.of)].some(
-        (holder) => holder.grantNumber <= thief.takesUpTo,
+        (holder) => holder.grantNumber <= stealer.takesUpTo,
       );
-    return thieves.find(takes) ?? thieves[0] ?? waiters[0];
+    return stealers.find(takes) ?? stealers[0] ?? waiters[0];
   }
 
   /** Takes the name from all who hold it, or only from those who held it when the thief asked. Returns whether there were any. */
-  private takesAway(thief: ModelRequest): boolean {
-    const name = thief.names[0]!;
-    if (!thief.steal || !this.isFirst(thief)) return false;
-    const isTaken = (holder: ModelRequest): boolean => holder.grantNumber <= thief.takesUpTo;
+  private takesAway(stealer: ModelRequest): boolean {
+    const name = stealer.names[0]!;
+    if (!stealer.steal || !this.isFirst(stealer)) return false;
+    const isTaken = (holder: ModelRequest): boolean => holder.grantNumber <= stealer.takesUpTo;
     const alone = this.reservations.filter((r) => r.name === name && r.isAlone && isTaken(r.of));
     const holders = this.holdersOf(name).filter((holder) => isTaken(holder) || holder.bypasses);
     this.reservations = this.reservations.filter((r) => !alone.includes(r));
@@ -716,9 +716,9 @@ export class Model {
       const isTold = this.level < 2 || stolen === undefined || handles.length === 0;
       const isDelayed = !isTold || (isUnclean && root.lockDelayMs > 0) || this.left(root.inner) > 0;
       if (!isDelayed || root.isUnconfirmed || name === stolen) continue;
-      const believed = !isTold && root.lockDelayMs + root.inner.ms === 0 ? { believed: new Set(handles) } : {};
+      const revoked = !isTold && root.lockDelayMs + root.inner.ms === 0 ? { revoked: new Set(handles) } : {};
       const { mode, slot } = root;
-      this.reservations.push({ name, mode, slot, why: 'delay', of: root, isAlone: true, ...believed });
+      this.reservations.push({ name, mode, slot, why: 'delay', of: root, isAlone: true, ...revoked });
     }
     if (root.isOrphan) root.state = 'over';
     else this.over(root, answer);

@@ -99,7 +99,7 @@ describe('promise 5: first in the log, first served', () => {
     a.acquire('x');
     const gone = Array.from({ length: 1000 }, (_, place) => bench.open(`gone ${place}`));
     for (const client of gone) client.acquire('x');
-    const looks = vi.spyOn(Session.prototype, 'isListening', 'get');
+    const looks = vi.spyOn(Session.prototype, 'isEligible', 'get');
     for (const client of gone) client.detach();
     for (let handle = 1; handle < 1000; handle += 2) {
       a.release(handle);
@@ -124,7 +124,7 @@ describe('promise 5: first in the log, first served', () => {
     const away = Array.from({ length: 1000 }, (_, place) => bench.open(`away ${place}`));
     for (const client of away) client.acquire('x');
     for (const client of away) client.detach();
-    const looks = vi.spyOn(Session.prototype, 'isListening', 'get');
+    const looks = vi.spyOn(Session.prototype, 'isEligible', 'get');
     for (const client of away.slice(500)) client.attach();
     expect(looks.mock.calls.length).toBeLessThan(20_000);
     looks.mockRestore();
@@ -228,7 +228,7 @@ describe('promise 2: tokens', () => {
     expect(bench.table.holderCount('x')).toBe(500);
     const { granted } = b.acquire('x', 0, shared);
     expect(granted).toBe(bench.index);
-    const looks = vi.spyOn(LockRequest.prototype, 'isGhost', 'get');
+    const looks = vi.spyOn(LockRequest.prototype, 'isReservation', 'get');
     for (let others = 0; others < 100; others++) expect(b.acquire('x', 0, shared)).toMatchObject({ granted });
     expect(looks.mock.calls.length).toBeLessThan(1000);
     looks.mockRestore();
@@ -435,7 +435,7 @@ describe('time on grants', () => {
       if (count < 999) a.release(handle);
       a.acked = a.seq;
     }
-    const looks = vi.spyOn(LockRequest.prototype, 'isGhost', 'get');
+    const looks = vi.spyOn(LockRequest.prototype, 'isReservation', 'get');
     const holder = { holder: { session: a.id, handle: a.seq } };
     for (let count = 0; count < 100; count++) {
       expect(b.acquire('api', 0, rate)).toMatchObject({ refused: 'LOCKD_BUSY', refusal: holder });

@@ -96,22 +96,22 @@ test('leases and reservations keep their age, up to the steps that may not have 
 describe('who loses one of several names', () => {
   function robbed(options = {}) {
     const bench = new Bench();
-    const [holder, thief, waiter] = [bench.open('holder'), bench.open('thief'), bench.open('waiter')];
+    const [holder, stealer, waiter] = [bench.open('holder'), bench.open('thief'), bench.open('waiter')];
     holder.acquireAll(['x', 'y', 'z'], 0, options);
     waiter.acquire('y');
-    thief.acquire('x', 0, { steal: true });
-    return { bench, holder, thief, waiter };
+    stealer.acquire('x', 0, { steal: true });
+    return { bench, holder, stealer, waiter };
   }
 
   test('loses all, and nobody gets the others before it has heard of that', () => {
-    const { bench, holder, thief, waiter } = robbed();
+    const { bench, holder, stealer, waiter } = robbed();
     expect(holder.state(1)).toEqual([1, 'ended', 'stolen']);
-    expect(['x', 'y', 'z'].map((name) => bench.holders(name))).toEqual([[`${thief.id}/1`], [], []]);
+    expect(['x', 'y', 'z'].map((name) => bench.holders(name))).toEqual([[`${stealer.id}/1`], [], []]);
     expect(bench.table.inspect('z')?.reservations).toMatchObject([{ why: 'break', restMs: 17_500 }]);
     // What the SDK sends when it has told its caller.
     expect(holder.release(1)).toMatchObject({ refused: 'LOCKD_NOT_HELD' });
     expect(bench.holders('y')).toEqual([`${waiter.id}/1`]);
-    expect(thief.acquire('z', 0)).toHaveProperty('granted');
+    expect(stealer.acquire('z', 0)).toHaveProperty('granted');
   });
 
   test('and if it never hears of it, after the TTL of its session', () => {

@@ -1,6 +1,6 @@
 import type { RaftStatus } from '@lockd/raft';
 import { expect, test, vi } from 'vitest';
-import { DeadlockWatch } from '../../src/node/deadlock-detector.ts';
+import { DeadlockDetector } from '../../src/node/deadlock-detector.ts';
 import { silentLogger } from '../../src/support/log.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 
@@ -9,7 +9,7 @@ test('a search that throws is logged once, and later searches still run', () => 
   const log = { ...silentLogger, error: vi.fn<() => void>() };
   const propose = vi.fn<() => never>();
   let isBroken = true;
-  const watch = new DeadlockWatch({
+  const watch = new DeadlockDetector({
     clock,
     log,
     turns: { wake: () => {} },

@@ -54,7 +54,7 @@ test('a member that was never let in, such as one with an earlier version, is ex
   const health = new Health({
     guard: { alarms: () => [], bootstrapWarning: () => undefined },
     ...{ driver, table: { counters: () => ({}) }, configuration: {}, software: {} },
-    transport: { lookingElsewhere: () => [], copies: () => [], refusals: () => refusals, isConnected: () => false },
+    transport: { dialingWrongAddress: () => [], copies: () => [], refusals: () => refusals, isConnected: () => false },
     addresses: { clientAddressOf: (name: string) => clients.get(name) },
   } as unknown as ConstructorParameters<typeof Health>[0]);
   expect(health.status([{ name: 'n1', client: null, role: 'voter' }]).reason).toBe(

@@ -208,14 +208,14 @@ describe.skipIf(!canSign)('a port that speaks TLS and is full', () => {
       what: 'clients',
       maxPayloadBytes: 1024,
       maxConnections: 1,
-      maxVisitors: 1,
+      maxOverflow: 1,
       tls: { pem: new Certificates(files, '--client-tls').current, isCertificateNeeded: false },
       onSocket: () => {},
       onRequest: (_request, response) => response.end(),
     });
     const { ca } = pemIn(files);
     const headers = { connection: 'keep-alive' };
-    const isVisitor = (): Promise<boolean> =>
+    const isOverflow = (): Promise<boolean> =>
       new Promise((resolve, reject) => {
         get({ ...listener.address, ca, headers, agent: false }, (response) => {
           response.resume().on('end', () => resolve(response.headers.connection === 'close'));
@@ -224,9 +224,9 @@ describe.skipIf(!canSign)('a port that speaks TLS and is full', () => {
     try {
       const client = connectTls({ ...listener.address, ca });
       await new Promise((resolve, reject) => client.once('secureConnect', resolve).once('error', reject));
-      expect([await isVisitor(), await isVisitor()]).toEqual([true, true]);
+      expect([await isOverflow(), await isOverflow()]).toEqual([true, true]);
       client.destroy();
-      await until('its place to be free', async () => !(await isVisitor()));
+      await until('its place to be free', async () => !(await isOverflow()));
     } finally {
       await listener.close();
     }

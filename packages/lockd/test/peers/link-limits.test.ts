@@ -81,7 +81,7 @@ function transportOf(own: string, peer: string) {
     hasRemoved: () => false,
     software: FIRST_RELEASE,
     requiredLevel: () => 1,
-    app: { onPayload() {}, onMembersTold() {}, onPeerUp() {}, onPeerDown() {} },
+    app: { onPayload() {}, onMembersReported() {}, onPeerUp() {}, onPeerDown() {} },
   });
   return { clock, wires, heard, transport };
 }

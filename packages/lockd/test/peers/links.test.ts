@@ -108,7 +108,7 @@ class End {
       requiredLevel: () => 1,
       app: {
         onPayload: () => {},
-        onMembersTold: () => {},
+        onMembersReported: () => {},
         onPeerUp: (peer) => this.heard.push(`up ${peer}`),
         onPeerDown: (peer) => this.heard.push(`down ${peer}`),
       },
@@ -286,8 +286,8 @@ describe('a link between two nodes', () => {
     expect(b.logged.at(-1)).toContain(
       `cannot reach a peer: it answers, but does not reach this node at 127.0.0.1:${oldPortB}`,
     );
-    expect(b.transport.lookingElsewhere()).toEqual(['a']);
-    expect(a.transport.lookingElsewhere()).toEqual([]);
+    expect(b.transport.dialingWrongAddress()).toEqual(['a']);
+    expect(a.transport.dialingWrongAddress()).toEqual([]);
   });
 
   test('that ends because its peer is no member any more ends for Raft too: who comes under that name later may be another', async () => {
@@ -364,7 +364,7 @@ describe('who cannot be reached is told to the operator, once, with the reason',
     await realDelay(100);
     // It may only be starting, too.
     expect(complaints(end)).toEqual([]);
-    stalledMs += PEER_LIMITS.complainAfterMs;
+    stalledMs += PEER_LIMITS.warnAfterMs;
     await until('the word', () => complaints(end).length > 0);
     await realDelay(1000);
     expect(complaints(end)).toEqual([`cannot reach a peer: connect ECONNREFUSED 127.0.0.1:${nobody}`]);
@@ -377,7 +377,7 @@ describe('who cannot be reached is told to the operator, once, with the reason',
     cleanups.push(() => forClients.close());
     const a = new End('a', { b: other });
     await a.start(own);
-    stalledMs += PEER_LIMITS.complainAfterMs;
+    stalledMs += PEER_LIMITS.warnAfterMs;
     await until('the word', () => complaints(a).length > 0);
     expect(complaints(a)).toEqual([expect.stringContaining('port for peers')]);
   });

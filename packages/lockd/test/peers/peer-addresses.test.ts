@@ -124,7 +124,7 @@ describe('who is a peer', () => {
     const addresses = addressesFor('a1', { n1: 'one:1' });
     addresses.refresh();
     expect([...peers]).toEqual([['n1', 'one:1']]);
-    addresses.told({ n1: 'one:1', n2: 'two:1', a1: 'own:1' });
+    addresses.onReported({ n1: 'one:1', n2: 'two:1', a1: 'own:1' });
     expect([...peers]).toEqual([
       ['n1', 'one:1'],
       ['n2', 'two:1'],
@@ -135,7 +135,7 @@ describe('who is a peer', () => {
     voters = [];
     leader = undefined;
     const addresses = addressesFor('a1', {});
-    for (let number = 0; number < 100; number++) addresses.told({ [`n${number}`]: `host${number}:1` });
+    for (let number = 0; number < 100; number++) addresses.onReported({ [`n${number}`]: `host${number}:1` });
     expect(peers.get(node('n99'))).toBe('host99:1');
     expect(peers.size).toBe(64);
   });
@@ -143,7 +143,7 @@ describe('who is a peer', () => {
   test('a node whose log does not know its leader keeps the link to it', () => {
     leader = 'n9';
     const addresses = addressesFor('n1', FOUNDING);
-    addresses.told({ n9: 'nine:1' });
+    addresses.onReported({ n9: 'nine:1' });
     expect(peers.get(node('n9'))).toBe('nine:1');
   });
 });

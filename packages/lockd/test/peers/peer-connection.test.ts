@@ -7,20 +7,20 @@ test('a peer that answers and does not dial looks elsewhere, unless one side has
   const logged: unknown[] = [];
   const clock = new FakeClock();
   const options = { name: 'n2', clock };
-  const log = { say: (...words: unknown[]) => logged.push(words) };
+  const log = { logOnce: (...words: unknown[]) => logged.push(words) };
   const peer = new PeerConnection(
     ...(['n1', [], { options, log }] as unknown as ConstructorParameters<typeof PeerConnection>),
   );
   const answerOften = (): void => {
-    clock.advance(PEER_LIMITS.complainAfterMs);
+    clock.advance(PEER_LIMITS.warnAfterMs);
     for (let answers = 0; answers < PEER_LIMITS.answersWithoutLink; answers++) peer.hasOnlyAnswered('10.0.0.2:7201');
   };
   peer.refused();
   answerOften();
-  expect([peer.looksElsewhere, logged]).toEqual([false, []]);
+  expect([peer.dialsWrongAddress, logged]).toEqual([false, []]);
   peer.accepted();
   answerOften();
-  expect(peer.looksElsewhere).toBe(true);
+  expect(peer.dialsWrongAddress).toBe(true);
   expect(logged).toEqual([
     ['n1', 'warn', 'cannot reach a peer', expect.objectContaining({ reason: expect.any(String) })],
   ]);

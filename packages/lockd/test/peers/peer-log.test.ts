@@ -7,7 +7,8 @@ test('two nodes that refuse each other in turn are logged once each, until their
   const log = new PeerLog({ ...silentLogger, error: (message) => lines.push(message) });
   const refuseEachOther = (): void => {
     for (let round = 0; round < 3; round++)
-      for (const message of ['refused a peer', 'refused by a peer']) log.say('n2', 'error', message, { code: 'no' });
+      for (const message of ['refused a peer', 'refused by a peer'])
+        log.logOnce('n2', 'error', message, { code: 'no' });
   };
   log.begin('n2');
   refuseEachOther();

@@ -9,7 +9,7 @@ import {
 } from '@lockd/client/protocol';
 import type { NodeId, ProposeResult, RaftStatus, ReadRound } from '@lockd/raft';
 import { type NodeCondition, TurnSchedule } from '@lockd/raft/node';
-import type { Arrival } from '../../src/gateway/arrival.ts';
+import type { Arrival } from '../../src/gateway/gateway.ts';
 import { Gateway } from '../../src/gateway/gateway.ts';
 import { LeaseDriver } from '../../src/leases/lease-driver.ts';
 import { LeaseManager } from '../../src/leases/lease-manager.ts';
@@ -133,7 +133,7 @@ export class BenchNode {
     this.#sink.sessions = this.gateway.sessions;
     turns.start(() => {
       this.gateway.propose();
-      this.#leaseDriver.proposeEnds();
+      this.#leaseDriver.proposeExpiries();
       turns.begun();
       this.gateway.answer();
     });

@@ -27,7 +27,7 @@ export class Progress {
   /** Whether an append is due even if there are no new entries, to probe or to tell the commit index. */
   wantsEmptyAppend = true;
   /** In state `replicate`: the commit index that the member was last told. */
-  toldCommit: LogIndex = 0 as LogIndex;
+  sentCommit: LogIndex = 0 as LogIndex;
   /**
    * A client of this member waits for the entry at this index. The leader tells the member at once when it is
    * committed.
@@ -113,7 +113,7 @@ export class Progress {
     this.isPaused = false;
     this.pendingSnapshot = 0 as LogIndex;
     this.window.clear();
-    this.toldCommit = 0 as LogIndex;
+    this.sentCommit = 0 as LogIndex;
   }
 }
 

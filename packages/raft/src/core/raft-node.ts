@@ -76,7 +76,7 @@ export class RaftNode {
         this.#reconsiderPreVote();
         return;
       case 'peer-doubted':
-        this.#leader?.doubted(input.peer);
+        this.#leader?.resetProgress(input.peer);
         return;
       case 'snapshot-advanced':
         this.#leader?.snapshotAdvanced(input.peer);

@@ -134,7 +134,7 @@ export class Replication {
   }
 
   /** Forgets what the peer has acknowledged, and probes it from the end of the log backwards, like a new member. */
-  doubted(peer: NodeId): void {
+  resetProgress(peer: NodeId): void {
     if (this.#peers.delete(peer)) this.followConfiguration();
   }
 
@@ -158,34 +158,34 @@ export class Replication {
   }
 
   /** Makes an append due for each member that keeps up and does not know the current commit index. */
-  tellCommit(): void {
+  sendCommit(): void {
     const { commitIndex } = this.#state;
     for (const progress of this.#peers.values()) {
-      if (progress.state !== 'replicate' || progress.toldCommit >= commitIndex) continue;
+      if (progress.state !== 'replicate' || progress.sentCommit >= commitIndex) continue;
       progress.wantsEmptyAppend = true;
       // Set this even if the append cannot be sent because its entries are compacted. Otherwise it would be due again
       // at once.
-      progress.toldCommit = commitIndex;
+      progress.sentCommit = commitIndex;
     }
   }
 
   /**
-   * Like `tellCommit`, but only for members with a client that waits for this commit. If entries are due anyway, they
+   * Like `sendCommit`, but only for members with a client that waits for this commit. If entries are due anyway, they
    * carry the commit index.
    */
-  tellAwaitedCommit(): void {
+  sendAwaitedCommit(): void {
     const { commitIndex } = this.#state;
     for (const progress of this.#peers.values()) {
-      const { state, toldCommit, awaitedIndex } = progress;
-      if (state === 'replicate' && toldCommit < commitIndex && toldCommit < awaitedIndex)
+      const { state, sentCommit, awaitedIndex } = progress;
+      if (state === 'replicate' && sentCommit < commitIndex && sentCommit < awaitedIndex)
         progress.wantsEmptyAppend = true;
     }
   }
 
   /** Whether a member that keeps up does not know the current commit index. */
-  get hasUntoldCommit(): boolean {
+  get hasUnsentCommit(): boolean {
     for (const progress of this.#peers.values()) {
-      if (progress.state === 'replicate' && progress.toldCommit < this.#state.commitIndex) return true;
+      if (progress.state === 'replicate' && progress.sentCommit < this.#state.commitIndex) return true;
     }
     return false;
   }
@@ -239,7 +239,7 @@ export class Replication {
       const { id, term, commitIndex } = this.#state;
       this.#state.send({ type: 'append-request', from: id, to, term, previousIndex, previousTerm, runs, commitIndex });
       progress.wantsEmptyAppend = false;
-      progress.toldCommit = commitIndex;
+      progress.sentCommit = commitIndex;
       if (progress.state === 'probe') progress.isPaused = true;
       else noteSent(progress, runs);
     }

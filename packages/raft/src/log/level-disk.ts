@@ -18,7 +18,6 @@ import { walk } from '@nodelib/fs.walk';
 import { Level } from 'level';
 import { claimDirectory, DATABASE_DIRECTORY } from './directory-claim.ts';
 import type { DatabaseOperation, Disk, FileSink, FileSource, LogDatabase, SlotFile } from './disk.ts';
-import { complaintsIn } from './level-log.ts';
 import { EMPTY_MANIFEST, FIRST_MANIFEST, unfinishedFrom } from './level-tail.ts';
 import { LogRoom } from './log-room.ts';
 import { StorageError, toStorageError } from './storage-error.ts';
@@ -190,8 +189,8 @@ export class LevelDisk implements Disk {
           `the process that tries whether the log opens was ended by ${death.signal}`,
         );
       if (death !== undefined) {
-        const { signal, lastWords } = death;
-        const reason = `LevelDB cannot read the log, and ends its process: ${signal} ${lastWords}`;
+        const { signal, stderrTail } = death;
+        const reason = `LevelDB cannot read the log, and ends its process: ${signal} ${stderrTail}`;
         throw new StorageError('STORAGE_DAMAGED', reason.slice(0, REASON_LENGTH_MAX));
       }
     }
@@ -208,14 +207,16 @@ export class LevelDisk implements Disk {
   }
 
   async databaseComplaints(): Promise<readonly string[]> {
-    const complaints: string[] = [];
+    const corruptionLines: string[] = [];
     for (const name of ['LOG.old', 'LOG']) {
-      complaints.push(...(await attempt(`reading ${name}`, () => complaintsOf(path.join(this.#databasePath, name)))));
+      corruptionLines.push(
+        ...(await attempt(`reading ${name}`, () => corruptionLinesOf(path.join(this.#databasePath, name)))),
+      );
     }
     // Repairing moves what it cannot read to `lost`: nobody but a person does that.
     if ((await this.#namesIn(path.join(this.#databasePath, 'lost'))).length > 0)
-      complaints.push('the database has been repaired by hand');
-    return complaints;
+      corruptionLines.push('the database has been repaired by hand');
+    return corruptionLines;
   }
 
   async readFile(name: string): Promise<Uint8Array | undefined> {
@@ -500,7 +501,7 @@ class LevelFileSource implements FileSource {
 /** Opens and reads the database in another process. Returns undefined unless a signal ended that process. */
 async function openElsewhere(
   databasePath: string,
-): Promise<{ readonly signal: string; readonly lastWords: string } | undefined> {
+): Promise<{ readonly signal: string; readonly stderrTail: string } | undefined> {
   const program = `
     const { Level } = await import(${JSON.stringify(import.meta.resolve('level'))});
     const level = new Level(${JSON.stringify(databasePath)}, { createIfMissing: false, valueEncoding: 'view' });
@@ -512,7 +513,7 @@ async function openElsewhere(
   return new Promise((resolve) => {
     execFile(process.execPath, ['--input-type=module', '-e', program], (error, _stdout, stderr) => {
       const signal = error?.signal ?? undefined;
-      resolve(signal === undefined ? undefined : { signal, lastWords: stderr.trim() });
+      resolve(signal === undefined ? undefined : { signal, stderrTail: stderr.trim() });
     });
   });
 }
@@ -547,9 +548,9 @@ async function readIfThere(file: string): Promise<Buffer | undefined> {
   }
 }
 
-async function complaintsOf(file: string): Promise<readonly string[]> {
+async function corruptionLinesOf(file: string): Promise<readonly string[]> {
   try {
-    return await complaintsIn(createReadStream(file, { encoding: 'latin1', highWaterMark: LOG_PIECE_BYTES }));
+    return await corruptionLinesIn(createReadStream(file, { encoding: 'latin1', highWaterMark: LOG_PIECE_BYTES }));
   } catch (error) {
     if (isMissing(error)) return [];
     throw error;
@@ -566,4 +567,31 @@ async function writeFully(handle: FileHandle, bytes: Uint8Array, position: numbe
 
 function isMissing(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'ENOENT';
+}
+
+/** Longest line that LevelDB writes. A line may begin in one piece and end in the next. */
+const LINE_LENGTH_MAX = 65_536;
+
+/**
+ * LevelDB forgets silently: a record of its write-ahead file that fails its checksum is left out, and the next
+ * opening rewrites the files, so that a later one finds nothing wrong. Its only trace is a line in its own `LOG`
+ * ("dropping 1234 bytes; Corruption: checksum mismatch"). Opening renames `LOG` to `LOG.old`.
+ *
+ * A torn record at the very end, which a crash leaves behind, is dropped without such a line.
+ *
+ * `pieces` of that file: after months without a restart it is larger than one text may be.
+ */
+async function corruptionLinesIn(pieces: AsyncIterable<string>): Promise<string[]> {
+  const corruptionLines: string[] = [];
+  let rest = '';
+  for await (const piece of pieces) {
+    const lines = (rest + piece).split('\n');
+    rest = (lines.pop() as string).slice(-LINE_LENGTH_MAX);
+    corruptionLines.push(...lines.filter(isCorruptionLine));
+  }
+  return isCorruptionLine(rest) ? [...corruptionLines, rest] : corruptionLines;
+}
+
+function isCorruptionLine(line: string): boolean {
+  return /dropping \d+ bytes|Corruption|Ignoring error|checksum mismatch/i.test(line);
 }

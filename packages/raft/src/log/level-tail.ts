@@ -1,5 +1,5 @@
 import { type FileHandle, open } from 'node:fs/promises';
-import { isWholeBatch } from './level-batch.ts';
+import { unseal } from './digest.ts';
 
 /*
  * LevelDB writes its write-ahead files and its MANIFEST in one format: blocks of 32 KiB with records in them, each with checksum, length
@@ -149,4 +149,39 @@ function recordOf(content: string): Buffer {
   record[6] = FULL;
   record.writeUInt32LE(maskedCrcOf(record, 6, record.length));
   return record;
+}
+
+/** A batch begins with the number of its first operation, 8 bytes, and how many there are, 4 bytes. */
+const BATCH_HEADER_BYTES = 12;
+const PUT = 1;
+const DELETE = 0;
+
+/**
+ * Whether a record of LevelDB's write-ahead file is one complete batch. Its operations must fill it exactly, and every
+ * value of the log store must end with its digest. LevelDB has a checksum for each piece of a record, but none for the
+ * whole record.
+ */
+function isWholeBatch(record: Buffer): boolean {
+  if (record.length < BATCH_HEADER_BYTES) return false;
+  let at = BATCH_HEADER_BYTES;
+  /** Returns the next field, which has its length before it. Returns undefined beyond the end. */
+  const next = (): Buffer | undefined => {
+    let length = 0;
+    for (let shift = 0; ; shift += 7) {
+      const byte = record[at++];
+      if (byte === undefined || shift > 28) return undefined;
+      length += (byte & 127) * 2 ** shift;
+      if (byte < 128) break;
+    }
+    at += length;
+    return at > record.length ? undefined : record.subarray(at - length, at);
+  };
+  for (let count = record.readUInt32LE(BATCH_HEADER_BYTES - 4); count > 0; count--) {
+    const operation = record[at++];
+    if ((operation !== PUT && operation !== DELETE) || next() === undefined) return false;
+    if (operation === DELETE) continue;
+    const value = next();
+    if (value === undefined || unseal(value) === undefined) return false;
+  }
+  return at === record.length;
 }

@@ -1,5 +1,6 @@
 import type { Configuration } from '../core/configuration.ts';
-import { FIRST_FORMAT } from '../core/format-entry.ts';
+import { ENTRY_KIND, type EntryRun } from '../core/entry-run.ts';
+import { FIRST_FORMAT, formatIn } from '../core/format-entry.ts';
 import { type LogIndex, type Term, ZERO_INDEX, ZERO_TERM } from '../core/ids.ts';
 import { InvariantViolation, invariant } from '../core/invariant.ts';
 import type { SnapshotMetadata } from '../core/message.ts';
@@ -10,7 +11,6 @@ import type { Clock } from '../node/clock.ts';
 import type { BlockList } from './block-list.ts';
 import { ContentHash } from './digest.ts';
 import type { DatabaseOperation, Disk, FileSink, FileSource, LogDatabase } from './disk.ts';
-import { LogFormats } from './log-formats.ts';
 import {
   blockKey,
   encodeHardState,
@@ -436,4 +436,44 @@ export function sourceIn(file: FileSource, { metadata, byteLength, contentHash }
     read: (offset, length) => file.read(offset, length),
     close: () => file.close(),
   };
+}
+
+/**
+ * The data formats that the entries of a log introduce, committed or not. A node with such an entry may become leader,
+ * and then send this entry and the later ones to every peer.
+ */
+class LogFormats {
+  #begun: { readonly index: LogIndex; readonly format: number }[] = [];
+  #latest = FIRST_FORMAT;
+
+  /** The newest data format that the log introduces, or `FIRST_FORMAT` if it introduces none. */
+  get latest(): number {
+    return this.#latest;
+  }
+
+  /** Records that `run` replaces whatever the log had from its first index on. */
+  write(run: EntryRun): void {
+    const { bytes, ends, firstIndex } = run;
+    const last = this.#begun.at(-1);
+    let isChanged = last !== undefined && last.index >= firstIndex;
+    if (isChanged) this.#begun = this.#begun.filter(({ index }) => index < firstIndex);
+    let { start } = run;
+    for (let position = 0; position < ends.length; position += 1) {
+      const end = ends[position] as number;
+      if (bytes[start] === ENTRY_KIND.format) {
+        const format = formatIn(bytes.subarray(start + 1, end));
+        if (format !== undefined) {
+          this.#begun.push({ index: (firstIndex + position) as LogIndex, format });
+          isChanged = true;
+        }
+      }
+      start = end;
+    }
+    if (isChanged) this.#latest = Math.max(FIRST_FORMAT, ...this.#begun.map(({ format }) => format));
+  }
+
+  clear(): void {
+    this.#begun = [];
+    this.#latest = FIRST_FORMAT;
+  }
 }

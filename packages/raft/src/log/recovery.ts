@@ -51,7 +51,7 @@ export interface OpenDirectory {
  * Texts that the first versions wrote as damage because one peer said so. The peer may have met a copy of the
  * directory, so this directory may be whole.
  */
-const WORDS_OF_PEERS =
+const PEER_REASONS =
   /^(\S+ says that this data directory was rolled back to an older copy: |the log ends at index \d+, but \S+ knows that \d+ was acknowledged$)/;
 
 /** Files that are copied one by one while a node writes to them do not fit together. */
@@ -82,17 +82,17 @@ export async function openDirectory(
   try {
     const bytes = await disk.readFile(FILES.damaged);
     const remembered = bytes === undefined ? undefined : Buffer.from(bytes).toString().trim();
-    const isCalledDamaged = remembered !== undefined && WORDS_OF_PEERS.test(remembered);
+    const isCalledDamaged = remembered !== undefined && PEER_REASONS.test(remembered);
     if (remembered !== undefined && !isCalledDamaged) throw new Damaged(remembered, true);
     const identity = await readIdentity(disk, latestFormat);
     if (identity === undefined) return await createDirectory(disk, newInstanceId());
     const missingMarker = 'the marker file is missing';
     if ((await disk.readFile(FILES.marker)) === undefined) throw new Damaged(missingMarker, true);
     if (!(await disk.hasDatabase())) throw new Damaged("the log's database is missing", true);
-    refuseComplaints(await disk.databaseComplaints(), true);
+    refuseCorruption(await disk.databaseComplaints(), true);
     database = await disk.openDatabase({ create: false });
     // Opening has rewritten the files by now: what the database says in its own log is the only trace, so look at once.
-    refuseComplaints(await disk.databaseComplaints(), false);
+    refuseCorruption(await disk.databaseComplaints(), false);
     // Read the marker only now: a process that was still ending has finished its writes.
     const markerBytes = await disk.readFile(FILES.marker);
     if (markerBytes === undefined) throw new Damaged(missingMarker, true);
@@ -150,8 +150,8 @@ function damageReason(error: unknown): string | undefined {
   return error instanceof StorageError && error.code === 'STORAGE_DAMAGED' ? error.message : undefined;
 }
 
-function refuseComplaints(complaints: readonly string[], isDurable: boolean): void {
-  const [first] = complaints;
+function refuseCorruption(corruptionLines: readonly string[], isDurable: boolean): void {
+  const [first] = corruptionLines;
   if (first !== undefined)
     throw new Damaged(`the log's database dropped what it could not read: ${first.trim()}`, isDurable);
 }

@@ -62,7 +62,7 @@ export class Joining {
   readonly #options: JoiningOptions;
   readonly #hash: string | undefined;
   /** Without an answer from everybody, a decision to found the cluster waits this long at least. Milliseconds. */
-  readonly #patienceMs: number;
+  readonly #timeoutMs: number;
   /** Undefined unless this node is joining. */
   #startedMs: number | undefined;
   readonly #answers = new Map<NodeId, Answer>();
@@ -78,7 +78,7 @@ export class Joining {
   constructor(options: JoiningOptions, electionTimeoutMs: number) {
     this.#options = options;
     this.#hash = bootstrapHash(options.initialCluster);
-    this.#patienceMs = Math.max(electionTimeoutMs, ABSENT_AFTER_MS);
+    this.#timeoutMs = Math.max(electionTimeoutMs, ABSENT_AFTER_MS);
   }
 
   get isUnderWay(): boolean {
@@ -177,7 +177,7 @@ export class Joining {
   }
 
   #hadTime(nowMs: number): boolean {
-    return this.#startedMs !== undefined && nowMs - this.#startedMs >= this.#patienceMs;
+    return this.#startedMs !== undefined && nowMs - this.#startedMs >= this.#timeoutMs;
   }
 
   /** `hadTime` means that all initial members had time to answer. */

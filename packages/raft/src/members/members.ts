@@ -8,7 +8,7 @@ import type { LogStorage, Recovered } from '../log/storage.ts';
 import { StorageError, toStorageError } from '../log/storage-error.ts';
 import type { Epoch } from '../node/epoch.ts';
 import type { PeerIdentity, PeerVerdict } from '../node/transport.ts';
-import type { Doubt } from './doubt.ts';
+import type { CopyDetector } from './copy-detector.ts';
 import { Registry, registrationEntry } from './registry.ts';
 
 export interface MembersOptions {
@@ -17,7 +17,7 @@ export interface MembersOptions {
   readonly storage: LogStorage;
   readonly epoch: Epoch;
   /** Doubt about this node's own data directory. */
-  readonly doubt: Doubt;
+  readonly copyDetector: CopyDetector;
   readonly storageFailed: (error: Error) => void;
 }
 
@@ -86,7 +86,7 @@ export class Members {
     if (this.#own === undefined) return undefined;
     const { instanceId, incarnation, starts } = this.#own;
     const [start, ...earlierStarts] = starts;
-    const isInDoubt = this.#options.doubt.isOpen ? true : undefined;
+    const isInDoubt = this.#options.copyDetector.isOpen ? true : undefined;
     return { instanceId, incarnation, start, earlierStarts, clusterId: this.#clusterId, isInDoubt };
   }
 
@@ -193,14 +193,14 @@ export class Members {
    * true for this node while it is pending, or its directory is in doubt.
    */
   isReplaced(node: NodeId): boolean {
-    const { id, doubt } = this.#options;
+    const { id, copyDetector } = this.#options;
     const shown = this.#shown.get(node);
-    if (node === id && (this.#isPending || !doubt.isOver)) return true;
+    if (node === id && (this.#isPending || !copyDetector.isOver)) return true;
     return shown !== undefined && this.registry.knowsAnother(node, shown.instanceId);
   }
 
   /** Whether the peer has said that it belongs to another cluster. */
-  isStranger(peer: NodeId): boolean {
+  isForeign(peer: NodeId): boolean {
     const clusterId = this.#shown.get(peer)?.clusterId;
     return clusterId !== undefined && this.#clusterId !== undefined && clusterId !== this.#clusterId;
   }

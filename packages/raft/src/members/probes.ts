@@ -4,7 +4,7 @@ import type { RaftStatus } from '../core/options.ts';
 import type { CompleteDriverOptions } from '../node/driver-defaults.ts';
 import type { JoinPhase, JoinProbe, PeerIdentity, Transport } from '../node/transport.ts';
 import type { TurnLoop } from '../node/turn-loop.ts';
-import type { Doubt } from './doubt.ts';
+import type { CopyDetector } from './copy-detector.ts';
 import { bootstrapHash } from './founding.ts';
 import type { Joining } from './joining.ts';
 import type { Members } from './members.ts';
@@ -17,7 +17,7 @@ export interface ProbesOptions {
   readonly dependencies: { readonly transport: Transport };
   readonly members: Members;
   readonly joining: Joining;
-  readonly doubt: Doubt;
+  readonly copyDetector: CopyDetector;
   readonly loop: TurnLoop;
 }
 
@@ -32,24 +32,24 @@ export class Probes {
     this.#bootstrapHash = bootstrapHash(parts.options.initialCluster);
   }
 
-  /** Makes the next `askAround` ask, however long ago the last one was. */
-  askSoon(): void {
+  /** Makes the next `probePeers` ask, however long ago the last one was. */
+  probeSoon(): void {
     this.#lastAskedMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Asks the other nodes, if this node has to and it is time. */
-  askAround(nowMs: number): void {
-    const { options, members, joining, doubt, loop } = this.#parts;
-    if ((!joining.isUnderWay && !doubt.isOpen) || nowMs - this.#lastAskedMs < ASK_INTERVAL_MS) return;
+  probePeers(nowMs: number): void {
+    const { options, members, joining, copyDetector, loop } = this.#parts;
+    if ((!joining.isUnderWay && !copyDetector.isOpen) || nowMs - this.#lastAskedMs < ASK_INTERVAL_MS) return;
     this.#lastAskedMs = nowMs;
-    const voters = doubt.isOpen ? (loop.node?.possibleVoters ?? []) : [];
+    const voters = copyDetector.isOpen ? (loop.node?.possibleVoters ?? []) : [];
     // Also those who came by themselves: the leader may be none of those this node was started with.
     this.#send([...options.initialCluster, ...options.seeds, ...members.names(), ...voters], 'join-request');
     loop.wake();
   }
 
   /** Tells the other founders how the log of the new cluster begins. Those that miss it hear it when they ask. */
-  tellBeginning(): void {
+  announceBeginning(): void {
     this.#send(this.#parts.options.initialCluster, 'join-answer');
   }
 

@@ -1,5 +1,5 @@
 import type { RaftNode } from '../core/raft-node.ts';
-import type { Watch } from '../node/watch.ts';
+import type { StallMonitor } from '../node/stall-monitor.ts';
 import type { Members } from './members.ts';
 
 /** The facts by which two clusters that meet decide which of them stops. */
@@ -30,13 +30,13 @@ const STALE_LEADER_TIMEOUTS = 3;
 
 export function standingOf(
   node: RaftNode,
-  { members, watch }: { readonly members: Members; readonly watch: Watch },
+  { members, stallMonitor }: { readonly members: Members; readonly stallMonitor: StallMonitor },
   electionTimeoutMs: number,
   nowMs: number,
 ): Standing {
   const { id, leader } = node.status();
   const voters = node.possibleVoters;
-  const stall = watch.lastStall;
+  const stall = stallMonitor.lastStall;
   const mayBeStale =
     stall !== undefined &&
     stall.lengthMs >= electionTimeoutMs &&

@@ -6,7 +6,7 @@ import type { MemberProgress, ProposeResult, RaftStatus, Refusal } from '../core
 import { DiskSpace } from '../log/disk-space.ts';
 import type { Quarantine } from '../log/storage.ts';
 import { StorageError } from '../log/storage-error.ts';
-import { Doubt } from '../members/doubt.ts';
+import { CopyDetector } from '../members/copy-detector.ts';
 import { Joining } from '../members/joining.ts';
 import { Members } from '../members/members.ts';
 import { Probes } from '../members/probes.ts';
@@ -23,10 +23,10 @@ import type { DriverOptions, ManualDriver, ManualDriverDependencies } from './dr
 import { Epoch } from './epoch.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { PeerHandler } from './peer-handler.ts';
+import { StallMonitor } from './stall-monitor.ts';
 import type { PeerIdentity, SnapshotTransfer, TransportHandler } from './transport.ts';
 import { TurnLoop } from './turn-loop.ts';
 import { type TurnReport, TurnReporter } from './turn-report.ts';
-import { Watch } from './watch.ts';
 
 /** Recovers the storage and starts the node. Rejects with a `StorageError` if the directory cannot be used at all. */
 export async function openManualDriver(
@@ -51,11 +51,11 @@ class Driver implements ManualDriver {
   readonly #members: Members;
   readonly #joining: Joining;
   readonly #probes: Probes;
-  readonly #doubt: Doubt;
+  readonly #copyDetector: CopyDetector;
   readonly #snapshots: Snapshots;
   readonly #intake: SnapshotIntake;
   readonly #space: DiskSpace;
-  readonly #watch: Watch;
+  readonly #stallMonitor: StallMonitor;
   readonly #loop: TurnLoop;
   readonly #lifecycle: Lifecycle;
 
@@ -83,8 +83,8 @@ class Driver implements ManualDriver {
     const reporter = new TurnReporter(() => dependencies.wake());
     this.#reporter = reporter;
     this.#condition = new Condition(reporter);
-    this.#doubt = new Doubt(id);
-    this.#members = new Members({ id, storage, epoch, doubt: this.#doubt, storageFailed });
+    this.#copyDetector = new CopyDetector(id);
+    this.#members = new Members({ id, storage, epoch, copyDetector: this.#copyDetector, storageFailed });
     const { registry } = this.#members;
     this.#joining = new Joining(complete, electionTimeoutMs);
     const applyLoop = new ApplyLoop({
@@ -129,7 +129,7 @@ class Driver implements ManualDriver {
       onMeasured: (lack) => this.#onSpaceMeasured(lack),
       onDamaged: storageFailed,
     });
-    this.#watch = new Watch(clock, epoch, (lookedAtMs) => this.#look(lookedAtMs));
+    this.#stallMonitor = new StallMonitor(clock, epoch, (checkedAtMs) => this.#tick(checkedAtMs));
     const parts = {
       dependencies,
       epoch,
@@ -137,11 +137,11 @@ class Driver implements ManualDriver {
       condition: this.#condition,
       members: this.#members,
       joining: this.#joining,
-      doubt: this.#doubt,
+      copyDetector: this.#copyDetector,
       applyLoop,
       snapshots: this.#snapshots,
       intake: this.#intake,
-      watch: this.#watch,
+      stallMonitor: this.#stallMonitor,
     };
     const installation = new SnapshotInstallation({ ...parts, input, storageFailed });
     this.#loop = new TurnLoop({
@@ -150,21 +150,21 @@ class Driver implements ManualDriver {
       installation,
       onIdleTurn: () => this.#lifecycle.decideToJoin(),
       storageFailed,
-      endByBug: (error) => this.#lifecycle.endByBug(error),
+      failFatally: (error) => this.#lifecycle.failFatally(error),
       onForgotten: (reason) => this.#lifecycle.beginAgain(reason),
-      onDiffering: (reason) => this.#lifecycle.endDiffering(reason),
+      onDivergence: (reason) => this.#lifecycle.endDiffering(reason),
     });
     this.writeCounters = this.#loop.writeCounters;
-    const around = { ...parts, options: complete, loop: this.#loop };
-    this.#probes = new Probes(around);
+    const context = { ...parts, options: complete, loop: this.#loop };
+    this.#probes = new Probes(context);
     this.#lifecycle = new Lifecycle({
-      ...around,
+      ...context,
       raftOptions,
       installation,
       probes: this.#probes,
       space: this.#space,
     });
-    this.handler = new PeerHandler({ ...around, probes: this.#probes, lifecycle: this.#lifecycle });
+    this.handler = new PeerHandler({ ...context, probes: this.#probes, lifecycle: this.#lifecycle });
   }
 
   start(): Promise<void> {
@@ -181,7 +181,7 @@ class Driver implements ManualDriver {
       this.#loop.turn();
     } catch (error) {
       // Do not send the messages that the node may still have.
-      this.#lifecycle.endByBug(error);
+      this.#lifecycle.failFatally(error);
     }
     return this.#reporter.take();
   }
@@ -302,7 +302,7 @@ class Driver implements ManualDriver {
   }
 
   isApart(): boolean {
-    return this.#doubt.isApart;
+    return this.#copyDetector.isApart;
   }
 
   clusterId(): string | undefined {
@@ -316,7 +316,7 @@ class Driver implements ManualDriver {
 
   standing(): Standing | undefined {
     const { node } = this.#loop;
-    const parts = { members: this.#members, watch: this.#watch };
+    const parts = { members: this.#members, stallMonitor: this.#stallMonitor };
     return node === undefined ? undefined : standingOf(node, parts, this.#electionTimeoutMs, this.#now());
   }
 
@@ -329,7 +329,7 @@ class Driver implements ManualDriver {
   }
 
   lastStall(): { readonly lengthMs: number; readonly endedAtMs: number } | undefined {
-    return this.#watch.lastStall;
+    return this.#stallMonitor.lastStall;
   }
 
   // ------------------------------------------------------------------------------------------------ what happens
@@ -350,9 +350,9 @@ class Driver implements ManualDriver {
   }
 
   /** Checks what neither messages nor deadlines report. */
-  #look(nowMs: number): void {
-    this.#probes.askAround(nowMs);
-    this.#lifecycle.lookAtDoubt();
+  #tick(nowMs: number): void {
+    this.#probes.probePeers(nowMs);
+    this.#lifecycle.checkDoubt();
     this.#loop.checkWrite(this.#options.diskStallMs, nowMs);
     this.#snapshots.tick(nowMs);
     this.#space.measure(nowMs);

@@ -6,7 +6,7 @@ import { RaftNode } from '../core/raft-node.ts';
 import type { DiskSpace } from '../log/disk-space.ts';
 import type { Quarantine, Recovered } from '../log/storage.ts';
 import { StorageError, toStorageError } from '../log/storage-error.ts';
-import type { Doubt } from '../members/doubt.ts';
+import type { CopyDetector } from '../members/copy-detector.ts';
 import { type Beginning, bootstrapConfiguration, foundAt, foundAtEntry1 } from '../members/founding.ts';
 import type { Joining } from '../members/joining.ts';
 import type { Members } from '../members/members.ts';
@@ -21,9 +21,9 @@ import type { NodeCondition } from './driver-api.ts';
 import type { CompleteDriverOptions } from './driver-defaults.ts';
 import type { ManualDriverDependencies } from './driver-options.ts';
 import type { Epoch } from './epoch.ts';
+import type { StallMonitor } from './stall-monitor.ts';
 import type { TurnLoop } from './turn-loop.ts';
 import type { TurnReporter } from './turn-report.ts';
-import type { Watch } from './watch.ts';
 
 /** Delay before a node starts again if its log lacks entries that it acknowledged. Doubles each time. Milliseconds. */
 const BEGIN_AGAIN_MS = 100;
@@ -39,13 +39,13 @@ export interface LifecycleOptions {
   readonly members: Members;
   readonly joining: Joining;
   readonly probes: Probes;
-  readonly doubt: Doubt;
+  readonly copyDetector: CopyDetector;
   readonly applyLoop: ApplyLoop;
   readonly snapshots: Snapshots;
   readonly intake: SnapshotIntake;
   readonly installation: SnapshotInstallation;
   readonly space: DiskSpace;
-  readonly watch: Watch;
+  readonly stallMonitor: StallMonitor;
   readonly loop: TurnLoop;
 }
 
@@ -73,7 +73,7 @@ export class Lifecycle {
       await this.#parts.dependencies.storage.close().catch(() => undefined);
       throw error;
     }
-    this.#beginToWatch();
+    this.#startMonitoring();
   }
 
   async stop(): Promise<void> {
@@ -113,7 +113,7 @@ export class Lifecycle {
   }
 
   /** The node has failed by a bug: it ends, and its process hears of the error. */
-  endByBug(thrown: unknown): void {
+  failFatally(thrown: unknown): void {
     const error = thrown instanceof Error ? thrown : new Error(String(thrown));
     this.storageFailed(error);
     if (!(error instanceof InvariantViolation)) this.#surface(error);
@@ -127,23 +127,23 @@ export class Lifecycle {
   }
 
   /** Puts the node in doubt, because a peer says that its directory is not the member's, or is an older copy. */
-  doubtDirectory(why: string): void {
-    const { condition, doubt } = this.#parts;
-    doubt.begin(why, false);
+  putInDoubt(why: string): void {
+    const { condition, copyDetector } = this.#parts;
+    copyDetector.begin(why, false);
     condition.set('joining', why);
     this.#writeDoubt(true);
   }
 
   /** Checks whether the doubt can end. */
-  lookAtDoubt(): void {
-    const { condition, doubt, loop } = this.#parts;
+  checkDoubt(): void {
+    const { condition, copyDetector, loop } = this.#parts;
     const { node } = loop;
     if (node === undefined) return;
-    const wasOver = doubt.isOver;
+    const wasOver = copyDetector.isOver;
     const standing = { status: node.status(), lastTerm: node.lastTerm, voters: node.possibleVoters };
-    const reason = doubt.look(standing, this.#now());
+    const reason = copyDetector.check(standing, this.#now());
     if (wasOver) return;
-    if (!doubt.isOver) {
+    if (!copyDetector.isOver) {
       if (condition.current !== 'removed') condition.set('joining', reason);
       return;
     }
@@ -207,7 +207,7 @@ export class Lifecycle {
     void this.#closing.then(() => {
       clock.after(delayMs, () => {
         if (ended !== epoch.current) return;
-        this.#recoverAnew().catch((error: unknown) => this.storageFailed(toStorageError(error, 'beginning again')));
+        this.#recoverAgain().catch((error: unknown) => this.storageFailed(toStorageError(error, 'beginning again')));
       });
     });
   }
@@ -327,9 +327,9 @@ export class Lifecycle {
   }
 
   async #receiveInDoubt(): Promise<void> {
-    const { options, dependencies, doubt } = this.#parts;
+    const { options, dependencies, copyDetector } = this.#parts;
     if (options.moved) await dependencies.storage.setDoubt?.(false);
-    else doubt.begin('this data directory was copied, moved or restored', true);
+    else copyDetector.begin('this data directory was copied, moved or restored', true);
   }
 
   #writeDoubt(isInDoubt: boolean): void {
@@ -341,7 +341,7 @@ export class Lifecycle {
   }
 
   #startNode(recovered: Recovered): void {
-    const { raftOptions, members, doubt, applyLoop, loop } = this.#parts;
+    const { raftOptions, members, copyDetector, applyLoop, loop } = this.#parts;
     const { hardState, runs, snapshot } = recovered;
     members.begins(recovered);
     const initial: InitialState = {
@@ -354,7 +354,7 @@ export class Lifecycle {
     };
     applyLoop.restoredAt(initial.appliedIndex, initial.snapshotTerm);
     loop.start(new RaftNode(raftOptions, initial, this.#now()));
-    if (doubt.isOpen) this.lookAtDoubt();
+    if (copyDetector.isOpen) this.checkDoubt();
     else this.#serve();
     loop.wake();
   }
@@ -377,11 +377,11 @@ export class Lifecycle {
   }
 
   #founded(recovered: Recovered, voters: readonly NodeId[]): void {
-    const { options, raftOptions, probes, watch } = this.#parts;
+    const { options, raftOptions, probes, stallMonitor } = this.#parts;
     this.#startNode(recovered);
     // A node that is alone gets here before the watch was started.
-    watch.start();
-    if (recovered.snapshot !== undefined) probes.tellBeginning();
+    stallMonitor.start();
+    if (recovered.snapshot !== undefined) probes.announceBeginning();
     // Somebody has to be first: with random time-outs a new cluster would wait for up to two of them.
     if (voters[0] === options.id) this.#campaignFirst(voters.length === 1 ? 0 : raftOptions.heartbeatMs);
   }
@@ -406,20 +406,20 @@ export class Lifecycle {
       condition.set('stopped', 'there is room again: start the process again');
       return;
     }
-    await this.#recoverAnew();
+    await this.#recoverAgain();
   }
 
-  async #recoverAnew(): Promise<void> {
+  async #recoverAgain(): Promise<void> {
     this.#parts.dependencies.stateMachine.reset?.();
     this.#recovering = this.#recover();
     await this.#recovering;
-    if (this.#stopping === undefined) this.#beginToWatch();
+    if (this.#stopping === undefined) this.#startMonitoring();
   }
 
-  #beginToWatch(): void {
-    const { joining, probes, watch, loop } = this.#parts;
-    probes.askSoon();
-    if (loop.node !== undefined || joining.isUnderWay) watch.start();
+  #startMonitoring(): void {
+    const { joining, probes, stallMonitor, loop } = this.#parts;
+    probes.probeSoon();
+    if (loop.node !== undefined || joining.isUnderWay) stallMonitor.start();
   }
 
   async #stop(): Promise<void> {
@@ -454,11 +454,11 @@ export class Lifecycle {
 
   /** Ends the node's part in the cluster. Nothing that was begun calls back. */
   #halt(): void {
-    const { epoch, joining, doubt, watch, loop } = this.#parts;
+    const { epoch, joining, copyDetector, stallMonitor, loop } = this.#parts;
     epoch.advance();
     joining.end();
-    doubt.end();
-    watch.stop();
+    copyDetector.end();
+    stallMonitor.stop();
     loop.halt();
   }
 

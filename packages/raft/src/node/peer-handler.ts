@@ -1,6 +1,6 @@
 import type { NodeId } from '../core/ids.ts';
 import { isFromLeader, type Message } from '../core/message.ts';
-import type { Doubt } from '../members/doubt.ts';
+import type { CopyDetector } from '../members/copy-detector.ts';
 import type { Joining } from '../members/joining.ts';
 import type { Members } from '../members/members.ts';
 import type { Probes } from '../members/probes.ts';
@@ -17,7 +17,7 @@ export interface PeerHandlerOptions {
   readonly members: Members;
   readonly joining: Joining;
   readonly probes: Probes;
-  readonly doubt: Doubt;
+  readonly copyDetector: CopyDetector;
   readonly intake: SnapshotIntake;
   readonly loop: TurnLoop;
   readonly lifecycle: Lifecycle;
@@ -29,15 +29,15 @@ export class PeerHandler implements TransportHandler {
   /** The peer whose refusal of a link is given as the condition's reason. */
   #refusedBy: NodeId | undefined;
   /** The last start of each peer that connected while in doubt about its directory. */
-  readonly #doubted = new Map<NodeId, string | undefined>();
+  readonly #startsInDoubt = new Map<NodeId, string | undefined>();
 
   constructor(parts: PeerHandlerOptions) {
     this.#parts = parts;
   }
 
   readonly onMessage = (message: Message): void => {
-    const { condition, members, doubt, loop } = this.#parts;
-    if (!doubt.takes(message) || members.isStranger(message.from)) return;
+    const { condition, members, copyDetector, loop } = this.#parts;
+    if (!copyDetector.accepts(message) || members.isForeign(message.from)) return;
     // This node makes these messages itself when it has the whole content. One from another node would have nothing to
     // install.
     if (message.type === 'snapshot-request') return;
@@ -49,18 +49,18 @@ export class PeerHandler implements TransportHandler {
 
   readonly onSnapshot = (from: NodeId, transfer: SnapshotTransfer): void => {
     const { members, intake, loop } = this.#parts;
-    if (loop.node === undefined || members.isStranger(from)) return;
+    if (loop.node === undefined || members.isForeign(from)) return;
     intake.push(from, transfer);
     loop.wake();
   };
 
   readonly onProbe = (from: NodeId, probe: JoinProbe): void => {
-    const { dependencies, condition, members, joining, probes, doubt, loop } = this.#parts;
+    const { dependencies, condition, members, joining, probes, copyDetector, loop } = this.#parts;
     if (members.own === undefined || condition.isFinal) return;
     const nowMs = dependencies.clock.nowMs();
     this.#remember(from, probe.identity);
     if (joining.isUnderWay) joining.heard(from, probe, nowMs);
-    if (doubt.isOpen) doubt.heard(from, probe, nowMs);
+    if (copyDetector.isOpen) copyDetector.onProbe(from, probe, nowMs);
     if (probe.type === 'join-request') probes.answer(from, probe.identity);
     loop.wake();
   };
@@ -89,7 +89,7 @@ export class PeerHandler implements TransportHandler {
   };
 
   readonly onRefused = (peer: NodeId, code: string, reason: string): void => {
-    const { dependencies, condition, joining, doubt, loop, lifecycle } = this.#parts;
+    const { dependencies, condition, joining, copyDetector, loop, lifecycle } = this.#parts;
     if (condition.isFinal) return;
     const nowMs = dependencies.clock.nowMs();
     const { role, leader, configuration } = loop.status();
@@ -112,33 +112,33 @@ export class PeerHandler implements TransportHandler {
     }
     const isElsewhere = code === 'already-running';
     const isOlder = code === 'superseded' || code === 'rolled-back';
-    const words = isElsewhere
+    const objection = isElsewhere
       ? reason
       : isOlder
         ? `${peer} knows a later start of this data directory: ${reason}`
         : `${peer} refuses this node: ${reason}`;
     // A leader has a majority. And if this node hears a leader, most others take it for the member. Then the refusing
     // peer has met a copy.
-    const isCertain = role === 'leader' || (isElsewhere ? leader !== undefined : doubt.isProven);
-    if ((isElsewhere || isOlder) && !doubt.isOpen && !isCertain) lifecycle.doubtDirectory(words);
-    if (doubt.isOpen) {
-      doubt.objected(peer, words, isElsewhere, nowMs);
+    const isCertain = role === 'leader' || (isElsewhere ? leader !== undefined : copyDetector.isProven);
+    if ((isElsewhere || isOlder) && !copyDetector.isOpen && !isCertain) lifecycle.putInDoubt(objection);
+    if (copyDetector.isOpen) {
+      copyDetector.onObjection(peer, objection, isElsewhere, nowMs);
       return;
     }
     this.#refusedBy = peer;
-    condition.set(condition.current, words);
+    condition.set(condition.current, objection);
   };
 
   /** A peer looks for this member where this node listens, so no other node can stand there. */
   readonly onSought = (): void => {
-    this.#parts.doubt.sought();
+    this.#parts.copyDetector.onSought();
   };
 
   #remember(peer: NodeId, identity: PeerIdentity): void {
     const { members, loop } = this.#parts;
     // Do this once for each start of the peer. What it acknowledges afterwards is true.
-    if (identity.isInDoubt === true && this.#doubted.get(peer) !== identity.start) {
-      this.#doubted.set(peer, identity.start);
+    if (identity.isInDoubt === true && this.#startsInDoubt.get(peer) !== identity.start) {
+      this.#startsInDoubt.set(peer, identity.start);
       loop.input({ type: 'peer-doubted', peer });
     }
     members.remember(peer, identity);

@@ -11,7 +11,7 @@ export async function openDriver(options: DriverOptions, dependencies: DriverDep
   const { events, ...others } = dependencies;
   const schedule = new TurnSchedule(others.clock);
   const driver = await openManualDriver(options, { ...others, wake: () => schedule.wake() });
-  const tell = ({ conditions, areMembersChanged, status, confirmed }: TurnReport): void => {
+  const emit = ({ conditions, areMembersChanged, status, confirmed }: TurnReport): void => {
     for (const { condition, reason } of conditions) events.onConditionChanged(condition, reason);
     if (areMembersChanged) events.onRegistryChanged?.();
     if (status !== undefined) events.onStatusChanged(status);
@@ -20,7 +20,7 @@ export async function openDriver(options: DriverOptions, dependencies: DriverDep
   schedule.start(() => {
     events.onTurnBegin?.();
     schedule.begun();
-    tell(driver.turn());
+    emit(driver.turn());
     events.onTurnEnd();
   });
   return driver;

@@ -9,13 +9,13 @@ import type { SnapshotInstallation } from '../snapshots/snapshot-installation.ts
 import type { SnapshotIntake } from '../snapshots/snapshot-intake.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
 import type { ApplyLoop } from './apply-loop.ts';
+import type { Clock } from './clock.ts';
 import type { Condition } from './condition.ts';
 import { STALL_REPORT_MS, type WriteCounters } from './driver-api.ts';
 import type { ManualDriverDependencies } from './driver-options.ts';
 import type { Epoch } from './epoch.ts';
-import { TickTimer } from './tick-timer.ts';
+import type { StallMonitor } from './stall-monitor.ts';
 import type { TurnReporter } from './turn-report.ts';
-import type { Watch } from './watch.ts';
 
 export interface TurnLoopOptions {
   readonly id: NodeId;
@@ -28,15 +28,15 @@ export interface TurnLoopOptions {
   readonly snapshots: Snapshots;
   readonly intake: SnapshotIntake;
   readonly installation: SnapshotInstallation;
-  readonly watch: Watch;
+  readonly stallMonitor: StallMonitor;
   /** Called in a turn without a node. It may start one, which then runs in this turn. */
   readonly onIdleTurn: () => void;
   readonly storageFailed: (error: Error) => void;
-  readonly endByBug: (error: unknown) => void;
+  readonly failFatally: (error: unknown) => void;
   /** The node has found that its directory has lost something. Ends the node. */
   readonly onForgotten: (reason: string) => void;
   /** The node has found that what it holds as committed is not what its leader holds. Ends the node. */
-  readonly onDiffering: (reason: string) => void;
+  readonly onDivergence: (reason: string) => void;
 }
 
 /** The log write in flight. `checkWrite` advances its `state`. */
@@ -64,13 +64,13 @@ export class TurnLoop {
   readonly #snapshots: Snapshots;
   readonly #intake: SnapshotIntake;
   readonly #installation: SnapshotInstallation;
-  readonly #watch: Watch;
+  readonly #stallMonitor: StallMonitor;
   readonly #timer: TickTimer;
   readonly #onIdleTurn: () => void;
   readonly #storageFailed: (error: Error) => void;
-  readonly #endByBug: (error: unknown) => void;
+  readonly #failFatally: (error: unknown) => void;
   readonly #onForgotten: (reason: string) => void;
-  readonly #onDiffering: (reason: string) => void;
+  readonly #onDivergence: (reason: string) => void;
 
   #node: RaftNode | undefined;
   #reported: RaftStatus;
@@ -90,13 +90,13 @@ export class TurnLoop {
     this.#snapshots = options.snapshots;
     this.#intake = options.intake;
     this.#installation = options.installation;
-    this.#watch = options.watch;
+    this.#stallMonitor = options.stallMonitor;
     this.#timer = new TickTimer(options.dependencies.clock, () => this.wake());
     this.#onIdleTurn = options.onIdleTurn;
     this.#storageFailed = options.storageFailed;
-    this.#endByBug = options.endByBug;
+    this.#failFatally = options.failFatally;
     this.#onForgotten = options.onForgotten;
-    this.#onDiffering = options.onDiffering;
+    this.#onDivergence = options.onDivergence;
     this.#reported = idleStatus(options.id);
   }
 
@@ -167,7 +167,7 @@ export class TurnLoop {
     try {
       node.step(input, this.#dependencies.clock.nowMs());
     } catch (error) {
-      this.#endByBug(error);
+      this.#failFatally(error);
       return false;
     }
     // A snapshot that is due waits until everything applied is durable here.
@@ -178,11 +178,11 @@ export class TurnLoop {
     if (this.#condition.current !== 'stopped') this.#dependencies.wake();
   }
 
-  /** Resolves when this node no longer leads, or after `patienceMs`. */
-  async handOver(patienceMs: number): Promise<void> {
+  /** Resolves when this node no longer leads, or after `timeoutMs`. */
+  async handOver(timeoutMs: number): Promise<void> {
     this.input({ type: 'transfer-leadership', to: undefined });
     await new Promise<void>((resolve) => {
-      const cancel = this.#dependencies.clock.after(patienceMs, resolve);
+      const cancel = this.#dependencies.clock.after(timeoutMs, resolve);
       this.#onStatus = (status) => {
         if (status.role === 'leader') return;
         cancel();
@@ -215,7 +215,7 @@ export class TurnLoop {
 
   turn(): void {
     const nowMs = this.#dependencies.clock.nowMs();
-    this.#watch.listened(nowMs);
+    this.#stallMonitor.notePoll(nowMs);
     if (this.#node === undefined) this.#onIdleTurn();
     if (this.#node !== undefined) this.#runNode(this.#node, nowMs);
   }
@@ -276,7 +276,7 @@ export class TurnLoop {
             `the log ends at index ${lastIndex}, but ${leader} knows that ${acknowledgedIndex} was acknowledged`,
           );
         else
-          this.#onDiffering(
+          this.#onDivergence(
             `entry ${conflict.index}, which is committed here, is of term ${conflict.term}, and at the leader ${leader} it is of term ${conflict.leaderTerm}: a copy of a member's data directory must have taken part in the cluster`,
           );
         return;
@@ -370,4 +370,49 @@ function idleStatus(id: NodeId): RaftStatus {
     isReady: false,
     transferringTo: undefined,
   };
+}
+
+/**
+ * A timer for a node's next deadline. If the deadline moves to a later time, the timer still fires at the earlier one,
+ * and is then set again.
+ */
+class TickTimer {
+  readonly #clock: Clock;
+  readonly #onDue: () => void;
+  #timer: { readonly dueMs: number; readonly cancel: () => void } | undefined;
+  #isTickDue = false;
+
+  constructor(clock: Clock, onDue: () => void) {
+    this.#clock = clock;
+    this.#onDue = onDue;
+  }
+
+  arm(dueMs: number, nowMs: number): void {
+    if (dueMs === Number.POSITIVE_INFINITY) return;
+    if (this.#timer !== undefined) {
+      if (this.#timer.dueMs <= dueMs) return;
+      this.#timer.cancel();
+    }
+    const cancel = this.#clock.after(Math.max(0, dueMs - nowMs), () => {
+      this.#timer = undefined;
+      // Timers run before the event loop has read what waits in the sockets: after a stall, heartbeats that arrived in
+      // time would be read too late. One poll phase first; then the turn reads the time again.
+      this.#isTickDue = true;
+      this.#onDue();
+    });
+    this.#timer = { dueMs, cancel };
+  }
+
+  /** Returns true once after the timer has fired. */
+  takeTick(): boolean {
+    const isDue = this.#isTickDue;
+    this.#isTickDue = false;
+    return isDue;
+  }
+
+  clear(): void {
+    this.#isTickDue = false;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
 }

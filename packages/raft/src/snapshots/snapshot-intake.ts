@@ -56,7 +56,7 @@ export class SnapshotIntake {
   /** Handles the chunks and answers that have arrived since the last call. */
   take(node: RaftNode, nowMs: number): void {
     if (!node.isInstalling) {
-      this.#receiver?.goOn();
+      this.#receiver?.resume();
       this.#receiver?.forgetUpTo(node.commitIndex);
     }
     const transfers = this.#waiting;

@@ -15,7 +15,7 @@ const RETRY_MS = 5000;
 /** After there was no room, the next try needs more room than the last snapshot used, by this factor. */
 const MORE_ROOM_SHARE = 1.25;
 
-interface Making {
+interface SnapshotJob {
   readonly metadata: SnapshotMetadata;
   readonly compactTo: LogPoint | undefined;
   readonly reader: SnapshotReader;
@@ -61,7 +61,7 @@ export class SnapshotMaker {
   #snapshotAtBytes = 0;
   /** Applied positions with the bytes up to them, ascending; those before the last cut are dropped. */
   #points: (LogPoint & { readonly bytes: number })[] = [];
-  #making: Making | undefined;
+  #job: SnapshotJob | undefined;
   /**
    * The room that the next snapshot needs at least, estimated by the last one. Valid only until this many bytes are
    * applied, because the state may have shrunk.
@@ -69,7 +69,7 @@ export class SnapshotMaker {
   #expected: { readonly byteLength: number; readonly untilBytes: number };
   /** No snapshot is made before this time, because there was no room for the last one. */
   #notBeforeMs = Number.NEGATIVE_INFINITY;
-  #givingUp: Promise<void> = Promise.resolve();
+  #aborting: Promise<void> = Promise.resolve();
   #isStopped = false;
 
   constructor(options: SnapshotMakerOptions) {
@@ -79,7 +79,7 @@ export class SnapshotMaker {
   }
 
   get isBusy(): boolean {
-    return this.#making !== undefined;
+    return this.#job !== undefined;
   }
 
   get lastSnapshotBytes(): number {
@@ -119,7 +119,7 @@ export class SnapshotMaker {
 
   /** Begins a snapshot. `metadata` describes the state that `reader` reads, and `preamble` goes before it. */
   start(metadata: SnapshotMetadata, preamble: Uint8Array, reader: SnapshotReader): void {
-    const making: Making = {
+    const job: SnapshotJob = {
       metadata,
       compactTo: this.#cut(),
       reader,
@@ -130,49 +130,49 @@ export class SnapshotMaker {
       isRead: false,
       naming: undefined,
     };
-    this.#making = making;
-    this.#write(making, preamble);
+    this.#job = job;
+    this.#write(job, preamble);
   }
 
   /** Reads for a short time if what was read before is written. Stops between chunks only, so these must be small. */
   slice(): void {
-    const making = this.#making;
-    if (making === undefined || making.isWriting) return;
+    const job = this.#job;
+    if (job === undefined || job.isWriting) return;
     const startedMs = this.#options.nowMs();
     const chunks: Uint8Array[] = [];
     let byteLength = 0;
     while (
-      !making.isRead &&
+      !job.isRead &&
       byteLength < this.#options.sliceBytes &&
       (byteLength === 0 || this.#options.nowMs() - startedMs < SLICE_MS)
     ) {
-      const chunk = making.reader.next();
+      const chunk = job.reader.next();
       if (chunk === undefined) {
-        making.isRead = true;
+        job.isRead = true;
         break;
       }
       chunks.push(chunk);
       byteLength += chunk.length;
     }
-    if (byteLength > 0) this.#write(making, chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks));
-    else this.#finish(making);
+    if (byteLength > 0) this.#write(job, chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks));
+    else this.#finish(job);
   }
 
   /** Cancels the snapshot that is being made, unless it is nearly finished. There are no callbacks afterwards. */
   async stop(): Promise<void> {
     await this.#stop();
-    await this.#givingUp;
+    await this.#aborting;
   }
 
   async #stop(): Promise<void> {
     this.#isStopped = true;
-    const making = this.#making;
-    this.#making = undefined;
-    if (making === undefined) return;
-    making.reader.cancel();
-    const sink = await making.sink.catch(() => undefined);
+    const job = this.#job;
+    this.#job = undefined;
+    if (job === undefined) return;
+    job.reader.cancel();
+    const sink = await job.sink.catch(() => undefined);
     // Naming cannot be called back, and the caller may be about to name a later snapshot.
-    const isNamed = await making.naming?.then(
+    const isNamed = await job.naming?.then(
       () => true,
       () => false,
     );
@@ -190,11 +190,11 @@ export class SnapshotMaker {
     return found;
   }
 
-  #write(making: Making, chunk: Uint8Array): void {
-    making.isWriting = true;
-    const restBytes = Math.max(chunk.length, this.#expectedBytes - making.byteLength);
-    making.byteLength += chunk.length;
-    making.sink
+  #write(job: SnapshotJob, chunk: Uint8Array): void {
+    job.isWriting = true;
+    const restBytes = Math.max(chunk.length, this.#expectedBytes - job.byteLength);
+    job.byteLength += chunk.length;
+    job.sink
       .then(async (sink) => {
         if (!(await this.#options.hasRoomFor(restBytes)))
           throw new StorageError('STORAGE_FULL', 'there is no room for a snapshot');
@@ -202,10 +202,10 @@ export class SnapshotMaker {
       })
       .then(
         () => {
-          making.isWriting = false;
-          if (this.#making === making) this.#options.wake();
+          job.isWriting = false;
+          if (this.#job === job) this.#options.wake();
         },
-        (error: unknown) => this.#failed(making, error),
+        (error: unknown) => this.#failed(job, error),
       );
   }
 
@@ -219,31 +219,31 @@ export class SnapshotMaker {
     return { byteLength, untilBytes: this.#appliedBytes + 2 * Math.max(minBytes, ratio * byteLength) };
   }
 
-  #finish(making: Making): void {
-    making.isWriting = true;
-    making.naming = making.sink.then((sink) => sink.commit({ replaceLog: false }));
-    making.naming.then(
+  #finish(job: SnapshotJob): void {
+    job.isWriting = true;
+    job.naming = job.sink.then((sink) => sink.commit({ replaceLog: false }));
+    job.naming.then(
       () => {
-        if (this.#making !== making) return;
-        this.#making = undefined;
-        this.#snapshotIndex = making.metadata.index;
-        this.#snapshotAtBytes = making.bytesAtStart;
-        this.#lastSnapshotBytes = making.byteLength;
-        this.#expected = this.#expect(making.byteLength);
-        const cut = making.compactTo ?? { index: this.#compactedTo, term: ZERO_TERM };
+        if (this.#job !== job) return;
+        this.#job = undefined;
+        this.#snapshotIndex = job.metadata.index;
+        this.#snapshotAtBytes = job.bytesAtStart;
+        this.#lastSnapshotBytes = job.byteLength;
+        this.#expected = this.#expect(job.byteLength);
+        const cut = job.compactTo ?? { index: this.#compactedTo, term: ZERO_TERM };
         this.#compactedTo = cut.index;
         this.#points = this.#points.filter((point) => point.index > cut.index);
-        this.#options.onCreated(making.metadata, cut);
+        this.#options.onCreated(job.metadata, cut);
         this.#options.wake();
       },
-      (error: unknown) => this.#failed(making, error),
+      (error: unknown) => this.#failed(job, error),
     );
   }
 
-  #failed(making: Making, error: unknown): void {
-    if (this.#making !== making || this.#isStopped) return;
-    if (making.naming === undefined && error instanceof StorageError && error.code === 'STORAGE_FULL') {
-      this.#giveUp(making);
+  #failed(job: SnapshotJob, error: unknown): void {
+    if (this.#job !== job || this.#isStopped) return;
+    if (job.naming === undefined && error instanceof StorageError && error.code === 'STORAGE_FULL') {
+      this.#abort(job);
       return;
     }
     // The error ends the node, and that stops this snapshot too. The file is removed then.
@@ -254,13 +254,13 @@ export class SnapshotMaker {
    * Gives up a snapshot because there is no room for it. The node continues, because the log still has room. Otherwise
    * it would end again and again, and so would the other nodes, whose disks are no larger.
    */
-  #giveUp(making: Making): void {
-    this.#making = undefined;
+  #abort(job: SnapshotJob): void {
+    this.#job = undefined;
     this.#notBeforeMs = this.#options.nowMs() + RETRY_MS;
-    const triedBytes = MORE_ROOM_SHARE * making.byteLength;
+    const triedBytes = MORE_ROOM_SHARE * job.byteLength;
     if (triedBytes > this.#expectedBytes) this.#expected = this.#expect(triedBytes);
-    making.reader.cancel();
-    this.#givingUp = making.sink.then((sink) => sink.abort()).catch(() => undefined);
+    job.reader.cancel();
+    this.#aborting = job.sink.then((sink) => sink.abort()).catch(() => undefined);
     this.#options.wake();
   }
 }

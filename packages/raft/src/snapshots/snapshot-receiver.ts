@@ -34,11 +34,11 @@ export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
   #receiving: Receiving | undefined;
   /** The snapshot that was sent last, if there was no room for it. */
-  #unfit: { readonly index: number; readonly byteLength: number } | undefined;
+  #tooLarge: { readonly index: number; readonly byteLength: number } | undefined;
   readonly #waiting: { readonly from: NodeId; readonly chunk: Chunk }[] = [];
   #isWorking = false;
   /**
-   * Whether the node was told of a complete snapshot. It may install it, so no other one may replace it until `goOn`.
+   * Whether the node was told of a complete snapshot. It may install it, so no other one may replace it until `resume`.
    */
   #isOffered = false;
   #isStopped = false;
@@ -49,8 +49,8 @@ export class SnapshotReceiver {
 
   /** Why the snapshot that was sent last is refused, in words. Undefined if nothing prevents it. */
   get lack(): string | undefined {
-    if (this.#unfit === undefined) return undefined;
-    return `the device has no room for the snapshot that the leader sends, ${Math.ceil(this.#unfit.byteLength / MIB)} MiB`;
+    if (this.#tooLarge === undefined) return undefined;
+    return `the device has no room for the snapshot that the leader sends, ${Math.ceil(this.#tooLarge.byteLength / MIB)} MiB`;
   }
 
   chunk(from: NodeId, chunk: Chunk): void {
@@ -60,7 +60,7 @@ export class SnapshotReceiver {
   }
 
   /** Call this in every turn in which the node is not installing a snapshot. Then another one may be received. */
-  goOn(): void {
+  resume(): void {
     if (!this.#isOffered) return;
     this.#isOffered = false;
     if (!this.#isWorking) void this.#work();
@@ -71,7 +71,7 @@ export class SnapshotReceiver {
    * until the next start.
    */
   forgetUpTo(index: LogIndex): void {
-    if (this.#unfit !== undefined && this.#unfit.index <= index) this.#unfit = undefined;
+    if (this.#tooLarge !== undefined && this.#tooLarge.index <= index) this.#tooLarge = undefined;
     if (this.#isWorking || this.#receiving === undefined || this.#receiving.metadata.index > index) return;
     this.#abort().catch(() => undefined);
   }
@@ -129,9 +129,9 @@ export class SnapshotReceiver {
     const isNext = chunk.offset === receiving.nextOffset && receiving.nextOffset < receiving.byteLength;
     if (isNext) {
       const { byteLength, nextOffset } = receiving;
-      const isUnfit = !(await this.#options.hasRoomFor(byteLength - nextOffset));
-      this.#unfit = isUnfit ? { index: chunk.index, byteLength } : undefined;
-      if (isUnfit) {
+      const isTooLarge = !(await this.#options.hasRoomFor(byteLength - nextOffset));
+      this.#tooLarge = isTooLarge ? { index: chunk.index, byteLength } : undefined;
+      if (isTooLarge) {
         // Do not answer. A sender that is refused begins again at once, but one without an answer asks only every few
         // seconds.
         await this.#abort();

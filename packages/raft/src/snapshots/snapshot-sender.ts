@@ -8,7 +8,7 @@ import type { SnapshotTransfer } from '../node/transport.ts';
 export const SNAPSHOT_CHUNK_BYTES: number = 256 * 1024;
 const WINDOW_CHUNKS = 4;
 /** The longest wait for an answer, in times of `resendMs`. */
-const PATIENCE_MAX = 4;
+const TIMEOUT_FACTOR_MAX = 4;
 
 type Progress = Extract<SnapshotTransfer, { readonly type: 'snapshot-progress' }>;
 
@@ -28,7 +28,7 @@ interface Sending {
   lastAnswerMs: number;
   lastSentMs: number;
   /** Milliseconds without an answer after which the chunks on their way count as lost. */
-  patienceMs: number;
+  timeoutMs: number;
   /** Whether any chunk was taken for lost since the last answer. */
   isAskedAgain: boolean;
 }
@@ -72,7 +72,7 @@ export class SnapshotSender {
       lastProgressMs: nowMs,
       lastAnswerMs: nowMs,
       lastSentMs: nowMs,
-      patienceMs: this.#options.resendMs,
+      timeoutMs: this.#options.resendMs,
       isAskedAgain: false,
     };
     this.#sendings.set(to, sending);
@@ -90,7 +90,7 @@ export class SnapshotSender {
       return;
     }
     // The time that a chunk needs on this link. Skip this if the answer may belong to either of two chunks.
-    if (!sending.isAskedAgain) this.#setPatience(sending, 2 * (nowMs - sending.lastAnswerMs));
+    if (!sending.isAskedAgain) this.#updateTimeout(sending, 2 * (nowMs - sending.lastAnswerMs));
     sending.isAskedAgain = false;
     sending.lastAnswerMs = nowMs;
     sending.unanswered = Math.max(0, sending.unanswered - 1);
@@ -108,18 +108,15 @@ export class SnapshotSender {
   /** Sends again what is taken for lost, and gives up silent peers. Call this about every heartbeat. */
   tick(nowMs: number): void {
     for (const [to, sending] of this.#sendings) {
-      if (nowMs - sending.lastProgressMs > 10 * sending.patienceMs) {
+      if (nowMs - sending.lastProgressMs > 10 * sending.timeoutMs) {
         this.#end(to);
         this.#options.onDone(to, sending.source.metadata.index, false);
-      } else if (
-        !sending.isReading &&
-        nowMs - Math.max(sending.lastAnswerMs, sending.lastSentMs) > sending.patienceMs
-      ) {
+      } else if (!sending.isReading && nowMs - Math.max(sending.lastAnswerMs, sending.lastSentMs) > sending.timeoutMs) {
         // Ask again where the peer is, with a single chunk. On a slow link all chunks may still be on their way.
         // Sending more and more copies would keep new ones from arriving.
         sending.unanswered = 0;
         sending.isAskedAgain = true;
-        this.#setPatience(sending, 2 * sending.patienceMs);
+        this.#updateTimeout(sending, 2 * sending.timeoutMs);
         sending.sent = sending.acknowledged ?? 0;
         sending.acknowledged = undefined;
         this.#pump(to, sending, nowMs);
@@ -131,9 +128,9 @@ export class SnapshotSender {
     for (const to of [...this.#sendings.keys()]) this.#end(to);
   }
 
-  #setPatience(sending: Sending, milliseconds: number): void {
+  #updateTimeout(sending: Sending, milliseconds: number): void {
     const { resendMs } = this.#options;
-    sending.patienceMs = Math.min(Math.max(milliseconds, resendMs), PATIENCE_MAX * resendMs);
+    sending.timeoutMs = Math.min(Math.max(milliseconds, resendMs), TIMEOUT_FACTOR_MAX * resendMs);
   }
 
   #pump(to: NodeId, sending: Sending, nowMs: number): void {

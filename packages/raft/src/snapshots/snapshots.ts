@@ -17,7 +17,7 @@ import { restoreSnapshot } from './snapshot-restore.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 
 /** What snapshots need of the node they belong to. */
-export interface SnapshotSurroundings {
+export interface SnapshotContext {
   readonly options: CompleteDriverOptions;
   /** Chunks are sent again after this long without an answer. Milliseconds. */
   readonly resendMs: number;
@@ -47,7 +47,7 @@ export class Snapshots {
     lastMs: 0,
     lastBytes: 0,
   };
-  readonly #around: SnapshotSurroundings;
+  readonly #context: SnapshotContext;
   readonly #sender: SnapshotSender;
   #maker: SnapshotMaker;
   /** Followers that need a snapshot newer than the one there is, or the one being opened for them. */
@@ -55,15 +55,15 @@ export class Snapshots {
   #isAsked = false;
   #startedMs = 0;
 
-  constructor(around: SnapshotSurroundings) {
-    this.#around = around;
+  constructor(context: SnapshotContext) {
+    this.#context = context;
     this.#maker = this.#newMaker(0);
     this.#sender = new SnapshotSender({
-      send: (to, transfer) => around.send(to, transfer),
-      onAdvanced: (peer) => around.input({ type: 'snapshot-advanced', peer }),
-      onDone: (peer, index, ok) => around.input({ type: 'snapshot-sent', peer, index: index as LogIndex, ok }),
-      onReadError: (error) => around.storageFailed(toStorageError(error, 'reading a snapshot')),
-      resendMs: around.resendMs,
+      send: (to, transfer) => context.send(to, transfer),
+      onAdvanced: (peer) => context.input({ type: 'snapshot-advanced', peer }),
+      onDone: (peer, index, ok) => context.input({ type: 'snapshot-sent', peer, index: index as LogIndex, ok }),
+      onReadError: (error) => context.storageFailed(toStorageError(error, 'reading a snapshot')),
+      resendMs: context.resendMs,
     });
   }
 
@@ -121,13 +121,13 @@ export class Snapshots {
       const metadata = { index: applied.index, term: applied.term, configuration: status.configuration };
       this.#isAsked = false;
       this.#startedMs = nowMs;
-      const { registry, stateMachine } = this.#around;
+      const { registry, stateMachine } = this.#context;
       this.#maker.start(metadata, registry.preamble(), stateMachine.beginSnapshot());
     }
     if (this.#maker.isBusy) {
-      const sliceStartedMs = this.#around.nowMs();
+      const sliceStartedMs = this.#context.nowMs();
       this.#maker.slice();
-      const tookMs = this.#around.nowMs() - sliceStartedMs;
+      const tookMs = this.#context.nowMs() - sliceStartedMs;
       if (tookMs > this.counters.longestSliceMs) this.counters.longestSliceMs = tookMs;
     }
     for (const [to, atLeast] of this.#wanted) {
@@ -139,7 +139,7 @@ export class Snapshots {
 
   /** Puts registry and state machine into the state of the stored snapshot, if there is one. Resolves to its size. */
   restore(): Promise<number> {
-    const { storage, registry, stateMachine, options, nowMs, nextTurn } = this.#around;
+    const { storage, registry, stateMachine, options, nowMs, nextTurn } = this.#context;
     const turnMs = options.applyTurnMs;
     return restoreSnapshot({ storage, registry, stateMachine, turnMs, nowMs, nextTurn, counters: this.counters });
   }
@@ -156,31 +156,31 @@ export class Snapshots {
   }
 
   #newMaker(lastSnapshotBytes: number): SnapshotMaker {
-    const around = this.#around;
-    const { snapshotMinBytes, snapshotRatio, snapshotSliceBytes, keepLogBytes } = around.options;
+    const context = this.#context;
+    const { snapshotMinBytes, snapshotRatio, snapshotSliceBytes, keepLogBytes } = context.options;
     return new SnapshotMaker({
-      storage: around.storage,
+      storage: context.storage,
       minBytes: snapshotMinBytes,
       ratio: snapshotRatio,
       sliceBytes: snapshotSliceBytes,
       keepLogBytes,
-      hasRoomFor: around.hasRoomFor,
+      hasRoomFor: context.hasRoomFor,
       lastSnapshotBytes,
-      nowMs: () => around.nowMs(),
-      wake: () => around.wake(),
+      nowMs: () => context.nowMs(),
+      wake: () => context.wake(),
       onCreated: (metadata, compactTo) => {
         this.counters.made += 1;
-        this.counters.lastMs = around.nowMs() - this.#startedMs;
+        this.counters.lastMs = context.nowMs() - this.#startedMs;
         this.counters.lastBytes = this.#maker.lastSnapshotBytes;
-        around.input({ type: 'snapshot-created', metadata, compactTo: compactTo.index });
+        context.input({ type: 'snapshot-created', metadata, compactTo: compactTo.index });
         this.#compact(compactTo);
       },
-      onError: (error) => around.storageFailed(toStorageError(error, 'writing a snapshot')),
+      onError: (error) => context.storageFailed(toStorageError(error, 'writing a snapshot')),
     });
   }
 
   #compact(compactTo: LogPoint): void {
-    const { epoch, storage, storageFailed } = this.#around;
+    const { epoch, storage, storageFailed } = this.#context;
     const begun = epoch.current;
     storage.compact(compactTo.index, compactTo.term).catch((error: unknown) => {
       if (begun === epoch.current) storageFailed(toStorageError(error, 'compacting the log'));
@@ -188,7 +188,7 @@ export class Snapshots {
   }
 
   #send(to: NodeId, term: Term, nowMs: number): void {
-    const { epoch, storage, storageFailed, leadsIn } = this.#around;
+    const { epoch, storage, storageFailed, leadsIn } = this.#context;
     const begun = epoch.current;
     storage.openSnapshot().then(
       async (source) => {

@@ -16,7 +16,7 @@ export {
 export { Cuts } from './cuts.ts';
 export { DurableLog } from './durable-log.ts';
 export { MemoryNetwork } from './memory-network.ts';
-export { diskOf } from './process-disk.ts';
+export { diskOf, newDisk } from './process-disk.ts';
 export { SafetyChecker, SafetyViolation } from './safety-checker.ts';
 export { seededRandom } from './seeded-random.ts';
 export { type DiskOperation, type DiskSabotage, SimulatedDisk, type SimulatedDiskOptions } from './simulated-disk.ts';
@@ -24,4 +24,3 @@ export { type ClockShape, SimulatedProcess } from './simulated-process.ts';
 export { type StorageFixture, storageConformance, type TestApi } from './storage-conformance.ts';
 export { describeMessage } from './transcript.ts';
 export { type Scheduled, World } from './world.ts';
-export { newDisk } from './world-disk.ts';

@@ -56,12 +56,12 @@ export const LEASES_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         module: LEASES,
-        find: 'if (lease.isEndProposed) { lease.heldBack ??= [];',
+        find: 'if (lease.isExpiryProposed) { lease.heldBack ??= [];',
         replace: 'if (lease.session < 0) { lease.heldBack ??= [];',
       },
       {
         module: LEASES,
-        find: 'if (!lease.isEndProposed) return true;',
+        find: 'if (!lease.isExpiryProposed) return true;',
         replace: 'if (lease.session > 0) return true;',
       },
     ],

@@ -10,7 +10,7 @@ export const LEVELS_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         module: KEEPER,
-        find: 'if (this.obstacle() !== undefined || !this.#isTime())',
+        find: 'if (this.blocker() !== undefined || !this.#isTime())',
         replace: 'if (!this.#isTime())',
       },
       {

@@ -32,7 +32,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
   {
     name: 'recovered-without-finished-work',
     what: 'a recovered cluster forgets which work of `once` is finished',
-    edits: [{ module: 'lockd/dist/backup/remains', find: 'yield completionRecord(completion);', replace: ';' }],
+    edits: [{ module: 'lockd/dist/backup/recovered-state', find: 'yield completionRecord(completion);', replace: ';' }],
     shownBy: { world: 'service', seed: 16, faults },
   },
   {

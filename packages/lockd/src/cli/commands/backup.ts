@@ -1,8 +1,8 @@
 import { type AdminAnswer, withoutSecrets } from '@lockd/client/protocol';
 import { BackupFileError, type BackupHeader, writeBackup } from '../../backup/backup-file.ts';
 import { pauseAfter } from '../../backup/pause.ts';
+import { rehearseRecovery } from '../../backup/recovered-state.ts';
 import { readSource } from '../../backup/recovery-source.ts';
-import { rehearseRecovery } from '../../backup/remains.ts';
 import { backupWithoutSecrets } from '../../backup/secrets.ts';
 import { newPathProblem } from '../../config/new-path.ts';
 import type { LockTable } from '../../lock-table/lock-table.ts';

@@ -39,7 +39,7 @@ export function acquire(
 
   const mode = options === undefined ? MODE.exclusive : options[OPTION.mode];
   const isStealing = options !== undefined && options[OPTION.steal] !== 0;
-  const first = state.firstListening(record);
+  const first = state.firstEligible(record);
   const holding = options?.[OPTION.holding];
   const bypasses = first !== undefined && mode === MODE.shared && sharesAlready(state, session, holding ?? [], record);
   const isNext =
@@ -50,7 +50,7 @@ export function acquire(
   const isFree = isNext && record.hasRoomFor(mode, limit, count);
   if (!isFree && !isStealing) {
     if (waitMs === 0) {
-      refuseTaken(state, session, seq, record, obstacle(state, record, mode, limit, count));
+      refuseTaken(state, session, seq, record, describeBlocker(state, record, mode, limit, count));
       return;
     }
     if (options !== undefined && holdsItself(holdsOf(session, options[OPTION.holding]), record, mode)) {
@@ -133,7 +133,7 @@ export function acquireAll(
       refuseKind(state, session, seq, record);
       return;
     }
-    const first = state.firstListening(record);
+    const first = state.firstEligible(record);
     const isNext = first === undefined || overtaking.mayOvertake(first);
     if (!isNext || !record.hasRoomFor(MODE.exclusive, 0)) {
       if (own !== undefined) {
@@ -143,7 +143,7 @@ export function acquireAll(
         }
         if (!hasRoomToWait(state, session, seq, record)) return;
       } else if (isFree) {
-        refuseTaken(state, session, seq, record, obstacle(state, record, MODE.exclusive, 0, 1));
+        refuseTaken(state, session, seq, record, describeBlocker(state, record, MODE.exclusive, 0, 1));
         return;
       }
       isFree = false;
@@ -187,7 +187,7 @@ function askHolders(state: TableState, request: LockRequest, stealAfterMs: numbe
     holder !== undefined && asked < state.limits.maxWorkPerEntry;
     holder = holder.next
   ) {
-    if (holder.isGhost) continue;
+    if (holder.isReservation) continue;
     asked++;
     state.sink.wanted(holder.session.id, holder.handle);
     for (const child of holder.extra?.children ?? []) state.sink.wanted(child.session.id, child.handle);
@@ -366,9 +366,9 @@ function extraOf(state: TableState, session: Session, leaseMs: number, options: 
 function fixLimit(state: TableState, session: Session, seq: number, record: NameRecord, limit: number): boolean {
   if (record.isEmpty) {
     // The name is empty and not dropped yet. Its former limit no longer counts.
-    if (record.crowd !== undefined) state.touchLimit(record, record.crowd);
-    record.crowd = undefined;
-    if (limit > 0 && state.level < 2) record.crowdOf(limit).stamp = state.freshStamp;
+    if (record.sharing !== undefined) state.touchLimit(record, record.sharing);
+    record.sharing = undefined;
+    if (limit > 0 && state.level < 2) record.sharingOf(limit).stamp = state.freshStamp;
     return true;
   }
   if (state.level >= 2) return true;
@@ -382,8 +382,8 @@ function fixLimit(state: TableState, session: Session, seq: number, record: Name
 }
 
 /** The smallest limit of those who hold permits, or the first waiter's if nobody holds the name. Undefined if the name is no semaphore now. */
-export function limitInUse({ holder, queue, crowd }: NameRecord): number | undefined {
-  if (holder !== undefined) return holder.mode === MODE.permit ? crowd?.limits?.smallest : undefined;
+export function limitInUse({ holder, queue, sharing }: NameRecord): number | undefined {
+  if (holder !== undefined) return holder.mode === MODE.permit ? sharing?.limits?.smallest : undefined;
   return queue?.head?.mode === MODE.permit ? limitOf(queue.head) : undefined;
 }
 
@@ -429,7 +429,13 @@ function refuseTaken(state: TableState, session: Session, seq: number, { name }:
 }
 
 /** Tells a request that does not want to wait what blocks it: a waiter, a holder or a reservation. */
-function obstacle(state: TableState, record: NameRecord, mode: number, limit: number, count: number): ErrorDetail {
+function describeBlocker(
+  state: TableState,
+  record: NameRecord,
+  mode: number,
+  limit: number,
+  count: number,
+): ErrorDetail {
   if (record.hasRoomFor(mode, limit, count)) return { because: 'waiter' };
   const holder = record.firstHolding;
   if (holder !== undefined) return { because: 'holder', holder: holderInfo(holder) };

@@ -6,8 +6,8 @@ import { restMs, restOfLeaseMs } from '../state/steps.ts';
 import { endHold, endPending, endWaiting, RESERVE, reserveGeneration } from './grants.ts';
 
 /** Whether to ignore an end that a leader decided when a deadline had passed. It is void in another term, as the next leader counts anew. */
-function isVoid(state: TableState, term: number, stands: boolean): boolean {
-  if (term === state.term && stands) return false;
+function isVoid(state: TableState, term: number, isCurrent: boolean): boolean {
+  if (term === state.term && isCurrent) return false;
   state.refusedEnds++;
   return true;
 }
@@ -20,28 +20,34 @@ function holdOf(state: TableState, session: number, handle: number): LockRequest
   return owner?.orphans?.get(handle);
 }
 
-export function endLease(state: TableState, session: number, handle: number, term: number, generation: number): void {
+export function expireLease(
+  state: TableState,
+  session: number,
+  handle: number,
+  term: number,
+  generation: number,
+): void {
   const request = holdOf(state, session, handle);
   const extra = request?.extra;
-  const stands = extra !== undefined && extra.leaseMs > 0 && extra.generation === generation;
-  if (isVoid(state, term, stands) || request === undefined) return;
+  const isCurrent = extra !== undefined && extra.leaseMs > 0 && extra.generation === generation;
+  if (isVoid(state, term, isCurrent) || request === undefined) return;
   endHold(state, request, 'lease-expired', true);
 }
 
-export function endMaxHold(state: TableState, session: number, handle: number, term: number): void {
+export function expireMaxHold(state: TableState, session: number, handle: number, term: number): void {
   const request = holdOf(state, session, handle);
   if (isVoid(state, term, (request?.extra?.maxHoldMs ?? 0) > 0) || request === undefined) return;
   endHold(state, request, 'max-hold', true);
 }
 
-export function endWait(state: TableState, session: number, handle: number, term: number): void {
+export function expireWait(state: TableState, session: number, handle: number, term: number): void {
   const request = state.sessions.get(session)?.requests.get(handle);
   if (isVoid(state, term, request?.isGranted === false) || request === undefined) return;
   endWaiting(state, request, 'wait-timeout');
 }
 
 /** The time that a stealing request gave the holders is over. From now on it may take the lock away. */
-export function endAsking(state: TableState, session: number, handle: number, term: number): void {
+export function expireStealNotice(state: TableState, session: number, handle: number, term: number): void {
   const request = state.sessions.get(session)?.requests.get(handle);
   const asks = request !== undefined && (request.flags & FLAG.asks) !== 0;
   if (isVoid(state, term, asks) || request === undefined) return;
@@ -52,15 +58,15 @@ export function endAsking(state: TableState, session: number, handle: number, te
 }
 
 /** `generation` contains the number of the grant and which of its reservations is over. */
-export function endReserve(state: TableState, generation: number, term: number): void {
+export function expireReservation(state: TableState, generation: number, term: number): void {
   const flag = generation % 4 === RESERVE.minHold ? FLAG.minHoldPending : FLAG.delayPending;
   const request = state.reserved.get(Math.floor(generation / 4));
-  const stands = request !== undefined && (request.flags & flag) !== 0;
-  if (isVoid(state, term, stands) || request === undefined) return;
+  const isCurrent = request !== undefined && (request.flags & flag) !== 0;
+  if (isVoid(state, term, isCurrent) || request === undefined) return;
   endPending(state, request, flag);
 }
 
-export function endCompletion(state: TableState, key: string, generation: number, term: number): void {
+export function expireCompletion(state: TableState, key: string, generation: number, term: number): void {
   const completion = state.completions.get(key);
   if (isVoid(state, term, completion?.generation === generation) || completion === undefined) return;
   dropCompletion(state, completion);

@@ -26,7 +26,7 @@ import { overtakers, overtakingOf } from './overtaking.ts';
 export const RESERVE = { minHold: 0, delay: 1 } as const;
 
 /** Most stealing requests of one name that are examined. */
-const MAX_THIEVES = 1000;
+const MAX_STEALERS = 1000;
 
 export function reserveGeneration(grant: number, what: number): number {
   return grant * 4 + what;
@@ -44,7 +44,7 @@ function canGrant(state: TableState, waiter: LockRequest): boolean {
   for (let step = 0; step < parts.length; step++) {
     const position = (extra.blockedPart + step) % parts.length;
     const part = parts[position] as LockRequest;
-    const first = state.firstListening(part.record) ?? part;
+    const first = state.firstEligible(part.record) ?? part;
     if (part.record.holder === undefined && (first === part || (mayOvertake && first.extra?.parts !== undefined)))
       continue;
     extra.blockedPart = position;
@@ -70,9 +70,9 @@ export function settleDue(state: TableState): void {
 /** Grants what can be granted on this name now, from the head of its queue. What exceeds the entry's budget is left to a later entry. */
 export function pump(state: TableState, record: NameRecord): void {
   for (;;) {
-    let waiter = state.firstListening(record);
+    let waiter = state.firstEligible(record);
     if (waiter === undefined) break;
-    if (waiter.order < 0 && state.level >= 3) waiter = nextThief(waiter);
+    if (waiter.order < 0 && state.level >= 3) waiter = nextStealer(waiter);
     const isRefused = exceedsLimit(waiter);
     // From level 3 on `serve` refuses it, within the entry's budget.
     if (isRefused && state.level < 3) {
@@ -94,7 +94,7 @@ export function pump(state: TableState, record: NameRecord): void {
       return;
     }
     if (victim !== undefined) {
-      takeAway(state, victim);
+      revoke(state, victim);
       continue;
     }
     state.budget -= partsOf(waiter).length;
@@ -130,7 +130,7 @@ export function isDone(state: TableState, waiter: LockRequest): boolean {
 export function answerCompleted(state: TableState, key: string): boolean {
   if (!state.completions.has(key)) return true;
   for (const waiter of state.onceWaiters.get(key) ?? []) {
-    if (!waiter.session.isListening) continue;
+    if (!waiter.session.isEligible) continue;
     if (state.budget <= 0) return false;
     state.budget--;
     endWaiting(state, waiter, 'done');
@@ -148,26 +148,30 @@ function overtaker(state: TableState, waiter: LockRequest): LockRequest | undefi
  * Stealing requests are at the front of the queue, the newest first. One whose notice has ended goes before those that still give notice. Returns the one to
  * serve among `first` and those behind it.
  */
-function nextThief(first: LockRequest): LockRequest {
+function nextStealer(first: LockRequest): LockRequest {
   let found: LockRequest | undefined;
-  let thief: LockRequest | undefined = first;
-  for (let count = 0; thief !== undefined && thief.order < 0 && count < MAX_THIEVES; thief = thief.next, count++) {
-    if ((thief.flags & FLAG.steal) === 0 || !thief.session.isListening) continue;
-    if (victimOf(thief) !== undefined) return thief;
-    found ??= thief;
+  let stealer: LockRequest | undefined = first;
+  for (
+    let count = 0;
+    stealer !== undefined && stealer.order < 0 && count < MAX_STEALERS;
+    stealer = stealer.next, count++
+  ) {
+    if ((stealer.flags & FLAG.steal) === 0 || !stealer.session.isEligible) continue;
+    if (victimOf(stealer) !== undefined) return stealer;
+    found ??= stealer;
   }
   return found ?? first;
 }
 
 /** The holder from which a stealing request takes the name now. */
-function victimOf(thief: LockRequest): LockRequest | undefined {
-  const { holder } = thief.record;
-  return holder !== undefined && mayTake(thief, holder) ? holder : undefined;
+function victimOf(stealer: LockRequest): LockRequest | undefined {
+  const { holder } = stealer.record;
+  return holder !== undefined && mayTake(stealer, holder) ? holder : undefined;
 }
 
 /** With `stealAfterMs` a request takes only grants that are older than itself, and those that such a grant has let past the queue. */
-export function mayTake(thief: LockRequest, holder: LockRequest): boolean {
-  const takesUpTo = thief.extra?.takesUpTo ?? 0;
+export function mayTake(stealer: LockRequest, holder: LockRequest): boolean {
+  const takesUpTo = stealer.extra?.takesUpTo ?? 0;
   return takesUpTo === 0 || holder.order <= takesUpTo || (holder.flags & FLAG.bypassed) !== 0;
 }
 
@@ -178,9 +182,9 @@ export function costOfEnding(request: LockRequest): number {
 }
 
 /** Ends a holder or a reservation because another request steals the name. */
-function takeAway(state: TableState, holder: LockRequest): void {
+function revoke(state: TableState, holder: LockRequest): void {
   state.budget -= costOfEnding(holder.main);
-  if (!holder.isGhost) {
+  if (!holder.isReservation) {
     endHold(state, holder.main, 'stolen', true, holder.name);
     return;
   }
@@ -188,17 +192,17 @@ function takeAway(state: TableState, holder: LockRequest): void {
 }
 
 /** Ends the reservations that a released grant has left on one name, before their time. */
-export function endReservation(state: TableState, ghost: LockRequest): void {
+export function endReservation(state: TableState, reservation: LockRequest): void {
   for (const flag of [FLAG.minHoldPending, FLAG.delayPending]) {
-    if ((ghost.flags & flag) !== 0) endPending(state, ghost, flag);
+    if ((reservation.flags & flag) !== 0) endPending(state, reservation, flag);
   }
 }
 
 export function dropIfEmpty(state: TableState, record: NameRecord): void {
   // A name with work left is dropped once that work is done. A snapshot made before then must contain both or neither.
   if (!record.isEmpty || record.isDue || state.recordOf(record.name) !== record) return;
-  const crowd = record.crowd;
-  if (crowd !== undefined && crowd.limit > 0) state.touchLimit(record, crowd);
+  const sharing = record.sharing;
+  if (sharing !== undefined && sharing.limit > 0) state.touchLimit(record, sharing);
   state.names.delete(record.name);
 }
 
@@ -241,19 +245,19 @@ function hold(state: TableState, part: LockRequest): void {
   if (part.isAlone) return;
   const { record, mode } = part;
   if (mode === MODE.shared) {
-    const crowd = record.crowdOf(0);
+    const sharing = record.sharingOf(0);
     // Shared grants that overlap are one phase. They all have the token of the entry that opened it.
-    if (crowd.sharedCount++ === 0 || !isReallyShared(state, record)) crowd.phaseToken = state.index;
-    part.token = crowd.phaseToken;
+    if (sharing.sharedCount++ === 0 || !isReallyShared(state, record)) sharing.phaseToken = state.index;
+    part.token = sharing.phaseToken;
     if (state.level >= 2 && part.extra !== undefined) part.extra.grantedAt = state.index;
   } else if (mode === MODE.permit) {
-    const crowd = record.crowdOf(0);
-    crowd.slots ??= new Slots();
-    crowd.limits ??= new LimitTally();
+    const sharing = record.sharingOf(0);
+    sharing.slots ??= new Slots();
+    sharing.limits ??= new LimitTally();
     const extra = part.extra as RequestExtra;
-    crowd.limits.add(limitOf(part), extra.count);
-    extra.slot = crowd.slots.takeLowest(1)[0] as number;
-    if (extra.count > 1) extra.moreSlots = crowd.slots.takeLowest(extra.count - 1);
+    sharing.limits.add(limitOf(part), extra.count);
+    extra.slot = sharing.slots.takeLowest(1)[0] as number;
+    if (extra.count > 1) extra.moreSlots = sharing.slots.takeLowest(extra.count - 1);
   }
   record.addHolder(part);
 }
@@ -263,8 +267,8 @@ function isReallyShared(state: TableState, record: NameRecord): boolean {
   // Such grants exist only while work is left. Otherwise skip the loop: a name may have very many reservations.
   if (state.work.length === 0) return true;
   // Search from the end: after the first grant of an entry, the last holder is a live one.
-  for (let holder = record.crowd?.tail; holder !== undefined; holder = holder.prev) {
-    if (!holder.isGhost && !holder.session.isDead) return true;
+  for (let holder = record.sharing?.tail; holder !== undefined; holder = holder.prev) {
+    if (!holder.isReservation && !holder.session.isDead) return true;
   }
   return false;
 }
@@ -343,14 +347,14 @@ export function endWaiting(state: TableState, request: LockRequest, reason: EndR
 export function indexWaiter(state: TableState, request: LockRequest): void {
   const { extra, name } = request;
   if (extra === undefined) return;
-  if (extra.holding.length > 0) state.entangled.add(request);
+  if (extra.holding.length > 0) state.deadlockCandidates.add(request);
   if (extra.onceKey !== '') addTo(state.onceWaiters, completionKey(name, extra.onceKey), request);
 }
 
 function unindexWaiter(state: TableState, request: LockRequest): void {
   const { extra, name } = request;
   if (extra === undefined) return;
-  state.entangled.delete(request);
+  state.deadlockCandidates.delete(request);
   if (extra.onceKey !== '') deleteFrom(state.onceWaiters, completionKey(name, extra.onceKey), request);
 }
 
@@ -454,7 +458,7 @@ export function endHold(
   }
   const extra = request.extra;
   if (extra === undefined) {
-    letGo(state, request);
+    removeFromHolders(state, request);
     return;
   }
   for (const child of extra.children) {
@@ -473,19 +477,19 @@ export function endHold(
   const ownDelayMs = Math.max(isUnclean ? extra.lockDelayMs : 0, restMs(state, extra.innerMinHoldMs, extra.innerStep));
   for (const part of partsOf(request)) {
     const handles = believers?.get(part.name);
-    const isBelieved = mayBelieve && handles?.length !== 0;
-    const delayMs = Math.max(ownDelayMs, isBelieved ? withGrace(session.ttlMs) : 0);
+    const isRevoked = mayBelieve && handles?.length !== 0;
+    const delayMs = Math.max(ownDelayMs, isRevoked ? withGrace(session.ttlMs) : 0);
     const isFreed = isUnconfirmed || part.name === stolen;
     if (delayMs > 0 && !isFreed) part.flags |= FLAG.delayPending;
     if (!isFreed && (part.flags & (FLAG.minHoldPending | FLAG.delayPending)) !== 0) {
-      const believer = isBelieved && extra.lockDelayMs + extra.innerMinHoldMs === 0 ? session.id : 0;
-      becomeGhost(state, part, delayMs, believer, believer === 0 ? undefined : handles);
+      const revokedFrom = isRevoked && extra.lockDelayMs + extra.innerMinHoldMs === 0 ? session.id : 0;
+      becomeReservation(state, part, delayMs, revokedFrom, revokedFrom === 0 ? undefined : handles);
     } else {
       if ((part.flags & FLAG.minHoldPending) !== 0) {
         state.reserved.delete(part.order);
         state.sink.deadlineEnded('reserve', session.id, handle, part.name);
       }
-      letGo(state, part);
+      removeFromHolders(state, part);
     }
   }
 }
@@ -499,37 +503,38 @@ function handlesByName(hold: LockRequest): ReadonlyMap<string, readonly number[]
 }
 
 /** Ends a grant but keeps its name reserved. `part` stays among the name's holders as a reservation. */
-function becomeGhost(
+function becomeReservation(
   state: TableState,
   part: LockRequest,
   delayMs: number,
-  believer: number,
+  revokedFrom: number,
   handles: readonly number[] | undefined,
 ): void {
-  const crowd = part.record.crowd;
-  if (part.mode === MODE.shared && crowd !== undefined) crowd.sharedCount--;
-  if (crowd !== undefined) crowd.reservationCount++;
-  const remains = new RequestExtra();
-  remains.slot = part.extra?.slot ?? 0;
-  remains.count = part.extra?.count ?? 1;
-  remains.moreSlots = part.extra?.moreSlots ?? [];
-  remains.limit = part.extra?.limit ?? 0;
-  remains.askedAt = part.extra?.askedAt ?? 0;
-  remains.minHoldMs = part.extra?.minHoldMs ?? 0;
-  remains.lockDelayMs = delayMs;
-  remains.grantedStep = part.extra?.grantedStep ?? 0;
-  remains.countedStep = state.steps;
-  remains.believer = believer;
+  const sharing = part.record.sharing;
+  if (part.mode === MODE.shared && sharing !== undefined) sharing.sharedCount--;
+  if (sharing !== undefined) sharing.reservationCount++;
+  const reservationExtra = new RequestExtra();
+  reservationExtra.slot = part.extra?.slot ?? 0;
+  reservationExtra.count = part.extra?.count ?? 1;
+  reservationExtra.moreSlots = part.extra?.moreSlots ?? [];
+  reservationExtra.limit = part.extra?.limit ?? 0;
+  reservationExtra.askedAt = part.extra?.askedAt ?? 0;
+  reservationExtra.minHoldMs = part.extra?.minHoldMs ?? 0;
+  reservationExtra.lockDelayMs = delayMs;
+  reservationExtra.grantedStep = part.extra?.grantedStep ?? 0;
+  reservationExtra.countedStep = state.steps;
+  reservationExtra.revokedFrom = revokedFrom;
   // Keep who forced a release, and why. Other metadata would only cost memory.
   const metadata = part.extra?.metadata ?? [];
-  if (state.level >= 3 && metadata.some((text, at) => at % 2 === 0 && text === 'by')) remains.metadata = metadata;
-  if (handles !== undefined) remains.holding = handles;
+  if (state.level >= 3 && metadata.some((text, at) => at % 2 === 0 && text === 'by'))
+    reservationExtra.metadata = metadata;
+  if (handles !== undefined) reservationExtra.holding = handles;
   part.disown();
-  part.extra = remains;
-  part.flags = (part.flags & (FLAG.mode | FLAG.granted | FLAG.minHoldPending | FLAG.delayPending)) | FLAG.ghost;
+  part.extra = reservationExtra;
+  part.flags = (part.flags & (FLAG.mode | FLAG.granted | FLAG.minHoldPending | FLAG.delayPending)) | FLAG.reservation;
   state.reserved.set(part.order, part);
   state.footprint.bytes += reservationBytes(part);
-  if (believer > 0) addBelieved(state, part);
+  if (revokedFrom > 0) addRevoked(state, part);
   if (delayMs > 0) {
     const generation = reserveGeneration(part.order, RESERVE.delay);
     state.sink.deadlineStarted('reserve', 0, part.handle, part.name, delayMs, generation);
@@ -537,25 +542,25 @@ function becomeGhost(
 }
 
 /** Registers a reservation that ends as soon as the client of its former holder has let go of the grant. */
-export function addBelieved(state: TableState, part: LockRequest): void {
-  const session = state.sessions.get(part.extra?.believer ?? 0);
+export function addRevoked(state: TableState, part: LockRequest): void {
+  const session = state.sessions.get(part.extra?.revokedFrom ?? 0);
   if (session === undefined) return;
-  session.believed ??= new Map();
-  for (const handle of believedHandles(part)) addTo(session.believed, handle, part);
+  session.revoked ??= new Map();
+  for (const handle of revokedHandles(part)) addTo(session.revoked, handle, part);
 }
 
 /** Level 2 lists no handles, and waits only for that of the hold itself. */
-function believedHandles({ extra, handle }: LockRequest): readonly number[] {
+function revokedHandles({ extra, handle }: LockRequest): readonly number[] {
   return extra === undefined || extra.holding.length === 0 ? [handle] : extra.holding;
 }
 
 /** The client no longer relies on the grant of `handle`. Ends the reservations that waited only for this. */
-export function hasLetGo(state: TableState, session: Session, handle: number): void {
-  const reservations = session.believed?.get(handle);
+export function acknowledgeRevocation(state: TableState, session: Session, handle: number): void {
+  const reservations = session.revoked?.get(handle);
   if (reservations === undefined) return;
-  session.believed?.delete(handle);
+  session.revoked?.delete(handle);
   for (const reservation of reservations) {
-    const others = believedHandles(reservation).filter((other) => other !== handle);
+    const others = revokedHandles(reservation).filter((other) => other !== handle);
     if (others.length === 0) {
       endPending(state, reservation, FLAG.delayPending);
     } else {
@@ -570,23 +575,23 @@ export function endPending(state: TableState, request: LockRequest, flag: number
   state.touchRequest(request);
   request.flags &= ~flag;
   state.sink.deadlineEnded('reserve', 0, request.handle, request.name);
-  if (flag === FLAG.delayPending) forgetBelieved(state, request);
+  if (flag === FLAG.delayPending) forgetRevoked(state, request);
   if ((request.flags & (FLAG.minHoldPending | FLAG.delayPending)) !== 0) return;
-  if (request.isGhost) dropGhost(state, request);
+  if (request.isReservation) dropReservation(state, request);
   else state.reserved.delete(request.order);
 }
 
-function forgetBelieved(state: TableState, request: LockRequest): void {
+function forgetRevoked(state: TableState, request: LockRequest): void {
   const { extra } = request;
-  if (extra === undefined || extra.believer === 0) return;
-  const believed = state.sessions.get(extra.believer)?.believed;
-  if (believed !== undefined) for (const handle of believedHandles(request)) deleteFrom(believed, handle, request);
-  extra.believer = 0;
+  if (extra === undefined || extra.revokedFrom === 0) return;
+  const revoked = state.sessions.get(extra.revokedFrom)?.revoked;
+  if (revoked !== undefined) for (const handle of revokedHandles(request)) deleteFrom(revoked, handle, request);
+  extra.revokedFrom = 0;
   extra.holding = [];
 }
 
 /** Frees the name after the last reservation of `part` has ended. The caller has touched `part` and cleared its flags. */
-function dropGhost(state: TableState, part: LockRequest): void {
+function dropReservation(state: TableState, part: LockRequest): void {
   state.reserved.delete(part.order);
   state.footprint.bytes -= reservationBytes(part);
   if (part.mode === MODE.permit) freePermit(part);
@@ -595,22 +600,22 @@ function dropGhost(state: TableState, part: LockRequest): void {
 }
 
 function freePermit(part: LockRequest): void {
-  const { crowd } = part.record;
+  const { sharing } = part.record;
   const { slot = 0, moreSlots = [] } = part.extra ?? {};
-  crowd?.slots?.free([slot]);
-  crowd?.slots?.free(moreSlots);
-  crowd?.limits?.remove(limitOf(part), part.extra?.count ?? 1);
+  sharing?.slots?.free([slot]);
+  sharing?.slots?.free(moreSlots);
+  sharing?.limits?.remove(limitOf(part), part.extra?.count ?? 1);
 }
 
 /** Removes `part` from the holders of its name, so that the next waiter can have it. */
-function letGo(state: TableState, part: LockRequest): void {
+function removeFromHolders(state: TableState, part: LockRequest): void {
   if (part.isAlone) {
     state.names.delete(part.name);
     return;
   }
   const record = part.record;
   if (part.mode === MODE.permit) freePermit(part);
-  else if (part.mode === MODE.shared && record.crowd !== undefined) record.crowd.sharedCount--;
+  else if (part.mode === MODE.shared && record.sharing !== undefined) record.sharing.sharedCount--;
   record.removeHolder(part);
   if (record.queue !== undefined) state.markDue(record);
   else if (record.holder === undefined) dropIfEmpty(state, record);

@@ -6,9 +6,9 @@ import type { TableState } from '../state/state.ts';
 export function makeShared(state: TableState, holder: LockRequest): void {
   state.touchRequest(holder);
   for (const part of partsOf(holder)) {
-    const crowd = part.record.crowdOf(0);
-    crowd.sharedCount = 1;
-    crowd.phaseToken = part.token;
+    const sharing = part.record.sharingOf(0);
+    sharing.sharedCount = 1;
+    sharing.phaseToken = part.token;
     setMode(state, part, MODE.shared);
     state.markDue(part.record);
   }

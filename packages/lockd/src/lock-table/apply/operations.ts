@@ -2,11 +2,18 @@ import { MODE } from '../commands/definitions.ts';
 import { endedAnswer } from '../state/answers.ts';
 import { complete, completionKey } from '../state/completions.ts';
 import { FLAG, type LockRequest, partsOf } from '../state/lock-request.ts';
-import type { Crowd } from '../state/name-record.ts';
+import type { SharingState } from '../state/name-record.ts';
 import type { Session } from '../state/session.ts';
 import type { TableState } from '../state/state.ts';
 import { refuseKind } from './acquire.ts';
-import { answerCompleted, endReservation, endWaiting, hasLetGo, holdCount, releaseGrant } from './grants.ts';
+import {
+  acknowledgeRevocation,
+  answerCompleted,
+  endReservation,
+  endWaiting,
+  holdCount,
+  releaseGrant,
+} from './grants.ts';
 import { makeShared, setMode } from './hold-modes.ts';
 
 /** Returns the session's grant of `handle` and notes that its owner knows of it. If there is none, refuses the operation. */
@@ -26,7 +33,7 @@ function heldBy(state: TableState, session: Session, seq: number, handle: number
 }
 
 export function release(state: TableState, session: Session, seq: number, handle: number): void {
-  if (session.believed !== undefined) hasLetGo(state, session, handle);
+  if (session.revoked !== undefined) acknowledgeRevocation(state, session, handle);
   const request = heldBy(state, session, seq, handle);
   if (request === undefined) return;
   releaseGrant(state, request);
@@ -47,7 +54,7 @@ export function cancel(state: TableState, session: Session, seq: number, handle:
     state.refuse(session, seq, 'LOCKD_INVALID', `${handle} is no earlier operation than ${seq}`);
     return;
   }
-  if (session.believed !== undefined) hasLetGo(state, session, handle);
+  if (session.revoked !== undefined) acknowledgeRevocation(state, session, handle);
   const request = session.requests.get(handle);
   if (request === undefined) {
     // The cancel may have arrived before its acquire. The acquire will then find this answer.
@@ -126,7 +133,7 @@ export function upgrade(state: TableState, session: Session, seq: number, handle
     }
     state.touchRequest(holder);
     for (const part of parts) {
-      (part.record.crowd as Crowd).sharedCount = 0;
+      (part.record.sharing as SharingState).sharedCount = 0;
       setMode(state, part, MODE.exclusive);
       part.token = state.index;
     }
@@ -157,13 +164,13 @@ export function setLimit(state: TableState, session: Session, seq: number, name:
     state.refuse(session, seq, 'LOCKD_INVALID', 'a semaphore has at least one slot');
     return;
   }
-  const crowd = record.crowdOf(0);
+  const sharing = record.sharingOf(0);
   // Without a limit there was no limit record, so a running snapshot has nothing to save.
-  if (crowd.limit > 0) state.touchLimit(record, crowd);
-  else crowd.stamp = state.freshStamp;
-  crowd.limit = limit;
-  if (state.level >= 2) crowd.limitSetAt = state.index;
-  crowd.limits?.replaceAll(limit);
+  if (sharing.limit > 0) state.touchLimit(record, sharing);
+  else sharing.stamp = state.freshStamp;
+  sharing.limit = limit;
+  if (state.level >= 2) sharing.limitSetAt = state.index;
+  sharing.limits?.replaceAll(limit);
   state.markDue(record);
   state.done(session, seq, { limit });
 }
@@ -173,10 +180,10 @@ export function unreserve(state: TableState, session: Session, seq: number, name
   const ended: LockRequest[] = [];
   let holder = state.recordOf(name)?.holder;
   for (; holder !== undefined && ended.length < state.budget; holder = holder.next) {
-    if (holder.isGhost) ended.push(holder);
+    if (holder.isReservation) ended.push(holder);
   }
   state.budget -= ended.length;
-  for (const ghost of ended) endReservation(state, ghost);
+  for (const reservation of ended) endReservation(state, reservation);
   state.done(session, seq, { ended: ended.length, isMore: holder !== undefined });
 }
 

@@ -49,7 +49,7 @@ export class Overtaking {
 
   /** Whether `part`, a waiter of this caller, need not wait for another waiter on its name. */
   hasTurn(part: LockRequest): boolean {
-    const first = this.#state.firstListening(part.record);
+    const first = this.#state.firstEligible(part.record);
     return first === undefined || first === part || this.mayOvertake(first);
   }
 
@@ -96,7 +96,7 @@ export function* overtakers(state: TableState, first: LockRequest): Generator<Lo
   let count = 0;
   for (let next = first.next; next !== undefined && count < MAX_OVERTAKERS; next = next.next, count++) {
     if (!spend(state, 1)) return;
-    if (!next.session.isListening || (next.extra?.holding.length ?? 0) === 0) continue;
+    if (!next.session.isEligible || (next.extra?.holding.length ?? 0) === 0) continue;
     if (overtakingOf(state, next).mayOvertake(first) && spend(state, partsOf(next).length)) yield next;
   }
 }

@@ -17,7 +17,7 @@ export function open(state: TableState, command: CommandOf<'open'>): void {
       return;
     }
     // The first answer was lost with its connection. The next connection asks again, and speaks as epoch 1 too.
-    if (before.epoch === 1 && before.isDetached) listenAgain(state, before);
+    if (before.epoch === 1 && before.isDetached) resumeSession(state, before);
     sink.sessionOpened(before.id, nonce, before.ttlMs);
     return;
   }
@@ -84,7 +84,7 @@ export function attach(state: TableState, command: CommandOf<'attach'>): void {
   }
   state.touchSession(session);
   session.epoch = epoch;
-  listenAgain(state, session);
+  resumeSession(state, session);
   sink.sessionAttached(id, epoch, session.ttlMs);
 }
 
@@ -104,7 +104,7 @@ export function detach(state: TableState, id: number, epoch: number): void {
 }
 
 /** A live connection speaks for the session again. An expiry decided before is void, and the session's waiters get what is free. */
-function listenAgain(state: TableState, session: Session): void {
+function resumeSession(state: TableState, session: Session): void {
   state.touchSession(session);
   session.attachment = state.index;
   state.sink.sessionHeard(session.id);
@@ -179,7 +179,7 @@ export function admit(state: TableState, command: SessionCommand): Session | und
   }
   state.touchSession(session);
   // Only a live connection can have sent this. It may be the second one of epoch 1, after a repeated `open`.
-  if (session.isDetached && !session.isConnectionBound) listenAgain(state, session);
+  if (session.isDetached && !session.isConnectionBound) resumeSession(state, session);
   const answers = session.answers;
   if (acked > answers.acked) answers.acknowledge(acked);
   if (seq > answers.acked + state.limits.window) {

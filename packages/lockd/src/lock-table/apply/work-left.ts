@@ -43,8 +43,8 @@ function step(state: TableState, item: WorkItem): boolean {
       const found = session.next(item.after, state.budget, waits);
       const visited = withinBudget(state, found);
       // Do this for all of them before any is granted, because some may be over when it is their turn.
-      if (session.isListening)
-        for (const request of visited) for (const part of partsOf(request)) part.record.listensAgain(part);
+      if (session.isEligible)
+        for (const request of visited) for (const part of partsOf(request)) part.record.becameEligible(part);
       // No waiter is left after these. Their queues need not be searched from the front any more, past all waiters that are still away.
       if (found.length < state.budget && visited.length === found.length) state.returning.delete(session);
       for (const request of visited) {
@@ -54,7 +54,7 @@ function step(state: TableState, item: WorkItem): boolean {
         state.budget -= costOfVisiting(state, request);
         if (request.isGranted) continue;
         const isWaiting = session.requests.get(request.handle) === request;
-        if (state.level >= 3 && isWaiting && session.isListening && isDone(state, request))
+        if (state.level >= 3 && isWaiting && session.isEligible && isDone(state, request))
           endWaiting(state, request, 'done');
         for (const part of partsOf(request)) state.markDue(part.record);
         settleDue(state);

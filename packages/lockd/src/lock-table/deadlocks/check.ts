@@ -36,7 +36,7 @@ export function breakDeadlock(state: TableState, term: number, pairs: readonly n
 }
 
 function hasRoom(wait: LockRequest): boolean {
-  if (!wait.session.isListening) return false;
+  if (!wait.session.isEligible) return false;
   return partsOf(wait).every((part) => part.record.hasRoomFor(part.mode, limitOf(part), part.extra?.count));
 }
 
@@ -53,7 +53,7 @@ export function verdictOn(state: TableState, waits: ReadonlySet<LockRequest>): V
     }
     pinned.steps += partsOf(wait).length;
     if (pinned.steps > MAX_CHECK_STEPS) return undefined;
-    if (!wait.session.isListening) continue;
+    if (!wait.session.isEligible) continue;
     for (const { record, order } of partsOf(wait)) fronts.set(record, Math.min(order, fronts.get(record) ?? order));
   }
   const blockers = new Map<LockRequest, LockRequest>();

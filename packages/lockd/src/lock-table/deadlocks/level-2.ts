@@ -51,7 +51,7 @@ function blockerOf(
     if (overtaking.hasTurn(part)) continue;
     let count = 0;
     for (let before = part.prev; before !== undefined && count < MAX_EXAMINED; before = before.prev, count++) {
-      if (waits.has(before.main) && before.session.isListening) return before.main;
+      if (waits.has(before.main) && before.session.isEligible) return before.main;
     }
   }
   return undefined;
@@ -63,7 +63,7 @@ function waitOfHolder(part: LockRequest, callers: Callers): LockRequest | undefi
   let count = 0;
   for (let holder = part.record.firstHolding; holder !== undefined; holder = holder.next) {
     if (++count > MAX_EXAMINED) return undefined;
-    if (holder.isGhost || (part.mode === MODE.shared && holder.mode === MODE.shared)) continue;
+    if (holder.isReservation || (part.mode === MODE.shared && holder.mode === MODE.shared)) continue;
     const wait = callers.get(holder.main);
     if (part.mode === MODE.permit ? wait === undefined : wait !== undefined) return wait;
     found ??= wait;

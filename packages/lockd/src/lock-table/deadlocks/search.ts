@@ -78,7 +78,7 @@ class StuckWaits {
   /** `resolved` has the waits that were proposed to end. This adds to it. */
   *search(resolved: Set<LockRequest>): Steps<void> {
     for (const wait of resolved) this.#ending.add(wait);
-    for (const wait of this.#state.entangled) {
+    for (const wait of this.#state.deadlockCandidates) {
       if (this.#isSliceOver(1)) yield;
       if (!this.#mayBeStuck(wait)) continue;
       for (const handle of wait.extra?.holding ?? []) {
@@ -183,7 +183,7 @@ class StuckWaits {
     for (; queue.position < queue.waiters.length; queue.position++) {
       if (this.#isSliceOver(1)) yield;
       const part = queue.waiters[queue.position] as LockRequest;
-      if (!part.session.isListening || !this.#mayBeStuck(part.main)) continue;
+      if (!part.session.isEligible || !this.#mayBeStuck(part.main)) continue;
       if (this.#blockers.has(part.main)) return part;
       // Nothing before this waiter is stuck. If it has one name, only a holder can block it.
       if (part.extra?.parts === undefined && this.#pinned.blockersOf(part).length === 0) continue;

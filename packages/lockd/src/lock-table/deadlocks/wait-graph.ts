@@ -109,14 +109,14 @@ export class PinnedHolds {
 
   /** The newest `steal` is first in the queue, and it takes all grants that an older one would take. */
   #willBeStolen(holder: LockRequest): boolean {
-    const first = this.#state.firstListening(holder.record);
+    const first = this.#state.firstEligible(holder.record);
     return first !== undefined && (first.flags & (FLAG.steal | FLAG.asks)) !== 0 && mayTake(first, holder);
   }
 }
 
 /** Whether `wait` would end now if it were first in all its queues. */
 export function canBeServed(wait: LockRequest): boolean {
-  if (!wait.session.isListening) return false;
+  if (!wait.session.isEligible) return false;
   return partsOf(wait).every(
     (part) => exceedsLimit(part) || part.record.hasRoomFor(part.mode, limitOf(part), part.extra?.count),
   );

@@ -1,5 +1,5 @@
 import type { StateRecord } from '../state/records.ts';
-import type { SaveAside, TableState } from '../state/state.ts';
+import type { CopyOnWrite, TableState } from '../state/state.ts';
 import { walk } from './walk.ts';
 
 /**
@@ -8,27 +8,27 @@ import { walk } from './walk.ts';
  */
 export class FrozenState {
   readonly #state: TableState;
-  readonly #aside: SavedRecords;
+  readonly #copyOnWrite: SavedRecords;
   readonly #walk: Generator<StateRecord | undefined, void, void>;
   #pending: IteratorResult<StateRecord | undefined, void>;
 
   constructor(state: TableState) {
-    if (state.aside !== undefined) throw new Error('the state of this table is being read already');
+    if (state.copyOnWrite !== undefined) throw new Error('the state of this table is being read already');
     this.#state = state;
-    this.#aside = new SavedRecords(++state.snapshotCount, state.index);
-    this.#walk = walk(state, this.#aside);
-    state.aside = this.#aside;
+    this.#copyOnWrite = new SavedRecords(++state.snapshotCount, state.index);
+    this.#walk = walk(state, this.#copyOnWrite);
+    state.copyOnWrite = this.#copyOnWrite;
     // The first step reads the counters and the work now, because the table saves no copies of them.
     this.#pending = this.#walk.next();
   }
 
   get isDone(): boolean {
-    return this.#pending.done === true && !this.#aside.hasSaved;
+    return this.#pending.done === true && !this.#copyOnWrite.hasSaved;
   }
 
   /** The next record. Undefined if this step found none, and at the end. */
   next(): StateRecord | undefined {
-    const saved = this.#aside.takeSaved();
+    const saved = this.#copyOnWrite.takeSaved();
     if (saved !== undefined) return saved;
     const { value } = this.#pending;
     if (this.#pending.done !== true) this.#pending = this.#walk.next();
@@ -38,11 +38,11 @@ export class FrozenState {
   /** Drops the saved copies, and the table saves no more. Must be called, even after the last record. */
   close(): void {
     this.#walk.return();
-    if (this.#state.aside === this.#aside) this.#state.aside = undefined;
+    if (this.#state.copyOnWrite === this.#copyOnWrite) this.#state.copyOnWrite = undefined;
   }
 }
 
-class SavedRecords implements SaveAside {
+class SavedRecords implements CopyOnWrite {
   readonly id: number;
   readonly #index: number;
   #saved: StateRecord[] = [];

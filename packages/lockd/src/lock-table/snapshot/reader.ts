@@ -44,7 +44,7 @@ export class TableSnapshotReader {
   #nextBlock(): Uint8Array {
     const block: StateRecord[] = [];
     let weight = 0;
-    for (let looked = 0; looked < this.#sliceRecords && weight < SLICE_BYTES; looked++) {
+    for (let visited = 0; visited < this.#sliceRecords && weight < SLICE_BYTES; visited++) {
       if (this.#frozen.isDone) {
         this.#recordCount += block.length;
         this.cancel();

@@ -1,5 +1,5 @@
 import { assertNever } from '@lockd/raft';
-import { addBelieved, addOrphan, indexWaiter } from '../apply/grants.ts';
+import { addOrphan, addRevoked, indexWaiter } from '../apply/grants.ts';
 import { MODE } from '../commands/definitions.ts';
 import { completionBytes, reservationBytes } from '../state/footprint.ts';
 import { LimitTally } from '../state/limit-tally.ts';
@@ -12,13 +12,13 @@ import {
   checkRecord,
   extraFrom,
   FIELD,
+  InvalidRecord,
   KIND,
   partsFrom,
   RECORD,
   type RecordOf,
   type StateRecord,
   timesFrom,
-  UnfitRecord,
   workFrom,
 } from '../state/records.ts';
 import { NOBODY, Session } from '../state/session.ts';
@@ -27,7 +27,7 @@ import { TableState } from '../state/state.ts';
 import { sortedInSteps } from './sorted-in-steps.ts';
 
 /** Requests, grouped by the name that they hold or wait for. */
-type Lines = NameMap<{ readonly name: string; readonly record: NameRecord; readonly requests: LockRequest[] }>;
+type RequestGroups = NameMap<{ readonly name: string; readonly record: NameRecord; readonly requests: LockRequest[] }>;
 
 /**
  * Rebuilds the state of a table from the records of a snapshot, which may come in any order. Time and memory are proportional to the records. Throws on
@@ -37,15 +37,15 @@ export class Restoration {
   readonly #state: TableState;
   /** Records that came before the session they belong to. */
   #early: RecordOf<'answer' | 'request'>[] = [];
-  readonly #waiters: Lines = new NameMap();
+  readonly #waiters: RequestGroups = new NameMap();
   /** Holders of shared locks and of permits: several can hold one name. */
-  readonly #crowds: Lines = new NameMap();
+  readonly #sharedHolders: RequestGroups = new NameMap();
   readonly #limits: { readonly record: NameRecord; readonly limit: number; readonly setAt: number }[] = [];
   /** Holds that re-entries share, by number of their grant. `#reentries` has those re-entries. */
   readonly #roots: Map<number, LockRequest> = new Map();
   readonly #reentries: { readonly request: LockRequest; readonly root: number }[] = [];
   /** Reservations that wait for their former holder to let go. */
-  readonly #believed: LockRequest[] = [];
+  readonly #revoked: LockRequest[] = [];
   readonly #nonces: { readonly nonce: string; readonly endedAt: number }[] = [];
   readonly #work: RecordOf<'work'>[] = [];
   readonly #remaining: Generator<void, void, void> = this.#join();
@@ -136,12 +136,12 @@ export class Restoration {
 
     for (const { record, limit, setAt } of this.#limits) {
       yield;
-      record.crowdOf(limit).limitSetAt = setAt;
+      record.sharingOf(limit).limitSetAt = setAt;
     }
-    for (const { record, requests } of this.#crowds.values()) yield* this.#line(record, requests);
-    for (const { record, requests } of this.#waiters.values()) yield* this.#queue(record, requests);
+    for (const { record, requests } of this.#sharedHolders.values()) yield* this.#addHolders(record, requests);
+    for (const { record, requests } of this.#waiters.values()) yield* this.#addWaiters(record, requests);
     yield* this.#joinReentries();
-    for (const reservation of yield* sortedInSteps(this.#believed, byOrder)) yield addBelieved(state, reservation);
+    for (const reservation of yield* sortedInSteps(this.#revoked, byOrder)) yield addRevoked(state, reservation);
     for (const { nonce, endedAt } of yield* sortedInSteps(this.#nonces, (a, b) => a.endedAt - b.endedAt))
       yield void state.endedNonces.add(nonce, endedAt);
     state.endedNonces.watermark = this.#watermark;
@@ -169,14 +169,14 @@ export class Restoration {
     const seq = record[FIELD.answer.seq];
     // The table keeps no answers beyond the window, and memory grows with the largest `seq`.
     if (seq > session.answers.acked + this.#state.limits.window)
-      throw new UnfitRecord(record, 'its sequence number is outside the window');
+      throw new InvalidRecord(record, 'its sequence number is outside the window');
     session.answers.set(seq, answerFrom(record));
   }
 
   #addSession(record: RecordOf<'session'>): void {
     const id = record[FIELD.session.id];
     const nonce = record[FIELD.session.nonce];
-    if (id === NOBODY.id || this.#state.sessions.has(id)) throw new UnfitRecord(record, `duplicate session ${id}`);
+    if (id === NOBODY.id || this.#state.sessions.has(id)) throw new InvalidRecord(record, `duplicate session ${id}`);
     const session = new Session(
       id,
       nonce,
@@ -207,7 +207,7 @@ export class Restoration {
     const waitMs = record[FIELD.request.waitMs];
     const extra = extraFrom(record);
     const problem = problemOf(session, handle, flags, extra);
-    if (problem !== undefined) throw new UnfitRecord(record, problem);
+    if (problem !== undefined) throw new InvalidRecord(record, problem);
     const isPlain = flags === FLAG.granted && extra === undefined;
     const place = isPlain && state.names.get(name) === undefined ? name : this.#nameOf(name);
     const request = new LockRequest(session, handle, place, flags, order, waitMs, extra, 0);
@@ -223,9 +223,9 @@ export class Restoration {
       });
     }
     if ((flags & FLAG.orphan) !== 0) addOrphan(state, request);
-    else if ((flags & FLAG.ghost) === 0) this.#giveTo(session, request);
+    else if ((flags & FLAG.reservation) === 0) this.#giveTo(session, request);
     else state.footprint.bytes += reservationBytes(request);
-    if ((extra?.believer ?? 0) > 0) this.#believed.push(request);
+    if ((extra?.revokedFrom ?? 0) > 0) this.#revoked.push(request);
     if ((flags & FLAG.shared) !== 0) this.#roots.set(order, request);
     if ((flags & FLAG.reentry) !== 0) {
       this.#reentries.push({ request, root: record[FIELD.request.root] ?? 0 });
@@ -252,28 +252,28 @@ export class Restoration {
       throw new Error(`the snapshot has two exclusive holders of ${JSON.stringify(record.name)}`);
     if (!part.isGranted) pushTo(this.#waiters, record, part);
     else if (part.mode === MODE.exclusive) record.addHolder(part);
-    else pushTo(this.#crowds, record, part);
+    else pushTo(this.#sharedHolders, record, part);
     if ((part.flags & (FLAG.minHoldPending | FLAG.delayPending)) !== 0) this.#state.reserved.set(part.order, part);
   }
 
-  *#line(record: NameRecord, holders: LockRequest[]): Generator<void, void, void> {
-    const crowd = record.crowdOf(0);
+  *#addHolders(record: NameRecord, holders: LockRequest[]): Generator<void, void, void> {
+    const sharing = record.sharingOf(0);
     for (const holder of yield* sortedInSteps(holders, byOrder)) {
       yield;
       record.addHolder(holder);
       if (holder.mode === MODE.permit) {
-        crowd.slots ??= new Slots();
-        crowd.slots.take(slotsOf(holder));
-        crowd.limits ??= new LimitTally();
-        crowd.limits.add(limitOf(holder), holder.extra?.count ?? 1);
-      } else if (!holder.isGhost) {
-        crowd.sharedCount++;
-        crowd.phaseToken = holder.token;
+        sharing.slots ??= new Slots();
+        sharing.slots.take(slotsOf(holder));
+        sharing.limits ??= new LimitTally();
+        sharing.limits.add(limitOf(holder), holder.extra?.count ?? 1);
+      } else if (!holder.isReservation) {
+        sharing.sharedCount++;
+        sharing.phaseToken = holder.token;
       }
     }
   }
 
-  *#queue(record: NameRecord, waiters: LockRequest[]): Generator<void, void, void> {
+  *#addWaiters(record: NameRecord, waiters: LockRequest[]): Generator<void, void, void> {
     for (const waiter of yield* sortedInSteps(waiters, byOrder)) {
       yield;
       const { order } = waiter;
@@ -305,7 +305,7 @@ export class Restoration {
       const session = state.sessions.get(work.session);
       if (session === undefined) throw new Error('the snapshot has work for an unknown session');
       // Clearing finally deletes the session. If the session were alive, its nonce would still refer to it.
-      if (work.type === 'clear' && !session.isDead) throw new UnfitRecord(record, 'the session is alive');
+      if (work.type === 'clear' && !session.isDead) throw new InvalidRecord(record, 'the session is alive');
       state.work.push({ ...work, session });
     } else if (work.type === 'pump') {
       const name = this.#nameOf(work.key);
@@ -334,9 +334,9 @@ function problemOf(
   extra: RequestExtra | undefined,
 ): string | undefined {
   const isGranted = (flags & FLAG.granted) !== 0;
-  const isGhost = (flags & FLAG.ghost) !== 0;
+  const isReservation = (flags & FLAG.reservation) !== 0;
   if ((flags & FLAG.mode) === MODE.latch && isGranted) return 'a latch request cannot be granted';
-  if (isGhost !== (session === NOBODY)) return 'a request must have a session, and a reservation must not';
+  if (isReservation !== (session === NOBODY)) return 'a request must have a session, and a reservation must not';
   if (!isGranted && (flags & HELD) !== 0) return 'a waiting request has the flags of a grant';
   if (extra === undefined && (flags & HELD) !== 0) return 'fields are missing';
   // A re-entry needs no slot of its own: it shares that of its permit.
@@ -347,14 +347,14 @@ function problemOf(
 }
 
 /** Flags that only a granted request can have, and only if its record has the optional fields. */
-const HELD = FLAG.ghost | FLAG.reentry | FLAG.shared | FLAG.orphan | FLAG.minHoldPending | FLAG.delayPending;
+const HELD = FLAG.reservation | FLAG.reentry | FLAG.shared | FLAG.orphan | FLAG.minHoldPending | FLAG.delayPending;
 
 function byOrder(a: LockRequest, b: LockRequest): number {
   return a.order - b.order;
 }
 
-function pushTo(lines: Lines, record: NameRecord, request: LockRequest): void {
-  const line = lines.get(record.name);
-  if (line === undefined) lines.add({ name: record.name, record, requests: [request] });
-  else line.requests.push(request);
+function pushTo(groups: RequestGroups, record: NameRecord, request: LockRequest): void {
+  const group = groups.get(record.name);
+  if (group === undefined) groups.add({ name: record.name, record, requests: [request] });
+  else group.requests.push(request);
 }

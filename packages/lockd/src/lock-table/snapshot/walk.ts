@@ -43,13 +43,13 @@ export function* walk(state: TableState, visits: Visits): Generator<StateRecord 
     }
   }
   for (const request of state.reserved.values()) {
-    yield request.isGhost && visits.take(request) ? requestRecord(request) : undefined;
+    yield request.isReservation && visits.take(request) ? requestRecord(request) : undefined;
   }
   for (const orphan of state.orphans) yield visits.take(orphan) ? takeParts(orphan, visits) : undefined;
   for (const entry of state.names.values()) {
-    const crowd = entry instanceof NameRecord ? entry.crowd : undefined;
-    const isTaken = crowd !== undefined && crowd.limit > 0 && visits.take(crowd);
-    yield isTaken ? limitRecord(entry.name, crowd) : undefined;
+    const sharing = entry instanceof NameRecord ? entry.sharing : undefined;
+    const isTaken = sharing !== undefined && sharing.limit > 0 && visits.take(sharing);
+    yield isTaken ? limitRecord(entry.name, sharing) : undefined;
   }
   for (const completion of state.completions.values()) {
     yield visits.take(completion) ? completionRecord(completion) : undefined;

@@ -9,7 +9,7 @@ export const FLAG = {
   /** Goes to the front of the queue and ends the holders. */
   steal: 8,
   /** Released, but the name stays reserved until its pending reservations are over. */
-  ghost: 16,
+  reservation: 16,
   /** A re-entry. It shares the hold of `extra.root`, and is in no list of the name. */
   reentry: 32,
   /** Has been re-entered: see `extra.children`. */
@@ -44,7 +44,7 @@ export class RequestExtra {
   innerMinHoldMs = 0;
   innerStep = 0;
   /** For a reservation: the session that may still believe in the grant. The reservation ends when that session has let go. */
-  believer = 0;
+  revokedFrom = 0;
   maxHoldMs = 0;
   minHoldMs = 0;
   lockDelayMs = 0;
@@ -161,8 +161,8 @@ export class LockRequest {
     return (this.flags & FLAG.granted) !== 0;
   }
 
-  get isGhost(): boolean {
-    return (this.flags & FLAG.ghost) !== 0;
+  get isReservation(): boolean {
+    return (this.flags & FLAG.reservation) !== 0;
   }
 
   /** The request that the session knows by this handle: the first part of an acquire-all, or the request itself. */
@@ -178,8 +178,8 @@ export class LockRequest {
 
 /** How many permits may be out at once, according to this request: the limit it asked for, or what `setLimit` has said since. */
 export function limitOf({ extra, record }: LockRequest): number {
-  const { crowd } = record;
-  if (extra === undefined || (crowd !== undefined && extra.askedAt <= crowd.limitSetAt)) return crowd?.limit ?? 0;
+  const { sharing } = record;
+  if (extra === undefined || (sharing !== undefined && extra.askedAt <= sharing.limitSetAt)) return sharing?.limit ?? 0;
   return extra.limit;
 }
 

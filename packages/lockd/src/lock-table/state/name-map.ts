@@ -4,7 +4,7 @@ import { ShardedMap } from './sharded-map.ts';
 /** Entries by name. */
 export class NameMap<Entry extends { readonly name: string }> {
   /** Each function is called with every name that is added. */
-  readonly watchers: Set<(name: string) => void> = new Set();
+  readonly observers: Set<(name: string) => void> = new Set();
   /** Estimated heap bytes of the names themselves. */
   nameBytes = 0;
   readonly #entries = new ShardedMap<string, Entry>();
@@ -22,7 +22,7 @@ export class NameMap<Entry extends { readonly name: string }> {
     const { name } = entry;
     this.#entries.set(name, entry);
     this.nameBytes += textBytes(name);
-    if (this.watchers.size > 0) for (const told of this.watchers) told(name);
+    if (this.observers.size > 0) for (const observer of this.observers) observer(name);
   }
 
   /** Puts `entry` in the place of the one that has its name. */

@@ -18,7 +18,7 @@ export class WaitQueue {
 }
 
 /** Extra state of a name that several can hold at once. */
-export class Crowd {
+export class SharingState {
   /**
    * Limit from the name's first request or from `setLimit`. 0 means none. From cluster level 2 on each permit has a limit of its own, and this one applies only
    * to permits that were asked for up to the entry `limitSetAt`.
@@ -54,7 +54,7 @@ export class NameRecord {
   /** First holder. Holders include reservations. They are linked by `next` and `prev`, in the order of their grants. */
   holder: LockRequest | undefined;
   queue: WaitQueue | undefined = undefined;
-  crowd: Crowd | undefined = undefined;
+  sharing: SharingState | undefined = undefined;
   /** The queue will be looked at in this entry, or in the work that is left. */
   isDue = false;
 
@@ -64,13 +64,13 @@ export class NameRecord {
   }
 
   get limit(): number {
-    return this.crowd === undefined ? 0 : this.crowd.limit;
+    return this.sharing === undefined ? 0 : this.sharing.limit;
   }
 
   /** Number of holders without reservations. */
   get holderCount(): number {
-    if (this.crowd !== undefined) return this.crowd.count - this.crowd.reservationCount;
-    return this.holder?.isGhost === false ? 1 : 0;
+    if (this.sharing !== undefined) return this.sharing.count - this.sharing.reservationCount;
+    return this.holder?.isReservation === false ? 1 : 0;
   }
 
   get isEmpty(): boolean {
@@ -81,7 +81,7 @@ export class NameRecord {
    * The first waiter that can be granted anything. Waiters whose connection is closed are skipped, but keep their places. If some skipped waiters listen again and
    * may not have been visited yet, pass `TableState.returnCount`: the queue is then searched from its head, once for each count.
    */
-  firstListening(returnCount: number | undefined): LockRequest | undefined {
+  firstEligible(returnCount: number | undefined): LockRequest | undefined {
     const queue = this.queue;
     if (queue === undefined) return undefined;
     let waiter = queue.candidate;
@@ -89,13 +89,13 @@ export class NameRecord {
       waiter = queue.head;
       queue.searchedAt = returnCount;
     }
-    while (waiter !== undefined && !waiter.session.isListening) waiter = waiter.next;
+    while (waiter !== undefined && !waiter.session.isEligible) waiter = waiter.next;
     queue.candidate = waiter;
     return waiter;
   }
 
   /** Call this for a skipped waiter when its session listens again. */
-  listensAgain(waiter: LockRequest): void {
+  becameEligible(waiter: LockRequest): void {
     const queue = this.queue as WaitQueue;
     if (queue.candidate === undefined || waiter.order < queue.candidate.order) queue.candidate = waiter;
   }
@@ -105,66 +105,66 @@ export class NameRecord {
    * never more permits out than the smallest limit among the holders and this request.
    */
   hasRoomFor(mode: number, limit: number, count = 1): boolean {
-    const { holder, crowd } = this;
+    const { holder, sharing } = this;
     if (holder === undefined) return true;
     if (mode === MODE.exclusive || mode !== holder.mode) return false;
     if (mode === MODE.shared) return true;
-    const limits = crowd?.limits;
+    const limits = sharing?.limits;
     return limits !== undefined && limits.taken + count <= Math.min(limit, limits.smallest);
   }
 
   /** The first holder that is more than a reservation. */
   get firstHolding(): LockRequest | undefined {
-    const crowd = this.crowd;
-    let holder = crowd === undefined ? this.holder : crowd.candidate;
-    while (holder?.isGhost === true) holder = holder.next;
-    if (crowd !== undefined) crowd.candidate = holder;
+    const sharing = this.sharing;
+    let holder = sharing === undefined ? this.holder : sharing.candidate;
+    while (holder?.isReservation === true) holder = holder.next;
+    if (sharing !== undefined) sharing.candidate = holder;
     return holder;
   }
 
-  crowdOf(limit: number): Crowd {
-    if (this.crowd === undefined) {
-      this.crowd = new Crowd(limit);
-      this.crowd.tail = this.holder;
-      this.crowd.candidate = this.holder;
-      this.crowd.count = this.holder === undefined ? 0 : 1;
-      this.crowd.reservationCount = this.holder?.isGhost === true ? 1 : 0;
+  sharingOf(limit: number): SharingState {
+    if (this.sharing === undefined) {
+      this.sharing = new SharingState(limit);
+      this.sharing.tail = this.holder;
+      this.sharing.candidate = this.holder;
+      this.sharing.count = this.holder === undefined ? 0 : 1;
+      this.sharing.reservationCount = this.holder?.isReservation === true ? 1 : 0;
     }
-    return this.crowd;
+    return this.sharing;
   }
 
   addHolder(request: LockRequest): void {
-    const crowd = this.crowd;
-    if (crowd === undefined) {
+    const sharing = this.sharing;
+    if (sharing === undefined) {
       this.holder = request;
       return;
     }
-    request.prev = crowd.tail;
-    if (crowd.tail === undefined) this.holder = request;
-    else crowd.tail.next = request;
-    crowd.tail = request;
-    crowd.candidate ??= request;
-    crowd.count++;
-    if (request.isGhost) crowd.reservationCount++;
+    request.prev = sharing.tail;
+    if (sharing.tail === undefined) this.holder = request;
+    else sharing.tail.next = request;
+    sharing.tail = request;
+    sharing.candidate ??= request;
+    sharing.count++;
+    if (request.isReservation) sharing.reservationCount++;
   }
 
   removeHolder(request: LockRequest): void {
-    const crowd = this.crowd;
-    if (crowd === undefined) {
+    const sharing = this.sharing;
+    if (sharing === undefined) {
       this.holder = undefined;
       return;
     }
-    if (crowd.candidate === request) crowd.candidate = request.next;
+    if (sharing.candidate === request) sharing.candidate = request.next;
     if (request.prev === undefined) this.holder = request.next;
     else request.prev.next = request.next;
-    if (request.next === undefined) crowd.tail = request.prev;
+    if (request.next === undefined) sharing.tail = request.prev;
     else request.next.prev = request.prev;
     request.prev = undefined;
     request.next = undefined;
-    crowd.count--;
-    if (request.isGhost) crowd.reservationCount--;
+    sharing.count--;
+    if (request.isReservation) sharing.reservationCount--;
     // A lock that nobody shares any more needs no `Crowd`.
-    if (crowd.count === 0 && crowd.limit === 0) this.crowd = undefined;
+    if (sharing.count === 0 && sharing.limit === 0) this.sharing = undefined;
   }
 
   /** Adds `request` where its `order` says: last, or first for `steal`. */

@@ -10,7 +10,7 @@ import { type Field, shapeOf, type Values } from '../commands/definitions.ts';
 import { beginsWithShape, hasShape } from '../commands/shape.ts';
 import { type Answer, DONE, endedAnswer, LIVE } from './answers.ts';
 import { type LockRequest, partsOf, RequestExtra } from './lock-request.ts';
-import type { Crowd } from './name-record.ts';
+import type { SharingState } from './name-record.ts';
 import type { Session } from './session.ts';
 import type { Completion, TableState, WorkItem } from './state.ts';
 import { TimeNotes } from './time-notes.ts';
@@ -72,7 +72,7 @@ const DEFINITIONS = {
       'countedStep',
       'innerMinHoldMs',
       'innerStep',
-      'believer',
+      'revokedFrom',
       'limit',
       'askedAt',
       'grantedAt',
@@ -163,20 +163,20 @@ const SHAPES: ReadonlyMap<unknown, string> = new Map(
 );
 
 /** Thrown if a snapshot has correct checksums, but contains a record that no valid state can produce. */
-export class UnfitRecord extends Error {
-  override readonly name = 'UnfitRecord';
+export class InvalidRecord extends Error {
+  override readonly name = 'InvalidRecord';
 
   constructor(record: StateRecord, why: string) {
     super(`the snapshot has an invalid record of kind ${String(record[KIND])}: ${why}`);
   }
 }
 
-/** Throws UnfitRecord if the record has an unknown kind or a field of the wrong type. Allows further fields, which a later version may add. */
+/** Throws InvalidRecord if the record has an unknown kind or a field of the wrong type. Allows further fields, which a later version may add. */
 export function checkRecord(record: StateRecord): asserts record is RecordOf<RecordName> {
   const shape = SHAPES.get(record[KIND]);
-  if (shape === undefined) throw new UnfitRecord(record, 'unknown kind');
+  if (shape === undefined) throw new InvalidRecord(record, 'unknown kind');
   if (!beginsWithShape(record, KIND + 1, shape))
-    throw new UnfitRecord(record, 'a field is missing or has the wrong type');
+    throw new InvalidRecord(record, 'a field is missing or has the wrong type');
 }
 
 export function sessionRecords(session: Session): StateRecord[] {
@@ -217,7 +217,7 @@ function answerFields(answer: Answer): readonly unknown[] {
 export function answerFrom(record: RecordOf<'answer'>): Answer {
   const type = record[FIELD.answer.type];
   const details = record.slice(FIELD.answer.details);
-  if (!details.every((field) => typeof field === 'string')) throw new UnfitRecord(record, 'malformed answer');
+  if (!details.every((field) => typeof field === 'string')) throw new InvalidRecord(record, 'malformed answer');
   const [first, second, third] = details;
   switch (type) {
     case 'live':
@@ -234,7 +234,7 @@ export function answerFrom(record: RecordOf<'answer'>): Answer {
     case 'ended':
       return endedAnswer(first as EndReason);
     default:
-      throw new UnfitRecord(record, 'unknown type of answer');
+      throw new InvalidRecord(record, 'unknown type of answer');
   }
 }
 
@@ -242,7 +242,7 @@ function parsed(record: StateRecord, json: string): unknown {
   try {
     return JSON.parse(json);
   } catch {
-    throw new UnfitRecord(record, 'invalid JSON');
+    throw new InvalidRecord(record, 'invalid JSON');
   }
 }
 
@@ -252,7 +252,7 @@ export function requestRecord(request: LockRequest): StateRecord {
   const head = [RECORD.request, request.session.id, request.handle, request.name, request.flags];
   if (extra === undefined) return [...head, request.token, request.order, request.waitMs];
   // A ghost has a record of its own, even if it remains of one name of an acquire-all.
-  const parts = request.isGhost ? [request] : partsOf(request);
+  const parts = request.isReservation ? [request] : partsOf(request);
   const fields: readonly unknown[] = [
     extra.leaseMs,
     extra.generation,
@@ -305,11 +305,11 @@ export function partsFrom(record: RecordOf<'request'>): readonly StoredPart[] | 
   if (parts === undefined || (Array.isArray(parts) && parts.length === 0)) return undefined;
   const isValid =
     Array.isArray(parts) && parts.length > 1 && parts.every((part) => Array.isArray(part) && hasShape(part, 0, 'sni'));
-  if (!isValid) throw new UnfitRecord(record, 'malformed names of an acquire-all');
+  if (!isValid) throw new InvalidRecord(record, 'malformed names of an acquire-all');
   return parts as StoredPart[];
 }
 
-export function limitRecord(name: string, { limit, limitSetAt }: Crowd): StateRecord {
+export function limitRecord(name: string, { limit, limitSetAt }: SharingState): StateRecord {
   return limitSetAt === 0 ? [RECORD.limit, name, limit] : [RECORD.limit, name, limit, limitSetAt];
 }
 
@@ -358,7 +358,7 @@ export function workFrom(record: RecordOf<'work'>): StoredWork {
     const [session, after, upTo] = details as [number, number, number];
     return { type, session, after, upTo };
   }
-  throw new UnfitRecord(record, 'malformed work item');
+  throw new InvalidRecord(record, 'malformed work item');
 }
 
 /** The counters with which a restored table continues. Recovery from a backup passes its own `start`. */

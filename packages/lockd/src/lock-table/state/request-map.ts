@@ -1,12 +1,12 @@
 import { type Footprint, requestBytes } from './footprint.ts';
+import { HandleTable } from './handle-table.ts';
 import type { LockRequest } from './lock-request.ts';
-import { RequestTable } from './request-table.ts';
 
 /** Up to so many requests are in one table. More are spread over pages, each for so many consecutive handles. They fill three quarters of 1024 slots. */
 const PAGE_HANDLES = 768;
 
 /** Pages of every session that has none. Never changed. An empty Map takes 184 bytes, and there can be a million sessions. */
-const NO_PAGES: Map<number, RequestTable<LockRequest>> = new Map();
+const NO_PAGES: Map<number, HandleTable<LockRequest>> = new Map();
 
 /**
  * A session's requests by handle. They are in one table while they are few, and in pages when they are many: a table of 130,000 takes milliseconds to grow, in
@@ -14,8 +14,8 @@ const NO_PAGES: Map<number, RequestTable<LockRequest>> = new Map();
  */
 export class RequestMap {
   /** Undefined once there are pages. The pages then stay. */
-  #few: RequestTable<LockRequest> | undefined = new RequestTable();
-  #pages: Map<number, RequestTable<LockRequest>> = NO_PAGES;
+  #few: HandleTable<LockRequest> | undefined = new HandleTable();
+  #pages: Map<number, HandleTable<LockRequest>> = NO_PAGES;
   readonly #pageHandles: number;
   readonly #footprint: Footprint;
   #size = 0;
@@ -80,7 +80,7 @@ export class RequestMap {
     }
   }
 
-  *#pagesFrom(first: number): Generator<RequestTable<LockRequest>, void, void> {
+  *#pagesFrom(first: number): Generator<HandleTable<LockRequest>, void, void> {
     if (!this.#arePagesOrdered) {
       const sorted = [...this.#pages].sort(([a], [b]) => a - b);
       this.#pages.clear();
@@ -90,7 +90,7 @@ export class RequestMap {
     for (const [number, page] of this.#pages) if (number >= first) yield page;
   }
 
-  #spread(few: RequestTable<LockRequest>): void {
+  #spread(few: HandleTable<LockRequest>): void {
     this.#few = undefined;
     this.#pages = new Map();
     for (const request of few.values()) this.#addToPage(request);
@@ -102,7 +102,7 @@ export class RequestMap {
     if (page === undefined) {
       if (number < this.#highestPage) this.#arePagesOrdered = false;
       else this.#highestPage = number;
-      page = new RequestTable();
+      page = new HandleTable();
       this.#pages.set(number, page);
     }
     page.add(request);

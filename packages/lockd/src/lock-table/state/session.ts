@@ -31,7 +31,7 @@ export class Session {
   /** The session's own part of `TableState.orphans`, by handle. */
   orphans: Map<number, LockRequest> | undefined = undefined;
   /** Reservations that end when the client has let go of a grant that was taken from it, by handle of that grant. */
-  believed: Map<number, Set<LockRequest>> | undefined = undefined;
+  revoked: Map<number, Set<LockRequest>> | undefined = undefined;
   /** Id of the last snapshot that needs no copy of this record: it has the record already, or the record is newer. */
   stamp = 0;
 
@@ -63,7 +63,7 @@ export class Session {
   }
 
   /** Whether waiters of this session can be granted anything. */
-  get isListening(): boolean {
+  get isEligible(): boolean {
     return !this.isDetached && !this.isDead;
   }
 

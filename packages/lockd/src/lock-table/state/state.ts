@@ -6,7 +6,7 @@ import { BYTES, type Footprint, sessionBytes } from './footprint.ts';
 import type { TableLimits } from './limits.ts';
 import { LockRequest } from './lock-request.ts';
 import { NameMap } from './name-map.ts';
-import type { Crowd, NameRecord } from './name-record.ts';
+import type { NameRecord, SharingState } from './name-record.ts';
 import {
   completionRecord,
   limitRecord,
@@ -19,7 +19,6 @@ import type { Session } from './session.ts';
 import { ShardedMap } from './sharded-map.ts';
 import type { TableSink } from './sink.ts';
 import { TimeNotes } from './time-notes.ts';
-import { WorkQueue } from './work-queue.ts';
 
 /** A completed `once`. It is kept until its deadline. */
 export interface Completion {
@@ -53,7 +52,7 @@ export type WorkItem =
   | { readonly type: 'answer'; readonly key: string };
 
 /** A snapshot or state hash that is being made while the table goes on. It needs a copy of each record before that record changes. */
-export interface SaveAside {
+export interface CopyOnWrite {
   /** A record with this stamp needs no copy: it was read or copied already, or it is newer than the snapshot. */
   readonly id: number;
   /** Whether the snapshot still needs the nonce of a session that ended at this index. */
@@ -101,7 +100,7 @@ export class TableState {
   /** Holds that their owner has released while re-entries still share them. */
   readonly orphans: Set<LockRequest> = new Set();
   /** Waits that can be part of a deadlock: those of callers that hold something. */
-  readonly entangled: Set<LockRequest> = new Set();
+  readonly deadlockCandidates: Set<LockRequest> = new Set();
   /** Waiters with a key of `once`, by the key of its completion, in the order of their arrival. */
   readonly onceWaiters: Map<string, Set<LockRequest>> = new Map();
   readonly completions: ShardedMap<string, Completion> = new ShardedMap();
@@ -149,7 +148,7 @@ export class TableState {
   readonly due: NameRecord[] = [];
 
   /** The running snapshot or state hash, and how many were started. */
-  aside: SaveAside | undefined = undefined;
+  copyOnWrite: CopyOnWrite | undefined = undefined;
   snapshotCount = 0;
 
   constructor(limits: TableLimits) {
@@ -167,7 +166,7 @@ export class TableState {
 
   /** Stamp for a new record. It keeps the record out of a running snapshot, which shows an earlier state. */
   get freshStamp(): number {
-    return this.aside === undefined ? 0 : this.aside.id;
+    return this.copyOnWrite === undefined ? 0 : this.copyOnWrite.id;
   }
 
   /** Estimated heap bytes of this state: see footprint.ts. */
@@ -200,34 +199,34 @@ export class TableState {
   }
 
   touchSession(session: Session): void {
-    const aside = this.aside;
-    if (aside === undefined || session.stamp === aside.id) return;
-    session.stamp = aside.id;
-    for (const record of sessionRecords(session)) aside.save(record);
+    const copyOnWrite = this.copyOnWrite;
+    if (copyOnWrite === undefined || session.stamp === copyOnWrite.id) return;
+    session.stamp = copyOnWrite.id;
+    for (const record of sessionRecords(session)) copyOnWrite.save(record);
   }
 
   touchRequest(request: LockRequest): void {
-    const aside = this.aside;
-    if (aside === undefined) return;
+    const copyOnWrite = this.copyOnWrite;
+    if (copyOnWrite === undefined) return;
     const main = request.main;
-    if (main.stamp === aside.id) return;
+    if (main.stamp === copyOnWrite.id) return;
     // Once the request is over, each part can remain as a reservation of its own. So each part has its own stamp.
-    for (const part of main.extra?.parts ?? [main]) part.stamp = aside.id;
-    aside.save(requestRecord(main));
+    for (const part of main.extra?.parts ?? [main]) part.stamp = copyOnWrite.id;
+    copyOnWrite.save(requestRecord(main));
   }
 
-  touchLimit(record: NameRecord, crowd: Crowd): void {
-    const aside = this.aside;
-    if (aside === undefined || crowd.stamp === aside.id) return;
-    crowd.stamp = aside.id;
-    aside.save(limitRecord(record.name, crowd));
+  touchLimit(record: NameRecord, sharing: SharingState): void {
+    const copyOnWrite = this.copyOnWrite;
+    if (copyOnWrite === undefined || sharing.stamp === copyOnWrite.id) return;
+    sharing.stamp = copyOnWrite.id;
+    copyOnWrite.save(limitRecord(record.name, sharing));
   }
 
   touchCompletion(completion: Completion): void {
-    const aside = this.aside;
-    if (aside === undefined || completion.stamp === aside.id) return;
-    completion.stamp = aside.id;
-    aside.save(completionRecord(completion));
+    const copyOnWrite = this.copyOnWrite;
+    if (copyOnWrite === undefined || completion.stamp === copyOnWrite.id) return;
+    completion.stamp = copyOnWrite.id;
+    copyOnWrite.save(completionRecord(completion));
   }
 
   /** Remembers the nonce of a session that ends in this entry. May forget the oldest nonce for it. */
@@ -235,7 +234,7 @@ export class TableState {
     const forgotten = this.endedNonces.add(nonce, this.index);
     if (forgotten === undefined) return;
     const [forgottenNonce, endedAt] = forgotten;
-    if (this.aside?.wantsNonce(endedAt) === true) this.aside.save(nonceRecord(forgottenNonce, endedAt));
+    if (this.copyOnWrite?.wantsNonce(endedAt) === true) this.copyOnWrite.save(nonceRecord(forgottenNonce, endedAt));
   }
 
   /** Answers that the operation succeeded, without a value. Call `touchSession` before this method, `done` and `refuse`. */
@@ -255,10 +254,10 @@ export class TableState {
   }
 
   /** The first waiter that can be granted anything. Waiters whose connection is closed are skipped. */
-  firstListening(record: NameRecord): LockRequest | undefined {
+  firstEligible(record: NameRecord): LockRequest | undefined {
     return record.queue === undefined
       ? undefined
-      : record.firstListening(this.returning.size === 0 ? undefined : this.returnCount);
+      : record.firstEligible(this.returning.size === 0 ? undefined : this.returnCount);
   }
 
   /** Has the queue of `record` looked at before this entry is done. */
@@ -266,5 +265,45 @@ export class TableState {
     if (record.isDue) return;
     record.isDue = true;
     this.due.push(record);
+  }
+}
+
+/** Work that is left, in order. Adding and removing an item takes no longer if there are many. */
+export class WorkQueue {
+  #items: WorkItem[] = [];
+  /** Index of the first item that is not done. */
+  #head = 0;
+  readonly #revisits: Map<Session, Revisit> = new Map();
+
+  get length(): number {
+    return this.#items.length - this.#head;
+  }
+
+  get first(): WorkItem | undefined {
+    return this.#items[this.#head];
+  }
+
+  /** Returns the only `revisit` that the session can have, or undefined. */
+  revisitOf(session: Session): Revisit | undefined {
+    return this.#revisits.get(session);
+  }
+
+  push(item: WorkItem): void {
+    this.#items.push(item);
+    if (item.type === 'revisit') this.#revisits.set(item.session, item);
+  }
+
+  /** Removes the first item. Call this when it is done. */
+  shift(): void {
+    const { first } = this;
+    if (first?.type === 'revisit') this.#revisits.delete(first.session);
+    this.#head++;
+    if (this.#head * 2 < this.#items.length) return;
+    this.#items = this.#items.slice(this.#head);
+    this.#head = 0;
+  }
+
+  toArray(): WorkItem[] {
+    return this.#items.slice(this.#head);
   }
 }

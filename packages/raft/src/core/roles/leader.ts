@@ -112,7 +112,7 @@ export class Leader implements RoleBehaviour {
   tick(): void {
     const { nowMs, options } = this.#state;
     this.#transfer.tick();
-    if (nowMs >= this.#commitNoticeDueMs) this.#replication.tellCommit();
+    if (nowMs >= this.#commitNoticeDueMs) this.#replication.sendCommit();
     if (nowMs < this.#heartbeatDueMs) return;
     // CheckQuorum (thesis §6.2): a leader without a quorum must step down. Otherwise its clients would wait for it, and
     // followers that still hear it would elect no other leader (rows 9, 11). Members that answer but take no entries do
@@ -142,8 +142,8 @@ export class Leader implements RoleBehaviour {
     this.#replication.unreachable(peer);
   }
 
-  doubted(peer: NodeId): void {
-    this.#replication.doubted(peer);
+  resetProgress(peer: NodeId): void {
+    this.#replication.resetProgress(peer);
   }
 
   snapshotAdvanced(peer: NodeId): void {
@@ -162,7 +162,7 @@ export class Leader implements RoleBehaviour {
 
   /** Follows a new configuration that took effect. */
   configurationApplied(): void {
-    this.#replication.tellCommit();
+    this.#replication.sendCommit();
     this.#replication.send();
     this.#replication.followConfiguration();
     this.#isSettlingChange = true;
@@ -184,9 +184,9 @@ export class Leader implements RoleBehaviour {
       this.#replication.heartbeat();
       this.#confirmReads();
     }
-    this.#replication.tellAwaitedCommit();
+    this.#replication.sendAwaitedCommit();
     this.#replication.send();
-    if (!this.#replication.hasUntoldCommit) this.#commitNoticeDueMs = Infinity;
+    if (!this.#replication.hasUnsentCommit) this.#commitNoticeDueMs = Infinity;
     else if (this.#commitNoticeDueMs === Infinity) this.#commitNoticeDueMs = nowMs + COMMIT_NOTICE_MS;
   }
 
@@ -257,7 +257,7 @@ export class Leader implements RoleBehaviour {
     else {
       this.#isSettlingChange = false;
       if (isVoter) return;
-      this.#replication.tellCommit();
+      this.#replication.sendCommit();
       this.#replication.send();
       this.#transitions.becomeFollower(this.#state.term, undefined);
     }

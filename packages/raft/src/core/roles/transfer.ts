@@ -13,7 +13,7 @@ export class Transfer {
   readonly #replication: Replication;
   #target: NodeId | undefined;
   #deadlineMs = Infinity;
-  #isTold = false;
+  #isTimeoutNowSent = false;
 
   constructor(state: NodeState, replication: Replication) {
     this.#state = state;
@@ -35,17 +35,17 @@ export class Transfer {
     if (target === undefined || target === id || target === this.#target || !votersOf(configuration).includes(target))
       return;
     this.#target = target;
-    this.#isTold = false;
+    this.#isTimeoutNowSent = false;
     this.#deadlineMs = nowMs + options.electionTimeoutMs;
     this.advance();
   }
 
   /** Tells the target to campaign as soon as it has the whole log. Does so once. */
   advance(): void {
-    if (this.#target === undefined || this.#isTold) return;
+    if (this.#target === undefined || this.#isTimeoutNowSent) return;
     const { id, term, log } = this.#state;
     if (this.#replication.get(this.#target)?.match !== log.lastIndex) return;
-    this.#isTold = true;
+    this.#isTimeoutNowSent = true;
     this.#state.send({ type: 'timeout-now', from: id, to: this.#target, term });
   }
 

@@ -24,7 +24,7 @@ function isBehind(one: LogEnd, other: LogEnd): boolean {
 }
 
 /** What the doubting node knows of its cluster at that moment. */
-export interface DoubtStanding {
+export interface LocalProgress {
   readonly status: RaftStatus;
   /** Term of the last entry of this node's log. */
   readonly lastTerm: number;
@@ -45,7 +45,7 @@ export interface DoubtStanding {
  * for the member at this node's address. So a copy that is started elsewhere stays apart, even while the original is
  * frozen or restarted.
  */
-export class Doubt {
+export class CopyDetector {
   readonly #id: NodeId;
   #why: string | undefined;
   #isApart = false;
@@ -56,7 +56,7 @@ export class Doubt {
   readonly #answers = new Map<NodeId, { readonly atMs: number; readonly end: LogEnd | undefined }>();
   /** The best log that a voter had when the doubt timed out, as long as this node's log is behind it. */
   #best: (LogEnd & { readonly of: NodeId }) | undefined;
-  #objection: { readonly words: string; readonly atMs: number } | undefined;
+  #objection: { readonly reason: string; readonly atMs: number } | undefined;
   #agreedSinceMs: number | undefined;
 
   constructor(id: NodeId) {
@@ -90,7 +90,7 @@ export class Doubt {
    * may take entries for acknowledged that are lost here. Vote requests and `timeout-now` are ignored, because this
    * node neither votes nor campaigns.
    */
-  takes(message: Message): boolean {
+  accepts(message: Message): boolean {
     const { type, from } = message;
     if (this.isOpen) return type !== 'vote-request' && type !== 'timeout-now' && this.#admission?.by === from;
     if (this.#best === undefined || message.type !== 'vote-request') return true;
@@ -114,11 +114,11 @@ export class Doubt {
   }
 
   /** A peer looks for this member where this node listens, so no other node can stand there. */
-  sought(): void {
+  onSought(): void {
     this.#isApart = false;
   }
 
-  heard(from: NodeId, probe: JoinProbe, nowMs: number): void {
+  onProbe(from: NodeId, probe: JoinProbe, nowMs: number): void {
     if (probe.verdict === 'another-instance') return;
     const { lastTerm: term, lastIndex: index } = probe;
     const end = term === undefined || index === undefined ? undefined : { term, index };
@@ -129,14 +129,14 @@ export class Doubt {
   }
 
   /** A peer closes its link to this node, and says why. `isElsewhere`: the member runs at another place. */
-  objected(by: NodeId, words: string, isElsewhere: boolean, nowMs: number): void {
+  onObjection(by: NodeId, reason: string, isElsewhere: boolean, nowMs: number): void {
     this.#answers.delete(by);
-    this.#objection = { words, atMs: nowMs };
+    this.#objection = { reason, atMs: nowMs };
     if (isElsewhere) this.#isApart = true;
   }
 
   /** Returns what this node waits for, in words. Returns undefined once the doubt is over. */
-  look(standing: DoubtStanding, nowMs: number): string | undefined {
+  check(standing: LocalProgress, nowMs: number): string | undefined {
     const { status, voters } = standing;
     const why = this.#why;
     if (why === undefined) {
@@ -147,7 +147,7 @@ export class Doubt {
     const silent = others.filter((voter) => nowMs - (this.#answers.get(voter)?.atMs ?? -Infinity) > ANSWER_VALID_MS);
     const objection =
       this.#objection !== undefined && nowMs - this.#objection.atMs <= OBJECTION_VALID_MS
-        ? this.#objection.words
+        ? this.#objection.reason
         : undefined;
     const isAgreed = silent.length === 0 && objection === undefined && status.leader === undefined && voters.size > 0;
     this.#agreedSinceMs = isAgreed ? (this.#agreedSinceMs ?? nowMs) : undefined;
@@ -178,7 +178,7 @@ export class Doubt {
     return best;
   }
 
-  #whyBehind({ status, lastTerm }: DoubtStanding): string | undefined {
+  #whyBehind({ status, lastTerm }: LocalProgress): string | undefined {
     const best = this.#best;
     if (best === undefined) return undefined;
     const isStable = status.stableIndex >= Math.min(status.lastIndex, best.index);

@@ -6,7 +6,7 @@ const SPREAD = 0x9e3779b1;
  * Requests by handle: a hash table with linear probing. A Map needs up to three times the memory. V8 also allocates a Map anew whenever its last entry is deleted,
  * and most sessions hold one lock at a time.
  */
-export class RequestTable<Entry extends { readonly handle: number }> {
+export class HandleTable<Entry extends { readonly handle: number }> {
   /** The length is a power of two. At least a quarter is free, so every search ends soon. */
   #slots: (Entry | undefined)[] = emptySlots(SMALLEST);
   #size = 0;

@@ -17,11 +17,11 @@ import { restMs } from '../lock-table/state/steps.ts';
  * of `table`, but no sessions, holders or waiters: locks released after the backup would be held for ever. A held lock counts as
  * lost by its holder, so its `minHold` and `lockDelay` become reservations. Every reservation restarts with its full duration.
  */
-export function remainsOf(table: LockTable, index: number, term: number): LockTable {
-  return table.derive((state) => remainingRecords(state, index, term));
+export function recoveredState(table: LockTable, index: number, term: number): LockTable {
+  return table.derive((state) => recoveredRecords(state, index, term));
 }
 
-function* remainingRecords(state: TableState, index: number, term: number): Generator<StateRecord, void, void> {
+function* recoveredRecords(state: TableState, index: number, term: number): Generator<StateRecord, void, void> {
   // The nonces of ended sessions are dropped, so their watermark is 0.
   yield globalsRecord(state, { index, term, watermark: 0 });
   yield levelRecord(state.level);
@@ -31,10 +31,10 @@ function* remainingRecords(state: TableState, index: number, term: number): Gene
     const reservation = reservationOf(state, holder);
     if (reservation === undefined) continue;
     yield requestRecord(reservation);
-    const { name, crowd } = holder.record;
-    if (crowd === undefined || crowd.limit === 0 || limited.has(name)) continue;
+    const { name, sharing } = holder.record;
+    if (sharing === undefined || sharing.limit === 0 || limited.has(name)) continue;
     limited.add(name);
-    yield limitRecord(name, crowd);
+    yield limitRecord(name, sharing);
   }
 }
 
@@ -46,7 +46,7 @@ function* holdersOf(state: TableState): Generator<LockRequest, void, void> {
     }
   }
   for (const orphan of state.orphans) yield* partsOf(orphan);
-  for (const request of state.reserved.values()) if (request.isGhost) yield request;
+  for (const request of state.reserved.values()) if (request.isReservation) yield request;
 }
 
 /**
@@ -56,20 +56,29 @@ function* holdersOf(state: TableState): Generator<LockRequest, void, void> {
 function reservationOf(state: TableState, holder: LockRequest): LockRequest | undefined {
   const { extra, flags } = holder;
   if (extra === undefined) return undefined;
-  const hasDelayEnded = holder.isGhost && (flags & FLAG.delayPending) === 0;
+  const hasDelayEnded = holder.isReservation && (flags & FLAG.delayPending) === 0;
   // As in `endHold`, the `minHold` of a re-entry is served as a delay.
   const innerMinHoldMs = restMs(state, extra.innerMinHoldMs, extra.innerStep) > 0 ? extra.innerMinHoldMs : 0;
   const delayMs = hasDelayEnded ? 0 : Math.max(extra.lockDelayMs, innerMinHoldMs);
   const pending = (flags & FLAG.minHoldPending) | (delayMs > 0 ? FLAG.delayPending : 0);
   if (pending === 0) return undefined;
   const { slot, moreSlots, count, limit, askedAt, minHoldMs } = extra;
-  const remains = Object.assign(new RequestExtra(), { slot, moreSlots, count, limit, askedAt, minHoldMs });
-  if (holder.isGhost) remains.metadata = extra.metadata;
-  remains.lockDelayMs = delayMs;
-  remains.grantedStep = state.steps;
-  remains.countedStep = state.steps;
-  const ghostFlags = holder.mode | FLAG.granted | FLAG.ghost | pending;
-  const reservation = new LockRequest(NOBODY, holder.handle, holder.name, ghostFlags, holder.order, 0, remains, 0);
+  const reservationExtra = Object.assign(new RequestExtra(), { slot, moreSlots, count, limit, askedAt, minHoldMs });
+  if (holder.isReservation) reservationExtra.metadata = extra.metadata;
+  reservationExtra.lockDelayMs = delayMs;
+  reservationExtra.grantedStep = state.steps;
+  reservationExtra.countedStep = state.steps;
+  const reservationFlags = holder.mode | FLAG.granted | FLAG.reservation | pending;
+  const reservation = new LockRequest(
+    NOBODY,
+    holder.handle,
+    holder.name,
+    reservationFlags,
+    holder.order,
+    0,
+    reservationExtra,
+    0,
+  );
   reservation.token = holder.token;
   return reservation;
 }
@@ -79,7 +88,7 @@ function reservationOf(state: TableState, holder: LockRequest): LockRequest | un
  * does. Returns the counters of the result. Throws if any of these steps would fail.
  */
 export function rehearseRecovery(table: LockTable): TableCounters {
-  const snapshot = remainsOf(table, table.index + 1, 1).beginSnapshot();
+  const snapshot = recoveredState(table, table.index + 1, 1).beginSnapshot();
   const started = new LockTable();
   const writer = started.beginRestore();
   for (let block = snapshot.next(); block !== undefined; block = snapshot.next()) writer.write(block);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { remainsOf } from '../../src/backup/remains.ts';
+import { recoveredState } from '../../src/backup/recovered-state.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
@@ -39,7 +39,7 @@ test.each([1, 2, LATEST_LEVEL])('level %i: only reservations and records of `onc
   const work = holder.acquire('nightly', 0, { onceKey: 'monday' });
   holder.complete(work.handle, 'monday');
 
-  const remains = remainsOf(bench.table, FIRST, 9);
+  const remains = recoveredState(bench.table, FIRST, 9);
   expect(remains.counters()).toMatchObject({ sessions: 0, held: 0, waiting: 0, names: 5, completions: 1 });
   expect(remains.index).toBe(FIRST);
   const reserved = ['a', 'b', 'delayed', 'released', 'semaphore'];
@@ -73,7 +73,7 @@ describe.each([2, LATEST_LEVEL])('at level %i', (level) => {
     holder.release(outer.handle);
     countSteps(10);
 
-    expect(reservedMs(remainsOf(bench.table, FIRST, 9))).toEqual({
+    expect(reservedMs(recoveredState(bench.table, FIRST, 9))).toEqual({
       minHold: 60_000,
       shared: 20_000,
       unconfirmed: 30_000,
@@ -87,7 +87,7 @@ describe.each([2, LATEST_LEVEL])('at level %i', (level) => {
     bench.open('holder').acquire('pool', 0, { permits: 4, count: 3, lockDelayMs: 5000 });
 
     const next = new Bench();
-    Object.assign(next, { table: remainsOf(bench.table, FIRST, 9), index: FIRST, term: 9 });
+    Object.assign(next, { table: recoveredState(bench.table, FIRST, 9), index: FIRST, term: 9 });
     const newcomer = next.open('newcomer');
     expect(newcomer.acquire('pool', 0, { permits: 10 }).detail).toMatchObject({ slot: 4 });
     expect(newcomer.acquire('pool', 0, { permits: 10 })).toMatchObject({ refused: 'LOCKD_BUSY' });

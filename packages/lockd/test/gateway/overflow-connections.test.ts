@@ -3,11 +3,11 @@ import { GatewayBench } from '../support/gateway-bench.ts';
 
 /** How the SDK says hello: it looks for a node to have its sessions at. */
 const SDK = { client: 'lockd-client-js/0.2.0', onlyLeader: true };
-const VISITOR = { isVisitor: true };
+const OVERFLOW = { isVisitor: true };
 const open = ['open', 1, 'secret', 15_000, 0, null] as const;
 
 test('a full node sends clients elsewhere, with the reason', () => {
-  const client = new GatewayBench().connect('n1', VISITOR, SDK);
+  const client = new GatewayBench().connect('n1', OVERFLOW, SDK);
   expect(client.received).toEqual([
     ['error', 0, 0, 'LOCKD_OVERLOADED', expect.stringMatching(/many connections/), 'not-applied', true, null],
   ]);
@@ -16,7 +16,7 @@ test('a full node sends clients elsewhere, with the reason', () => {
 
 test('a full node tells everybody how it is, and opens no session for them', () => {
   const bench = new GatewayBench();
-  const page = bench.connect('n1', VISITOR);
+  const page = bench.connect('n1', OVERFLOW);
   page.say(['status', 1]);
   bench.turn();
   expect(page.received.map(([name]) => name)).toEqual(['welcome', 'result']);
@@ -26,7 +26,7 @@ test('a full node tells everybody how it is, and opens no session for them', () 
 
 test('a full node does what operators ask for', () => {
   const bench = new GatewayBench();
-  const operator = bench.connect('n1', VISITOR, { ...SDK, client: 'lockd-cli' });
+  const operator = bench.connect('n1', OVERFLOW, { ...SDK, client: 'lockd-cli' });
   operator.say(open, ['admin', 2, 'member-list', {}]);
   bench.turn();
   expect(operator.received.map(([name]) => name).sort()).toEqual(['opened', 'result', 'welcome']);
