@@ -22,7 +22,7 @@ export default defineConfig({
   resolve: { conditions },
   ssr: { resolve: { conditions } },
   test: {
-    globalSetup: ['./test/setup/print-seed.ts'],
+    globalSetup: ['./test/setup/print-seed.ts', './test/setup/web-pages.ts'],
     setupFiles: ['./test/setup/fast-check-seed.ts'],
     // Files of one process must not see each other's stubs.
     restoreMocks: true,

@@ -5,7 +5,7 @@ import { root } from './root.mjs';
 import { pnpm, tool } from './run.mjs';
 
 // Messages of the scripts go to stderr, because stdout belongs to the program that they start.
-const say = (text) => process.stderr.write(`${text}\n`);
+const log = (text) => process.stderr.write(`${text}\n`);
 const toStderr = { stdio: ['ignore', 2, 2] };
 
 const stampPath = join(root, 'node_modules', '.lockd-installed');
@@ -17,16 +17,16 @@ const stampPath = join(root, 'node_modules', '.lockd-installed');
 export async function install() {
   const [major, minor] = process.versions.node.split('.').map(Number);
   if (!((major === 20 && minor >= 19) || (major === 22 && minor >= 12) || major > 22)) {
-    say(`This is Node.js ${process.version}, and 20.19, 22.12 or later is needed.`);
+    log(`This is Node.js ${process.version}, and 20.19, 22.12 or later is needed.`);
     return 1;
   }
   const state = installState();
   if (existsSync(stampPath) && readFileSync(stampPath, 'utf8') === state) return 0;
-  say('installing dependencies');
+  log('installing dependencies');
   // Without --ignore-scripts, `prepare` would build the published package, which nothing here needs.
   const code = await pnpm(['install', '--frozen-lockfile', '--ignore-scripts'], toStderr);
   if (code === 0) writeFileSync(stampPath, state);
-  else say('The installation failed. After a change of dependencies, `npm run deps` brings the lockfile up to date.');
+  else log('The installation failed. After a change of dependencies, `npm run deps` brings the lockfile up to date.');
   return code;
 }
 
@@ -35,10 +35,15 @@ export function forgetInstall() {
   rmSync(stampPath, { force: true });
 }
 
-/** Compiles what has changed, and removes the output of deleted sources. Returns an exit code. */
+/** Compiles what has changed, builds the web pages, and removes the output of deleted sources. Returns an exit code. */
 export async function build() {
   removeStaleOutput();
-  return tool('tsc', ['-b'], toStderr);
+  const code = await tool('tsc', ['-b'], toStderr);
+  if (code !== 0) return code;
+  // Imported late, because esbuild is missing before the first installation.
+  const { buildWebPages } = await import('../package/web-pages.mjs');
+  await buildWebPages();
+  return 0;
 }
 
 function installState() {

@@ -1,11 +1,13 @@
 // Makes the `dist` of a published package: ES modules, the same as CommonJS, and modules for browsers. Other packages
 // are bundled, so an installation needs no other package and runs no script.
-import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';
 import { build } from 'esbuild';
-import { readJson, root } from '../lib/root.mjs';
+import { root } from '../lib/root.mjs';
 import { entriesOf } from './contents.mjs';
+import { buildWebPage, STATUS_PAGE } from './web-pages.mjs';
+import { workspace } from './workspace-plugin.mjs';
 
 const shim = (name) => join(root, 'scripts', 'package', 'shims', name);
 
@@ -17,6 +19,7 @@ export async function bundle(description, folder) {
   const entries = entriesOf(description);
   const dist = join(folder, 'dist');
   for (const part of ['esm', 'cjs', 'browser', 'prebuilds']) rmSync(join(dist, part), { recursive: true, force: true });
+  const pageFiles = description.sources === 'packages/lockd' ? await buildWebPage(STATUS_PAGE) : [];
   const common = {
     absWorkingDir: root,
     bundle: true,
@@ -59,7 +62,7 @@ export async function bundle(description, folder) {
   for (const name of Object.keys(entries)) {
     writeFileSync(join(dist, 'cjs', `${name}.cjs`), `module.exports = require('./all.cjs')['${name}'];\n`);
   }
-  const files = new Set(results.flatMap(({ metafile }) => Object.keys(metafile.inputs)));
+  const files = new Set([...pageFiles, ...results.flatMap(({ metafile }) => Object.keys(metafile.inputs))]);
   const binding = [...files].find((file) => file.endsWith('/classic-level/binding.js'));
   if (binding !== undefined) {
     cpSync(join(root, dirname(binding), 'prebuilds'), join(dist, 'prebuilds'), { recursive: true });
@@ -73,27 +76,6 @@ function lazily(entries) {
   );
   return `module.exports = { ${getters.join(', ')} };`;
 }
-
-/**
- * Takes the packages of this repository from their sources. If npm or Yarn install the repository as a dependency, they
- * do not link its packages.
- */
-const workspace = {
-  name: 'workspace',
-  setup({ onResolve }) {
-    const byName = new Map(
-      readdirSync(join(root, 'packages')).map((folder) => {
-        const { name, exports } = readJson('packages', folder, 'package.json');
-        return [name, { folder: join(root, 'packages', folder), exports }];
-      }),
-    );
-    onResolve({ filter: /^(@lockd\/|lockd)/ }, ({ path }) => {
-      const name = path.split('/', path.startsWith('@') ? 2 : 1).join('/');
-      const { folder, exports } = byName.get(name);
-      return { path: join(folder, exports[`.${path.slice(name.length)}`]['lockd-source']) };
-    });
-  },
-};
 
 /**
  * In an ES module, bundled CommonJS gets Node's own modules by `process.getBuiltinModule`, which other bundlers leave

@@ -45,8 +45,7 @@ export function escapeKey(key: string): string {
 }
 
 /**
- * The inverse of `canonicalName` and `canonicalKey`, for showing names to people and programs. The page runs this very function from
- * its source text: it uses nothing from outside itself.
+ * The inverse of `canonicalName` and `canonicalKey`, for showing names to people and programs.
  */
 export function originalName(canonical: string): string {
   if (!canonical.includes('\ufdd0')) return canonical;

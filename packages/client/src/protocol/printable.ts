@@ -11,8 +11,6 @@
  * - `text`: a whole line.
  * - `name`: one of several texts on a line. It gets quotes if its ends could not be seen. Two different names never look the same.
  * - `word`: a key or a value of `key=value`. It gets quotes unless it is one word.
- *
- * The page runs this function from its source text. So it uses nothing from outside itself, and has no named functions inside.
  */
 export function printable(text: string, as: 'text' | 'name' | 'word' = 'text'): string {
   // Fast path for nearly every text.

@@ -1,4 +1,4 @@
-/** Formats a duration for people, like `40 s`, `12 min`, `30 h` or `5 days`. Must use nothing outside itself: the page contains its source. */
+/** Formats a duration for people, like `40 s`, `12 min`, `30 h` or `5 days`. */
 export function durationText(ms: number): string {
   const seconds = Math.ceil(ms / 1000);
   if (seconds < 120) return `${seconds} s`;

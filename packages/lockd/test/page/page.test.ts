@@ -1,11 +1,16 @@
+import { createHash } from 'node:crypto';
 import { runInNewContext } from 'node:vm';
 import { connect } from '@lockd/client';
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { PAGE } from '../../src/page/page.ts';
-import { PAGE_SCRIPT } from '../../src/page/page-script.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
+
+/** The content of the page's only element with this tag. */
+function inline(tag: 'script' | 'style'): string {
+  return PAGE.slice(PAGE.indexOf(`<${tag}>`) + `<${tag}>`.length, PAGE.indexOf(`</${tag}>`));
+}
 
 /** As much of an element as the page's script uses. */
 class FakeElement {
@@ -56,7 +61,7 @@ function open(clientUrl: string): { element: (id: string) => FakeElement; close:
   };
   const intervals: NodeJS.Timeout[] = [];
   const stored = new Map<string, string>();
-  runInNewContext(PAGE_SCRIPT, {
+  runInNewContext(inline('script'), {
     WebSocket: BrowserSocket,
     setTimeout,
     clearTimeout,
@@ -160,9 +165,14 @@ describe('the page at the client port', () => {
     cluster = await TestNodes.start(1);
     const { clientUrl } = await cluster.leader();
     const response = await get(clientUrl, 'text/html,*/*;q=0.8');
-    expect(await response.text()).toContain(`<script>${PAGE_SCRIPT}</script>`);
+    expect(await response.text()).toBe(PAGE);
     const policy = response.headers.get('content-security-policy') ?? '';
-    expect(policy).toMatch(/^default-src 'none'; script-src 'sha256-[\w+/=]+';/);
+    const hash = (text: string): string => `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
+    expect(policy.split('; ').slice(0, 3)).toEqual([
+      "default-src 'none'",
+      `script-src ${hash(inline('script'))}`,
+      `style-src ${hash(inline('style'))}`,
+    ]);
     expect(await (await get(clientUrl, '*/*')).text()).toMatch(/^lockd: clients connect with WebSocket/);
   });
 
