@@ -93,6 +93,7 @@ function spend(state: TableState, steps: number): boolean {
 export function* overtakers(state: TableState, first: LockRequest): Generator<LockRequest, void, void> {
   // Nobody can join an exclusive holder.
   if (state.level < 2 || first.extra?.parts === undefined || first.record.holder?.mode === MODE.exclusive) return;
+  if (first.record.queue?.nestedCount === 0) return;
   let count = 0;
   for (let next = first.next; next !== undefined && count < MAX_OVERTAKERS; next = next.next, count++) {
     if (!spend(state, 1)) return;

@@ -11,6 +11,8 @@ export class WaitQueue {
   head: LockRequest | undefined = undefined;
   tail: LockRequest | undefined = undefined;
   count = 0;
+  /** Waiters whose callers hold something. Only these can overtake. */
+  nestedCount = 0;
   /** No waiter before this one listens. Undefined if none listens at all. So thousands of closed connections are skipped once, not at each release. */
   candidate: LockRequest | undefined = undefined;
   /** `TableState.returnCount` when `candidate` was last searched from the head. */
@@ -172,6 +174,7 @@ export class NameRecord {
     this.queue ??= new WaitQueue();
     const queue = this.queue;
     queue.count++;
+    if (isNested(request)) queue.nestedCount++;
     if (queue.tail === undefined) {
       queue.head = request;
       queue.tail = request;
@@ -198,6 +201,7 @@ export class NameRecord {
     else request.next.prev = request.prev;
     request.prev = undefined;
     request.next = undefined;
+    if (isNested(request)) queue.nestedCount--;
     if (--queue.count === 0) this.queue = undefined;
   }
 
@@ -209,4 +213,8 @@ export class NameRecord {
       position++;
     return position;
   }
+}
+
+function isNested({ extra }: LockRequest): boolean {
+  return extra !== undefined && extra.holding.length > 0;
 }
