@@ -53,7 +53,7 @@ function withCommon(command: Command): Command {
       '--data-dir <dir>',
       'where the servers’ data goes: on the disk you want measured (default: the system’s temporary directory)',
     )
-    .option('--keep', 'leave data and logs behind to look at');
+    .option('--keep', 'keep data and logs for inspection');
 }
 
 function withTiming(command: Command, seconds = 4): Command {

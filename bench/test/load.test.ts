@@ -3,7 +3,7 @@ import type { LockDriver } from '../src/drivers/driver.ts';
 import { createMemoryDriver } from '../src/drivers/memory-driver.ts';
 import { runContended } from '../src/load/contended.ts';
 import { runCycles } from '../src/load/cycles.ts';
-import { GapWatch } from '../src/load/gap-watch.ts';
+import { GapMonitor } from '../src/load/gap-monitor.ts';
 import { Holding } from '../src/load/holding.ts';
 import { Histogram } from '../src/measure/histogram.ts';
 import { jainFairness } from '../src/measure/statistics.ts';
@@ -104,11 +104,11 @@ test('the contended loop hands one name around fairly where the service does', a
 });
 
 test('the watch for gaps finds the longest time without a grant', async () => {
-  const watch = new GapWatch(stallingDriver(100, 400), {
+  const watch = new GapMonitor(stallingDriver(100, 400), {
     type: 'watch-gaps',
     prefix: 'test',
     workers: 4,
-    patienceMs: 1000,
+    timeoutMs: 1000,
   });
   await pause(50);
   watch.mark();

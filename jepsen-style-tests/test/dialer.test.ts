@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
-import { canTellDialers, dialerAmong, socketOf } from '../src/cluster/dialer.ts';
+import { canIdentifyDialers, dialerAmong, socketOf } from '../src/cluster/dialer.ts';
 import { Network } from '../src/cluster/network.ts';
 import { Random } from '../src/random.ts';
 
@@ -34,31 +34,34 @@ async function echoServer(): Promise<{ readonly port: number; close(): void }> {
   };
 }
 
-test.skipIf(!canTellDialers())('whoever dials the one address that all are told gets a link of its own', async () => {
-  const network = new Network(new Random(1));
-  const echo = await echoServer();
-  const dialerOf = ({ localPort, remotePort }: Socket): string | undefined =>
-    dialerAmong(
-      { local: localPort as number, remote: remotePort as number },
-      new Map([
-        ['n2', undefined],
-        ['n1', process.pid],
-      ]),
-    );
-  const address = { host: '127.0.0.1', port: echo.port };
-  const door = await network.listenForAll(dialerOf, 'n3', address);
-  const socket = connect(door, '127.0.0.1');
-  socket.write('hello');
-  const [answer] = (await once(socket, 'data')) as [Buffer];
-  expect(answer.toString()).toBe('hello');
-  expect(network.counters('n1', 'n3').passedBytes).toBe(5);
-  expect(network.counters('n2', 'n3').passedBytes).toBe(0);
-  socket.destroy();
+test.skipIf(!canIdentifyDialers())(
+  'whoever dials the one address that all are told gets a link of its own',
+  async () => {
+    const network = new Network(new Random(1));
+    const echo = await echoServer();
+    const dialerOf = ({ localPort, remotePort }: Socket): string | undefined =>
+      dialerAmong(
+        { local: localPort as number, remote: remotePort as number },
+        new Map([
+          ['n2', undefined],
+          ['n1', process.pid],
+        ]),
+      );
+    const address = { host: '127.0.0.1', port: echo.port };
+    const door = await network.listenForAll(dialerOf, 'n3', address);
+    const socket = connect(door, '127.0.0.1');
+    socket.write('hello');
+    const [answer] = (await once(socket, 'data')) as [Buffer];
+    expect(answer.toString()).toBe('hello');
+    expect(network.counters('n1', 'n3').passedBytes).toBe(5);
+    expect(network.counters('n2', 'n3').passedBytes).toBe(0);
+    socket.destroy();
 
-  const strange = await network.listenForAll(() => undefined, 'n3', address);
-  const refused = connect(strange, '127.0.0.1');
-  const [error] = (await once(refused, 'error')) as [NodeJS.ErrnoException];
-  expect(error.code).toBe('ECONNRESET');
-  await network.close();
-  echo.close();
-});
+    const strange = await network.listenForAll(() => undefined, 'n3', address);
+    const refused = connect(strange, '127.0.0.1');
+    const [error] = (await once(refused, 'error')) as [NodeJS.ErrnoException];
+    expect(error.code).toBe('ECONNRESET');
+    await network.close();
+    echo.close();
+  },
+);

@@ -99,7 +99,7 @@ test('a control that sees nothing, or too little, is no success', () => {
   expect(judgeControl(seen, 3).outcome).toBe('too-little');
   expect(judgeControl([verdict('told before lost', 'pass'), ...seen], 9)).toEqual({
     outcome: 'not-shown',
-    text: 'the harness is blind: no holder was seen that believed in a lost lock',
+    text: 'the harness is blind: no holder was seen using a lost lock',
   });
 });
 

@@ -84,7 +84,7 @@ describe('the schedule of faults', () => {
     expect(chooseFaults(['kill-leader']).map(({ kind }) => kind)).toEqual(['kill-leader']);
     expect(chooseFaults(['none'])).toEqual([]);
     expect(chooseFaults(['all'])).toHaveLength(ALL_FAULTS.length);
-    expect(() => chooseFaults(['gremlins'])).toThrow(/no fault is called gremlins: choose from/);
+    expect(() => chooseFaults(['gremlins'])).toThrow(/unknown fault gremlins: choose from/);
   });
 });
 
@@ -194,7 +194,7 @@ describe('arguments', () => {
 
   test('that make no sense are refused in words', () => {
     expect(() => parseCommand(['--nodes', 'many'], 1)).toThrow(UsageError);
-    expect(() => parseCommand(['--workload', 'mining'], 1)).toThrow(/no workload is called mining/);
+    expect(() => parseCommand(['--workload', 'mining'], 1)).toThrow(/unknown workload mining/);
     expect(() => parseCommand(['--workload', ''], 1)).toThrow(/--workload needs at least one name/);
     expect(() => parseCommand(['--faults', 'kill,plague'], 1)).toThrow(UsageError);
     expect(() => parseCommand(['--check'], 1)).toThrow(/needs at least one history file/);
@@ -305,7 +305,7 @@ describe('verdicts of a run', () => {
     expect(facts(() => {}, { leftovers: ['x is held by c1/1, 0 wait'] }).get('nothing is left behind')).toBe('fail');
     expect(facts(() => {}, { leftovers: undefined }).get('nothing is left behind')).toBe('fail');
     expect(facts(() => {}, { silentClients: ['c3'] }).get('progress')).toBe('fail');
-    expect(facts(() => {}, { troubles: ['n1 ended by itself'] }).get('recovery')).toBe('fail');
+    expect(facts(() => {}, { troubles: ['n1 exited unexpectedly'] }).get('recovery')).toBe('fail');
   });
 });
 

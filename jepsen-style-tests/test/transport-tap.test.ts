@@ -17,17 +17,17 @@ describe('what stands between the SDK and its connections', () => {
     const release = (seq: number): void => {
       connection.send(jsonCodec.encode([['release', 7, seq, 0, 1]]));
     };
-    expect(tap.heardUntilNs).toBe(-Infinity);
+    expect(tap.connectedUntilNs).toBe(-Infinity);
     time.ns = 10;
     release(2);
     time.ns = 20;
     release(3);
     time.ns = 900;
     handler.onFrame(answered(2));
-    expect(tap.heardUntilNs).toBe(10);
+    expect(tap.connectedUntilNs).toBe(10);
     handler.onFrame(answered(3));
     handler.onFrame(answered(2));
-    expect(tap.heardUntilNs).toBe(20);
+    expect(tap.connectedUntilNs).toBe(20);
   });
 
   test('tells the openings of two clients apart that number their requests alike', () => {

@@ -5,7 +5,7 @@ import { RedisConnection } from './redis-connection.ts';
 
 const RELEASE_SCRIPT = "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
 const RELEASE_SHA = createHash('sha1').update(RELEASE_SCRIPT).digest('hex');
-const PATIENCE_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 /** Mean pause of a worker that finds the lock taken. */
 const RETRY_MS = 2;
 
@@ -56,7 +56,7 @@ export async function connectRedis(spec: DriverSpec, options: ConnectOptions): P
       const connection = clients[worker % clients.length] as RedisConnection[];
       const handle = { name, value: `${process.pid}-${worker}-${++valueCount}` };
       const command = ['SET', name, handle.value, 'NX', 'PX', ttl];
-      let patienceEnds: number | undefined;
+      let timeouts: number | undefined;
       for (;;) {
         const answers =
           connection.length === 1
@@ -67,8 +67,8 @@ export async function connectRedis(spec: DriverSpec, options: ConnectOptions): P
         if (votes >= quorum) return handle;
         if (votes > 0) await release(worker, handle);
         const now = performance.now();
-        patienceEnds ??= now + PATIENCE_MS;
-        if (now > patienceEnds) throw new Error(`${spec.type}: ${name} not acquired within ${PATIENCE_MS / 1000} s`);
+        timeouts ??= now + TIMEOUT_MS;
+        if (now > timeouts) throw new Error(`${spec.type}: ${name} not acquired within ${TIMEOUT_MS / 1000} s`);
         await pause(Math.random() * 2 * RETRY_MS);
       }
     },

@@ -24,7 +24,7 @@ export class LoadGenerator {
     this.#child = fork(ENTRY, [], { serialization: 'advanced', execArgv: [...nodeOptions] });
     this.#child.on('message', (message) => this.#take(message as LoadMessage));
     this.#child.on('exit', () => {
-      for (const waiting of this.#waiting.values()) waiting.reject(new Error('the load generator ended'));
+      for (const waiting of this.#waiting.values()) waiting.reject(new Error('the load generator exited'));
       this.#waiting.clear();
     });
   }

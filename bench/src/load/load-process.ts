@@ -6,14 +6,14 @@ import { connectDriver } from '../drivers/connect.ts';
 import type { LockDriver } from '../drivers/driver.ts';
 import { runContended } from './contended.ts';
 import { runCycles } from './cycles.ts';
-import { GapWatch } from './gap-watch.ts';
+import { GapMonitor } from './gap-monitor.ts';
 import { Holding } from './holding.ts';
 import type { LoadAnswer, LoadMessage, LoadRequest, RequestMessage } from './messages.ts';
 import { RawSessions } from './raw-sessions.ts';
 import type { Workload, WorkloadResult } from './workload.ts';
 
 let driver: LockDriver | undefined;
-let watch: GapWatch | undefined;
+let watch: GapMonitor | undefined;
 let holding: Holding | undefined;
 let sessions: RawSessions | undefined;
 
@@ -62,7 +62,7 @@ async function run(workload: Workload): Promise<WorkloadResult | undefined> {
     case 'contended':
       return runContended(driver, workload, onPhase);
     case 'watch-gaps':
-      watch = new GapWatch(driver, workload);
+      watch = new GapMonitor(driver, workload);
       return undefined;
     case 'hold':
       return holding.hold(workload);

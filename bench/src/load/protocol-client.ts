@@ -1,11 +1,12 @@
 import { randomBytes } from 'node:crypto';
-import { LIMITS, type RawMessage } from '@lockd/client/protocol';
+import { LIMITS, OPERATION, type RawMessage, REPLY, TYPE } from '@lockd/client/protocol';
 import { RawConnection } from './raw-sessions.ts';
 
 /** Long enough that no session needs a renewal during a measurement. */
 const TTL_MS = 3_600_000;
 const OPERATIONS_PER_FRAME = 1000;
 const FRAME_BYTES = 3_000_000;
+/** Replies that have the session and the `seq` at the same positions as their operation. */
 const ANSWERS: ReadonlySet<string> = new Set(['ok', 'error', 'granted', 'waiting', 'ended']);
 
 /** A message of a session without its session, `seq` and `acked`. */
@@ -44,9 +45,16 @@ export class ProtocolClient {
       const answers = await collect(connection, opens, ['opened', 'error']);
       const group = answers
         .filter(([type]) => type === 'opened')
-        .map(([, place, id]) => {
-          const nonce = nonces[(place as number) - 1] as string;
-          return { id: id as number, nonce, connection, epoch: 1, seq: 0, acknowledges: true };
+        .map((opened) => {
+          const nonce = nonces[(opened[REPLY.opened.id] as number) - 1] as string;
+          return {
+            id: opened[REPLY.opened.session] as number,
+            nonce,
+            connection,
+            epoch: 1,
+            seq: 0,
+            acknowledges: true,
+          };
         });
       if (group.length === 0) {
         this.refusal ??= errorText(answers[0]);
@@ -70,10 +78,11 @@ export class ProtocolClient {
         numbered(session, before, operationAt(from + place)),
       );
       const refusals = new Map<unknown, RawMessage>();
-      const unanswered = new Set(frame.map((message) => message[2]));
+      const unanswered = new Set(frame.map((message) => message[OPERATION.seq]));
       await session.connection.exchange<void>(frame, (message, done) => {
-        if (!ANSWERS.has(message[0]) || message[1] !== session.id || !unanswered.delete(message[2])) return;
-        if (message[0] === 'error' && message[3] !== 'LOCKD_BUSY') refusals.set(message[2], message);
+        const seq = message[OPERATION.seq];
+        if (!ANSWERS.has(message[TYPE]) || message[OPERATION.session] !== session.id || !unanswered.delete(seq)) return;
+        if (message[TYPE] === 'error' && message[REPLY.error.code] !== 'LOCKD_BUSY') refusals.set(seq, message);
         if (unanswered.size === 0) done();
       });
       for (let seq = before + 1; seq <= session.seq; seq++) if (!refusals.has(seq)) accepted.push(seq);
@@ -152,7 +161,7 @@ function collect(
 ): Promise<RawMessage[]> {
   const answers: RawMessage[] = [];
   return connection.exchange(frame, (message, done) => {
-    if (types.includes(message[0]) && answers.push(message) === frame.length) done(answers);
+    if (types.includes(message[TYPE]) && answers.push(message) === frame.length) done(answers);
   });
 }
 
@@ -161,5 +170,5 @@ function bytesOf(operation: Operation): number {
 }
 
 function errorText(error: RawMessage | undefined): string {
-  return `${String(error?.[3])}: ${String(error?.[4])}`;
+  return `${String(error?.[REPLY.error.code])}: ${String(error?.[REPLY.error.message])}`;
 }

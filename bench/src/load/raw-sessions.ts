@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { LIMITS, msgpackCodec, PROTOCOL_VERSION, type RawMessage } from '@lockd/client/protocol';
+import { LIMITS, msgpackCodec, PROTOCOL_VERSION, type RawMessage, REPLY, TYPE } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
 import { Histogram } from '../measure/histogram.ts';
 import { pause } from '../processes/children.ts';
@@ -98,7 +98,7 @@ export class RawConnection {
     connection.welcome = await connection.exchange<Welcome>(
       [['hello', { version: PROTOCOL_VERSION, client: 'lockd bench' }]],
       (message, done) => {
-        if (message[0] === 'welcome') done(message[1] as Welcome);
+        if (message[TYPE] === 'welcome') done(message[REPLY.welcome.welcome] as Welcome);
       },
     );
     return connection;
@@ -128,8 +128,9 @@ export class RawConnection {
     ]);
     let answers = 0;
     return this.exchange(requests, (message, done) => {
-      if (message[0] === 'opened') this.sessions.push(message[2] as number);
-      else if (message[0] === 'error') failures.push(`${String(message[3])} ${String(message[4])}`);
+      if (message[TYPE] === 'opened') this.sessions.push(message[REPLY.opened.session] as number);
+      else if (message[TYPE] === 'error')
+        failures.push(`${String(message[REPLY.error.code])} ${String(message[REPLY.error.message])}`);
       else return;
       if (++answers === count) done(failures);
     });
@@ -142,8 +143,9 @@ export class RawConnection {
     return this.exchange(
       this.sessions.map((session) => ['renew', session, stamp]),
       (message, done) => {
-        if (message[0] === 'session-ended') this.#fail(new Error('session ended'));
-        if (message[0] === 'renewed' && message[2] === stamp && ++answers === this.sessions.length) done(answers);
+        if (message[TYPE] === 'session-ended') this.#fail(new Error('session ended'));
+        const isRenewed = message[TYPE] === 'renewed' && message[REPLY.renewed.stamp] === stamp;
+        if (isRenewed && ++answers === this.sessions.length) done(answers);
       },
     );
   }
@@ -186,5 +188,5 @@ async function findLeader(endpoints: readonly string[]): Promise<string> {
     }
     await pause(100);
   }
-  throw new Error('no node says who leads');
+  throw new Error('no node reports a leader');
 }

@@ -23,7 +23,7 @@ export type Workload =
       readonly prefix: string;
       readonly workers: number;
       /** How long a worker waits for a lock before it tries another name. */
-      readonly patienceMs: number;
+      readonly timeoutMs: number;
     }
   | {
       /** Takes `count` different names and keeps them until `release-all` or the end of the process. */

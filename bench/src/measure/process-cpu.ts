@@ -49,7 +49,7 @@ export function parseProcStat(line: string, ticksPerSecond: number, bytesPerPage
  */
 export function parsePs(output: string): ProcessUsage {
   const match = /^\s*(?:(\d+)-)?(?:(\d+):)?(\d+):(\d+(?:\.\d+)?)\s+(\d+)\s*$/.exec(output);
-  if (match === null) throw new Error(`not an answer of ps: ${JSON.stringify(output)}`);
+  if (match === null) throw new Error(`unexpected output of ps: ${JSON.stringify(output)}`);
   const [, days = '0', hours = '0', minutes = '0', seconds = '0', kilobytes = '0'] = match;
   return {
     cpuSeconds: ((Number(days) * 24 + Number(hours)) * 60 + Number(minutes)) * 60 + Number(seconds),

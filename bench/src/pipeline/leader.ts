@@ -82,10 +82,10 @@ export class Leader {
 
   #apply(asked: readonly Asked[]): void {
     const answers = new Map<WebSocket, number[]>();
-    const answer = ({ client, request }: Asked): void => {
+    const answer = ({ client, request: [id] }: Asked): void => {
       const done = answers.get(client);
-      if (done === undefined) answers.set(client, [request[0]]);
-      else done.push(request[0]);
+      if (done === undefined) answers.set(client, [id]);
+      else done.push(id);
     };
     for (const one of asked) {
       const [, wants, name] = one.request;

@@ -45,7 +45,7 @@ export class Distance {
       isListening = true;
     });
     await waitUntil('the relays listen', () => isListening || !relay.isRunning(), START_DEADLINE_MS, 10);
-    if (!isListening) throw new Error(`the relays have ended; their log:\n${tailOf(logFile)}`);
+    if (!isListening) throw new Error(`the relays have exited; their log:\n${tailOf(logFile)}`);
     ports.forEach((port, index) => this.#farPorts.set(port, first + index));
   }
 }

@@ -11,7 +11,7 @@ export interface Chart {
 }
 
 // The palette of Okabe and Ito. Colour-blind readers can also tell its colours apart.
-const COLOURS = ['#0072b2', '#e69f00', '#009e73', '#cc79a7', '#56b4e9', '#d55e00', '#999999'];
+const COLORS = ['#0072b2', '#e69f00', '#009e73', '#cc79a7', '#56b4e9', '#d55e00', '#999999'];
 const WIDTH = 860;
 const PLOT = { left: 70, right: 20, top: 70, height: 300 } as const;
 
@@ -41,7 +41,7 @@ export function chartToSvg(chart: Chart): string {
       const x = PLOT.left + group * groupWidth + groupWidth * 0.1 + index * barWidth;
       const label = value >= 100 ? Math.round(value).toLocaleString('en-US') : value.toPrecision(3);
       return (
-        `<rect x="${round(x)}" y="${round(bottom - height)}" width="${round(barWidth * 0.92)}" height="${round(height)}" fill="${colourOf(index)}">` +
+        `<rect x="${round(x)}" y="${round(bottom - height)}" width="${round(barWidth * 0.92)}" height="${round(height)}" fill="${colorOf(index)}">` +
         `<title>${escape(`${series.name}, ${chart.labels[group]}: ${label} ${chart.unit}`)}</title></rect>` +
         `<text x="${round(x + barWidth * 0.46)}" y="${round(bottom - height - 4)}" text-anchor="middle" font-size="9">${label}</text>`
       );
@@ -53,7 +53,7 @@ export function chartToSvg(chart: Chart): string {
   );
   const legend = chart.series.map((series, index) => {
     const x = PLOT.left + index * 130;
-    return `<rect x="${x}" y="44" width="12" height="12" fill="${colourOf(index)}"/><text x="${x + 17}" y="54">${escape(series.name)}</text>`;
+    return `<rect x="${x}" y="44" width="12" height="12" fill="${colorOf(index)}"/><text x="${x + 17}" y="54">${escape(series.name)}</text>`;
   });
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${bottom + 40}" font-family="sans-serif" font-size="12">`,
@@ -96,8 +96,8 @@ function linearAxis(largest: number): Axis {
   };
 }
 
-function colourOf(index: number): string {
-  return COLOURS[index % COLOURS.length] as string;
+function colorOf(index: number): string {
+  return COLORS[index % COLORS.length] as string;
 }
 
 function round(value: number): number {

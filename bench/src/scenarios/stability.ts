@@ -7,7 +7,7 @@ import { ABSENT, type Findings, type Table } from '../report/report.ts';
 import { type LockdNodeStatus, startLockd } from '../systems/lockd-system.ts';
 import { CONNECTIONS, type Context, freshPrefix, SESSION_TTL_MS } from './context.ts';
 import { errorText } from './w1-uncontended.ts';
-import { gapOf, PATIENCE_MS } from './w3-leader-kill.ts';
+import { gapOf, REQUEST_TIMEOUT_MS } from './w3-leader-kill.ts';
 
 export interface StabilityOptions {
   readonly nodes: number;
@@ -22,7 +22,7 @@ export interface StabilityOptions {
   readonly garbageMbPerSecond: number;
 }
 
-const LOOK_EVERY_MS = 30_000;
+const POLL_INTERVAL_MS = 30_000;
 /** How long a stopped leader stays stopped after the others have gone on. When it wakes up, it has been replaced. */
 const STOPPED_FOR_MS = 2000;
 
@@ -54,7 +54,7 @@ export async function runStability(context: Context, options: StabilityOptions):
       type: 'watch-gaps',
       prefix: freshPrefix('stability'),
       workers: options.workers,
-      patienceMs: 30_000,
+      timeoutMs: 30_000,
     });
     await pause(2000);
     const first = await cluster.leader();
@@ -63,7 +63,7 @@ export async function runStability(context: Context, options: StabilityOptions):
     const end = begun + options.seconds * 1000;
     let last = first;
     while (performance.now() < end) {
-      await pause(Math.min(LOOK_EVERY_MS, Math.max(0, end - performance.now())));
+      await pause(Math.min(POLL_INTERVAL_MS, Math.max(0, end - performance.now())));
       last = await cluster.leader();
       const { grants, longestGapMs } = await load.report();
       const seconds = (performance.now() - begun) / 1000;
@@ -81,7 +81,7 @@ export async function runStability(context: Context, options: StabilityOptions):
       type: 'watch-gaps',
       prefix: freshPrefix('stability'),
       workers: Math.min(64, options.workers),
-      patienceMs: PATIENCE_MS,
+      timeoutMs: REQUEST_TIMEOUT_MS,
     });
     const kills: GapReport[] = [];
     for (let kill = 1; kill <= options.kills; kill++) {

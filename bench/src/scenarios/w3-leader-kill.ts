@@ -19,7 +19,7 @@ export interface W3Cell {
 }
 
 /** How long a worker waits for an answer before it tries another name. Without this limit etcd's clients wait 7 s. */
-export const PATIENCE_MS = 500;
+export const REQUEST_TIMEOUT_MS = 500;
 const RECOVERY_DEADLINE_MS = 60_000;
 
 /** W3: kills the leader under load with kill -9, and measures how long nobody was granted anything. */
@@ -44,7 +44,7 @@ export async function runW3(
         type: 'watch-gaps',
         prefix: freshPrefix('w3'),
         workers: options.workers,
-        patienceMs: PATIENCE_MS,
+        timeoutMs: REQUEST_TIMEOUT_MS,
       });
       for (let kill = 1; kill <= options.kills; kill++) {
         const leader = await findLeader(system);
@@ -118,7 +118,7 @@ export function w3Table(cells: readonly W3Cell[], options: W3Options): Table {
       formatCount(Math.max(...cell.gapsMs)),
     ]),
     notes: [
-      `${options.workers} workers in a closed loop, each turning to another name after ${PATIENCE_MS} ms without an answer. Redis and Redlock have no leader: with one server its death is the end, with three the others go on.`,
+      `${options.workers} workers in a closed loop, each turning to another name after ${REQUEST_TIMEOUT_MS} ms without an answer. Redis and Redlock have no leader: a single server does not survive the kill, and with three the other two continue.`,
     ],
   };
 }

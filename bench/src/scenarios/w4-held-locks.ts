@@ -6,7 +6,7 @@ import { type NodeMemory, readNodeMemory } from '../systems/node-probe-client.ts
 import { makeSnapshot } from '../systems/node-snapshot.ts';
 import { CONNECTIONS, type Context, freshPrefix } from './context.ts';
 import { measure, type Sample } from './measure.ts';
-import { findLeader, gapOf, PATIENCE_MS } from './w3-leader-kill.ts';
+import { findLeader, gapOf, REQUEST_TIMEOUT_MS } from './w3-leader-kill.ts';
 
 export interface W4Options {
   readonly held: number;
@@ -185,7 +185,7 @@ async function restartFollower(cluster: RunningLockd): Promise<{ readonly catchU
     await findLeader(cluster);
     const follower = (await cluster.processes()).find((server) => server.role === 'follower');
     if (follower === undefined) throw new Error('no follower to kill');
-    await load.run({ type: 'watch-gaps', prefix: freshPrefix('w4'), workers: 4, patienceMs: PATIENCE_MS });
+    await load.run({ type: 'watch-gaps', prefix: freshPrefix('w4'), workers: 4, timeoutMs: REQUEST_TIMEOUT_MS });
     let catchUpMs = 0;
     const { longestGapMs } = await gapOf(load, async () => {
       const begun = performance.now();

@@ -7,7 +7,7 @@ import { formatNumber } from '../report/format.ts';
 import { ABSENT, type Findings, type Table } from '../report/report.ts';
 import type { LockSystem, RunningSystem, ServerProcess } from '../systems/system.ts';
 import { type Context, freshPrefix, isLeftOut, SESSION_TTL_MS } from './context.ts';
-import { findLeader, PATIENCE_MS } from './w3-leader-kill.ts';
+import { findLeader, REQUEST_TIMEOUT_MS } from './w3-leader-kill.ts';
 
 export interface W8Options {
   /** Round trips between the servers, in milliseconds. */
@@ -228,7 +228,7 @@ async function firstGrant(driver: LockDriver): Promise<number> {
       },
       () => pause(10),
     );
-    await Promise.race([granted, pause(PATIENCE_MS)]);
+    await Promise.race([granted, pause(REQUEST_TIMEOUT_MS)]);
   }
   return grantedMs;
 }

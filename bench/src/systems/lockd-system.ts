@@ -210,7 +210,7 @@ function awaitReady(child: Child): Promise<ReadyLine> {
       void child.stop(1000);
       fail(`was not ready within ${START_DEADLINE_MS / 1000} s`);
     }, START_DEADLINE_MS);
-    void child.ended.then(() => fail('ended before it was ready'));
+    void child.ended.then(() => fail('exited before it was ready'));
     child.onLine((line) => {
       const event = parseEvent(line);
       if (event?.event !== 'ready') return;

@@ -1,5 +1,5 @@
 import { webSocketTransport } from '@lockd/client';
-import { jsonCodec, PROTOCOL_VERSION } from '@lockd/client/protocol';
+import { jsonCodec, PROTOCOL_VERSION, TYPE } from '@lockd/client/protocol';
 import { waitUntil } from '../processes/children.ts';
 
 const DEADLINE_MS = 120_000;
@@ -33,8 +33,8 @@ function ask(endpoint: string): Promise<void> {
       onOpen: () => connection.send(jsonCodec.encode([['hello', { version: PROTOCOL_VERSION, client: 'bench' }]])),
       onFrame: (frame) => {
         for (const message of jsonCodec.decode(frame)) {
-          if (message[0] === 'welcome') connection.send(jsonCodec.encode([['admin', 1, 'make-snapshot', {}]]));
-          if (message[0] !== 'result') continue;
+          if (message[TYPE] === 'welcome') connection.send(jsonCodec.encode([['admin', 1, 'make-snapshot', {}]]));
+          if (message[TYPE] !== 'result') continue;
           resolve();
           connection.close();
         }

@@ -34,7 +34,7 @@ export const pipelineSystem: LockSystem = {
         isServing = true;
       });
       await waitUntil(`${name} of the pipeline serves`, () => isServing || !child.isRunning(), START_DEADLINE_MS);
-      if (!isServing) throw new Error(`${name} of the pipeline ended; its log:\n${tailOf(child.logFile)}`);
+      if (!isServing) throw new Error(`${name} of the pipeline exited; its log:\n${tailOf(child.logFile)}`);
       return child;
     };
     const followers = [await start(1), await start(2)];

@@ -25,7 +25,7 @@ export function mayEndNs(owner: string, endings: Endings): number {
  * The lines that show how these grants ended. The window of a failure needs them: without them a hold looks as if it
  * had lasted.
  */
-export function endsToTell(owners: readonly string[], endings: Endings): readonly HistoryLine[] {
+export function pendingNotifications(owners: readonly string[], endings: Endings): readonly HistoryLine[] {
   return owners.flatMap((owner) => {
     const lines = endings.get(owner) ?? [];
     const releases = lines.filter(({ op }) => op === 'release');

@@ -1,6 +1,6 @@
 import { groupBy } from '../group-by.ts';
 import { type HistoryLine, modeOf } from '../history/history-line.ts';
-import { endingsOf, endsToTell } from './endings.ts';
+import { endingsOf, pendingNotifications } from './endings.ts';
 import { Findings } from './findings.ts';
 import type { Verdict } from './verdict.ts';
 
@@ -19,11 +19,11 @@ export function checkFifo(lines: readonly HistoryLine[]): Verdict {
     const requests = ofKey.filter((line) => line.op === 'acquire' && line.owner !== null);
     // If the answer to a waiter was lost, it may have been granted the name and robbed of it since. Then it waits no
     // more.
-    const mayBeRobbed = requests.some(({ steal }) => steal === true);
+    const mayBeStolen = requests.some(({ steal }) => steal === true);
     const waiters = requests
       .filter(
         (line): line is HistoryLine & { readonly queued: number } =>
-          line.queued !== undefined && line.disconnected !== true && !(mayBeRobbed && line.result !== 'ok'),
+          line.queued !== undefined && line.disconnected !== true && !(mayBeStolen && line.result !== 'ok'),
       )
       .sort((a, b) => a.queued - b.queued);
     const granted = requests.filter(
@@ -58,11 +58,11 @@ export function checkFifo(lines: readonly HistoryLine[]): Verdict {
             ? earlier.token > later.token && later.return < overNs(earlier)
             : later.return < overNs(earlier);
         if (overtook) {
-          findings.add(
-            key,
-            `${later.owner} asked for ${key} after ${earlier.owner} stood in the queue, and got it first`,
-            [earlier, later, ...endsToTell([earlier.owner as string, later.owner as string], endings)],
-          );
+          findings.add(key, `${later.owner} asked for ${key} after ${earlier.owner} was queued, and got it first`, [
+            earlier,
+            later,
+            ...pendingNotifications([earlier.owner as string, later.owner as string], endings),
+          ]);
         }
       }
     }

@@ -1,6 +1,6 @@
 import type { HistoryLine } from '../history/history-line.ts';
+import { failure, originOf } from './describe.ts';
 import { type Failure, MAX_FAILURES_KEPT, type Verdict } from './verdict.ts';
-import { failure, originOf } from './words.ts';
 
 /** Collects what one check finds in a history, and says the verdict. */
 export class Findings {

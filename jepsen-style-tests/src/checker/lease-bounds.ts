@@ -1,6 +1,6 @@
 import { groupBy } from '../group-by.ts';
 import { type HistoryLine, modeOf } from '../history/history-line.ts';
-import { endingsOf, endsToTell, mayEndNs } from './endings.ts';
+import { endingsOf, mayEndNs, pendingNotifications } from './endings.ts';
 import { Findings } from './findings.ts';
 import { grantsOf, wentBack } from './tokens.ts';
 import type { Verdict } from './verdict.ts';
@@ -45,7 +45,7 @@ export function checkLeaseBounds(lines: readonly HistoryLine[]): Verdict {
         findings.add(
           key,
           `${grant.owner} (token ${grant.token}) had ${key} after ${earlier.owner} (token ${earlier.token}), ${early}`,
-          [earlier, grant, ...(endings.get(earlier.owner) ?? []), ...endsToTell([grant.owner], endings)],
+          [earlier, grant, ...(endings.get(earlier.owner) ?? []), ...pendingNotifications([grant.owner], endings)],
         );
       }
     }

@@ -1,9 +1,9 @@
 import { groupBy } from '../group-by.ts';
 import type { HistoryLine } from '../history/history-line.ts';
 import { modeOf } from '../history/history-line.ts';
+import { describeLine, failure, originOf } from './describe.ts';
 import { knownBy, shrinkWindow } from './shrink.ts';
 import { type Failure, MAX_FAILURES_KEPT, type Verdict } from './verdict.ts';
-import { describeLine, failure, originOf } from './words.ts';
 
 /**
  * Checks that the operations of each key have a valid order: each takes effect at one instant between its call and its

@@ -1,6 +1,6 @@
 import { groupBy } from '../group-by.ts';
 import { type HistoryLine, modeOf } from '../history/history-line.ts';
-import { type Endings, endingsOf, endsToTell, mayEndNs } from './endings.ts';
+import { type Endings, endingsOf, mayEndNs, pendingNotifications } from './endings.ts';
 import { Findings } from './findings.ts';
 import type { Verdict } from './verdict.ts';
 
@@ -62,7 +62,7 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
         findings.add(
           key,
           `the token of ${key} went back from ${largest.token} (${largest.owner}) to ${grant.token} (${grant.owner})`,
-          [largest, grant, ...endsToTell([largest.owner, grant.owner], endings)],
+          [largest, grant, ...pendingNotifications([largest.owner, grant.owner], endings)],
         );
       }
     }
@@ -74,7 +74,7 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
       findings.add(
         key,
         `the token of ${key} went back from ${next.token} (${next.owner}) to ${grant.token} (${grant.owner})`,
-        [next, grant, ...endsToTell([next.owner, grant.owner], endings)],
+        [next, grant, ...pendingNotifications([next.owner, grant.owner], endings)],
       );
     }
 
@@ -91,7 +91,7 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
           alone,
           other,
           ...conversionsOf(alone, ofKey),
-          ...endsToTell([alone.owner, other.owner], endings),
+          ...pendingNotifications([alone.owner, other.owner], endings),
         ]);
         continue;
       }
@@ -103,7 +103,7 @@ export function checkTokens(lines: readonly HistoryLine[]): Verdict {
           findings.add(
             key,
             `the shared phase with token ${token} of ${key} was over before ${grant.owner} asked, yet it got the same token`,
-            [first, grant, ...endsToTell([first.owner, grant.owner], endings)],
+            [first, grant, ...pendingNotifications([first.owner, grant.owner], endings)],
           );
           break;
         }

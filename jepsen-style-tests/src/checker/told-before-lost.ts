@@ -50,11 +50,11 @@ export function checkToldBeforeLost(lines: readonly HistoryLine[]): Verdict {
         continue;
       }
       if (expire.stalled === true || goodbyes.some(({ call }) => call <= next.return)) continue;
-      const toldNs = expire.told;
-      if (toldNs !== undefined && toldNs > next.return) {
+      const notifiedNs = expire.told;
+      if (notifiedNs !== undefined && notifiedNs > next.return) {
         findings.add(
           key,
-          `${grant.owner} was told of its loss of ${key} ${((toldNs - next.return) / 1e6).toFixed(1)} ms after ${next.owner} had been granted it`,
+          `${grant.owner} was notified of its loss of ${key} ${((notifiedNs - next.return) / 1e6).toFixed(1)} ms after ${next.owner} had been granted it`,
           window,
         );
       }

@@ -1,5 +1,5 @@
 import { webSocketTransport } from '@lockd/client';
-import { type AdminAnswer, jsonCodec, PROTOCOL_VERSION } from '@lockd/client/protocol';
+import { type AdminAnswer, jsonCodec, PROTOCOL_VERSION, REPLY, TYPE } from '@lockd/client/protocol';
 import { after } from '../clock.ts';
 
 /**
@@ -25,9 +25,9 @@ export function askAdmin(
       onOpen: () => connection.send(jsonCodec.encode([['hello', { version: PROTOCOL_VERSION, client: 'operator' }]])),
       onFrame: (frame) => {
         for (const message of jsonCodec.decode(frame)) {
-          if (message[0] === 'welcome') connection.send(jsonCodec.encode([['admin', 1, op, args]]));
-          if (message[0] === 'result') done(message[2] as AdminAnswer);
-          if (message[0] === 'error') done(undefined);
+          if (message[TYPE] === 'welcome') connection.send(jsonCodec.encode([['admin', 1, op, args]]));
+          if (message[TYPE] === 'result') done(message[REPLY.result.value] as AdminAnswer);
+          if (message[TYPE] === 'error') done(undefined);
         }
       },
       onClose: () => done(undefined),

@@ -53,7 +53,7 @@ export class Cluster {
   readonly spare: NodeProcess;
   readonly #founders: ReadonlyMap<string, NodeProcess>;
   readonly #pollers = new Map<string, StatusPoller>();
-  readonly #peerDoors = new Map<string, string>();
+  readonly #peerProxies = new Map<string, string>();
 
   readonly #namespaces: Namespaces | undefined;
 
@@ -131,9 +131,9 @@ export class Cluster {
     const cluster = new Cluster(network, nodes, spareNode, namespaces);
     for (const name of all) {
       const address = { host: addressOf(name), port: peerPort.get(name) as number };
-      const doorHost = namespaces?.host(name)?.gateway ?? '127.0.0.1';
-      const port = await network.listenForAll((socket) => cluster.#dialerOf(socket), name, address, doorHost);
-      cluster.#peerDoors.set(name, `${doorHost}:${port}`);
+      const proxyHost = namespaces?.host(name)?.gateway ?? '127.0.0.1';
+      const port = await network.listenForAll((socket) => cluster.#dialerOf(socket), name, address, proxyHost);
+      cluster.#peerProxies.set(name, `${proxyHost}:${port}`);
     }
     return cluster;
   }
@@ -155,7 +155,7 @@ export class Cluster {
 
   node(name: string): NodeProcess {
     const node = name === this.spare.spec.name ? this.spare : this.#founders.get(name);
-    if (node === undefined) throw new Error(`no node is called ${name}`);
+    if (node === undefined) throw new Error(`unknown node ${name}`);
     return node;
   }
 
@@ -166,8 +166,8 @@ export class Cluster {
   }
 
   /** The peer address of a node that may stand in the log. Each node that dials it gets its own link. */
-  peerDoor(name: string): string {
-    return this.#peerDoors.get(name) as string;
+  peerProxy(name: string): string {
+    return this.#peerProxies.get(name) as string;
   }
 
   /** Starts the founding members and the status pollers. */

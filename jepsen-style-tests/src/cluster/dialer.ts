@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 
 /** Whether this system shows which process has which socket. */
-export function canTellDialers(): boolean {
+export function canIdentifyDialers(): boolean {
   return existsSync('/proc/net/tcp') && existsSync('/proc/self/fd');
 }
 

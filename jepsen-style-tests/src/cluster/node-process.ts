@@ -90,7 +90,7 @@ export class NodeProcess {
           this.#child = undefined;
           this.#isPaused = false;
         }
-        this.#log.write(`--- ${this.spec.name} ended: code ${code}, signal ${signal}\n`);
+        this.#log.write(`--- ${this.spec.name} exited: code ${code}, signal ${signal}\n`);
         if (!this.#isEndExpected) {
           this.unexpectedExits++;
           this.onUnexpectedExit(code, signal);

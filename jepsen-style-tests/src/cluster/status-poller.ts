@@ -1,5 +1,5 @@
 import { type Connection, webSocketTransport } from '@lockd/client';
-import { type ClientMessage, jsonCodec, type NodeStatus, PROTOCOL_VERSION } from '@lockd/client/protocol';
+import { type ClientMessage, jsonCodec, type NodeStatus, PROTOCOL_VERSION, REPLY, TYPE } from '@lockd/client/protocol';
 import { after, every, monotonicNs } from '../clock.ts';
 
 /** A status that a node reported, and when. */
@@ -77,15 +77,15 @@ export class StatusPoller {
   }
 
   #take(message: readonly unknown[]): void {
-    if (message[0] === 'welcome') {
+    if (message[TYPE] === 'welcome') {
       this.#isWelcome = true;
       this.#askedNs = undefined;
       this.#tick();
-    } else if (message[0] === 'result' && message[1] === this.#id) {
+    } else if (message[TYPE] === 'result' && message[REPLY.result.id] === this.#id) {
       this.#askedNs = undefined;
-      this.last = { atNs: monotonicNs(), status: message[2] as NodeStatus };
+      this.last = { atNs: monotonicNs(), status: message[REPLY.result.value] as NodeStatus };
       this.#onSample(this.last);
-    } else if (message[0] === 'goodbye' || message[0] === 'error') {
+    } else if (message[TYPE] === 'goodbye' || message[TYPE] === 'error') {
       this.#askedNs = undefined;
     }
   }

@@ -108,7 +108,7 @@ export function judgeControl(verdicts: readonly Verdict[], frozen: number): Omit
   if (frozen < 4) return { outcome: 'too-little', text: `only ${frozen} holders were frozen at work` };
   const blind = [
     of('unfenced set shows the anomaly')?.outcome === 'pass' ? undefined : 'the unfenced set lost nothing',
-    of('told before lost')?.outcome === 'fail' ? undefined : 'no holder was seen that believed in a lost lock',
+    of('told before lost')?.outcome === 'fail' ? undefined : 'no holder was seen using a lost lock',
     of('fenced set')?.outcome === 'pass' ? undefined : 'the fenced set lost something',
   ].filter((text) => text !== undefined);
   return blind.length === 0

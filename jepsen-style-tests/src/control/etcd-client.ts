@@ -27,7 +27,7 @@ export class EtcdClient {
   /** Waits for the lock `name`. Resolves to the key that etcd made for this holder. */
   async lock(name: string, lease: string, timeoutMs: number): Promise<string> {
     const { key } = await this.#post('/v3/lock/lock', { name: encode(name), lease }, timeoutMs);
-    if (typeof key !== 'string') throw new Error('etcd gave no lock');
+    if (typeof key !== 'string') throw new Error('etcd granted no lock');
     return key;
   }
 

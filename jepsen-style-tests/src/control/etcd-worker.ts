@@ -101,8 +101,8 @@ async function main(spec: WorkerSpec): Promise<void> {
       if (values.ok) {
         report({ type: 'work', set, isOn: true });
         await sleep(random.between(30, 150));
-        const lookNs = monotonicNs();
-        if (!held.session.isLost) lastHeld = lookNs;
+        const checkedNs = monotonicNs();
+        if (!held.session.isLost) lastHeld = checkedNs;
         const element = owner.replace('/', '-');
         const written = await store.ask({
           op: 'write',

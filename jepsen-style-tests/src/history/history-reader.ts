@@ -61,16 +61,16 @@ export function parseHistoryLine(text: string, where = 'history'): HistoryLine {
     throw new HistoryFormatError(`${where}: not an object`);
   }
   const fields = value as Record<string, unknown>;
-  const complain = (what: string): never => {
+  const reject = (what: string): never => {
     throw new HistoryFormatError(`${where}: ${what} in ${text.length > 200 ? `${text.slice(0, 200)}…` : text}`);
   };
   const requiredText = (name: string): string => {
     const field = fields[name];
-    return typeof field === 'string' && field !== '' ? field : complain(`"${name}" must be a non-empty string`);
+    return typeof field === 'string' && field !== '' ? field : reject(`"${name}" must be a non-empty string`);
   };
   const textOrNull = (name: string): string | null => {
     const field = fields[name] ?? null;
-    return field === null || typeof field === 'string' ? field : complain(`"${name}" must be a string or null`);
+    return field === null || typeof field === 'string' ? field : reject(`"${name}" must be a string or null`);
   };
   // After 104 days a clock is beyond 2^53 ns, and its instants are rounded. That keeps their order. Instants that
   // differ by less than a microsecond may become equal, which contradicts nothing.
@@ -79,41 +79,41 @@ export function parseHistoryLine(text: string, where = 'history'): HistoryLine {
     if (field === null) return null;
     return Number.isInteger(field) && (field as number) >= 0 && (field as number) < 2 ** 63
       ? (field as number)
-      : complain(`"${name}" must be a whole number of nanoseconds`);
+      : reject(`"${name}" must be a whole number of nanoseconds`);
   };
   const integerOrNull = (name: string): number | null => {
     const field = fields[name] ?? null;
     if (field === null) return null;
     return Number.isSafeInteger(field) && (field as number) >= 0
       ? (field as number)
-      : complain(`"${name}" must be a whole number from 0 to 2^53 - 1, or null`);
+      : reject(`"${name}" must be a whole number from 0 to 2^53 - 1, or null`);
   };
   const oneOf = <T>(name: string, allowed: ReadonlySet<unknown>): T => {
     const field = fields[name];
-    return allowed.has(field) ? (field as T) : complain(`"${name}" must be one of ${[...allowed].join(', ')}`);
+    return allowed.has(field) ? (field as T) : reject(`"${name}" must be one of ${[...allowed].join(', ')}`);
   };
 
   const op = oneOf<HistoryLine['op']>('op', OPS);
   const result = oneOf<HistoryLine['result']>('result', RESULTS);
-  const call = instantOrNull('call') ?? complain('"call" must be a whole number');
+  const call = instantOrNull('call') ?? reject('"call" must be a whole number');
   const returned = instantOrNull('return');
   const owner = textOrNull('owner');
   const token = integerOrNull('token');
   if (result === 'unknown' ? returned !== null : returned === null) {
-    complain(`"return" must be ${result === 'unknown' ? 'null for "unknown"' : 'an instant'}`);
+    reject(`"return" must be ${result === 'unknown' ? 'null for "unknown"' : 'an instant'}`);
   }
-  if (returned !== null && returned < call) complain('"return" must not be before "call"');
-  if (op !== 'read' && owner === null) complain(`"owner" must be set for "${op}"`);
+  if (returned !== null && returned < call) reject('"return" must not be before "call"');
+  if (op !== 'read' && owner === null) reject(`"owner" must be set for "${op}"`);
   if ((op === 'acquire' || op === 'upgrade') && result === 'ok' && token === null)
-    complain('"token" must be set for a grant');
-  if (op === 'expire' && result !== 'unknown') complain('"result" of an expire must be "unknown"');
+    reject('"token" must be set for a grant');
+  if (op === 'expire' && result !== 'unknown') reject('"result" of an expire must be "unknown"');
   const because = oneOf<HistoryLine['because'] | null>('because', REASONS) ?? undefined;
   const mode = oneOf<HistoryLine['mode'] | null>('mode', MODES) ?? undefined;
   const limit = integerOrNull('limit') ?? undefined;
-  if (op === 'acquire' && mode === 'permit' && limit === undefined) complain('"limit" must be set for a permit');
+  if (op === 'acquire' && mode === 'permit' && limit === undefined) reject('"limit" must be set for a permit');
   const holders = fields['holders'];
   if (holders !== undefined && !(Array.isArray(holders) && holders.every((holder) => typeof holder === 'string'))) {
-    complain('"holders" must be a list of strings');
+    reject('"holders" must be a list of strings');
   }
 
   const queued = instantOrNull('queued') ?? undefined;

@@ -92,7 +92,7 @@ export class ClientPool {
     const slow = await Promise.all(
       [...this.#processes].map(async (client) => ((await client.stop(30_000)) ? undefined : client.name)),
     );
-    for (const name of slow) if (name !== undefined) this.#troubles.push(`client ${name} did not end within 30 s`);
+    for (const name of slow) if (name !== undefined) this.#troubles.push(`client ${name} did not exit within 30 s`);
   }
 
   killAll(): void {
@@ -119,7 +119,7 @@ export class ClientPool {
     client.onDeath = (isExpected, words) => {
       this.#processes.delete(client);
       this.#collector.died(name);
-      if (!isExpected) this.#troubles.push(`client ${name} ended by itself, ${words}`);
+      if (!isExpected) this.#troubles.push(`client ${name} exited unexpectedly, ${words}`);
     };
     client.onKill = async () => {
       if (this.#isStopping) return;

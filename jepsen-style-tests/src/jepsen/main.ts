@@ -71,8 +71,7 @@ async function main(args: readonly string[]): Promise<number> {
     case 'control': {
       print(`seed ${command.seed}`);
       const { outcome, text, verdicts } = await runEtcdControl(command, print);
-      if (verdicts.length > 0)
-        print('what the checkers say of a client that learns of its loss from the service alone:');
+      if (verdicts.length > 0) print('results for a client that relies on the service to report a lost lock:');
       for (const verdict of verdicts) printVerdict(verdict);
       print(text);
       return { shown: 0, 'not-shown': 1, 'too-little': 2, skipped: 2 }[outcome];
@@ -82,7 +81,7 @@ async function main(args: readonly string[]): Promise<number> {
       print(`seed ${options.seed}`);
       print(commandOf(options));
       process.once('exit', (code) => {
-        if (code >= 128) process.stderr.write('ended by a signal: nothing is judged\n');
+        if (code >= 128) process.stderr.write('interrupted by a signal: nothing was checked\n');
       });
       const result = await runJepsen(options, print);
       const page = join(result.directory, 'report.html');
@@ -99,7 +98,7 @@ async function main(args: readonly string[]): Promise<number> {
       );
       if (result.collector.errors.size > 0)
         print(
-          `errors told to clients: ${[...result.collector.errors].map(([code, count]) => `${code} ${count}`).join(', ')}`,
+          `errors returned to clients: ${[...result.collector.errors].map(([code, count]) => `${code} ${count}`).join(', ')}`,
         );
       for (const text of result.missing) print(`too little happened: ${text}`);
       print(`report: ${page}`);

@@ -95,13 +95,12 @@ export function parseCommand(args: readonly string[], seed: number): Command {
   if (values['planted'] === 'list') return { type: 'list-planted' };
   const planted = PLANTED_IN_NODES.find(({ name }) => name === values['planted']);
   if (values['planted'] !== undefined && planted === undefined)
-    throw new UsageError(`no bug is called ${values['planted']}: see --planted list`);
+    throw new UsageError(`unknown bug ${values['planted']}: see --planted list`);
   const chosen = names('workload') ?? ['all'];
   const workloads = new Set<WorkloadName>();
   for (const name of chosen) {
     const matches = WORKLOADS.filter((workload) => name === 'all' || name === workload);
-    if (matches.length === 0)
-      throw new UsageError(`no workload is called ${name}: choose from ${WORKLOADS.join(', ')}`);
+    if (matches.length === 0) throw new UsageError(`unknown workload ${name}: choose from ${WORKLOADS.join(', ')}`);
     for (const workload of matches) workloads.add(workload);
   }
   const faults = names('faults') ?? planted?.faults ?? ['all'];

@@ -50,7 +50,7 @@ export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
   },
   {
     name: 'repeated-applied-again',
-    what: 'what is sent again after a lost answer is carried out again',
+    what: 'a request that is retried after a lost reply is applied twice',
     edits: [
       {
         module: SESSION_COMMANDS,

@@ -26,7 +26,7 @@ export interface RunFacts {
 }
 
 /** How soon a holder must learn of a theft. This allows for a push, a busy machine and a reconnection. */
-const STOLEN_TOLD_WITHIN_NS = 3e9;
+const THEFT_NOTIFIED_WITHIN_NS = 3e9;
 
 /** All verdicts on a run, in the order in which they are worth reading. */
 export function judgeRun(facts: RunFacts): readonly Verdict[] {
@@ -34,7 +34,7 @@ export function judgeRun(facts: RunFacts): readonly Verdict[] {
   const verdicts = [
     ...checkHistory(collector.lines, settleNs === undefined ? {} : { settleNs }),
     checkExpiryBound(collector.lines, facts.expiry),
-    checkStolenTold(collector.lines, { ...facts.expiry, withinNs: STOLEN_TOLD_WITHIN_NS }),
+    checkStolenTold(collector.lines, { ...facts.expiry, withinNs: THEFT_NOTIFIED_WITHIN_NS }),
   ];
   verdicts.push(...setVerdicts(facts));
   if (collector.onceRuns.length > 0) verdicts.push(onceVerdict(collector.onceRuns));
@@ -44,8 +44,8 @@ export function judgeRun(facts: RunFacts): readonly Verdict[] {
   verdicts.push(
     plain(
       'progress',
-      facts.silentClients.map((client) => `${client} got no answer in the calm at the end`),
-      'in the calm at the end every client was served',
+      facts.silentClients.map((client) => `${client} got no reply in the final fault-free period`),
+      'every client was served in the final fault-free period',
     ),
   );
   return verdicts;

@@ -96,7 +96,7 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
   const troubles: string[] = [];
   for (const node of cluster.everyone.map((name) => cluster.node(name))) {
     node.onUnexpectedExit = (code, signal) =>
-      troubles.push(`${node.spec.name} ended by itself (code ${code}, signal ${signal}): see ${node.spec.logFile}`);
+      troubles.push(`${node.spec.name} exited unexpectedly (code ${code}, signal ${signal}): see ${node.spec.logFile}`);
   }
 
   const stores = new Store();
@@ -151,7 +151,7 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
       const leaderNow = cluster.leader();
       print(
         `${atSeconds()}  ${collector.operationCount} operations, ${records.filter(({ worked }) => worked).length} faults worked of ${records.length}, ` +
-          `${leaderNow === undefined ? 'nobody leads' : `${leaderNow.name} leads in term ${leaderNow.term}`}${current.size === 0 ? '' : `; now ${[...current.values()].join(' and ')}`}`,
+          `${leaderNow === undefined ? 'no leader' : `${leaderNow.name} leads in term ${leaderNow.term}`}${current.size === 0 ? '' : `; now ${[...current.values()].join(' and ')}`}`,
       );
     });
     const nemesis = runNemesis({
@@ -178,7 +178,7 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
     const lacking = enoughNow().missing;
     if (lacking.length > 0) {
       const forMs = options.seconds * 1000 * OVERTIME;
-      print(`${atSeconds()}  goes on for up to ${Math.round(forMs / 1000)} s: ${lacking.join(', ')}`);
+      print(`${atSeconds()}  continues for up to ${Math.round(forMs / 1000)} s: ${lacking.join(', ')}`);
       await waitFor(() => enoughNow().isEnough, forMs, 100);
     }
     ending.abort();

@@ -78,16 +78,16 @@ export async function freezeAtWork(
     return {
       target: victim.name,
       worked: stopped && written === true,
-      evidence: `stopped at work for ${((monotonicNs() - startNs) / 1e6).toFixed(0)} ms; ${written === true ? `another holder wrote after ${writtenAfterMs.toFixed(0)} ms` : 'nobody else got to write'}`,
+      evidence: `stopped at work for ${((monotonicNs() - startNs) / 1e6).toFixed(0)} ms; ${written === true ? `another holder wrote after ${writtenAfterMs.toFixed(0)} ms` : 'no other client wrote'}`,
     };
   }
-  return { target: 'holder', worked: false, evidence: 'nobody could be caught at work' };
+  return { target: 'holder', worked: false, evidence: 'no client was inside its critical section' };
 }
 
 const freezeHolder: Fault = {
   kind: 'freeze-holder',
   track: 'client',
-  what: 'SIGSTOP of a client between reading and writing what its lock protects, until somebody else has written',
+  what: 'SIGSTOP of a client between reading and writing what its lock protects, until another client has written',
   run: freezeAtWork,
 };
 

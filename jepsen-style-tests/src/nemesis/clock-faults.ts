@@ -27,7 +27,7 @@ function outcomeOf(target: string, jumpMs: number, there: number | undefined, ba
   return {
     target,
     worked: isNear(there, jumpMs) && isNear(back, 0),
-    evidence: `set to ${inSeconds(jumpMs)}: it then told ${told(there)}, and ${told(back)} when set back`,
+    evidence: `set to ${inSeconds(jumpMs)}: it then reported ${told(there)}, and ${told(back)} when set back`,
   };
 }
 

@@ -86,7 +86,7 @@ const diskStall: Fault = {
     return {
       target: leader,
       worked: calls > 0 || next !== undefined,
-      evidence: `${calls} syncs took ${stallMs} ms more; ${next === undefined ? `${leader} went on leading` : `${next} led after ${took} ms`}`,
+      evidence: `${calls} syncs took ${stallMs} ms more; ${next === undefined ? `${leader} remained leader` : `${next} led after ${took} ms`}`,
     };
   },
 };
@@ -140,7 +140,7 @@ const diskError: Fault = {
     const calls = await injection.stop();
     if (!ended) await node.kill();
     await node.start();
-    const left = ended ? 'it stopped itself' : `it went on as ${role ?? 'silent'}`;
+    const left = ended ? 'it stopped itself' : `it continued as ${role ?? 'silent'}`;
     return { target, worked: calls > 0 && ended, evidence: `${calls} syncs failed with EIO; ${left}; started again` };
   },
 };

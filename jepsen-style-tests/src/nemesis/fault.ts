@@ -56,7 +56,7 @@ export const LEADER_WITHIN_MS = 15_000;
 export const NOBODY_LEADS: FaultOutcome = {
   target: 'leader',
   worked: false,
-  evidence: 'nobody led when it should have begun',
+  evidence: 'there was no leader when it was due',
 };
 
 /** A fault takes every choice from `random`, and heals what it broke and nothing else. */

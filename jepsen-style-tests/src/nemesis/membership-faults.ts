@@ -1,7 +1,7 @@
 import { monotonicNs, sleep, waitFor } from '../clock.ts';
 import { askAdmin } from '../cluster/admin.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { canTellDialers } from '../cluster/dialer.ts';
+import { canIdentifyDialers } from '../cluster/dialer.ts';
 import type { Random } from '../random.ts';
 import { type Fault, type FaultContext, type FaultOutcome, LEADER_WITHIN_MS, NOBODY_LEADS } from './fault.ts';
 
@@ -24,7 +24,7 @@ class Membership {
   }
 
   async add(name: string): Promise<void> {
-    await this.#ask('member-add', { name, peer: this.#cluster.peerDoor(name) });
+    await this.#ask('member-add', { name, peer: this.#cluster.peerProxy(name) });
     await this.#committed(`${name} added`, { [name]: 'learner' });
   }
 
@@ -151,7 +151,7 @@ async function change(
 }
 
 const unavailable = (): string | undefined =>
-  canTellDialers() ? undefined : 'without /proc nobody can say who dials an address that stands in the log';
+  canIdentifyDialers() ? undefined : 'without /proc, the node that dials an address from the log cannot be identified';
 
 const memberChurn: Fault = {
   kind: 'member-churn',

@@ -42,7 +42,7 @@ export function chooseFaults(names: readonly string[]): readonly Fault[] {
     const matches = ALL_FAULTS.filter((fault) => groups[name]?.(fault) ?? fault.kind === name);
     if (matches.length === 0 && name !== 'none') {
       throw new Error(
-        `no fault is called ${name}: choose from ${[...Object.keys(groups), ...ALL_FAULTS.map(({ kind }) => kind)].join(', ')}`,
+        `unknown fault ${name}: choose from ${[...Object.keys(groups), ...ALL_FAULTS.map(({ kind }) => kind)].join(', ')}`,
       );
     }
     for (const fault of matches) chosen.add(fault);

@@ -70,7 +70,7 @@ async function partition(
     evidence:
       `${mode} for ${options.forMs} ms: ${withheldBytes} bytes withheld, ${resets} connections reset` +
       (options.cutOff.length > 0
-        ? `; commit index of ${options.cutOff.join(', ')} ${stoodStill ? 'stood still' : 'MOVED'}, of the others ${majorityAfter - majorityBefore} further`
+        ? `; commit index of ${options.cutOff.join(', ')} ${stoodStill ? 'was stalled' : 'MOVED'}, of the others ${majorityAfter - majorityBefore} further`
         : '') +
       (old !== undefined && leader !== undefined && leader.name !== old.name
         ? `; ${leader.name} took over from ${old.name}`
@@ -147,7 +147,7 @@ const halves: Fault = {
 const oneWay: Fault = {
   kind: 'one-way',
   track: 'server',
-  what: 'the leader hears nobody, or nobody hears the leader',
+  what: 'all incoming or all outgoing traffic of the leader is dropped',
   async run(context: FaultContext, random: Random) {
     const { cluster } = context;
     const leader = await cluster.waitForLeader(LEADER_WITHIN_MS);
@@ -163,7 +163,7 @@ const oneWay: Fault = {
       cutOff: [leader],
       oneWay: true,
     });
-    return { ...outcome, evidence: `${leader} ${isDeaf ? 'hears nobody' : 'is heard by nobody'}; ${outcome.evidence}` };
+    return { ...outcome, evidence: `${leader} ${isDeaf ? 'cannot receive' : 'cannot send'}; ${outcome.evidence}` };
   },
 };
 
@@ -190,7 +190,7 @@ const ring: Fault = {
   what: 'each node sees its two neighbours only',
   unavailable: ({ cluster }) =>
     cluster.names.length < 5
-      ? 'a ring of fewer than five nodes cuts nobody off from a majority in another way than the other partitions do'
+      ? 'with fewer than five nodes, a ring is no different from the other partitions'
       : undefined,
   async run(context: FaultContext, random: Random) {
     const names = random.shuffle(context.cluster.names);
@@ -235,7 +235,7 @@ const slowLinks: Fault = {
 const halfOpen: Fault = {
   kind: 'half-open',
   track: 'server',
-  what: 'connections of the leader end for one side and stay open, silent, for the other',
+  what: 'connections of the leader become half-open',
   async run({ cluster, signal }: FaultContext, random: Random) {
     const leader = await cluster.waitForLeader(LEADER_WITHIN_MS);
     if (leader === undefined) return NOBODY_LEADS;

@@ -255,7 +255,7 @@ async function judgeByPeers(set: NodeSet, victim: string, other: string, copies:
     }, 10_000);
     // The peers need time to notice, and a leader needs time to bring the node up to date.
     await sleep(6000);
-    if (node.state === 'dead') return ['refused', 'it has ended'];
+    if (node.state === 'dead') return ['refused', 'it has exited'];
     const row = (await set.statusOf(victim)) ?? found ?? undefined;
     if (row?.role === 'damaged' || (row?.role === 'joining' && row.reason !== null))
       return ['refused', row.reason ?? ''];

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { type Connection, webSocketTransport } from '@lockd/client';
-import { LIMITS, msgpackCodec, PROTOCOL_VERSION } from '@lockd/client/protocol';
+import { LIMITS, msgpackCodec, PROTOCOL_VERSION, REPLY, type ServerMessage, TYPE } from '@lockd/client/protocol';
 import { after } from '../clock.ts';
 
 const TTL_MS = 3_600_000;
@@ -70,35 +70,37 @@ export class Holder {
           connection.send(msgpackCodec.encode([['hello', { version: PROTOCOL_VERSION, client: 'operations holder' }]]));
         },
         onFrame: (frame) => {
-          for (const message of msgpackCodec.decode(frame)) {
-            if (message[0] === 'welcome') {
-              openedAfter = (message[1] as { index: number }).index;
+          for (const message of msgpackCodec.decode(frame) as unknown as ServerMessage[]) {
+            if (message[TYPE] === 'welcome') {
+              openedAfter = message[REPLY.welcome.welcome].index;
               send([open()]);
-            } else if (message[0] === 'opened') {
-              session = message[2] as number;
+            } else if (message[TYPE] === 'opened') {
+              session = message[REPLY.opened.session];
               fill();
-            } else if (message[0] === 'reattach') {
+            } else if (message[TYPE] === 'reattach') {
               // The leader has changed. After the new attachment, requests without an answer are sent again.
               send([attach()]);
-            } else if (message[0] === 'attached') {
+            } else if (message[TYPE] === 'attached') {
               send(Array.from({ length: seq - answered }, (_, at) => acquire(answered + 1 + at)));
-            } else if (message[0] === 'granted') {
+            } else if (message[TYPE] === 'granted') {
               // Answers of a session arrive in the order of its operations. An answer that comes again is ignored.
-              if ((message[2] as number) !== answered + 1) continue;
+              if (message[REPLY.granted.handle] !== answered + 1) continue;
               answered++;
               onGrant();
               if (answered === total) resolve();
               else if (seq - answered < IN_FLIGHT / 2) fill();
-            } else if (message[0] === 'error' && message[6] === true && message[1] === 0) {
+            } else if (message[TYPE] !== 'error') {
+              continue;
+            } else if (message[REPLY.error.retryable] && message[REPLY.error.session] === 0) {
               // There is no leader now, so the request to open or attach had no effect.
               const again = session === 0 ? open() : attach();
               after(RETRY_MS, () => send([again]));
-            } else if (message[0] === 'error' && message[6] === true && message[2] === answered + 1) {
+            } else if (message[REPLY.error.retryable] && message[REPLY.error.number] === answered + 1) {
               // The operation was not done, but its number is used up.
               answered++;
               total++;
               fill();
-            } else if (message[0] === 'error') {
+            } else {
               reject(new Error(JSON.stringify(message)));
             }
           }

@@ -90,14 +90,14 @@ export async function runMembership(
     });
     const removed = await waitFor(async () => (await set.statusOf(former))?.role === 'removed', 10_000);
     if (removed !== true)
-      problems.push(`${former} does not say that it was removed: ${JSON.stringify(await set.statusOf(former))}`);
+      problems.push(`${former} does not report that it was removed: ${JSON.stringify(await set.statusOf(former))}`);
     await set.node(former).terminate();
     set.nodes.delete(former);
     // The removed node is not asked. It may close the connection first, and then the repeated request would count as a
     // repetition.
     const again = await lockd('member', 'remove', former, ...set.flags);
     if (again.exitCode !== 1)
-      problems.push(`removing ${former} twice ended with ${again.exitCode}, not with a refusal`);
+      problems.push(`removing ${former} twice exited with ${again.exitCode}, not with a refusal`);
 
     await step('hand leadership over', true, async () => {
       await lockdOrThrow('transfer-leader', ...set.flags);
@@ -114,7 +114,9 @@ export async function runMembership(
         return row?.role === 'joining' && row.reason?.includes('member replace') === true;
       }, 10_000);
       if (refused !== true)
-        problems.push(`the wiped ${lost} is not told to be replaced: ${JSON.stringify(await set.statusOf(lost))}`);
+        problems.push(
+          `the wiped ${lost} does not report that it must be replaced: ${JSON.stringify(await set.statusOf(lost))}`,
+        );
     });
     await step(`replace ${lost}`, true, async () => {
       await lockdOrThrow('member', 'replace', lost, ...set.flags);

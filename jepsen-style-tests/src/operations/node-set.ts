@@ -45,7 +45,7 @@ export class NodeSet {
         ...flags,
       ]);
     await Promise.all([...set.nodes.values()].map((node) => node.start()));
-    if (!(await set.settled(20_000))) throw new Error('the cluster was not founded within 20 s');
+    if (!(await set.settled(20_000))) throw new Error('the cluster did not bootstrap within 20 s');
     return set;
   }
 
@@ -57,7 +57,7 @@ export class NodeSet {
 
   node(name: string): NodeProcess {
     const node = this.nodes.get(name);
-    if (node === undefined) throw new Error(`no node is called ${name}`);
+    if (node === undefined) throw new Error(`unknown node ${name}`);
     return node;
   }
 
@@ -86,7 +86,7 @@ export class NodeSet {
 
   async leader(): Promise<string> {
     const leader = await waitFor(async () => (await this.status()).leader ?? undefined, 20_000);
-    if (leader === undefined) throw new Error('nobody leads');
+    if (leader === undefined) throw new Error('no leader');
     return leader;
   }
 

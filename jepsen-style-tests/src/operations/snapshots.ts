@@ -138,7 +138,7 @@ export async function runSnapshots(
   for (const [what, value] of rows) print(`${what.padEnd(width)}  ${value}`);
   print('');
   for (const problem of problems.slice(0, 20)) print(`FAIL ${problem}`);
-  if (problems.length === 0) print('ok   nothing was lost, nobody else came to lead, no piece was too long');
+  if (problems.length === 0) print('ok   nothing was lost, the leader did not change, and no slice took too long');
   return problems.length === 0;
 }
 

@@ -26,21 +26,21 @@ export const USAGE: string = `npm run sim -- [options]
   --world NAME        raft, or service; without it every seed is run in both
   --nodes N           members at first, 3 to 7 (default: drawn from the seed)
   --fault NAME        only this kind of fault, by its name in the counts; may be repeated
-  --trace             every event in words
-  --outline           who leads, faults, and the last events
+  --trace             print every event
+  --outline           print leader changes, faults and the last events
   --hash              only the seeds and the hashes of their traces, to compare
   --jobs N            processes for a range (default: one a core)
   --planted NAME      a run that shows a bug planted in the code, or --seed or --seeds with it; --planted list names them
-  --planted all       plants each in turn, and prints which seed and which promise show it
-  --shrink            leave out of a failing run what it does not need to fail
-  --shrink-seconds N  for so long at most; 0 for not at all
+  --planted all       plants each in turn, and prints the seed and the guarantee that detect it
+  --shrink            reduce a failing run to what it needs to fail
+  --shrink-seconds N  time limit for shrinking; 0 disables it
 
-What is left out of a run, as --shrink prints it (one seed only):
+Limits of a run, as --shrink prints them (one seed only):
   --only A,B          these faults and no others, by the names they have in the trace; --only none
-  --until SECONDS     faults end then at the latest
-  --gap SECONDS       between two faults at most
+  --until SECONDS     inject no faults after this time
+  --gap SECONDS       longest interval between two faults
   --clients N         at most
-  --calm A,B          parts of the surroundings that behave
+  --calm A,B          parts of the environment that are free of faults
 `;
 
 const NONE = 'none';

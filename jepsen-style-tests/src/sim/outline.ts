@@ -7,9 +7,9 @@ const TAIL_OF_STORY = 3;
 /** At most this many important events before the last ones are shown. */
 const TELLING = 60;
 /** At most this many lines of clients and the log are shown, of those that concern the failure. */
-const SAID = 12;
+const DETAILS = 12;
 /** How many lines of clients and the log are kept until the failure shows which of them matter. */
-const SAID_KEPT = 5_000;
+const DETAILS_KEPT = 5_000;
 
 /** Events that the outline shows, besides faults and roles: nodes that come and go, and changes of members. */
 const TELLING_EVENTS: ReadonlySet<string> = new Set([
@@ -17,7 +17,7 @@ const TELLING_EVENTS: ReadonlySet<string> = new Set([
   'is',
   'is killed',
   'loses power',
-  'is told to stop',
+  'receives SIGTERM',
   'has stopped',
   'exits',
   'comes back with an empty disk',
@@ -43,7 +43,7 @@ export class Outline {
   #dropped = 0;
   readonly #telling: Shown[] = [];
   /** Events of clients and the log, with the names that they mention. */
-  readonly #said: (Shown & { readonly subjects: readonly string[] })[] = [];
+  readonly #details: (Shown & { readonly subjects: readonly string[] })[] = [];
   #tail: Shown[] = [];
   readonly #leaders = new Set<string>();
   #members = '';
@@ -61,22 +61,22 @@ export class Outline {
         this.#dropped += 1;
       }
     } else if (!NODE.test(who)) {
-      this.#said.push({ ...shown, subjects: [who, ...(text.match(SUBJECTS) ?? [])] });
-      if (this.#said.length > 2 * SAID_KEPT) this.#said.splice(0, SAID_KEPT);
+      this.#details.push({ ...shown, subjects: [who, ...(text.match(SUBJECTS) ?? [])] });
+      if (this.#details.length > 2 * DETAILS_KEPT) this.#details.splice(0, DETAILS_KEPT);
     }
   };
 
   /** The outline. `failure` is its message: events of clients and the log are shown if they mention the same names. */
   lines(failure = ''): string[] {
     const subjects = new Set(failure.match(SUBJECTS));
-    const aboutIt = this.#said.filter((said) => said.subjects.some((subject) => subjects.has(subject)));
+    const aboutIt = this.#details.filter((details) => details.subjects.some((subject) => subjects.has(subject)));
     const tail = aboutIt.length > 0 ? this.#tail.slice(-TAIL_OF_STORY) : this.#tail;
     const firstOfTail = this.#events - tail.length + 1;
     const before = this.#telling.filter(({ event }) => event < firstOfTail);
     const telling = before.slice(-TELLING);
     const dropped = this.#dropped + before.length - telling.length;
-    const said = aboutIt.filter(({ event }) => event < firstOfTail).slice(-SAID);
-    const shown = [...telling, ...said].sort((left, right) => left.event - right.event);
+    const details = aboutIt.filter(({ event }) => event < firstOfTail).slice(-DETAILS);
+    const shown = [...telling, ...details].sort((left, right) => left.event - right.event);
     const skipped = this.#events - tail.length - shown.length;
     return [
       ...(dropped > 0 ? [`              … ${dropped} telling events before that`] : []),

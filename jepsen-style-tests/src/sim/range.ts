@@ -88,7 +88,7 @@ export async function runRange(
         // Ctrl-C reaches the workers too, and may end them before this process hears of it.
         if (signal === 'SIGINT' || signal === 'SIGTERM') interrupt();
         if (code === 0 || outcome.isInterrupted) resolve();
-        else reject(new Error(`a worker ended with code ${code}`));
+        else reject(new Error(`a worker exited with code ${code}`));
       });
     });
   const stopProgress = watcher?.time.every(PROGRESS_EVERY_MS, () => watcher.onProgress(outcome));

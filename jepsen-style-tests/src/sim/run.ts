@@ -51,10 +51,10 @@ const INTERRUPTED = 130;
 
 async function runMany(options: Options, worlds: readonly WorldName[], print: (line: string) => void): Promise<number> {
   const startNs = monotonicNs();
-  const say = options.show === 'hashes' ? () => undefined : print;
+  const printUnlessQuiet = options.show === 'hashes' ? () => undefined : print;
   const outcome = await untilSignal((signal) => {
-    say(`seeds ${options.from}..${options.to}`);
-    const onProgress = (soFar: RangeOutcome): void => say(`${cleanSeeds(soFar, worlds)} clean so far`);
+    printUnlessQuiet(`seeds ${options.from}..${options.to}`);
+    const onProgress = (soFar: RangeOutcome): void => printUnlessQuiet(`${cleanSeeds(soFar, worlds)} clean so far`);
     return runRange(options, worlds, { time: realTime, onProgress, signal });
   });
   const seconds = (monotonicNs() - startNs) / 1e9;

@@ -156,7 +156,7 @@ const reentrant: Lane = async ({ recorder, time, random, report, stop }) => {
           report({
             type: 'violation',
             check: 're-entry',
-            what: `${hold.owner} re-entered ${key} once and is told a hold count of ${count}`,
+            what: `${hold.owner} re-entered ${key} once and got a hold count of ${count}`,
           });
         }
         await work(hold, random.between(0, 20), time, stop);

@@ -4,7 +4,7 @@ import type { HistoryLine } from '../history/history-line.ts';
 import type { WorkerReport } from './messages.ts';
 import type { TransportTap } from './transport-tap.ts';
 
-const LOOK_EVERY_MS = 10;
+const POLL_INTERVAL_MS = 10;
 /** If the event loop is later than this, the SDK may have missed its margin (2 % of the TTL and 100 ms). */
 const STALL_MS = 60;
 
@@ -36,7 +36,7 @@ export interface Hold {
   /** The latest instant until which an extension may keep the grant. */
   latestNs: number | undefined;
   lastHeldNs: number | undefined;
-  toldNs: number | undefined;
+  notifiedNs: number | undefined;
   /** When the holder released the grant or tried to. */
   releasedNs: number | undefined;
   mayEndNs: number;
@@ -62,7 +62,7 @@ export class Recorder {
     this.#report = report;
     this.#time = time;
     this.#lastTickNs = time.nowNs();
-    this.#stopLooking = time.every(LOOK_EVERY_MS, () => this.#tick());
+    this.#stopLooking = time.every(POLL_INTERVAL_MS, () => this.#tick());
   }
 
   close(): void {
@@ -128,7 +128,7 @@ export class Recorder {
               ]),
         ),
         ...(this.#tap.disconnects > disconnectsBefore ? { disconnected: true } : {}),
-        ...(endedNs === undefined ? {} : { heard: Math.max(call, this.#tap.heardUntilNs) }),
+        ...(endedNs === undefined ? {} : { heard: Math.max(call, this.#tap.connectedUntilNs) }),
       };
     };
     for (const line of lines) this.#report({ type: 'begin', line: { ...line, call, return: null, result: 'unknown' } });
@@ -191,7 +191,7 @@ export class Recorder {
       maxHoldEndsNs: maxHoldMs === undefined ? Infinity : (this.#tap.sentNs(owner) ?? call) + maxHoldMs * 1e6,
       latestNs: undefined,
       lastHeldNs: undefined,
-      toldNs: undefined,
+      notifiedNs: undefined,
       releasedNs: undefined,
       mayEndNs: 0,
     };
@@ -199,7 +199,7 @@ export class Recorder {
     const told = (): void => {
       // In simulated time both may have the same instant. Their order decides whether a lock-delay is due, so the loss
       // counts as later.
-      hold.toldNs ??= Math.max(this.#time.nowNs(), (hold.releasedNs ?? -Infinity) + 1);
+      hold.notifiedNs ??= Math.max(this.#time.nowNs(), (hold.releasedNs ?? -Infinity) + 1);
     };
     if (lock.signal.aborted) told();
     else lock.signal.addEventListener('abort', told, { once: true });
@@ -263,7 +263,7 @@ export class Recorder {
   }
 
   async release(hold: Hold): Promise<void> {
-    this.#look(hold);
+    this.#check(hold);
     const call = this.#time.nowNs();
     hold.releasedNs = call;
     const base = { client: this.#name, op: 'release' as const, owner: hold.owner, token: null, holder: null };
@@ -278,17 +278,17 @@ export class Recorder {
         // The service no longer had the lock, although the SDK believed so. That is a loss, and an answer about the
         // state.
         line = { ...base, call, return: this.#time.nowNs(), result: 'fail' };
-        hold.toldNs ??= this.#time.nowNs();
+        hold.notifiedNs ??= this.#time.nowNs();
         this.#report({
           type: 'trace',
           owner: hold.owner,
-          why: 'told that it does not hold what it had not lost',
+          why: 'got LOCKD_NOT_HELD for a lock that it had not lost',
           messages: this.#tap.trace(hold.owner),
         });
       } else {
         // The lock was lost before, or there was no answer. In both cases the SDK ends the session in the background,
         // which releases the lock.
-        line = { ...base, call: Math.min(call, hold.toldNs ?? call), return: null, result: 'unknown' };
+        line = { ...base, call: Math.min(call, hold.notifiedNs ?? call), return: null, result: 'unknown' };
         if (code !== 'LOCKD_LOST') this.#error(error);
       }
     }
@@ -338,7 +338,7 @@ export class Recorder {
       this.#report({
         type: 'trace',
         owner,
-        why: 'waited for long and was told nothing',
+        why: 'waited for a long time without a reply',
         messages: this.#tap.trace(owner),
       });
     }
@@ -363,11 +363,11 @@ export class Recorder {
     this.#holds.delete(hold);
     this.#tap.forget(hold.owner);
     const mode = hold.mode === 'shared' ? { mode: hold.mode } : {};
-    const endNs = hold.toldNs ?? release.call;
+    const endNs = hold.notifiedNs ?? release.call;
     const fromNs = Math.min(hold.lastHeldNs ?? endNs, endNs) - 1e9;
     const stalled =
       // If the event loop was blocked until now, that stall is not in the list yet.
-      this.#time.nowNs() - this.#lastTickNs > (LOOK_EVERY_MS + STALL_MS) * 1e6 ||
+      this.#time.nowNs() - this.#lastTickNs > (POLL_INTERVAL_MS + STALL_MS) * 1e6 ||
       this.#stalls.some((stall) => stall.toNs > fromNs && stall.fromNs < endNs + 1e9);
     for (const key of hold.keys) {
       this.#line({ ...release, ...mode, key });
@@ -383,14 +383,14 @@ export class Recorder {
         holder: null,
         ...mode,
         ...(hold.lastHeldNs === undefined ? {} : { lastHeld: hold.lastHeldNs }),
-        ...(hold.toldNs === undefined ? {} : { told: hold.toldNs }),
+        ...(hold.notifiedNs === undefined ? {} : { told: hold.notifiedNs }),
         ...(hold.latestNs === undefined ? {} : { latest: hold.latestNs }),
         ...(stalled ? { stalled: true } : {}),
       });
     }
   }
 
-  #look(hold: Hold): void {
+  #check(hold: Hold): void {
     // The instant is taken before the handle is asked, so it is never too late.
     const atNs = this.#time.nowNs();
     if (hold.lock.held) hold.lastHeldNs = atNs;
@@ -399,21 +399,21 @@ export class Recorder {
 
   #updateMayEnd(hold: Hold): void {
     // After a loss, a renewal does not prolong this grant any more.
-    if (hold.toldNs !== undefined && hold.mayEndNs !== 0) return;
+    if (hold.notifiedNs !== undefined && hold.mayEndNs !== 0) return;
     const sessionNs = this.#tap.sessionMayEndNs(hold.lock.session) ?? 0;
     hold.mayEndNs = Math.min(sessionNs, hold.ownLeaseEndsNs, hold.maxHoldEndsNs);
   }
 
   #tick(): void {
     const nowNs = this.#time.nowNs();
-    const lateMs = (nowNs - this.#lastTickNs) / 1e6 - LOOK_EVERY_MS;
+    const lateMs = (nowNs - this.#lastTickNs) / 1e6 - POLL_INTERVAL_MS;
     if (lateMs > STALL_MS) {
       this.#stalls.push({ fromNs: this.#lastTickNs, toNs: nowNs });
       if (this.#stalls.length > 500) this.#stalls.shift();
       this.#report({ type: 'stall', from: this.#lastTickNs, to: nowNs });
     }
     this.#lastTickNs = nowNs;
-    for (const hold of this.#holds) this.#look(hold);
+    for (const hold of this.#holds) this.#check(hold);
   }
 
   #line(line: HistoryLine): void {

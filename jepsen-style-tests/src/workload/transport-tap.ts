@@ -1,5 +1,15 @@
 import type { Connection, ConnectionHandler, Transport } from '@lockd/client';
-import { type Codec, jsonCodec, msgpackCodec } from '@lockd/client/protocol';
+import {
+  type ClientMessage,
+  type Codec,
+  jsonCodec,
+  msgpackCodec,
+  OPERATION,
+  REPLY,
+  REQUEST,
+  type ServerMessage,
+  TYPE,
+} from '@lockd/client/protocol';
 import type { Time } from '../clock.ts';
 
 const RECENT_MESSAGES = 4000;
@@ -20,8 +30,14 @@ const ALWAYS_TRACED: ReadonlySet<string> = new Set([
 const OPERATIONS: ReadonlySet<string> = new Set(['acquire', 'acquire-all', 'release', 'cancel', 'extend']);
 const ANSWERS: ReadonlySet<string> = new Set(['ok', 'granted', 'waiting', 'ended']);
 
+/** Is called for each message of a client. */
+export interface MessageObserver {
+  sent(message: ClientMessage): void;
+  received(message: ServerMessage): void;
+}
+
 /**
- * Stands between the SDK and its transport. It connects the client through its own links, and records when requests
+ * Sits between the SDK and its transport. It connects the client through its own links, and records when requests
  * were sent and answered. From that follow the bounds of the service's promises, without asking the SDK, which is also
  * under test.
  */
@@ -40,21 +56,20 @@ export class TransportTap implements Transport {
   readonly #recent: (readonly [atNs: number, what: string, message: readonly unknown[]])[] = [];
   /** When each operation without an answer was last sent. */
   readonly #unanswered = new Map<string, number>();
-  readonly #onPassed: ((what: 'sent' | 'got', message: readonly unknown[]) => void) | undefined;
+  readonly #observer: MessageObserver | undefined;
   #disconnects = 0;
-  #heardUntilNs = -Infinity;
+  #connectedUntilNs = -Infinity;
 
-  /** `onPassed` is called for each message that is sent or received. */
   constructor(
     inner: Transport,
     links: Readonly<Record<string, string>>,
     time: Pick<Time, 'nowNs'>,
-    onPassed?: (what: 'sent' | 'got', message: readonly unknown[]) => void,
+    observer?: MessageObserver,
   ) {
     this.#inner = inner;
     this.#links = links;
     this.#time = time;
-    this.#onPassed = onPassed;
+    this.#observer = observer;
   }
 
   /** How many connections have ended or were given up. */
@@ -66,8 +81,8 @@ export class TransportTap implements Transport {
    * Until this instant the client certainly had a connection: a request that was sent then has been answered. What the
    * other end did since is not known.
    */
-  get heardUntilNs(): number {
-    return this.#heardUntilNs;
+  get connectedUntilNs(): number {
+    return this.#connectedUntilNs;
   }
 
   /** When the client was told that this owner's request is queued. */
@@ -104,10 +119,12 @@ export class TransportTap implements Transport {
     const handle = this.#handleOf.get(owner);
     return this.#recent
       .filter(([, , message]) => {
-        const [name, first, second] = message;
-        if (ALWAYS_TRACED.has(String(name))) return true;
-        if (first !== session) return false;
-        return second === handle || message[4] === handle || name === 'requests' || name === 'ask';
+        const type = String(message[TYPE]);
+        if (ALWAYS_TRACED.has(type)) return true;
+        if (message[OPERATION.session] !== session) return false;
+        if (type === 'requests' || type === 'ask') return true;
+        // All operations on a grant have its handle at the same position as `release`.
+        return message[OPERATION.seq] === handle || message[REQUEST.release.handle] === handle;
       })
       .slice(-200)
       .map(([atNs, what, message]) => `${(atNs / 1e6).toFixed(3)} ms ${what} ${JSON.stringify(message).slice(0, 400)}`);
@@ -136,9 +153,9 @@ export class TransportTap implements Transport {
       },
       onFrame: (frame) => {
         const atNs = this.#time.nowNs();
-        for (const message of codec.decode(frame)) {
+        for (const message of codec.decode(frame) as unknown as ServerMessage[]) {
           this.#remember(atNs, 'got', message);
-          this.#onPassed?.('got', message);
+          this.#observer?.received(message);
           this.#received(message, atNs, openedFromNs);
         }
         handler.onFrame(frame);
@@ -152,9 +169,9 @@ export class TransportTap implements Transport {
     return {
       send: (frame) => {
         const atNs = this.#time.nowNs();
-        for (const message of codec.decode(frame)) {
+        for (const message of codec.decode(frame) as unknown as ClientMessage[]) {
           this.#remember(atNs, 'sent', message);
-          this.#onPassed?.('sent', message);
+          this.#observer?.sent(message);
           this.#sent(message, atNs, openedFromNs);
         }
         connection.send(frame);
@@ -172,29 +189,28 @@ export class TransportTap implements Transport {
     if (this.#recent.length > 2 * RECENT_MESSAGES) this.#recent.splice(0, RECENT_MESSAGES);
   }
 
-  #sent(message: readonly unknown[], atNs: number, openedFromNs: Map<number, number>): void {
-    if (OPERATIONS.has(String(message[0]))) this.#unanswered.set(operationOf(message), atNs);
+  #sent(message: ClientMessage, atNs: number, openedFromNs: Map<number, number>): void {
+    if (OPERATIONS.has(message[TYPE])) this.#unanswered.set(operationOf(message), atNs);
     if (this.#unanswered.size > 4096) this.#unanswered.delete(this.#unanswered.keys().next().value as string);
-    switch (message[0]) {
+    switch (message[TYPE]) {
       case 'open': {
-        const nonce = String(message[2]);
+        const nonce = message[REQUEST.open.nonce];
         const first = this.#nonces.get(nonce) ?? atNs;
         this.#nonces.set(nonce, first);
-        openedFromNs.set(Number(message[1]), first);
+        openedFromNs.set(message[REQUEST.open.id], first);
         return;
       }
       case 'renew':
-        this.#sessions.get(Number(message[1]))?.renewals.set(Number(message[2]), atNs);
+        this.#sessions.get(message[REQUEST.renew.session])?.renewals.set(message[REQUEST.renew.stamp], atNs);
         return;
       case 'acquire':
       case 'acquire-all': {
-        const options = message[7] as { readonly metadata?: Readonly<Record<string, string>> } | null;
-        const owner = options?.metadata?.['owner'];
+        const owner = message[REQUEST.acquire.options]?.metadata?.['owner'];
         if (owner === undefined) return;
         this.#owners.set(operationOf(message), owner);
         if (!this.#sentNs.has(owner)) this.#sentNs.set(owner, atNs);
-        this.#sessionOf.set(owner, Number(message[1]));
-        this.#handleOf.set(owner, Number(message[2]));
+        this.#sessionOf.set(owner, message[OPERATION.session]);
+        this.#handleOf.set(owner, message[OPERATION.seq]);
         if (this.#owners.size > 4096) this.#owners.delete(this.#owners.keys().next().value as string);
         return;
       }
@@ -202,30 +218,31 @@ export class TransportTap implements Transport {
     }
   }
 
-  #received(message: readonly unknown[], atNs: number, openedFromNs: Map<number, number>): void {
+  #received(message: ServerMessage, atNs: number, openedFromNs: Map<number, number>): void {
     const sentNs = this.#unanswered.get(operationOf(message));
-    if (sentNs !== undefined && ANSWERS.has(String(message[0]))) {
+    if (sentNs !== undefined && ANSWERS.has(message[TYPE])) {
       this.#unanswered.delete(operationOf(message));
-      this.#heardUntilNs = Math.max(this.#heardUntilNs, sentNs);
+      this.#connectedUntilNs = Math.max(this.#connectedUntilNs, sentNs);
     }
-    switch (message[0]) {
+    switch (message[TYPE]) {
       case 'opened': {
-        const sinceNs = openedFromNs.get(Number(message[1]));
+        const sinceNs = openedFromNs.get(message[REPLY.opened.id]);
         if (sinceNs === undefined) return;
-        openedFromNs.delete(Number(message[1]));
-        this.#sessions.set(Number(message[2]), {
-          ttlNs: Number(message[3]) * 1e6,
+        openedFromNs.delete(message[REPLY.opened.id]);
+        this.#sessions.set(message[REPLY.opened.session], {
+          ttlNs: message[REPLY.opened.ttlMs] * 1e6,
           sinceNs,
           renewals: new Map(),
         });
         return;
       }
       case 'renewed': {
-        const session = this.#sessions.get(Number(message[1]));
-        const sentNs = session?.renewals.get(Number(message[2]));
+        const session = this.#sessions.get(message[REPLY.renewed.session]);
+        const sentNs = session?.renewals.get(message[REPLY.renewed.stamp]);
         if (session === undefined || sentNs === undefined) return;
         session.sinceNs = Math.max(session.sinceNs, sentNs);
-        for (const stamp of session.renewals.keys()) if (stamp <= Number(message[2])) session.renewals.delete(stamp);
+        for (const stamp of session.renewals.keys())
+          if (stamp <= message[REPLY.renewed.stamp]) session.renewals.delete(stamp);
         return;
       }
       case 'waiting': {
@@ -239,6 +256,6 @@ export class TransportTap implements Transport {
 }
 
 /** The key of an operation and of its answer. */
-function operationOf([, session, seq]: readonly unknown[]): string {
-  return `${String(session)} ${String(seq)}`;
+function operationOf(message: readonly unknown[]): string {
+  return `${String(message[OPERATION.session])} ${String(message[OPERATION.seq])}`;
 }

@@ -20,7 +20,7 @@ describe('real disks that fail (rows 40 and 41)', () => {
     '%s: %s',
     async (kind, _claim) => {
       const fault = DISK_FAULTS.find((candidate) => candidate.kind === kind);
-      if (fault === undefined) throw new Error(`no fault is called ${kind}`);
+      if (fault === undefined) throw new Error(`unknown fault ${kind}`);
       const directory = mkdtempSync(join(tmpdir(), 'lockd-disks-'));
       const small = mkdtempSync(join(tmpdir(), 'lockd-small-'));
       const volume = kind === 'disk-full' ? mountSmallVolume(small) : undefined;

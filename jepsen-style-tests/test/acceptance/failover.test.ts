@@ -15,7 +15,7 @@ describe('real processes: kill -9', () => {
         const before = load.ledger.grants;
         expect(await waitFor(() => load.ledger.grants > before + 50, 20_000), 'the load gets grants').toBe(true);
         const leader = cluster.leader();
-        if (leader === undefined) throw new Error('nobody leads');
+        if (leader === undefined) throw new Error('no leader');
         const startNs = monotonicNs();
         await cluster.node(leader.name).kill();
         // Grants that were on their way when it died do not count as resumed.

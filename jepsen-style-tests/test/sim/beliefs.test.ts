@@ -16,8 +16,8 @@ function permits(limit: number, count: number): Options {
   return [MODE.permit, limit, 0, 0, 0, [], [], [], 0, '', 0, count, 0];
 }
 
-function asking(patienceMs: number): Options {
-  return [MODE.exclusive, 0, 0, 0, 0, [], [], [], 1, '', 0, 1, patienceMs];
+function asking(stealAfterMs: number): Options {
+  return [MODE.exclusive, 0, 0, 0, 0, [], [], [], 1, '', 0, 1, stealAfterMs];
 }
 
 /** A history by hand: what the log says of requests, and what their clients believe. */
@@ -48,7 +48,7 @@ class History {
     const command = [OP.acquireAll, session, 1, 1, 0, names, 1000, 0, options] as unknown as Acquire;
     const request = knownRequest(command, this.#truth.index, 1);
     this.#requests.push(request);
-    if (request.patienceMs > 0) this.#beliefs.asksHolders(request);
+    if (request.stealAfterMs > 0) this.#beliefs.asksHolders(request);
     return request;
   }
 

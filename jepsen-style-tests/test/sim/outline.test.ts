@@ -24,15 +24,15 @@ test('an outline of a short run is the run', () => {
 
 test('where a failure is about a client, an outline tells what was said about the same lock and session, and little else', () => {
   const outline = new Outline();
-  const say = (who: string, what: string, details: string): void =>
+  const log = (who: string, what: string, details: string): void =>
     outline.print(`${who} ${what} ${details}`, who, what);
-  say('log', 'grants', 'exclusive:1 to handle 1 of session 7: token 12');
-  say('c1', 'is granted', 'exclusive:1, handle 1 of session 7: token 12');
-  say('c2', 'is granted', 'fifo:1, handle 1 of session 8: token 14');
-  for (let event = 0; event < 100; event += 1) say('n1', 'sends', 'something');
-  say('nemesis', 'strikes', '3: client cut off');
-  say('log', 'expires', 'session 7');
-  for (let event = 0; event < 100; event += 1) say('n1', 'sends', 'something');
+  log('log', 'grants', 'exclusive:1 to handle 1 of session 7: token 12');
+  log('c1', 'is granted', 'exclusive:1, handle 1 of session 7: token 12');
+  log('c2', 'is granted', 'fifo:1, handle 1 of session 8: token 14');
+  for (let event = 0; event < 100; event += 1) log('n1', 'sends', 'something');
+  log('nemesis', 'strikes', '3: client cut off');
+  log('log', 'expires', 'session 7');
+  for (let event = 0; event < 100; event += 1) log('n1', 'sends', 'something');
   expect(outline.lines('told before lost: c1/1 still sees exclusive:1 as held').slice(0, 3)).toEqual([
     'log grants exclusive:1 to handle 1 of session 7: token 12',
     'c1 is granted exclusive:1, handle 1 of session 7: token 12',
@@ -46,18 +46,18 @@ test('where a failure is about a client, an outline tells what was said about th
 
 test('an outline tells of leaders and members what is new', () => {
   const outline = new Outline();
-  const say = (who: string, what: string, details: string): void =>
+  const log = (who: string, what: string, details: string): void =>
     outline.print(`${who} ${what} ${details}`, who, what);
-  say('n1', 'is', 'joining: holds no data yet');
-  say('n1', 'works with', 'voters n1 n2');
-  say('n2', 'works with', 'voters n1 n2');
-  say('n1', 'becomes', 'pre-candidate in term 1');
-  say('n1', 'becomes', 'candidate in term 2');
-  say('n2', 'becomes', 'follower in term 2');
-  say('n1', 'becomes', 'leader in term 2');
-  say('n1', 'becomes', 'follower in term 3');
-  say('n2', 'is', 'damaged: bit rot');
-  for (let event = 0; event < 15; event += 1) say('n1', 'sends', 'something');
+  log('n1', 'is', 'joining: holds no data yet');
+  log('n1', 'works with', 'voters n1 n2');
+  log('n2', 'works with', 'voters n1 n2');
+  log('n1', 'becomes', 'pre-candidate in term 1');
+  log('n1', 'becomes', 'candidate in term 2');
+  log('n2', 'becomes', 'follower in term 2');
+  log('n1', 'becomes', 'leader in term 2');
+  log('n1', 'becomes', 'follower in term 3');
+  log('n2', 'is', 'damaged: bit rot');
+  for (let event = 0; event < 15; event += 1) log('n1', 'sends', 'something');
   expect(outline.lines().filter((line) => !line.includes('something'))).toEqual([
     'n1 works with voters n1 n2',
     'n1 becomes candidate in term 2',

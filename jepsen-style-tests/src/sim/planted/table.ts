@@ -19,7 +19,7 @@ export async function runPlantedTable(
   jobs: number = availableParallelism(),
   print: (line: string) => void,
 ): Promise<number> {
-  print(inColumns('row', 'planted bug', 'world', 'seed', 'promise seen broken', 'without it'));
+  print(inColumns('row', 'planted bug', 'world', 'seed', 'guarantee violated', 'without it'));
   const rows: Row[] = [];
   const waiting = PLANTED_BUGS.entries();
   let printed = 0;

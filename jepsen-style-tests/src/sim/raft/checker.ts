@@ -235,7 +235,7 @@ export class RaftChecker {
       if (this.#committed[index]?.term !== term)
         throw new Violation(
           'state machine safety',
-          `${name} applies entry ${index} of term ${term}, which nobody committed`,
+          `${name} applies entry ${index} of term ${term}, which was never committed`,
         );
       this.#chains[index] = chain;
       if (entry[0] === ENTRY_KIND.configuration) {
@@ -257,7 +257,7 @@ export class RaftChecker {
    */
   restored(name: string, index: number, chain: number | undefined): void {
     if (chain === undefined || this.chainAt(index) !== chain)
-      throw new Violation('state machine safety', `${name} restored a snapshot at ${index} that nobody's log leads to`);
+      throw new Violation('state machine safety', `${name} restored a snapshot at ${index} that matches no log`);
   }
 
   /** A node says that its directory is damaged. Only a directory that was damaged on purpose may be refused. */
@@ -447,7 +447,7 @@ export class RaftChecker {
       if (this.lacksCommitted(name))
         throw new Violation(
           'rolled-back directories',
-          `${name}, whose directory was rolled back, takes part in an election of term ${message.term} without all that was committed: ${message.type} to ${message.to}`,
+          `${name}, whose directory was rolled back, participates in an election of term ${message.term} without all that was committed: ${message.type} to ${message.to}`,
         );
       node.owesUpTo = 0;
     }

@@ -110,7 +110,7 @@ export class Clients {
       this.#finish(request);
       this.unknown += 1;
       this.#counters.add('request without an answer');
-      this.#trace.event(this.#world.nowUs, name, 'hears nothing of', () => `request ${request.serial}`, request.serial);
+      this.#trace.event(this.#world.nowUs, name, 'gets no reply to', () => `request ${request.serial}`, request.serial);
       this.#think(client, undefined);
     });
     this.#send(client, request, hint);
@@ -174,12 +174,12 @@ export class Clients {
     if (isRead ? index < floor : index <= floor)
       throw new Violation(
         'linearizability',
-        `${name} got ${isRead ? 'a read of' : 'a write at'} index ${index} from ${node.id}, having asked after somebody saw index ${floor}`,
+        `${name} got ${isRead ? 'a read of' : 'a write at'} index ${index} from ${node.id}, in a read that began after a client saw index ${floor}`,
       );
     if (chain !== undefined && this.#checker.chainAt(index) !== chain)
-      throw new Violation('linearizability', `${node.id} answered a read with a list that never was`);
+      throw new Violation('linearizability', `${node.id} answered a read with a list that never existed`);
     if (this.#checker.committedTerm(index) === undefined && index > 0)
-      throw new Violation('linearizability', `${node.id} answered with index ${index}, which nobody committed`);
+      throw new Violation('linearizability', `${node.id} answered with index ${index}, which was never committed`);
     this.#floor = Math.max(this.#floor, index);
     if (request.isOver) return;
     this.#finish(request);

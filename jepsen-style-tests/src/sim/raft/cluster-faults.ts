@@ -4,7 +4,7 @@ import { CHAOS_US } from '../world/run.ts';
 import { type Drawn, Strikes } from '../world/strikes.ts';
 import { Losses } from './losses.ts';
 import { LostData } from './lost-data.ts';
-import type { Member, MemberSurroundings } from './member.ts';
+import type { Member, MemberContext } from './member.ts';
 import { MemberFaults } from './member-faults.ts';
 import { Membership, type MembershipHooks } from './membership.ts';
 
@@ -33,14 +33,14 @@ export class ClusterFaults<Node extends Member> {
 
   /** `names`: all faults of this world. */
   constructor(
-    around: MemberSurroundings,
+    context: MemberContext,
     nodes: readonly Node[],
     profile: FaultProfile,
     names: readonly string[],
     { chance, ambushChance, limits }: FaultDrawing,
     hooks: MembershipHooks<Node>,
   ) {
-    const strikes = new Strikes(around, {
+    const strikes = new Strikes(context, {
       enabled: names.filter((name) => profile.faults.has(name)),
       everyUs: profile.faultEveryUs,
       untilUs: CHAOS_US,
@@ -48,13 +48,13 @@ export class ClusterFaults<Node extends Member> {
       ambushChance,
       limits,
     });
-    const members = new MemberFaults(around.world, strikes, nodes);
-    const losses = new Losses(around.checker, nodes);
+    const members = new MemberFaults(context.world, strikes, nodes);
+    const losses = new Losses(context.checker, nodes);
     this.strikes = strikes;
     this.members = members;
     this.losses = losses;
-    this.lostData = new LostData(around, strikes, members, losses, nodes.slice(0, profile.nodes));
-    this.membership = new Membership(around, strikes, nodes, losses, chance.split('operator'), hooks);
+    this.lostData = new LostData(context, strikes, members, losses, nodes.slice(0, profile.nodes));
+    this.membership = new Membership(context, strikes, nodes, losses, chance.split('operator'), hooks);
   }
 
   /** The strikes that happened, in order. */

@@ -4,7 +4,7 @@ import type { Drawn, Strikes } from '../world/strikes.ts';
 import { ClusterFaults, type FaultDrawing } from './cluster-faults.ts';
 import { type MemberFaults, SECOND_US } from './member-faults.ts';
 import { OlderCopies } from './older-copies.ts';
-import type { SimNode, Surroundings } from './sim-node.ts';
+import type { SimContext, SimNode } from './sim-node.ts';
 
 /**
  * Each fault has a case in `#strike`. It draws only from the `chance` of its strike, and says `Strikes.struck` when it
@@ -49,17 +49,17 @@ const SLOW_US = 80_000;
 
 /** Draws faults and carries them out. Each fault ends by itself or with `heal`. */
 export class Faults {
-  readonly #around: Surroundings;
+  readonly #context: SimContext;
   readonly #nodes: readonly SimNode[];
   readonly #cluster: ClusterFaults<SimNode>;
   readonly #strikes: Strikes;
   readonly #members: MemberFaults<SimNode>;
   readonly #olderCopies: OlderCopies;
 
-  constructor(around: Surroundings, nodes: readonly SimNode[], drawing: FaultDrawing) {
-    this.#around = around;
+  constructor(context: SimContext, nodes: readonly SimNode[], drawing: FaultDrawing) {
+    this.#context = context;
     this.#nodes = nodes;
-    const cluster = new ClusterFaults(around, nodes, around.profile, FAULTS, drawing, {
+    const cluster = new ClusterFaults(context, nodes, context.profile, FAULTS, drawing, {
       replaced: (node) => this.#olderCopies.replaced(node),
       added: () => undefined,
       tended: () => undefined,
@@ -67,7 +67,7 @@ export class Faults {
     this.#cluster = cluster;
     this.#strikes = cluster.strikes;
     this.#members = cluster.members;
-    this.#olderCopies = new OlderCopies(around, cluster.strikes, cluster.members, cluster.losses, nodes);
+    this.#olderCopies = new OlderCopies(context, cluster.strikes, cluster.members, cluster.losses, nodes);
   }
 
   /** The strikes that happened, in order. */
@@ -87,7 +87,7 @@ export class Faults {
   /** Ends all faults that last, and starts no new ones. */
   heal(): void {
     this.#strikes.end();
-    this.#around.network.cuts.mendAll();
+    this.#context.network.cuts.mendAll();
   }
 
   /** Finds members whose name now belongs to their earlier data directory, so that the operator replaces them. */
@@ -97,13 +97,13 @@ export class Faults {
 
   /** Breaks the node for the rest of the run. Returns false if the caller must do that by cutting links. */
   leave(node: SimNode, how: string): boolean {
-    this.#around.counters.add(`left ${how}`);
+    this.#context.counters.add(`left ${how}`);
     return this.#members.leave(node, how);
   }
 
   /** At some events a fault may strike at once. */
   onTransition(node: SimNode, event: TraceEvent): void {
-    const { ambushPerMille } = this.#around.profile;
+    const { ambushPerMille } = this.#context.profile;
     if (ambushPerMille === 0) return;
     const occasion = occasionOf(event);
     if (occasion === undefined) return;
@@ -112,7 +112,7 @@ export class Faults {
     const { name, chance } = drawn;
     const what = chance.pick(['kill', 'power', 'power', 'pause', 'isolate', 'mute', 'disk']);
     const { process } = node;
-    this.#around.world.in(chance.pick([0, 0, 200, 1_000, 5_000, 20_000]), () => {
+    this.#context.world.in(chance.pick([0, 0, 200, 1_000, 5_000, 20_000]), () => {
       if (node.process !== process || this.#strikes.isOver) return;
       this.#strikes.struck({ name, fault: `ambush: ${what}` });
       if (what === 'kill') this.#members.crash(node, false, chance.pick([1_000, 20_000, SECOND_US]));
@@ -126,7 +126,7 @@ export class Faults {
 
   #strike(strike: Drawn): void {
     const { fault, chance } = strike;
-    const { network } = this.#around;
+    const { network } = this.#context;
     const up = this.#nodes.filter((node) => node.isUp);
     const node = chance.pick(this.#nodes);
     const running = up.length > 0 ? chance.pick(up) : undefined;
@@ -185,7 +185,7 @@ export class Faults {
         const other = chance.pick(this.#members.others(node));
         network.close(node.id, other.id);
         // The links are cut after the other node has noticed the end of the connection.
-        this.#around.world.in(1, () => this.#cutAll([[node, other]], lastsUs));
+        this.#context.world.in(1, () => this.#cutAll([[node, other]], lastsUs));
         break;
       }
       case 'kill':
@@ -222,7 +222,11 @@ export class Faults {
       case 'leader wakes up out of reach':
         if (leader === undefined) return;
         this.#strikes.struck(strike);
-        this.#wakesUpOutOfReach(leader, this.#around.profile.electionTimeoutMs * chance.between(3_000, 6_000), lastsUs);
+        this.#wakesUpOutOfReach(
+          leader,
+          this.#context.profile.electionTimeoutMs * chance.between(3_000, 6_000),
+          lastsUs,
+        );
         break;
       case 'disk stall':
         this.#strikes.struck(strike);
@@ -284,7 +288,7 @@ export class Faults {
         this.#olderCopies.rollBack(node, strike);
         break;
       default:
-        throw new Error(`nobody knows how to inject ${fault}`);
+        throw new Error(`unknown fault ${fault}`);
     }
   }
 
@@ -294,7 +298,7 @@ export class Faults {
    * to those answers.
    */
   #wakesUpOutOfReach(leader: SimNode, sleepsUs: number, lastsUs: number): void {
-    const { network, world } = this.#around;
+    const { network, world } = this.#context;
     this.#strikes.raise(network.shape, 'extraDelayUs', SLOW_US, 5 * SLOW_US);
     const soon = (run: () => void): void => {
       world.in(SLOW_US, () => {
@@ -335,8 +339,8 @@ export class Faults {
   }
 
   #cutAll(pairs: readonly (readonly [SimNode, SimNode])[], lastsUs: number): void {
-    const { network } = this.#around;
-    this.#strikes.say('cuts', pairs.map(([from, to]) => `${from.id}>${to.id}`).join(' '), pairs.length);
+    const { network } = this.#context;
+    this.#strikes.log('cuts', pairs.map(([from, to]) => `${from.id}>${to.id}`).join(' '), pairs.length);
     const mends = pairs.map(([from, to]) => network.cuts.cut(from.id, to.id));
     this.#strikes.later(lastsUs, () => {
       for (const mend of mends) mend();

@@ -1,24 +1,24 @@
 import type { Drawn, Strikes } from '../world/strikes.ts';
 import type { Losses } from './losses.ts';
-import type { Member, MemberSurroundings } from './member.ts';
+import type { Member, MemberContext } from './member.ts';
 import { type MemberFaults, SECOND_US } from './member-faults.ts';
 
 /** Faults that destroy a node's directory. They strike only if the cluster can lose the data. */
 export class LostData<Node extends Member> {
-  readonly #around: MemberSurroundings;
+  readonly #context: MemberContext;
   readonly #strikes: Strikes;
   readonly #faults: MemberFaults<Node>;
   readonly #losses: Losses<Node>;
   readonly #founders: readonly Node[];
 
   constructor(
-    around: MemberSurroundings,
+    context: MemberContext,
     strikes: Strikes,
     faults: MemberFaults<Node>,
     losses: Losses<Node>,
     founders: readonly Node[],
   ) {
-    this.#around = around;
+    this.#context = context;
     this.#strikes = strikes;
     this.#faults = faults;
     this.#losses = losses;
@@ -35,9 +35,9 @@ export class LostData<Node extends Member> {
     const { keys, files } = node.disk.names();
     const targets = [...keys.map((key) => ({ key })), ...files.map((file) => ({ file }))];
     const target = chance.pick(targets);
-    this.#strikes.say('spoils', `${JSON.stringify(target)} of ${node.id}`);
+    this.#strikes.log('spoils', `${JSON.stringify(target)} of ${node.id}`);
     node.disk.flipBit(target, chance.below(1_000_000));
-    this.#around.checker.spoilt(node.id);
+    this.#context.checker.spoilt(node.id);
     this.#faults.restartSoon(node, chance.between(1_000, SECOND_US));
   }
 

@@ -50,7 +50,7 @@ export class MemberFaults<Node extends Member> {
   }
 
   pause(node: Node, lastsUs: number): void {
-    this.#strikes.say('stalls', `${node.id} for ${Math.floor(lastsUs / 1000)} ms`, lastsUs);
+    this.#strikes.log('stalls', `${node.id} for ${Math.floor(lastsUs / 1000)} ms`, lastsUs);
     node.process?.stall(lastsUs);
   }
 
@@ -58,7 +58,7 @@ export class MemberFaults<Node extends Member> {
    * Gives the leader little CPU time, as the limit of a container does: it is stopped for `stoppedUs` again and again.
    */
   limitLeader(stoppedUs: number, lastsUs: number): void {
-    this.#strikes.say('limits', `the leader: stopped for ${Math.floor(stoppedUs / 1000)} ms at a time`, stoppedUs);
+    this.#strikes.log('limits', `the leader: stopped for ${Math.floor(stoppedUs / 1000)} ms at a time`, stoppedUs);
     this.#strikes.hold(this, 'stopped', stoppedUs, lastsUs, (longestUs) => {
       this.#leaderStoppedUs = longestUs;
       if (!this.#isLeaderLimited) this.#stopLeader();
@@ -74,7 +74,7 @@ export class MemberFaults<Node extends Member> {
 
   stallDisk(node: Node, lastsUs: number): void {
     const { disk } = node;
-    this.#strikes.say('stalls the disk of', node.id, lastsUs);
+    this.#strikes.log('stalls the disk of', node.id, lastsUs);
     this.#strikes.hold(disk, 'syncs', 1, lastsUs, (isHeld) => {
       if (isHeld > 0) {
         disk.holdSyncs();
@@ -87,7 +87,7 @@ export class MemberFaults<Node extends Member> {
 
   /** Suspends the node's host, so that its monotonic clock stands still too. */
   suspend(node: Node, lastsUs: number): void {
-    this.#strikes.say('suspends', `${node.id} for ${Math.floor(lastsUs / 1000)} ms`, lastsUs);
+    this.#strikes.log('suspends', `${node.id} for ${Math.floor(lastsUs / 1000)} ms`, lastsUs);
     node.process?.suspend(lastsUs);
   }
 
@@ -117,7 +117,7 @@ export class MemberFaults<Node extends Member> {
 
   /** Breaks the node for the rest of the run. Returns false if the caller must do that by cutting links. */
   leave(node: Node, how: string): boolean {
-    this.#strikes.say('leaves', `${node.id} ${how}`);
+    this.#strikes.log('leaves', `${node.id} ${how}`);
     switch (how) {
       case 'dead':
         this.holdDown(node);

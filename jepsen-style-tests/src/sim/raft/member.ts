@@ -13,10 +13,10 @@ import {
 import type { Counters } from '../world/counters.ts';
 import type { Trace } from '../world/trace.ts';
 import type { RaftChecker } from './checker.ts';
-import { tellTransition } from './transitions.ts';
+import { traceTransition } from './transitions.ts';
 
 /** What the members of one simulation share. */
-export interface MemberSurroundings {
+export interface MemberContext {
   readonly world: World;
   readonly trace: Trace;
   readonly counters: Counters;
@@ -41,7 +41,7 @@ export type Ending = 'closed' | 'goodbye' | 'dark';
  */
 export abstract class Member {
   readonly id: NodeId;
-  readonly #around: MemberSurroundings;
+  readonly #context: MemberContext;
   readonly #chances: MemberChances;
   disk: SimulatedDisk;
   durable: DurableLog;
@@ -61,10 +61,10 @@ export abstract class Member {
   onEnd: () => void = () => undefined;
 
   /** `founders`: the first members of the cluster. */
-  constructor(id: NodeId, founders: readonly NodeId[], around: MemberSurroundings, chances: MemberChances) {
+  constructor(id: NodeId, founders: readonly NodeId[], context: MemberContext, chances: MemberChances) {
     this.id = id;
     this.#isJoining = !founders.includes(id);
-    this.#around = around;
+    this.#context = context;
     this.#chances = chances;
     this.disk = this.#newDisk();
     this.durable = this.#watchDisk();
@@ -96,13 +96,13 @@ export abstract class Member {
 
   start(): void {
     if (this.#process !== undefined) return;
-    const { world, profile } = this.#around;
+    const { world, profile } = this.#context;
     this.#starts += 1;
     const process = new SimulatedProcess(this.id, world, this.clockShape());
     this.#process = process;
     this.#isStopping = false;
     this.starting();
-    this.say('starts', undefined, this.#starts);
+    this.log('starts', undefined, this.#starts);
     const storage = new LogStore(diskOf(process, this.disk.mount(), world), process.clock, {
       newInstanceId: () => `${this.id}-${this.#chances.node.below(1_000_000_000)}`,
       maxBlockBytes: profile.maxBlockBytes,
@@ -113,7 +113,7 @@ export abstract class Member {
       this.open(process, storage).catch((error: unknown) => {
         if (this.#process !== process) return;
         if (!(error instanceof StorageError)) world.fail(error);
-        this.#around.counters.add('start failed');
+        this.#context.counters.add('start failed');
         this.exit(`cannot start: ${String(error)}`);
       });
     });
@@ -122,7 +122,7 @@ export abstract class Member {
   /** Kills the process. What it wrote stays in the operating system's cache. */
   kill(): void {
     if (!this.#end('closed')) return;
-    this.say('is killed');
+    this.log('is killed');
     this.disk.kill();
   }
 
@@ -130,9 +130,9 @@ export abstract class Member {
   losePower(): void {
     const before = this.durable.lastIndex;
     if (!this.#end('dark')) return;
-    this.say('loses power');
+    this.log('loses power');
     this.disk.losePower();
-    const { counters } = this.#around;
+    const { counters } = this.#context;
     if (this.durable.lastIndex < this.#lastIndexBefore) counters.add('unsynced entries lost with the power');
     if (this.durable.lastIndex > before) counters.add('unsynced entries survived a loss of power');
   }
@@ -142,15 +142,15 @@ export abstract class Member {
     const process = this.#process;
     if (process === undefined || this.driver === undefined || this.#isStopping) return;
     this.#isStopping = true;
-    this.say('is told to stop');
+    this.log('receives SIGTERM');
     process.arrive(() => {
-      const { world } = this.#around;
+      const { world } = this.#context;
       world.touch();
       this.stopRunning().then(
         () => {
           if (this.#process !== process) return;
           this.#end('goodbye');
-          this.say('has stopped');
+          this.log('has stopped');
           this.disk.kill();
           this.onExit('stopped');
         },
@@ -166,7 +166,7 @@ export abstract class Member {
 
   /** Gives the node a new, empty disk. Its process must have ended. */
   wipe(): void {
-    this.say('comes back with an empty disk');
+    this.log('comes back with an empty disk');
     this.disk = this.#newDisk();
     this.durable = this.#watchDisk();
   }
@@ -214,8 +214,8 @@ export abstract class Member {
     return this.#isStopping;
   }
 
-  protected say(what: string, details?: () => string, first = 0, second = 0, third = 0): void {
-    this.#around.trace.event(this.#around.world.nowUs, this.id, what, details, first, second, third);
+  protected log(what: string, details?: () => string, first = 0, second = 0, third = 0): void {
+    this.#context.trace.event(this.#context.world.nowUs, this.id, what, details, first, second, third);
   }
 
   /** Runs a check. A violation ends the run, even if the code under test would catch the error. */
@@ -223,22 +223,22 @@ export abstract class Member {
     try {
       look();
     } catch (error) {
-      this.#around.world.fail(error);
+      this.#context.world.fail(error);
     }
   }
 
   /** Handles an event of the node's core: it is written to the trace, counted and checked. */
   protected observed(event: TraceEvent): void {
-    const { checker, counters } = this.#around;
-    tellTransition(event, this.#lastIndexBefore, (...said) => this.say(...said), counters);
+    const { checker, counters } = this.#context;
+    traceTransition(event, this.#lastIndexBefore, (...said) => this.log(...said), counters);
     this.#lastIndexBefore = event.state.lastIndex;
     checker.observe(event);
   }
 
   /** The node has a new condition. `reason` says why it cannot take part. */
   protected conditioned(condition: NodeCondition, reason: string): void {
-    const { checker, counters } = this.#around;
-    this.say('is', () => `${condition}${reason === '' ? '' : `: ${reason}`}`, condition.length);
+    const { checker, counters } = this.#context;
+    this.log('is', () => `${condition}${reason === '' ? '' : `: ${reason}`}`, condition.length);
     if (/knows a later start|was acknowledged/.test(reason)) counters.add('rolled-back directory refused');
     if (condition === 'damaged') {
       counters.add('damaged node refused');
@@ -248,20 +248,20 @@ export abstract class Member {
 
   /** The node's state machine receives an entry. */
   protected applied(index: number, term: number, entry: Uint8Array, chain: number): void {
-    this.#around.checker.applied(this.id, this.#applied, index, term, entry, chain);
+    this.#context.checker.applied(this.id, this.#applied, index, term, entry, chain);
     this.#applied = index;
   }
 
   /** The node's state machine has restored a snapshot, or is empty again. */
   protected restored(index: number, chain: number | undefined): void {
-    this.guarded(() => this.#around.checker.restored(this.id, index, chain));
+    this.guarded(() => this.#context.checker.restored(this.id, index, chain));
     this.#applied = index;
   }
 
   /** The process ends by itself. */
   protected exit(why: string): void {
     this.#end('closed');
-    this.say('exits', () => why);
+    this.log('exits', () => why);
     this.disk.kill();
     this.onExit(why);
   }
@@ -272,7 +272,7 @@ export abstract class Member {
     const process = this.#process;
     if (process === undefined) return false;
     const { status } = this;
-    const { counters } = this.#around;
+    const { counters } = this.#context;
     if (how !== 'goodbye' && status !== undefined) {
       if (status.configuration.outgoing.length > 0) counters.add('crash inside a joint configuration');
       if (status.transferringTo !== undefined) counters.add('transfer lost midway');
@@ -287,13 +287,13 @@ export abstract class Member {
   }
 
   #newDisk(): SimulatedDisk {
-    const { world, profile } = this.#around;
+    const { world, profile } = this.#context;
     const { disk } = this.#chances;
     return newDisk(world, disk, () => disk.between(profile.syncMinUs, profile.syncMaxUs) * this.diskFactor);
   }
 
   #watchDisk(): DurableLog {
-    const { checker } = this.#around;
+    const { checker } = this.#context;
     const durable = new DurableLog(this.disk, (run, previousTerm) => {
       this.guarded(() => {
         checker.durableRun(this.id, run, previousTerm);
@@ -306,7 +306,7 @@ export abstract class Member {
 }
 
 /** Describes members for the message of a failure. */
-export function inWords(members: readonly Member[]): string {
+export function describe(members: readonly Member[]): string {
   return members
     .map(({ id, condition, status }) => {
       const inside =

@@ -3,7 +3,7 @@ import { changeConfiguration, isVoter, membersOf } from '@lockd/raft';
 import type { Chance } from '@lockd/raft/testing';
 import type { Drawn, Strikes } from '../world/strikes.ts';
 import type { Losses } from './losses.ts';
-import type { Member, MemberSurroundings } from './member.ts';
+import type { Member, MemberContext } from './member.ts';
 import { SECOND_US } from './member-faults.ts';
 
 /** What each world does when members change. */
@@ -18,7 +18,7 @@ export interface MembershipHooks<Node> {
 
 /** Changes members at random. An operator also replaces members whose data is lost. */
 export class Membership<Node extends Member> {
-  readonly #around: MemberSurroundings;
+  readonly #context: MemberContext;
   readonly #strikes: Strikes;
   readonly #nodes: readonly Node[];
   readonly #losses: Losses<Node>;
@@ -26,14 +26,14 @@ export class Membership<Node extends Member> {
   readonly #hooks: MembershipHooks<Node>;
 
   constructor(
-    around: MemberSurroundings,
+    context: MemberContext,
     strikes: Strikes,
     nodes: readonly Node[],
     losses: Losses<Node>,
     operatorChance: Chance,
     hooks: MembershipHooks<Node>,
   ) {
-    this.#around = around;
+    this.#context = context;
     this.#strikes = strikes;
     this.#nodes = nodes;
     this.#losses = losses;
@@ -43,7 +43,7 @@ export class Membership<Node extends Member> {
 
   /** Starts the operator, who looks after the cluster all the time. */
   operate(): void {
-    this.#around.world.in(SECOND_US + this.#operatorChance.below(2 * SECOND_US), () => {
+    this.#context.world.in(SECOND_US + this.#operatorChance.below(2 * SECOND_US), () => {
       if (this.#strikes.isOver) return;
       this.care();
       this.operate();
@@ -115,12 +115,12 @@ export class Membership<Node extends Member> {
       }
       // The member is removed, so a new directory may come in under its name when its process has started.
       lost.delete(node);
-      this.#around.counters.add('lost node replaced');
+      this.#context.counters.add('lost node replaced');
       this.#hooks.replaced(node);
       node.kill();
       node.replace();
       node.start();
-      this.#around.world.in(SECOND_US, () => this.#takeBack(node));
+      this.#context.world.in(SECOND_US, () => this.#takeBack(node));
       return;
     }
   }
@@ -139,7 +139,7 @@ export class Membership<Node extends Member> {
 
   /** Whether the node is a member in any configuration that may be in force. */
   #mayBeMember(id: NodeId, ...known: readonly Configuration[]): boolean {
-    return [...known, ...this.#around.checker.possibleConfigurations()].some((one) => membersOf(one).includes(id));
+    return [...known, ...this.#context.checker.possibleConfigurations()].some((one) => membersOf(one).includes(id));
   }
 
   /** Half of the removed nodes get an empty disk before they come back. The others keep what they have. */
@@ -164,12 +164,12 @@ export class Membership<Node extends Member> {
         this.#strikes.count('membership change');
         for (const { type, node } of changes) if (type !== 'remove') this.#hooks.added(leader, node);
         if (changes.some(({ type, node }) => type === 'remove' && node === leader.id))
-          this.#around.counters.add('leader removed');
+          this.#context.counters.add('leader removed');
         const after = changeConfiguration(before, changes);
         if (after.type === 'changed')
           this.#losses.proposed({ index: result.firstIndex, term: result.term, configuration: after.configuration });
       }
-      this.#strikes.say(
+      this.#strikes.log(
         'proposes',
         `to ${leader.id}: ${changes.map(({ type, node }) => `${type} ${node}`).join(', ')} (${result?.type ?? 'down'})`,
         changes.length,

@@ -2,11 +2,11 @@ import { quorumVote } from '@lockd/raft';
 import type { Drawn, Strikes } from '../world/strikes.ts';
 import type { Losses } from './losses.ts';
 import { type MemberFaults, SECOND_US } from './member-faults.ts';
-import type { SimNode, Surroundings } from './sim-node.ts';
+import type { SimContext, SimNode } from './sim-node.ts';
 
 /** Replaces directories by copies of an earlier start. It strikes only if the cluster must notice that. */
 export class OlderCopies {
-  readonly #around: Surroundings;
+  readonly #context: SimContext;
   readonly #strikes: Strikes;
   readonly #faults: MemberFaults<SimNode>;
   readonly #losses: Losses<SimNode>;
@@ -14,13 +14,13 @@ export class OlderCopies {
   readonly #rolledBack = new Set<SimNode>();
 
   constructor(
-    around: Surroundings,
+    context: SimContext,
     strikes: Strikes,
     faults: MemberFaults<SimNode>,
     losses: Losses<SimNode>,
     nodes: readonly SimNode[],
   ) {
-    this.#around = around;
+    this.#context = context;
     this.#strikes = strikes;
     this.#faults = faults;
     this.#losses = losses;
@@ -49,7 +49,7 @@ export class OlderCopies {
     node.kill();
     node.rollBack();
     this.#rolledBack.add(node);
-    this.#around.checker.rolledBack(node.id);
+    this.#context.checker.rolledBack(node.id);
     this.#faults.restartSoon(node, strike.chance.between(1_000, SECOND_US));
   }
 
@@ -67,7 +67,7 @@ export class OlderCopies {
     for (const node of this.#rolledBack) {
       if (node === ended || node.driver?.identity()?.isInDoubt === true) continue;
       this.#rolledBack.delete(node);
-      if (!this.#around.checker.lacksCommitted(node.id)) continue;
+      if (!this.#context.checker.lacksCommitted(node.id)) continue;
       node.kill();
       node.replace();
       this.#faults.restartSoon(node, SECOND_US);

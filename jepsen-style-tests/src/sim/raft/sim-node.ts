@@ -4,11 +4,11 @@ import type { Chance, ClockShape, SimulatedProcess } from '@lockd/raft/testing';
 import type { Founding } from '../world/founding.ts';
 import type { Endpoint, Network } from '../world/network.ts';
 import { ListMachine, type ListState } from './list-machine.ts';
-import { type Ending, Member, type MemberSurroundings } from './member.ts';
+import { type Ending, Member, type MemberContext } from './member.ts';
 import type { Profile } from './profile.ts';
 
 /** What the nodes of one simulation share. */
-export interface Surroundings extends MemberSurroundings {
+export interface SimContext extends MemberContext {
   readonly network: Network<PeerPayload>;
   readonly profile: Profile;
   readonly founding: Founding;
@@ -41,7 +41,7 @@ export interface DirectoryCopy {
 /** A node that runs only Raft. */
 export class SimNode extends Member {
   readonly #peers: readonly NodeId[];
-  readonly #around: Surroundings;
+  readonly #context: SimContext;
   readonly #clockChance: Chance;
   readonly #nodeChance: Chance;
   #driver: OpenDriver | undefined;
@@ -56,12 +56,12 @@ export class SimNode extends Member {
   #copy: DirectoryCopy | undefined;
 
   /** `founders`: the first members of the cluster. */
-  constructor(id: NodeId, founders: readonly NodeId[], around: Surroundings) {
-    const nodeChance = around.nodeChance.split(id);
-    super(id, founders, around, { disk: around.diskChance.split(id), node: nodeChance });
+  constructor(id: NodeId, founders: readonly NodeId[], context: SimContext) {
+    const nodeChance = context.nodeChance.split(id);
+    super(id, founders, context, { disk: context.diskChance.split(id), node: nodeChance });
     this.#peers = founders;
-    this.#around = around;
-    this.#clockChance = around.clockChance.split(id);
+    this.#context = context;
+    this.#clockChance = context.clockChance.split(id);
     this.#nodeChance = nodeChance;
   }
 
@@ -87,13 +87,13 @@ export class SimNode extends Member {
   copyDirectory(): void {
     const identity = this.#driver?.identity();
     if (identity === undefined) return;
-    this.say('has its directory copied');
+    this.log('has its directory copied');
     this.#copy = { ...identity, putBack: this.disk.backUp() };
   }
 
   /** Replaces the directory by the copy. The node's process must have ended. */
   rollBack(): void {
-    this.say('comes back with an older copy of its directory');
+    this.log('comes back with an older copy of its directory');
     this.#copy?.putBack();
     this.#copy = undefined;
   }
@@ -121,7 +121,7 @@ export class SimNode extends Member {
   }
 
   protected override clockShape(): ClockShape {
-    const { driftPpm } = this.#around.profile;
+    const { driftPpm } = this.#context.profile;
     return {
       originMs: this.#clockChance.below(1_000_000),
       ratePpm: this.#clockChance.between(-driftPpm, driftPpm),
@@ -129,7 +129,7 @@ export class SimNode extends Member {
   }
 
   protected override async open(process: SimulatedProcess, storage: LogStorage): Promise<void> {
-    const { profile, network } = this.#around;
+    const { profile, network } = this.#context;
     const nodeChance = this.#nodeChance;
     const machine = new ListMachine(
       (index, term, entry, chain) => this.guarded(() => this.#onApplied(index, term, entry, chain)),
@@ -164,7 +164,7 @@ export class SimNode extends Member {
         id: this.id,
         initialCluster: this.isJoining ? [] : this.#peers,
         seeds: this.isJoining ? this.#peers : [],
-        firstIndex: this.#around.founding.firstIndexOf(this.id),
+        firstIndex: this.#context.founding.firstIndexOf(this.id),
         newClusterId: () => `cluster-${nodeChance.below(1_000_000_000)}`,
         minFreeBytes: 1_000,
         snapshotMinBytes: profile.snapshotMinBytes,
@@ -212,10 +212,10 @@ export class SimNode extends Member {
   }
 
   #onTransition(event: TraceEvent): void {
-    if (event.type === 'snapshot' && this.#around.isUnderLoad())
-      this.#around.counters.add('snapshot installed under load');
+    if (event.type === 'snapshot' && this.#context.isUnderLoad())
+      this.#context.counters.add('snapshot installed under load');
     this.observed(event);
-    this.#around.onTransition(this, event);
+    this.#context.onTransition(this, event);
   }
 
   #onApplied(index: number, term: number, entry: Uint8Array, chain: number): void {
@@ -232,7 +232,7 @@ export class SimNode extends Member {
     for (const index of this.#writes.keys()) {
       if (index > atIndex) continue;
       this.#writes.delete(index);
-      this.#around.counters.add('waiting write overtaken by a snapshot');
+      this.#context.counters.add('waiting write overtaken by a snapshot');
     }
   }
 
@@ -249,7 +249,7 @@ export class SimNode extends Member {
     if (this.process !== process) return;
     const before = this.#status;
     this.#status = status;
-    const { counters, network } = this.#around;
+    const { counters, network } = this.#context;
     const endpoint = this.#endpoint;
     // A node that has a leader closes links to strangers.
     if (endpoint !== undefined && status.leader !== undefined && status.leader !== before?.leader)
@@ -270,21 +270,21 @@ export class SimNode extends Member {
   #onConditionChanged(process: SimulatedProcess, condition: NodeCondition, reason: string | undefined): void {
     if (this.process !== process) return;
     if (this.#condition === 'removed' && condition === 'serving')
-      this.#around.counters.add('told removed, and led again');
+      this.#context.counters.add('leader again after a removal notice');
     this.#condition = condition;
     this.conditioned(condition, reason ?? '');
     // After an error of the device the node is `stopped`, and its process must end. A stop that was asked for ends by
     // itself.
     if (condition === 'stopped' && !this.isStopping)
-      this.#around.world.in(0, () => this.process === process && this.exit(reason ?? ''));
+      this.#context.world.in(0, () => this.process === process && this.exit(reason ?? ''));
   }
 
   protected override ending(how: Ending): void {
-    if (how !== 'goodbye' && this.#reads.length > 0) this.#around.counters.add('leader change with reads under way');
+    if (how !== 'goodbye' && this.#reads.length > 0) this.#context.counters.add('leader change with reads under way');
   }
 
   protected override ended(_process: SimulatedProcess, how: Ending): void {
-    if (this.#endpoint !== undefined) this.#around.network.detach(this.id, how);
+    if (this.#endpoint !== undefined) this.#context.network.detach(this.id, how);
     this.#driver = undefined;
     this.#endpoint = undefined;
     this.#machine = undefined;

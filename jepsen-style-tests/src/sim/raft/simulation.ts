@@ -13,9 +13,9 @@ import { RaftChecker } from './checker.ts';
 import { Clients } from './clients.ts';
 import { drawCore, NOT_JUDGED } from './core.ts';
 import { FAULTS, Faults } from './faults.ts';
-import { inWords } from './member.ts';
+import { describe } from './member.ts';
 import { drawProfile, type Profile, RAFT_CALM } from './profile.ts';
-import { SimNode, type Surroundings } from './sim-node.ts';
+import { type SimContext, SimNode } from './sim-node.ts';
 
 /** How many election time-outs a healed quorum has to serve again. */
 const LIVENESS_TIMEOUTS = 40;
@@ -34,7 +34,7 @@ class RaftSimulation implements Run {
   readonly #trace: Trace;
   readonly #counters: Counters;
   readonly #checker = new RaftChecker();
-  readonly #around: Surroundings;
+  readonly #context: SimContext;
   readonly #nodes: SimNode[];
   readonly #clients: Clients;
   readonly #faults: Faults;
@@ -46,7 +46,7 @@ class RaftSimulation implements Run {
     this.#counters = counters;
     this.#chance = Chance.of(seed, 'end');
     const network = new Network<PeerPayload>(world, Chance.of(seed, 'network'), profile.network, counters);
-    this.#around = {
+    this.#context = {
       world,
       trace,
       counters,
@@ -65,8 +65,8 @@ class RaftSimulation implements Run {
     const members = names(1, profile.nodes);
     const spares = names(profile.nodes + 1, profile.spares);
     this.#nodes = [
-      ...members.map((id) => new SimNode(id, members, this.#around)),
-      ...spares.map((id) => new SimNode(id, members, this.#around)),
+      ...members.map((id) => new SimNode(id, members, this.#context)),
+      ...spares.map((id) => new SimNode(id, members, this.#context)),
     ];
     this.#clients = new Clients({
       world,
@@ -77,7 +77,7 @@ class RaftSimulation implements Run {
       profile,
       nodes: () => this.#nodes,
     });
-    this.#faults = new Faults(this.#around, this.#nodes, {
+    this.#faults = new Faults(this.#context, this.#nodes, {
       chance: Chance.of(seed, 'faults'),
       ambushChance: Chance.of(seed, 'ambushes'),
       limits,
@@ -95,7 +95,7 @@ class RaftSimulation implements Run {
   /** The cluster founds itself, clients work, and faults strike. */
   async chaos(untilUs: number): Promise<void> {
     for (const node of this.#nodes) this.#world.in(this.#chance.below(200_000), () => node.start());
-    this.#around.founding.disturb(this.#nodes);
+    this.#context.founding.disturb(this.#nodes);
     this.#clients.start();
     this.#faults.start();
     await this.#world.run(untilUs);
@@ -135,7 +135,7 @@ class RaftSimulation implements Run {
       node.process?.wakeUp();
       if (!node.isUp) node.start();
     }
-    const { electionTimeoutMs, network } = this.#around.profile;
+    const { electionTimeoutMs, network } = this.#context.profile;
     const boundUs = LIVENESS_TIMEOUTS * (2_000 * electionTimeoutMs + 4 * network.maxDelayUs) + 4_000_000;
     this.#clients.askForBoth();
     const before = { writes: this.#clients.writesDone, reads: this.#clients.readsDone };
@@ -147,7 +147,7 @@ class RaftSimulation implements Run {
     if (this.#clients.writesDone <= before.writes + 2 || this.#clients.readsDone <= before.reads + 1)
       throw new Violation(
         'liveness',
-        `no service ${Math.floor(boundUs / 1000)} ms after a quorum was healed: ${inWords(core)}`,
+        `no service ${Math.floor(boundUs / 1000)} ms after a quorum was healed: ${describe(core)}`,
       );
     this.#clients.close();
     const target = this.#clients.floor;
@@ -157,7 +157,7 @@ class RaftSimulation implements Run {
       );
     await this.#world.run(this.#world.nowUs + boundUs, isConverged);
     if (!isConverged())
-      throw new Violation('liveness', `not everyone has caught up with index ${target} in time: ${inWords(core)}`);
+      throw new Violation('liveness', `not everyone has caught up with index ${target} in time: ${describe(core)}`);
     for (const node of core) {
       if (
         !this.#isBystander(node) &&
@@ -180,12 +180,12 @@ class RaftSimulation implements Run {
    * cannot bring them up to date.
    */
   #isHeard(node: SimNode): boolean {
-    const { network } = this.#around;
+    const { network } = this.#context;
     return this.#nodes.every((leader) => !leader.isLeader || !network.cuts.has(node.id, leader.id));
   }
 
   #calm(core: readonly SimNode[]): void {
-    const { shape } = this.#around.network;
+    const { shape } = this.#context.network;
     shape.lossPerMille = 0;
     shape.duplicatePerMille = 0;
     shape.reorderPerMille = 0;
@@ -194,7 +194,7 @@ class RaftSimulation implements Run {
   }
 
   #breakForGood(node: SimNode, core: readonly SimNode[], how: string): void {
-    const { cuts } = this.#around.network;
+    const { cuts } = this.#context.network;
     if (this.#faults.leave(node, how)) return;
     core.forEach((other, position) => {
       if (how !== 'mute' && (how !== 'half deaf' || position % 2 === 0)) cuts.cut(other.id, node.id);

@@ -2,22 +2,22 @@ import type { RaftStatus, TraceEvent } from '@lockd/raft';
 import type { Counters } from '../world/counters.ts';
 
 /** Writes one node's event to the trace. `first` to `third` are the details that change the trace's hash. */
-export type Say = (what: string, details?: () => string, first?: number, second?: number, third?: number) => void;
+export type LogEvent = (what: string, details?: () => string, first?: number, second?: number, third?: number) => void;
 
 /**
  * Writes an event of a core to the trace, and counts what is worth counting. `lastIndexBefore`: the last index of its
  * log before the event.
  */
-export function tellTransition(event: TraceEvent, lastIndexBefore: number, say: Say, counters: Counters): void {
+export function traceTransition(event: TraceEvent, lastIndexBefore: number, log: LogEvent, counters: Counters): void {
   const { state } = event;
   switch (event.type) {
     case 'send':
     case 'receive': {
       const { message } = event;
       const isSent = event.type === 'send';
-      say(
+      log(
         isSent ? 'sends' : 'receives',
-        () => messageInWords(message, isSent),
+        () => describeMessage(message, isSent),
         message.term,
         message.type.length,
         isSent ? 0 : 1,
@@ -25,12 +25,12 @@ export function tellTransition(event: TraceEvent, lastIndexBefore: number, say: 
       break;
     }
     case 'role':
-      say('becomes', () => `${state.role} in term ${state.term}`, state.term, state.role.length);
+      log('becomes', () => `${state.role} in term ${state.term}`, state.term, state.role.length);
       counters.add(`became ${state.role}`);
       break;
     case 'append':
       if (event.from <= lastIndexBefore) counters.add('uncommitted suffix truncated');
-      say(
+      log(
         'appends',
         () =>
           `entries ${event.from} to ${state.lastIndex} of term ${event.entryTerm}${event.from <= lastIndexBefore ? `, in place of those up to ${lastIndexBefore}` : ''}`,
@@ -40,22 +40,22 @@ export function tellTransition(event: TraceEvent, lastIndexBefore: number, say: 
       );
       break;
     case 'commit':
-      say('commits', () => `up to ${state.commitIndex}`, state.commitIndex, state.term);
+      log('commits', () => `up to ${state.commitIndex}`, state.commitIndex, state.term);
       break;
     case 'durable':
-      say('has on disk', () => `write ${event.write}`, event.write);
+      log('has on disk', () => `write ${event.write}`, event.write);
       break;
     case 'configuration':
       if (state.configuration.outgoing.length > 0) counters.add('joint configuration took effect');
-      say('works with', () => configurationInWords(state.configuration), state.appliedIndex);
+      log('works with', () => describeConfiguration(state.configuration), state.appliedIndex);
       break;
     case 'snapshot':
       counters.add('snapshot installed');
-      say('takes a snapshot', () => `at ${state.lastIndex} in place of its log`, state.lastIndex);
+      log('takes a snapshot', () => `at ${state.lastIndex} in place of its log`, state.lastIndex);
       break;
     case 'start':
       if (state.lastIndex < lastIndexBefore) counters.add('torn tail trimmed');
-      say(
+      log(
         'recovers',
         () => `term ${state.term}, log up to ${state.lastIndex}, committed ${state.commitIndex}`,
         state.term,
@@ -68,7 +68,7 @@ export function tellTransition(event: TraceEvent, lastIndexBefore: number, say: 
 
 type Message = Extract<TraceEvent, { type: 'send' }>['message'];
 
-function messageInWords(message: Message, isSent: boolean): string {
+function describeMessage(message: Message, isSent: boolean): string {
   const peer = isSent ? `to ${message.to}` : `from ${message.from}`;
   const head = `${message.type} ${peer}, term ${message.term}`;
   switch (message.type) {
@@ -96,7 +96,7 @@ function messageInWords(message: Message, isSent: boolean): string {
   }
 }
 
-function configurationInWords({ voters, outgoing, learners }: RaftStatus['configuration']): string {
+function describeConfiguration({ voters, outgoing, learners }: RaftStatus['configuration']): string {
   const parts = [`voters ${voters.join(' ')}`];
   if (outgoing.length > 0) parts.push(`and the old ones ${outgoing.join(' ')}`);
   if (learners.length > 0) parts.push(`learners ${learners.join(' ')}`);

@@ -10,7 +10,7 @@ import type { Truth, TruthEvents } from './truth.ts';
 /** Tolerance for rounding: the service and the client use different clocks, both in whole milliseconds. */
 const ROUNDING_MS = 3;
 /** A robbed holder has heard of that by then, or has lost its session: no fault lasts longer, and no TTL. */
-const TOLD_WITHIN_US = 30_000_000;
+const NOTIFIED_WITHIN_US = 30_000_000;
 
 /** What the judge asks about the log. */
 type KnownLog = Pick<Truth, 'request' | 'index'>;
@@ -28,7 +28,7 @@ export class Beliefs implements TruthEvents {
   /** When thieves asked the holders to let go. */
   readonly #askedUs = new Map<KnownRequest, number>();
   /** When a grant was first seen to be stolen from an owner that still believed in it. */
-  readonly #robbedUs = new Map<HeldLock, number>();
+  readonly #stolenUs = new Map<HeldLock, number>();
   /** How many comparisons there were. The summary shows it, because a check without comparisons shows nothing. */
   checked = 0;
 
@@ -58,7 +58,7 @@ export class Beliefs implements TruthEvents {
       }
       const name = common.find((each) => !other.stolen.includes(each));
       if (name === undefined) {
-        this.#mustHearOfTheft(belief);
+        this.#expectTheftNotice(belief);
         continue;
       }
       if (request.isPermit && other.isPermit) {
@@ -132,19 +132,19 @@ export class Beliefs implements TruthEvents {
         `${name} is taken from ${owner}, who got it after the thief had asked`,
       );
     const waitedMs = (this.#world.nowUs - askedUs) / 1000;
-    if (waitedMs < thief.patienceMs - this.#slackMs(thief.patienceMs))
+    if (waitedMs < thief.stealAfterMs - this.#slackMs(thief.stealAfterMs))
       throw new Violation(
         'asked before robbed',
-        `${name} is taken from ${owner} ${waitedMs} ms after it was asked for, and the thief gave ${thief.patienceMs} ms`,
+        `${name} is taken from ${owner} ${waitedMs} ms after it was asked for, and the thief gave ${thief.stealAfterMs} ms`,
       );
   }
 
-  #mustHearOfTheft({ lock, owner }: Belief): void {
+  #expectTheftNotice({ lock, owner }: Belief): void {
     if (!lock.held) return;
     const { nowUs } = this.#world;
-    const sinceUs = this.#robbedUs.get(lock) ?? nowUs;
-    this.#robbedUs.set(lock, sinceUs);
-    if (nowUs - sinceUs > TOLD_WITHIN_US)
+    const sinceUs = this.#stolenUs.get(lock) ?? nowUs;
+    this.#stolenUs.set(lock, sinceUs);
+    if (nowUs - sinceUs > NOTIFIED_WITHIN_US)
       throw new Violation(
         'stolen and told',
         `${owner} still sees ${lock.name} as held ${(nowUs - sinceUs) / 1_000_000} s after it was stolen`,

@@ -1,10 +1,10 @@
 import { LockdError } from '@lockd/client';
 import { Chance, type SimulatedProcess } from '@lockd/raft/testing';
 import { connectSimulated } from './connect-simulated.ts';
-import { LoneClient, type LoneSurroundings } from './lone-client.ts';
+import { LoneClient, type LoneContext } from './lone-client.ts';
 import { workloadTime } from './workload-time.ts';
 
-interface BoundSurroundings extends LoneSurroundings {
+interface BoundContext extends LoneContext {
   readonly endpoints: readonly string[];
 }
 
@@ -13,14 +13,14 @@ interface BoundSurroundings extends LoneSurroundings {
  * locks, so there is no history of them. The client closes its connection in order or breaks it. It also lists names
  * and inspects locks.
  */
-export class BoundClient extends LoneClient<BoundSurroundings> {
+export class BoundClient extends LoneClient<BoundContext> {
   protected override async run(process: SimulatedProcess): Promise<void> {
-    const { seed, world, counters, internet, endpoints } = this.around;
+    const { seed, world, counters, internet, endpoints } = this.context;
     const chance = Chance.of(seed, `bound client ${this.host}`);
     const time = workloadTime(world, process, () => 1);
     while (!this.isFinished) {
       try {
-        const client = await connectSimulated(this.host, process, this.around, chance, {
+        const client = await connectSimulated(this.host, process, this.context, chance, {
           requestTimeout: 3000,
           onDisconnect: 'release',
         });

@@ -1,14 +1,13 @@
 import type { Chance } from '@lockd/raft/testing';
 import { FOR_EVER_US, type MemberFaults, SECOND_US } from '../raft/member-faults.ts';
 import type { Strikes } from '../world/strikes.ts';
-import type { NemesisSurroundings } from './nemesis.ts';
-import type { ServiceNode } from './service-node.ts';
+import type { NemesisContext, ServiceNode } from './service-node.ts';
 import type { SimClient } from './sim-client.ts';
 import type { StreamCuts } from './stream-cuts.ts';
 
 /** Faults that strike one client, or its links to the nodes. */
 export class ClientFaults {
-  readonly #around: NemesisSurroundings;
+  readonly #context: NemesisContext;
   readonly #strikes: Strikes;
   readonly #cuts: StreamCuts;
   readonly #members: MemberFaults<ServiceNode>;
@@ -19,13 +18,13 @@ export class ClientFaults {
     | undefined;
 
   constructor(
-    around: NemesisSurroundings,
+    context: NemesisContext,
     strikes: Strikes,
     cuts: StreamCuts,
     members: MemberFaults<ServiceNode>,
     nodes: readonly ServiceNode[],
   ) {
-    this.#around = around;
+    this.#context = context;
     this.#strikes = strikes;
     this.#cuts = cuts;
     this.#members = members;
@@ -40,7 +39,7 @@ export class ClientFaults {
     beyondTtlUs: number,
     chance: Chance,
   ): void {
-    const { internet } = this.#around;
+    const { internet } = this.#context;
     switch (fault) {
       case 'client cut off':
         this.#cuts.between([client.host], this.#nodeHosts, 'both', lastsUs);
@@ -69,7 +68,7 @@ export class ClientFaults {
         client.stall(beyondTtlUs);
         break;
       case 'client wakes up at the last moment': {
-        const { nowUs } = this.#around.world;
+        const { nowUs } = this.#context.world;
         const wakeUs = (client.givesUpAtUs ?? 0) - chance.between(1_000, 60_000);
         if (wakeUs <= nowUs) return;
         client.stall(wakeUs - nowUs);
@@ -77,7 +76,7 @@ export class ClientFaults {
         // delay that decision's commit.
         const endsUs = client.endsAtUs ?? wakeUs;
         this.#lag(client, 'out', endsUs - wakeUs + chance.below(200_000), wakeUs - nowUs + SECOND_US);
-        this.#around.world.at(endsUs - 20_000, () => {
+        this.#context.world.at(endsUs - 20_000, () => {
           if (this.#strikes.isOver) return;
           for (const one of this.#nodes)
             if (!one.isLeader) this.#members.stallDisk(one, chance.between(200_000, 500_000));
@@ -95,14 +94,14 @@ export class ClientFaults {
         });
         break;
       default:
-        throw new Error(`nobody knows how to inject ${fault}`);
+        throw new Error(`unknown fault ${fault}`);
     }
   }
 
   /** Removes a client for the rest of the run. */
   vanish(client: SimClient, how: string): void {
-    const { counters, internet } = this.#around;
-    this.#strikes.say('takes away', `${client.host} ${how}`);
+    const { counters, internet } = this.#context;
+    this.#strikes.log('takes away', `${client.host} ${how}`);
     counters.add(`client vanished: ${how}`);
     if (how === 'dead' || how === 'dark') client.crash(how === 'dark');
     else if (how === 'frozen') client.stall(FOR_EVER_US);
@@ -121,7 +120,7 @@ export class ClientFaults {
     if (this.#hidden?.client !== client || this.#hidden?.leader !== node) return false;
     for (const other of this.#hidden.rest) this.#members.stallDisk(other, 150_000);
     // The node ends after what it has just sent is on its way.
-    this.#around.world.in(1, () => this.#members.crash(node, false, SECOND_US));
+    this.#context.world.in(1, () => this.#members.crash(node, false, SECOND_US));
     return true;
   }
 
@@ -137,7 +136,7 @@ export class ClientFaults {
    * with renewals that nobody has acknowledged.
    */
   #hideBehindFollower(client: SimClient, leader: ServiceNode, chance: Chance): void {
-    const { internet, profile } = this.#around;
+    const { internet, profile } = this.#context;
     const others = this.#members.others(leader);
     const follower = chance.pick(others);
     const lastsUs = (profile.ttlMs + 2_000) * 1000;
@@ -145,7 +144,7 @@ export class ClientFaults {
     this.#cuts.between([client.host], farFrom, 'both', lastsUs);
     for (const id of farFrom) internet.reset(client.host, id);
     // Before that the client has time to connect to the follower, and to be heard once more.
-    this.#around.world.in(chance.between(700_000, 1_200_000), () => {
+    this.#context.world.in(chance.between(700_000, 1_200_000), () => {
       if (this.#strikes.isOver || !leader.isLeader) return;
       this.#cuts.between([follower.id], [leader.id], 'out', lastsUs);
       const hidden = { client, leader, rest: others.filter((other) => other !== follower) };
@@ -162,11 +161,11 @@ export class ClientFaults {
    * counts from when it heard the renewal.
    */
   #hearsLate(client: SimClient, chance: Chance): void {
-    const { profile, world } = this.#around;
+    const { profile, world } = this.#context;
     const ttlUs = 1000 * profile.ttlMs;
     const lateUs = chance.between(350_000, 450_000);
     const heardUs = lateUs + chance.below(ttlUs);
-    this.#strikes.say('delays', `what ${client.host} hears by ${Math.floor(lateUs / 1000)} ms`, lateUs);
+    this.#strikes.log('delays', `what ${client.host} hears by ${Math.floor(lateUs / 1000)} ms`, lateUs);
     this.#lag(client, 'in', lateUs, heardUs + 2 * ttlUs);
     world.in(heardUs, () => {
       if (!this.#strikes.isOver) this.#cuts.between([client.host], this.#nodeHosts, 'out', 2 * ttlUs);
@@ -175,12 +174,12 @@ export class ClientFaults {
 
   /** Delays what the client sends (`out`) or receives (`in`) by `us`. */
   #lag(client: SimClient, direction: 'in' | 'out', us: number, lastsUs: number): void {
-    const { internet } = this.#around;
+    const { internet } = this.#context;
     this.#strikes.hold(client, direction, us, lastsUs, (highest) => internet.lag(client.host, direction, highest));
   }
 
   #refuse(client: SimClient, nodes: readonly ServiceNode[], lastsUs: number): void {
-    const { internet } = this.#around;
+    const { internet } = this.#context;
     const ends = nodes.map(({ id }) => internet.refuse(client.host, id));
     this.#strikes.later(lastsUs, () => {
       for (const end of ends) end();

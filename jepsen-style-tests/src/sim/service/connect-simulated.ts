@@ -2,7 +2,7 @@ import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import type { Chance, SimulatedProcess, World } from '@lockd/raft/testing';
 import { ClientClock, clientRandom, type Internet, simulatedTransport } from 'lockd/service';
 
-interface ClientSurroundings {
+interface ClientContext {
   readonly world: World;
   readonly internet: Internet;
   readonly ttlMs: number;
@@ -13,7 +13,7 @@ interface ClientSurroundings {
 export function connectSimulated(
   host: string,
   process: SimulatedProcess,
-  { world, internet, ttlMs, endpoints }: ClientSurroundings,
+  { world, internet, ttlMs, endpoints }: ClientContext,
   chance: Chance,
   options: ConnectOptions,
 ): Promise<LockClient> {

@@ -5,11 +5,7 @@ import { addressesOf, openNode, type Party, silentLogger, startNode } from 'lock
 import { SECOND_US } from '../raft/member-faults.ts';
 import type { Drawn, Strikes } from '../world/strikes.ts';
 import { Violation } from '../world/violation.ts';
-import type { NemesisSurroundings } from './nemesis.ts';
-import type { ServiceNode } from './service-node.ts';
-
-/** The fault's name. */
-export const COPIES = 'copies of running directories';
+import type { NemesisContext, ServiceNode } from './service-node.ts';
 
 /**
  * Copies the data directories of running members, and starts the copies on other hosts with the same names and
@@ -17,13 +13,13 @@ export const COPIES = 'copies of running directories';
  * happens to the originals.
  */
 export class Copies {
-  readonly #around: NemesisSurroundings;
+  readonly #context: NemesisContext;
   readonly #strikes: Strikes;
   readonly #founders: readonly NodeId[];
   #count = 0;
 
-  constructor(around: NemesisSurroundings, strikes: Strikes, founders: readonly NodeId[]) {
-    this.#around = around;
+  constructor(context: NemesisContext, strikes: Strikes, founders: readonly NodeId[]) {
+    this.#context = context;
     this.#strikes = strikes;
     this.#founders = founders;
   }
@@ -36,24 +32,24 @@ export class Copies {
     this.#strikes.struck(strike);
     for (const node of chance.oneIn(2) ? running : chance.sample(running, 1)) {
       const disk = this.#copyOf(node, chance);
-      this.#around.world.in(chance.between(1_000, 2 * SECOND_US), () => {
+      this.#context.world.in(chance.between(1_000, 2 * SECOND_US), () => {
         if (!this.#strikes.isOver) this.#run(node.id, disk, chance);
       });
     }
   }
 
   #copyOf(node: ServiceNode, chance: Chance): SimulatedDisk {
-    const { world, profile } = this.#around;
+    const { world, profile } = this.#context;
     const disk = newDisk(world, chance, () => profile.syncMinUs, `copy ${(this.#count += 1)}`);
     disk.copyFrom(node.disk);
     return disk;
   }
 
   #run(id: NodeId, disk: SimulatedDisk, chance: Chance): void {
-    const { world, internet } = this.#around;
+    const { world, internet } = this.#context;
     const process = new SimulatedProcess(`copy of ${id}`, world, { originMs: 0, ratePpm: 0 });
     const party: Party = { host: `${id}-copy-${(this.#count += 1)}`, process, usesPromises: false };
-    this.#strikes.say('starts', `a copy of ${id} on ${party.host}`);
+    this.#strikes.log('starts', `a copy of ${id} on ${party.host}`);
     process.arrive(() => {
       world.touch();
       this.#open(id, party, disk, chance).catch((error: unknown) => {
@@ -68,7 +64,7 @@ export class Copies {
   }
 
   async #open(id: NodeId, party: Party, disk: SimulatedDisk, chance: Chance): Promise<void> {
-    const { world, internet, profile, counters } = this.#around;
+    const { world, internet, profile, counters } = this.#context;
     const { process } = party;
     const service = await openNode(
       internet,
@@ -90,7 +86,7 @@ export class Copies {
         newClusterId: () => `cluster-of-copies-${chance.below(1_000_000_000)}`,
         pid: 1,
         onFatal: (reason) => {
-          this.#strikes.say('hears', `that ${party.host} has ended: ${reason}`);
+          this.#strikes.log('hears', `that ${party.host} has ended: ${reason}`);
         },
         tuning: {
           raft: {
@@ -109,7 +105,7 @@ export class Copies {
   #watch(host: string, event: TraceEvent): void {
     if (event.type !== 'send' || !isCounted(event.message)) return;
     const { type, to, term } = event.message;
-    this.#around.world.fail(
+    this.#context.world.fail(
       new Violation('copies take no part', `${host} answers for the member: ${type} to ${to} in term ${term}`),
     );
   }

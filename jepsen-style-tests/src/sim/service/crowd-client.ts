@@ -1,13 +1,13 @@
-import type { ClientMessage, RawMessage } from '@lockd/client/protocol';
+import { type ClientMessage, REPLY, type ServerMessage, TYPE } from '@lockd/client/protocol';
 import { Chance, type SimulatedProcess } from '@lockd/raft/testing';
 import { Violation } from '../world/violation.ts';
 import { LoneClient } from './lone-client.ts';
-import type { RawSurroundings } from './raw-client.ts';
+import type { RawContext } from './raw-client.ts';
 import { RawLink } from './raw-link.ts';
 import type { Truth } from './truth.ts';
 import { workloadTime } from './workload-time.ts';
 
-interface CrowdSurroundings extends RawSurroundings {
+interface CrowdContext extends RawContext {
   readonly truth: Truth;
 }
 
@@ -18,23 +18,25 @@ const FRAME = 1_000;
 /** How many of the refused requests the client repeats. */
 const AGAIN = 50;
 /** How long the client waits for its answers. */
-const PATIENCE_MS = 4_000;
+const TIMEOUT_MS = 4_000;
 
 /**
  * Sends more requests at once than a session may have. The surplus must be refused without being carried out. The
  * client may send those again, and its session must live on.
  */
-export class CrowdClient extends LoneClient<CrowdSurroundings> {
-  readonly #chance = Chance.of(this.around.seed, `crowd ${this.host}`);
+export class CrowdClient extends LoneClient<CrowdContext> {
+  readonly #chance = Chance.of(this.context.seed, `crowd ${this.host}`);
   #answered = 0;
   #refused: number[] = [];
 
   protected override async run(process: SimulatedProcess): Promise<void> {
-    const { world, internet, nodes } = this.around;
+    const { world, internet, nodes } = this.context;
     const time = workloadTime(world, process, () => 1);
     for (let attempt = 1; attempt <= ATTEMPTS && !this.isFinished; attempt += 1) {
       const node = this.#chance.pick(nodes);
-      const link = new RawLink(world, internet, process, { host: this.host, node }, (message) => this.#hears(message));
+      const link = new RawLink(world, internet, process, { host: this.host, node }, (message) =>
+        this.#onMessage(message),
+      );
       const isDone = await this.#crowd(link, time, `${this.host}-${attempt}`.padEnd(32, '0'));
       link.close();
       if (isDone) return;
@@ -45,18 +47,18 @@ export class CrowdClient extends LoneClient<CrowdSurroundings> {
   /** Resolves to whether the client could send its requests. */
   async #crowd(link: RawLink, time: ReturnType<typeof workloadTime>, nonce: string): Promise<boolean> {
     if (!(await link.isWelcome())) return false;
-    const { counters, ttlMs, truth } = this.around;
-    const opened = await link.ask(['open', 1, nonce, ttlMs, link.index, null], 'opened', 'error');
-    if (opened?.[0] !== 'opened') return false;
-    const session = opened[2] as number;
+    const { counters, ttlMs, truth } = this.context;
+    const opened = await link.request(['open', 1, nonce, ttlMs, link.index, null], 'opened', 'error');
+    if (opened?.[TYPE] !== 'opened') return false;
+    const session = opened[REPLY.opened.session];
     this.#answered = 0;
     this.#refused = [];
     const acquires = Array.from({ length: AT_ONCE }, (_, at): ClientMessage => {
       // With few names and no answers to keep, the state stays small and quick to compare.
       return ['acquire', session, at + 1, at, `crowd:${at % 100}`, 0, null, null];
     });
-    for (let from = 0; from < AT_ONCE; from += FRAME) link.say(...acquires.slice(from, from + FRAME));
-    for (let waitedMs = 0; waitedMs < PATIENCE_MS && this.#answered < AT_ONCE && !link.isClosed; waitedMs += 100)
+    for (let from = 0; from < AT_ONCE; from += FRAME) link.send(...acquires.slice(from, from + FRAME));
+    for (let waitedMs = 0; waitedMs < TIMEOUT_MS && this.#answered < AT_ONCE && !link.isClosed; waitedMs += 100)
       await time.sleep(100);
     const refused = this.#refused;
     counters.add('acquire refused early', refused.length);
@@ -71,7 +73,7 @@ export class CrowdClient extends LoneClient<CrowdSurroundings> {
     let seq = AT_ONCE;
     for (let again = Math.min(AGAIN, refused.length); again > 0; again -= 1) {
       seq += 1;
-      const answer = await link.ask(
+      const answer = await link.request(
         ['acquire', session, seq, seq - 1, `crowd:again:${again}`, 0, null, null],
         'granted',
         'ended',
@@ -79,25 +81,27 @@ export class CrowdClient extends LoneClient<CrowdSurroundings> {
         'error',
       );
       if (answer === undefined) return true;
-      if (answer[0] === 'granted' || answer[0] === 'ended') counters.add('refused early, and served later');
+      if (answer[TYPE] === 'granted' || answer[TYPE] === 'ended') counters.add('refused early, and served later');
     }
-    const end = await link.ask(['close', session, seq + 1, seq], 'session-ended', 'error');
-    if (end?.[0] === 'session-ended') counters.add('session survived the crowd');
+    const end = await link.request(['close', session, seq + 1, seq], 'session-ended', 'error');
+    if (end?.[TYPE] === 'session-ended') counters.add('session survived the crowd');
     return true;
   }
 
-  #hears(message: RawMessage): void {
-    switch (message[0]) {
+  #onMessage(message: ServerMessage): void {
+    switch (message[TYPE]) {
       case 'granted':
       case 'ended':
         this.#answered += 1;
         break;
-      case 'error':
-        if (message[1] === 0) return;
+      case 'error': {
+        const { session, number, code, outcome, retryable } = REPLY.error;
+        if (message[session] === 0) return;
         this.#answered += 1;
-        if (message[3] === 'LOCKD_OVERLOADED' && message[5] === 'not-applied' && message[6] === true)
-          this.#refused.push(message[2] as number);
+        if (message[code] === 'LOCKD_OVERLOADED' && message[outcome] === 'not-applied' && message[retryable])
+          this.#refused.push(message[number]);
         break;
+      }
       default:
     }
   }

@@ -1,4 +1,4 @@
-import { type Command, MODE, type OP } from 'lockd/service';
+import { COMMAND, type Command, MODE, type OP, OPTION } from 'lockd/service';
 
 /** A request, as the log shows it. */
 export interface KnownRequest {
@@ -24,8 +24,8 @@ export interface KnownRequest {
   readonly isNested: boolean;
   /** Whether the request takes the lock from its holder, who is told afterwards. */
   readonly isThief: boolean;
-  /** How long a thief lets the holders go on after it has asked them. 0 if it does not ask. */
-  readonly patienceMs: number;
+  /** The notice that a stealing request gives the holders, or 0. */
+  readonly stealAfterMs: number;
   /** Whether the request asks that the name stays reserved after the grant. */
   readonly reserves: boolean;
   /** Whether the name is reserved only once the owner has said that it knows of the grant. */
@@ -45,10 +45,11 @@ export interface KnownRequest {
 type Acquire = Extract<Command, readonly [typeof OP.acquire | typeof OP.acquireAll, ...unknown[]]>;
 
 export function knownRequest(command: Acquire, index: number, term: number): KnownRequest {
-  const [, session, , handle] = command;
-  const options = command[8];
-  const mode = options?.[0] ?? MODE.exclusive;
-  const names = typeof command[5] === 'string' ? [command[5]] : command[5];
+  const session = command[COMMAND.acquire.session];
+  const handle = command[COMMAND.acquire.seq];
+  const options = command[COMMAND.acquire.options];
+  const mode = options?.[OPTION.mode] ?? MODE.exclusive;
+  const names = [command[COMMAND.acquire.name]].flat();
   return {
     session,
     handle,
@@ -59,14 +60,14 @@ export function knownRequest(command: Acquire, index: number, term: number): Kno
     endedAt: 0,
     isShared: mode === MODE.shared,
     isPermit: mode === MODE.permit,
-    permits: options?.[11] ?? 1,
-    limit: options?.[1] ?? 0,
-    isPrivileged: options !== undefined && (options[8] !== 0 || options[6].length > 0),
-    isNested: options !== undefined && options[7].length > 0,
-    isThief: options !== undefined && options[8] !== 0,
-    patienceMs: options?.[12] ?? 0,
-    reserves: options !== undefined && options[3] + options[4] > 0,
-    confirms: options?.[10] === 1,
+    permits: options?.[OPTION.count] ?? 1,
+    limit: options?.[OPTION.permits] ?? 0,
+    isPrivileged: options !== undefined && (options[OPTION.steal] !== 0 || options[OPTION.reenter].length > 0),
+    isNested: options !== undefined && options[OPTION.holding].length > 0,
+    isThief: options !== undefined && options[OPTION.steal] !== 0,
+    stealAfterMs: options?.[OPTION.stealAfterMs] ?? 0,
+    reserves: options !== undefined && options[OPTION.minHoldMs] + options[OPTION.lockDelayMs] > 0,
+    confirms: options?.[OPTION.confirms] === 1,
     state: 'asked',
     token: 0,
     slots: [],

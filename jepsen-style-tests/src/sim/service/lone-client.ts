@@ -2,7 +2,7 @@ import { SimulatedProcess, type World } from '@lockd/raft/testing';
 import type { Internet } from 'lockd/service';
 import type { Counters } from '../world/counters.ts';
 
-export interface LoneSurroundings {
+export interface LoneContext {
   readonly seed: number;
   readonly world: World;
   readonly counters: Counters;
@@ -11,15 +11,15 @@ export interface LoneSurroundings {
 }
 
 /** A client without a history. It has one process that no fault strikes. At the end it goes without a goodbye. */
-export abstract class LoneClient<Around extends LoneSurroundings> {
+export abstract class LoneClient<Context extends LoneContext> {
   readonly host: string;
-  protected readonly around: Around;
+  protected readonly context: Context;
   #process: SimulatedProcess | undefined;
   #isFinished = false;
 
-  constructor(host: string, around: Around) {
+  constructor(host: string, context: Context) {
     this.host = host;
-    this.around = around;
+    this.context = context;
   }
 
   /** Whether the client has been started. */
@@ -28,7 +28,7 @@ export abstract class LoneClient<Around extends LoneSurroundings> {
   }
 
   start(): void {
-    const { world } = this.around;
+    const { world } = this.context;
     const process = new SimulatedProcess(this.host, world, { originMs: 0, ratePpm: 0 });
     this.#process = process;
     process.arrive(() => {
@@ -43,7 +43,7 @@ export abstract class LoneClient<Around extends LoneSurroundings> {
     const process = this.#process;
     if (process === undefined) return;
     process.die();
-    this.around.internet.ended(process, 'closed');
+    this.context.internet.ended(process, 'closed');
   }
 
   protected get isFinished(): boolean {

@@ -1,16 +1,15 @@
 import { membersOf, type NodeId, type TraceEvent } from '@lockd/raft';
 import type { Chance } from '@lockd/raft/testing';
-import { clientUrlOf, type Internet, peerAddressOf } from 'lockd/service';
+import { clientUrlOf, peerAddressOf } from 'lockd/service';
 import { ClusterFaults, type FaultDrawing } from '../raft/cluster-faults.ts';
-import type { MemberSurroundings } from '../raft/member.ts';
 import { type MemberFaults, SECOND_US } from '../raft/member-faults.ts';
 import type { Strike } from '../simulation.ts';
 import type { Drawn, Strikes } from '../world/strikes.ts';
 import { ClientFaults } from './client-faults.ts';
-import { COPIES, Copies } from './copies.ts';
+import { Copies } from './copies.ts';
 import type { CrowdClient } from './crowd-client.ts';
-import { CORRECTION_PPM, type ServiceProfile } from './profile.ts';
-import { type ServiceNode } from './service-node.ts';
+import { COPIES, CORRECTION_PPM } from './profile.ts';
+import type { NemesisContext, ServiceNode } from './service-node.ts';
 import type { SimClient } from './sim-client.ts';
 import { StreamCuts } from './stream-cuts.ts';
 
@@ -69,14 +68,9 @@ export const SERVICE_FAULTS: readonly string[] = [
 /** How clocks are corrected: not at all, slowed down, or sped up. */
 const CORRECTIONS_PPM: readonly number[] = [0, -CORRECTION_PPM, CORRECTION_PPM];
 
-export interface NemesisSurroundings extends MemberSurroundings {
-  readonly internet: Internet;
-  readonly profile: ServiceProfile;
-}
-
 /** Draws faults of nodes, clients and their links. Each fault ends by itself or with `heal`. */
 export class ServiceNemesis {
-  readonly #around: NemesisSurroundings;
+  readonly #context: NemesisContext;
   readonly #nodes: readonly ServiceNode[];
   readonly #clients: readonly SimClient[];
   readonly #crowd: CrowdClient;
@@ -88,17 +82,17 @@ export class ServiceNemesis {
   readonly #copies: Copies;
 
   constructor(
-    around: NemesisSurroundings,
+    context: NemesisContext,
     nodes: readonly ServiceNode[],
     clients: readonly SimClient[],
     crowd: CrowdClient,
     drawing: FaultDrawing,
   ) {
-    this.#around = around;
+    this.#context = context;
     this.#nodes = nodes;
     this.#clients = clients;
     this.#crowd = crowd;
-    const cluster = new ClusterFaults(around, nodes, around.profile, SERVICE_FAULTS, drawing, {
+    const cluster = new ClusterFaults(context, nodes, context.profile, SERVICE_FAULTS, drawing, {
       replaced: () => undefined,
       added: giveAddress,
       tended: (leader) => this.#giveAddresses(leader),
@@ -106,10 +100,10 @@ export class ServiceNemesis {
     this.#cluster = cluster;
     this.#strikes = cluster.strikes;
     this.#members = cluster.members;
-    this.#cuts = new StreamCuts(around.internet, cluster.strikes);
-    this.#clientFaults = new ClientFaults(around, cluster.strikes, this.#cuts, cluster.members, nodes);
-    const founders = nodes.slice(0, around.profile.nodes).map(({ id }) => id);
-    this.#copies = new Copies(around, cluster.strikes, founders);
+    this.#cuts = new StreamCuts(context.internet, cluster.strikes);
+    this.#clientFaults = new ClientFaults(context, cluster.strikes, this.#cuts, cluster.members, nodes);
+    const founders = nodes.slice(0, context.profile.nodes).map(({ id }) => id);
+    this.#copies = new Copies(context, cluster.strikes, founders);
   }
 
   /** The strikes that happened, in order. */
@@ -129,7 +123,7 @@ export class ServiceNemesis {
   /** Ends all faults that last, and starts no new ones. */
   heal(): void {
     this.#strikes.end();
-    this.#around.internet.mendAll();
+    this.#context.internet.mendAll();
   }
 
   /** Finds members whose name now belongs to their earlier data directory, so that the operator replaces them. */
@@ -139,7 +133,7 @@ export class ServiceNemesis {
 
   /** Breaks the node for the rest of the run. It is not restarted. */
   leave(node: ServiceNode, how: string): void {
-    const { counters, internet } = this.#around;
+    const { counters, internet } = this.#context;
     counters.add(`left ${how}`);
     this.#members.holdDown(node);
     if (this.#members.leave(node, how)) return;
@@ -158,24 +152,24 @@ export class ServiceNemesis {
   /** When a node campaigns or becomes leader, a fault may strike at once. */
   onTransition(node: ServiceNode, event: TraceEvent): void {
     if (event.type !== 'role' || (event.state.role !== 'leader' && event.state.role !== 'candidate')) return;
-    this.#ambush(node, event.state.role, this.#around.profile.ambushPerMille);
+    this.#ambush(node, event.state.role, this.#context.profile.ambushPerMille);
   }
 
   /** A leader has decided to end a session. That is the best moment to lose the leader. */
-  onEndStored(node: ServiceNode, session: number): void {
+  onExpiryStored(node: ServiceNode, session: number): void {
     if (!node.isLeader) return;
     const client = this.#clients.find((candidate) => candidate.sessionMayEndNs(session) !== undefined);
     if (this.#clientFaults.endDecided(node, client)) return;
-    this.#ambush(node, 'end', 3 * this.#around.profile.ambushPerMille, client);
+    this.#ambush(node, 'end', 3 * this.#context.profile.ambushPerMille, client);
   }
 
   /**
    * A new leader does not know whether earlier ends are in force until its first entry is committed. Slow disks
    * sometimes make that take long.
    */
-  onOldEnds(node: ServiceNode): void {
+  onOldExpiries(node: ServiceNode): void {
     this.#clientFaults.oldEndFound();
-    const drawn = this.#strikes.ambush(node.id, 'old-end', 5 * this.#around.profile.ambushPerMille);
+    const drawn = this.#strikes.ambush(node.id, 'old-end', 5 * this.#context.profile.ambushPerMille);
     if (drawn === undefined) return;
     this.#strikes.struck({ name: drawn.name, fault: 'ambush: slow quorum' });
     for (const other of this.#members.others(node))
@@ -189,7 +183,7 @@ export class ServiceNemesis {
     const isAboutClient = client !== undefined && chance.oneIn(2);
     const what = isAboutClient ? 'news' : chance.pick(['kill', 'power', 'pause', 'isolate', 'isolate', 'mute', 'disk']);
     const { process } = node;
-    this.#around.world.in(isAboutClient ? 0 : chance.pick([0, 0, 0, 200, 1_000, 5_000]), () => {
+    this.#context.world.in(isAboutClient ? 0 : chance.pick([0, 0, 0, 200, 1_000, 5_000]), () => {
       if (node.process !== process || this.#strikes.isOver) return;
       this.#strikes.struck({ name, fault: `ambush: ${what}` });
       if (what === 'kill') this.#members.crash(node, false, chance.pick([1_000, 20_000, SECOND_US]));
@@ -199,7 +193,7 @@ export class ServiceNemesis {
       else if (what === 'news') {
         // The client's renewal arrives while the decision is on its way to a quorum.
         for (const other of this.#members.others(node)) this.#members.stallDisk(other, chance.between(50_000, 400_000));
-        if (client !== undefined) this.#around.internet.mendHost(client.host);
+        if (client !== undefined) this.#context.internet.mendHost(client.host);
       } else if (what === 'mute') this.#cutFromNodes(node, 'out', chance.between(100_000, 3 * SECOND_US));
       else this.#members.stallDisk(node, chance.between(20_000, SECOND_US));
     });
@@ -207,7 +201,7 @@ export class ServiceNemesis {
 
   #strike(strike: Drawn): void {
     const { fault, chance } = strike;
-    const { internet, profile } = this.#around;
+    const { internet, profile } = this.#context;
     const node = chance.pick(this.#nodes);
     const leader = this.#nodes.find((candidate) => candidate.isLeader) ?? node;
     const client = chance.pick(this.#clients);

@@ -1,8 +1,10 @@
 import { Chance } from '@lockd/raft/testing';
 import type { StreamShape } from 'lockd/service';
 import type { CalmParts } from '../world/calm.ts';
-import { COPIES } from './copies.ts';
 import { SMALL_BOUNDS } from './small-bounds.ts';
+
+/** The name of the fault in copies.ts. */
+export const COPIES = 'copies of running directories';
 
 /** Clocks are corrected by up to a twelfth, as by chrony, the time service of most Linux distributions. */
 export const CORRECTION_PPM = 83_333;

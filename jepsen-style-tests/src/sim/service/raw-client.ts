@@ -1,11 +1,11 @@
-import type { ClientMessage } from '@lockd/client/protocol';
+import { type ClientMessage, REPLY, TYPE } from '@lockd/client/protocol';
 import { Chance, type SimulatedProcess } from '@lockd/raft/testing';
-import { LoneClient, type LoneSurroundings } from './lone-client.ts';
+import { LoneClient, type LoneContext } from './lone-client.ts';
 import { RawLink } from './raw-link.ts';
 import { workloadTime } from './workload-time.ts';
 
 /** What a client needs that speaks the protocol itself. */
-export interface RawSurroundings extends LoneSurroundings {
+export interface RawContext extends LoneContext {
   /** The names of the nodes. */
   readonly nodes: readonly string[];
 }
@@ -14,11 +14,11 @@ export interface RawSurroundings extends LoneSurroundings {
  * Speaks the protocol itself, as a client that is not our SDK may. It cancels before it acquires, sends everything
  * twice, and repeats an open when the session may be over. The service must also answer what the SDK never sends.
  */
-export class RawClient extends LoneClient<RawSurroundings> {
-  readonly #chance = Chance.of(this.around.seed, `raw client ${this.host}`);
+export class RawClient extends LoneClient<RawContext> {
+  readonly #chance = Chance.of(this.context.seed, `raw client ${this.host}`);
 
   protected override async run(process: SimulatedProcess): Promise<void> {
-    const { world, nodes, counters } = this.around;
+    const { world, nodes, counters } = this.context;
     const time = workloadTime(world, process, () => 1);
     for (let count = 1; !this.isFinished; count += 1) {
       const late = this.#dial(process, this.#chance.pick(nodes));
@@ -27,8 +27,8 @@ export class RawClient extends LoneClient<RawSurroundings> {
       await this.#session(link, late, nonce);
       if (this.#chance.oneIn(2)) {
         // Repeats the first open. Its session may be over by now.
-        const answer = await late.ask(['open', 9, nonce, this.around.ttlMs, late.index, null], 'opened', 'error');
-        if (answer !== undefined) counters.add(`late open: ${answer[0]}`);
+        const answer = await late.request(['open', 9, nonce, this.context.ttlMs, late.index, null], 'opened', 'error');
+        if (answer !== undefined) counters.add(`late open: ${answer[TYPE]}`);
       }
       link.close();
       late.close();
@@ -37,30 +37,30 @@ export class RawClient extends LoneClient<RawSurroundings> {
   }
 
   async #session(link: RawLink, late: RawLink, nonce: string): Promise<void> {
-    const { ttlMs } = this.around;
+    const { ttlMs } = this.context;
     const chance = this.#chance;
     if (!(await link.isWelcome()) || !(await late.isWelcome())) return;
-    const opened = await link.ask(['open', 1, nonce, ttlMs, link.index, null], 'opened', 'error');
-    if (opened?.[0] !== 'opened') return;
-    const session = opened[2] as number;
+    const opened = await link.request(['open', 1, nonce, ttlMs, link.index, null], 'opened', 'error');
+    if (opened?.[TYPE] !== 'opened') return;
+    const session = opened[REPLY.opened.session];
     const name = `raw:${chance.between(1, 3)}`;
     const twice = (message: ClientMessage): void => {
-      link.say(message);
-      if (chance.oneIn(2)) link.say(message);
+      link.send(message);
+      if (chance.oneIn(2)) link.send(message);
     };
     // The cancel arrives before its acquire, which is still sent.
     if (chance.oneIn(2)) twice(['cancel', session, 2, 0, 1]);
     twice(['acquire', session, 1, 0, name, 1000, null, null]);
     twice(['acquire', session, 3, 0, name, 1000, null, null]);
-    await link.hear('granted', 'waiting', 'error', 'ended');
+    await link.next('granted', 'waiting', 'error', 'ended');
     twice(['release', session, 4, 0, 3]);
     twice(['acquire', session, 3, 0, name, 1000, null, null]);
     if (chance.oneIn(3)) return;
-    await link.ask(['close', session, 5, 0], 'session-ended', 'error');
+    await link.request(['close', session, 5, 0], 'session-ended', 'error');
   }
 
   #dial(process: SimulatedProcess, node: string): RawLink {
-    const { internet, world } = this.around;
+    const { internet, world } = this.context;
     return new RawLink(world, internet, process, { host: this.host, node });
   }
 }

@@ -1,22 +1,30 @@
-import { type ClientMessage, codecFor, PROTOCOL_VERSION, type RawMessage } from '@lockd/client/protocol';
+import {
+  type ClientMessage,
+  codecFor,
+  PROTOCOL_VERSION,
+  REPLY,
+  type ServerMessage,
+  TYPE,
+  type Welcome,
+} from '@lockd/client/protocol';
 import type { SimulatedProcess, World } from '@lockd/raft/testing';
 import { clientUrlOf, type Internet, type Party, type SimulatedSocket } from 'lockd/service';
 import { workloadTime } from './workload-time.ts';
 
-const PATIENCE_MS = 1500;
+const TIMEOUT_MS = 1500;
 const SUBPROTOCOL = 'lockd.v1.json';
 
-/** A connection that says hello. Callers can wait for its messages. */
+/** A connection that sends the hello by itself. Callers can wait for its messages. */
 export class RawLink {
   readonly #socket: SimulatedSocket;
   readonly #time: ReturnType<typeof workloadTime>;
   readonly #codec = codecFor(SUBPROTOCOL);
-  readonly #onMessage: (message: RawMessage) => void;
+  readonly #onMessage: (message: ServerMessage) => void;
   readonly #waiting: {
     readonly kinds: readonly string[];
-    readonly resolve: (message: RawMessage | undefined) => void;
+    readonly resolve: (message: ServerMessage | undefined) => void;
   }[] = [];
-  #welcome: RawMessage | undefined;
+  #welcome: Welcome | undefined;
   #isClosed = false;
 
   /** `onMessage` receives every message before those who wait for it. */
@@ -25,7 +33,7 @@ export class RawLink {
     internet: Internet,
     process: SimulatedProcess,
     { host, node }: { readonly host: string; readonly node: string },
-    onMessage: (message: RawMessage) => void = () => undefined,
+    onMessage: (message: ServerMessage) => void = () => undefined,
   ) {
     const party: Party = { host, process, usesPromises: true };
     const socket = internet.dial(party, node, clientUrlOf(node), [SUBPROTOCOL]);
@@ -33,16 +41,16 @@ export class RawLink {
     this.#time = workloadTime(world, process, () => 1);
     this.#onMessage = onMessage;
     socket.on('open', () =>
-      this.say([
+      this.send([
         'hello',
         { version: PROTOCOL_VERSION, client: 'raw', credentials: null, clusterId: null, sessions: [] },
       ]),
     );
     socket.on('message', (data: Buffer) => {
-      for (const message of this.#codec?.decode(data.toString()) ?? []) {
-        if (message[0] === 'welcome') this.#welcome = message;
+      for (const message of (this.#codec?.decode(data.toString()) ?? []) as unknown as ServerMessage[]) {
+        if (message[TYPE] === 'welcome') this.#welcome = message[REPLY.welcome.welcome];
         this.#onMessage(message);
-        this.#settle((kinds) => kinds.includes(message[0]), message);
+        this.#settle((kinds) => kinds.includes(message[TYPE]), message);
       }
     });
     socket.on('close', () => {
@@ -53,11 +61,11 @@ export class RawLink {
 
   /** The index of the log when the connection was made. */
   get index(): number {
-    return (this.#welcome?.[1] as { readonly index: number } | undefined)?.index ?? 0;
+    return this.#welcome?.index ?? 0;
   }
 
   async isWelcome(): Promise<boolean> {
-    return this.#welcome !== undefined || (await this.hear('welcome')) !== undefined;
+    return this.#welcome !== undefined || (await this.next('welcome')) !== undefined;
   }
 
   get isClosed(): boolean {
@@ -65,23 +73,23 @@ export class RawLink {
   }
 
   /** Sends all messages in one frame. */
-  say(...messages: readonly ClientMessage[]): void {
+  send(...messages: readonly ClientMessage[]): void {
     const codec = this.#codec;
     if (codec !== undefined && !this.#isClosed) this.#socket.send(codec.encode(messages));
   }
 
-  ask(message: ClientMessage, ...kinds: readonly string[]): Promise<RawMessage | undefined> {
-    this.say(message);
-    return this.hear(...kinds);
+  request(message: ClientMessage, ...kinds: readonly string[]): Promise<ServerMessage | undefined> {
+    this.send(message);
+    return this.next(...kinds);
   }
 
   /** Resolves to the next message of these kinds. `undefined` if none comes. */
-  hear(...kinds: readonly string[]): Promise<RawMessage | undefined> {
+  next(...kinds: readonly string[]): Promise<ServerMessage | undefined> {
     if (this.#isClosed) return Promise.resolve(undefined);
     return new Promise((resolve) => {
       const waiting = { kinds, resolve };
       this.#waiting.push(waiting);
-      this.#time.after(PATIENCE_MS, () => {
+      this.#time.after(TIMEOUT_MS, () => {
         const at = this.#waiting.indexOf(waiting);
         if (at >= 0) this.#waiting.splice(at, 1);
         resolve(undefined);
@@ -94,7 +102,7 @@ export class RawLink {
     this.#socket.close();
   }
 
-  #settle(matches: (kinds: readonly string[]) => boolean, message: RawMessage | undefined): void {
+  #settle(matches: (kinds: readonly string[]) => boolean, message: ServerMessage | undefined): void {
     for (const waiting of [...this.#waiting]) {
       if (!matches(waiting.kinds)) continue;
       this.#waiting.splice(this.#waiting.indexOf(waiting), 1);

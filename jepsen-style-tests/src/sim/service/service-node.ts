@@ -3,19 +3,21 @@ import { type LogStorage, type NodeCondition, type OpenDriver, StorageError } fr
 import type { Chance, ClockShape, SimulatedProcess } from '@lockd/raft/testing';
 import {
   addressesOf,
+  COMMAND,
   decodeCommand,
   type Internet,
   LATEST_LEVEL,
   type LockTable,
   type NodeService,
   OP,
+  OPCODE,
   openNode,
   type Party,
   type ServiceEnvironment,
   silentLogger,
   startNode,
 } from 'lockd/service';
-import { type Ending, Member, type MemberSurroundings } from '../raft/member.ts';
+import { type Ending, Member, type MemberContext } from '../raft/member.ts';
 import type { Founding } from '../world/founding.ts';
 import { Violation } from '../world/violation.ts';
 import { ObservedMachine } from './observed-machine.ts';
@@ -26,12 +28,15 @@ import type { Versions } from './versions.ts';
 
 type LogFields = Parameters<ServiceEnvironment['log']['error']>[1];
 
-/** What the nodes of one simulation share. */
-export interface NodeSurroundings extends MemberSurroundings {
+/** What the nodes and the faults of one simulation share. */
+export interface NemesisContext extends MemberContext {
   readonly internet: Internet;
+  readonly profile: ServiceProfile;
+}
+
+export interface NodeContext extends NemesisContext {
   readonly truth: Truth;
   readonly versions: Versions;
-  readonly profile: ServiceProfile;
   readonly founding: Founding;
   readonly diskChance: Chance;
   readonly clockChance: Chance;
@@ -39,9 +44,9 @@ export interface NodeSurroundings extends MemberSurroundings {
   /** Called for every event, after the checker. Faults use it to strike at certain moments. */
   onTransition(node: ServiceNode, event: TraceEvent): void;
   /** A leader's decision to end a session is on a disk, but is not known to be committed. */
-  onEndStored(node: ServiceNode, session: number): void;
+  onExpiryStored(node: ServiceNode, session: number): void;
   /** The node has become leader. Its log has session ends of an earlier leader that are not committed yet. */
-  onOldEnds(node: ServiceNode): void;
+  onOldExpiries(node: ServiceNode): void;
 }
 
 const DAY_MS = 24 * 3600 * 1000;
@@ -52,24 +57,24 @@ export class ServiceNode extends Member {
   readonly #founders: readonly NodeId[];
   readonly #clockChance: Chance;
   readonly #nodeChance: Chance;
-  readonly #around: NodeSurroundings;
+  readonly #context: NodeContext;
   readonly #ratePpm: number;
   #correctionPpm = 0;
   /** The term of each stored entry that ends a session, by index. */
-  readonly #storedEnds = new Map<number, number>();
+  readonly #storedExpiries = new Map<number, number>();
   #service: NodeService | undefined;
   /** The highest cluster level that the node's running or last version understands. */
   #level: number = LATEST_LEVEL;
 
   /** `founders`: the first members of the cluster. */
-  constructor(id: NodeId, founders: readonly NodeId[], around: NodeSurroundings) {
-    const nodeChance = around.nodeChance.split(id);
-    super(id, founders, around, { disk: around.diskChance.split(id), node: nodeChance });
+  constructor(id: NodeId, founders: readonly NodeId[], context: NodeContext) {
+    const nodeChance = context.nodeChance.split(id);
+    super(id, founders, context, { disk: context.diskChance.split(id), node: nodeChance });
     this.#founders = founders;
-    this.#around = around;
-    this.#clockChance = around.clockChance.split(id);
+    this.#context = context;
+    this.#clockChance = context.clockChance.split(id);
     this.#nodeChance = nodeChance;
-    const { driftPpm } = around.profile;
+    const { driftPpm } = context.profile;
     this.#ratePpm = driftPpm === 0 ? 0 : this.#clockChance.between(-driftPpm, driftPpm);
   }
 
@@ -100,12 +105,12 @@ export class ServiceNode extends Member {
   }
 
   protected override starting(): void {
-    this.#level = this.#around.versions.levelAtStart(this.id);
-    this.#around.internet.lit(this.id);
+    this.#level = this.#context.versions.levelAtStart(this.id);
+    this.#context.internet.lit(this.id);
   }
 
   protected override async open(process: SimulatedProcess, storage: LogStorage): Promise<void> {
-    const { world, profile, internet } = this.#around;
+    const { world, profile, internet } = this.#context;
     const nodeChance = this.#nodeChance;
     const others = this.#founders.filter((id) => id !== this.id);
     const party: Party = { host: this.id, process, usesPromises: false };
@@ -123,9 +128,9 @@ export class ServiceNode extends Member {
       {
         log: {
           ...silentLogger,
-          info: (text) => this.#log(process, text),
-          warn: (text) => this.#log(process, text),
-          error: (text, fields) => this.#complain(process, text, fields),
+          info: (text) => this.#onLogged(process, text),
+          warn: (text) => this.#onLogged(process, text),
+          error: (text, fields) => this.#onErrorLogged(process, text, fields),
         },
         random: nodeChance.below,
         storage,
@@ -140,7 +145,7 @@ export class ServiceNode extends Member {
         },
         tuning: {
           // The earlier version can only begin at 1.
-          firstIndex: this.#level < 2 ? undefined : this.#around.founding.firstIndexOf(this.id),
+          firstIndex: this.#level < 2 ? undefined : this.#context.founding.firstIndexOf(this.id),
           minFreeBytes: 1_000,
           // Simulated time does not pass within a turn. With one chunk a turn the state changes while the snapshot
           // reads it.
@@ -159,8 +164,8 @@ export class ServiceNode extends Member {
       },
     ).catch((error: unknown) => {
       if (error instanceof StorageError && error.code === 'STORAGE_FORMAT_NEWER') {
-        this.#around.counters.add('earlier version refused the data of a later one');
-        this.#around.versions.refused(this.id);
+        this.#context.counters.add('earlier version refused the data of a later one');
+        this.#context.versions.refused(this.id);
       }
       throw error;
     });
@@ -174,7 +179,7 @@ export class ServiceNode extends Member {
   }
 
   #observe(machine: ConstructorParameters<typeof ObservedMachine>[0], table: LockTable): ObservedMachine {
-    const { checker, truth } = this.#around;
+    const { checker, truth } = this.#context;
     return new ObservedMachine(machine, table, {
       applies: (index, term, entry, chain) =>
         this.guarded(() => {
@@ -193,29 +198,29 @@ export class ServiceNode extends Member {
   #onTransition(event: TraceEvent): void {
     const { state } = event;
     this.observed(event);
-    if (event.type === 'role' && state.role === 'leader') this.#lookForOldEnds(state.commitIndex, state.lastIndex);
-    this.#around.onTransition(this, event);
+    if (event.type === 'role' && state.role === 'leader') this.#findOldExpiries(state.commitIndex, state.lastIndex);
+    this.#context.onTransition(this, event);
   }
 
   /** Looks for session ends that an earlier leader decided and that are not committed. They must have no effect. */
-  #lookForOldEnds(commitIndex: number, lastIndex: number): void {
+  #findOldExpiries(commitIndex: number, lastIndex: number): void {
     let count = 0;
-    for (const [index, term] of this.#storedEnds)
+    for (const [index, term] of this.#storedExpiries)
       if (index > commitIndex && index <= lastIndex && this.durable.termAt(index) === term) count += 1;
     if (count === 0) return;
-    this.#around.counters.add('new leader with an old expiry in its log', count);
-    this.#around.onOldEnds(this);
+    this.#context.counters.add('new leader with an old expiry in its log', count);
+    this.#context.onOldExpiries(this);
   }
 
-  #log(process: SimulatedProcess, text: string): void {
-    if (this.process === process) this.say('says', () => text, text.length);
+  #onLogged(process: SimulatedProcess, text: string): void {
+    if (this.process === process) this.log('logs', () => text, text.length);
   }
 
   /** Records an error that the node logs, such as the reason why it does not take part. */
-  #complain(process: SimulatedProcess, text: string, fields: LogFields = {}): void {
+  #onErrorLogged(process: SimulatedProcess, text: string, fields: LogFields = {}): void {
     if (this.process !== process) return;
     const { condition, reason } = fields;
-    if (typeof condition !== 'string') this.#log(process, text);
+    if (typeof condition !== 'string') this.#onLogged(process, text);
     else this.guarded(() => this.conditioned(condition as NodeCondition, String(reason ?? '')));
   }
 
@@ -224,7 +229,7 @@ export class ServiceNode extends Member {
   }
 
   protected override ended(process: SimulatedProcess, how: Ending): void {
-    const { internet } = this.#around;
+    const { internet } = this.#context;
     const isDark = how === 'dark';
     internet.ended(process, isDark ? 'dark' : 'closed');
     if (isDark) internet.wentDark(this.id);
@@ -236,14 +241,14 @@ export class ServiceNode extends Member {
       const entry = run.entry(index as LogIndex);
       // Only what is short enough to be an end is decoded.
       const command = entry[0] === ENTRY_KIND.command && entry.length < 40 ? decodeCommand(entry, 1) : undefined;
-      if (command?.[0] !== OP.endSession) continue;
-      this.#storedEnds.set(index, run.term);
-      this.#around.onEndStored(this, command[1]);
+      if (command?.[OPCODE] !== OP.endSession) continue;
+      this.#storedExpiries.set(index, run.term);
+      this.#context.onExpiryStored(this, command[COMMAND.endSession.session]);
     }
   }
 
   /** Adds the counters of the running process. Called before the process ends and at the end of a run. */
   takeCounters(): void {
-    this.#around.counters.add('renewal waiting when its expiry was proposed', this.#service?.heldBackRenewals ?? 0);
+    this.#context.counters.add('renewal waiting when its expiry was proposed', this.#service?.heldBackRenewals ?? 0);
   }
 }

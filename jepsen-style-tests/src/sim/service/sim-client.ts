@@ -10,7 +10,7 @@ import { TransportTap } from '../../workload/transport-tap.ts';
 import type { Counters } from '../world/counters.ts';
 import type { Trace } from '../world/trace.ts';
 import type { Belief } from './belief.ts';
-import { ClientStory } from './client-story.ts';
+import { ClientTrace } from './client-trace.ts';
 import type { LatchBook } from './mixed/latch-book.ts';
 import { MixedLane } from './mixed/mixed-lane.ts';
 import { runLane } from './mixed/run-lane.ts';
@@ -18,7 +18,7 @@ import type { ServiceProfile } from './profile.ts';
 import { workloadTime } from './workload-time.ts';
 
 /** What the clients of one simulation share. */
-export interface ClientSurroundings {
+export interface ClientContext {
   readonly seed: number;
   readonly world: World;
   readonly trace: Trace;
@@ -64,7 +64,7 @@ class BelievingRecorder extends Recorder {
 /** A program that uses the SDK on its own machine. It may crash and be started again. */
 export class SimClient {
   readonly host: string;
-  readonly #around: ClientSurroundings;
+  readonly #context: ClientContext;
   readonly #lanes: readonly WorkloadName[];
   readonly #ratePpm: number;
   #correctionPpm = 0;
@@ -85,12 +85,12 @@ export class SimClient {
   /** The time until which the event loop was last stalled. */
   #stalledUntilUs = -1;
 
-  constructor(host: string, lanes: readonly WorkloadName[], around: ClientSurroundings) {
+  constructor(host: string, lanes: readonly WorkloadName[], context: ClientContext) {
     this.host = host;
     this.#lanes = lanes;
-    this.#around = around;
-    this.#chance = Chance.of(around.seed, `client ${host}`);
-    const { driftPpm } = around.profile;
+    this.#context = context;
+    this.#chance = Chance.of(context.seed, `client ${host}`);
+    const { driftPpm } = context.profile;
     this.#ratePpm = driftPpm === 0 ? 0 : this.#chance.between(-driftPpm, driftPpm);
     this.#subprotocol = this.#chance.oneIn(2) ? 'lockd.v1.json' : 'lockd.v1.msgpack';
   }
@@ -120,14 +120,14 @@ export class SimClient {
   /** When the SDK gives up its session if no renewal is acknowledged before. `undefined` without a session. */
   get givesUpAtUs(): number | undefined {
     const mayEndNs = this.#client === undefined ? undefined : this.sessionMayEndNs(this.#client.session);
-    const { ttlMs } = this.#around.profile;
+    const { ttlMs } = this.#context.profile;
     return mayEndNs === undefined ? undefined : Math.floor(mayEndNs / 1000) - 20 * ttlMs - SDK_MARGIN_US;
   }
 
   /** When the leader ends the client's session if it hears nothing before. `undefined` without a session. */
   get endsAtUs(): number | undefined {
     const mayEndNs = this.#client === undefined ? undefined : this.sessionMayEndNs(this.#client.session);
-    return mayEndNs === undefined ? undefined : Math.ceil((mayEndNs + (this.#around.profile.ttlMs * 1e6) / 6) / 1000);
+    return mayEndNs === undefined ? undefined : Math.ceil((mayEndNs + (this.#context.profile.ttlMs * 1e6) / 6) / 1000);
   }
 
   /** The session that the SDK relies on. `undefined` while the client closes. */
@@ -137,14 +137,14 @@ export class SimClient {
 
   /** Whether the event loop has run without a stall for this time. */
   hasRunFreelyForUs(us: number): boolean {
-    return this.#stalledUntilUs + us < this.#around.world.nowUs;
+    return this.#stalledUntilUs + us < this.#context.world.nowUs;
   }
 
   start(): void {
     if (this.#process !== undefined || this.isDone) return;
-    const { world } = this.#around;
+    const { world } = this.#context;
     this.#starts += 1;
-    this.#say('starts', this.name);
+    this.#log('starts', this.name);
     const process = new SimulatedProcess(this.host, world, {
       originMs: this.#chance.below(1_000_000),
       ratePpm: this.#correctionPpm || this.#ratePpm,
@@ -152,14 +152,14 @@ export class SimClient {
     this.#process = process;
     this.#isReporting = true;
     this.#stop = new AbortController();
-    this.#around.internet.lit(this.host);
+    this.#context.internet.lit(this.host);
     process.arrive(() => {
       world.touch();
       this.#run(process, this.name).then(
         () => {
           if (this.#process !== process) return;
           this.isDone = true;
-          this.#say('is done');
+          this.#log('is done');
         },
         (error: unknown) => world.fail(error),
       );
@@ -171,10 +171,10 @@ export class SimClient {
     const process = this.#process;
     if (process === undefined || this.isDone) return;
     this.abandon();
-    this.#say(isDark ? 'loses power' : 'is killed');
-    this.#around.internet.ended(process, isDark ? 'dark' : 'closed');
-    if (isDark) this.#around.internet.wentDark(this.host);
-    this.#around.collector.died(this.name);
+    this.#log(isDark ? 'loses power' : 'is killed');
+    this.#context.internet.ended(process, isDark ? 'dark' : 'closed');
+    if (isDark) this.#context.internet.wentDark(this.host);
+    this.#context.collector.died(this.name);
     this.#recorder = undefined;
     this.#mixed = undefined;
     this.#client = undefined;
@@ -190,14 +190,14 @@ export class SimClient {
   }
 
   stall(us: number): void {
-    const { world } = this.#around;
-    this.#say('stalls', `for ${Math.floor(us / 1000)} ms`, us);
+    const { world } = this.#context;
+    this.#log('stalls', `for ${Math.floor(us / 1000)} ms`, us);
     this.#process?.stall(us);
     this.#stalledUntilUs = Math.max(this.#stalledUntilUs, world.nowUs + us);
   }
 
   wakeUp(): void {
-    this.#stalledUntilUs = Math.min(this.#stalledUntilUs, this.#around.world.nowUs);
+    this.#stalledUntilUs = Math.min(this.#stalledUntilUs, this.#context.world.nowUs);
     this.#process?.wakeUp();
   }
 
@@ -207,9 +207,9 @@ export class SimClient {
    */
   suspend(us: number): boolean {
     if (this.#process === undefined || (this.#clock?.jumpedMs ?? 0) < 0) return false;
-    this.#say('is suspended', `for ${Math.floor(us / 1000)} ms`, us);
+    this.#log('is suspended', `for ${Math.floor(us / 1000)} ms`, us);
     this.#process.suspend(us);
-    this.#stalledUntilUs = Math.max(this.#stalledUntilUs, this.#around.world.nowUs + us);
+    this.#stalledUntilUs = Math.max(this.#stalledUntilUs, this.#context.world.nowUs + us);
     return true;
   }
 
@@ -222,7 +222,7 @@ export class SimClient {
   /** Sets the wall clock. Returns false if it must not go back: a suspension shows only on this clock. */
   setWallClock(byMs: number): boolean {
     if (byMs < 0 && (this.#process?.sleptMs ?? 0) > 0) return false;
-    this.#say('sets its wall clock', `by ${byMs} ms`, byMs);
+    this.#log('sets its wall clock', `by ${byMs} ms`, byMs);
     if (this.#clock !== undefined) this.#clock.jumpedMs += byMs;
     return true;
   }
@@ -231,12 +231,12 @@ export class SimClient {
   finish(): void {
     this.#process?.arrive(() => {
       this.#stop.abort();
-      this.#around.world.touch();
+      this.#context.world.touch();
     });
   }
 
   async #run(process: SimulatedProcess, name: string): Promise<void> {
-    const { world, internet, profile, collector, counters, endpoints, seed } = this.#around;
+    const { world, internet, profile, collector, counters, endpoints, seed } = this.#context;
     const party: Party = { host: this.host, process, usesPromises: true };
     const pace = (): number =>
       counters.get('client operations') > OPERATIONS_AT_ONCE + (OPERATIONS_PER_S * world.nowUs) / 1_000_000
@@ -248,15 +248,15 @@ export class SimClient {
       if (isAsked(message)) counters.add('client operations');
       collector.take(name, message);
     };
-    const story = new ClientStory(
+    const clientTrace = new ClientTrace(
       () => world.nowUs,
-      (what, details, number) => this.#say(what, details, number),
+      (what, details, number) => this.#log(what, details, number),
     );
     const tap = new TransportTap(
       simulatedTransport(internet, party, [this.#subprotocol], () => this.#onFrame()),
       {},
       time,
-      (what, message) => story.passed(what, message),
+      clientTrace,
     );
     const clock = new ClientClock(world, process);
     this.#tap = tap;
@@ -290,7 +290,7 @@ export class SimClient {
     this.#client = client;
     const { session } = client;
     let speaksWith: string | undefined;
-    client.on('lost', (lost) => this.#say('gives up', `session ${lost.session}: ${lost.reason}`, lost.session));
+    client.on('lost', (lost) => this.#log('gives up', `session ${lost.session}: ${lost.reason}`, lost.session));
     client.on('connected', ({ node }) => {
       if (speaksWith !== undefined && speaksWith !== node && client.session === session)
         counters.add('session resumed on another node');
@@ -306,14 +306,14 @@ export class SimClient {
       report,
       stop: signal,
       counters,
-      latches: this.#around.latches,
-      level: this.#around.level,
+      latches: this.#context.latches,
+      level: this.#context.level,
     });
     this.#mixed = mixed;
     await Promise.all([
       profile.isMixed ? runLane(mixed) : undefined,
       ...this.#lanes.map(async (lane, position) => {
-        const context: LaneContext = {
+        const laneContext: LaneContext = {
           client: name,
           recorder,
           time,
@@ -324,7 +324,7 @@ export class SimClient {
           report,
           stop: signal,
         };
-        await LANES[lane](context);
+        await LANES[lane](laneContext);
       }),
     ]);
     recorder.close();
@@ -334,15 +334,15 @@ export class SimClient {
 
   #onFrame(): void {
     try {
-      this.#around.onReceived(this);
+      this.#context.onReceived(this);
     } catch (error) {
-      this.#around.world.fail(error);
+      this.#context.world.fail(error);
     }
   }
 
-  #say(what: string, details?: string, number = 0): void {
-    this.#around.trace.event(
-      this.#around.world.nowUs,
+  #log(what: string, details?: string, number = 0): void {
+    this.#context.trace.event(
+      this.#context.world.nowUs,
       this.host,
       what,
       details === undefined ? undefined : () => details,

@@ -6,7 +6,7 @@ import { judgeRun } from '../../jepsen/run-checks.ts';
 import { WORKLOADS, type WorkloadName } from '../../workload/messages.ts';
 import { RaftChecker } from '../raft/checker.ts';
 import { drawCore, NOT_JUDGED } from '../raft/core.ts';
-import { inWords } from '../raft/member.ts';
+import { describe } from '../raft/member.ts';
 import type { Limits, Print, SimulationRequest, SimulationResult, Strike } from '../simulation.ts';
 import { limited, restlessParts } from '../world/calm.ts';
 import type { Counters } from '../world/counters.ts';
@@ -17,13 +17,13 @@ import { Violation } from '../world/violation.ts';
 import { Beliefs } from './beliefs.ts';
 import { BoundClient } from './bound-client.ts';
 import { CrowdClient } from './crowd-client.ts';
-import { LogStory } from './log-story.ts';
+import { LogTrace } from './log-trace.ts';
 import { LatchBook } from './mixed/latch-book.ts';
 import { CLOCKS_CORRECTED, LEADER_LIMITED, SERVICE_FAULTS, ServiceNemesis } from './nemesis.ts';
 import { CORRECTION_PPM, drawServiceProfile, SERVICE_CALM, type ServiceProfile } from './profile.ts';
 import { RawClient } from './raw-client.ts';
 import { relaxed } from './relaxed.ts';
-import { type NodeSurroundings, ServiceNode } from './service-node.ts';
+import { type NodeContext, ServiceNode } from './service-node.ts';
 import { SimClient } from './sim-client.ts';
 import { lowerBounds } from './small-bounds.ts';
 import { Truth } from './truth.ts';
@@ -102,10 +102,10 @@ class ServiceSimulation implements Run {
       () => this.#clients,
       () => this.#truth,
     );
-    this.#truth = new Truth(new LogStory(world, trace, this.#beliefs), counters);
+    this.#truth = new Truth(new LogTrace(world, trace, this.#beliefs), counters);
     this.#versions = new Versions(world, Chance.of(seed, 'service versions'), profile.isUpgrade);
     this.#founding = new Founding(seed, world, counters);
-    const nodes: NodeSurroundings = {
+    const nodes: NodeContext = {
       world,
       trace,
       counters,
@@ -122,8 +122,8 @@ class ServiceSimulation implements Run {
         if (event.type === 'role' && event.state.role === 'leader') this.#leadersSinceNs.push(world.nowUs * 1000);
         this.#nemesis.onTransition(node, event);
       },
-      onEndStored: (node, session) => this.#nemesis.onEndStored(node, session),
-      onOldEnds: (node) => this.#nemesis.onOldEnds(node),
+      onExpiryStored: (node, session) => this.#nemesis.onExpiryStored(node, session),
+      onOldExpiries: (node) => this.#nemesis.onOldExpiries(node),
     };
     const members = Array.from({ length: profile.nodes }, (_, position): NodeId => nodeId(`n${position + 1}`));
     const spares = Array.from(
@@ -251,7 +251,7 @@ class ServiceSimulation implements Run {
         `${left
           .filter((client) => !client.isDone)
           .map((client) => client.name)
-          .join(', ')} still waits for an answer ${boundMs} ms after a quorum was healed: ${inWords(core)}`,
+          .join(', ')} still waits for an answer ${boundMs} ms after a quorum was healed: ${describe(core)}`,
       );
     // The last leader may have restarted the sessions of the vanished clients.
     const freedMs = serveMs + 2 * ttlMs;

@@ -14,7 +14,7 @@ export class StreamCuts {
   /** `in` cuts what `some` would receive, and `out` what they send. */
   between(some: readonly string[], rest: readonly string[], direction: 'both' | 'in' | 'out', lastsUs: number): void {
     const internet = this.#internet;
-    this.#strikes.say(
+    this.#strikes.log(
       'cuts',
       `${some.join(' ')} from ${rest.join(' ')} (${direction}) for ${Math.floor(lastsUs / 1000)} ms`,
     );

@@ -1,5 +1,14 @@
 import { ENTRY_KIND } from '@lockd/raft';
-import { type Command, decodeCommand, LockTable, OP, type TableSink } from 'lockd/service';
+import {
+  COMMAND,
+  type Command,
+  decodeCommand,
+  LockTable,
+  OP,
+  OPCODE,
+  SESSION_COMMAND,
+  type TableSink,
+} from 'lockd/service';
 import type { Counters } from '../world/counters.ts';
 import { Violation } from '../world/violation.ts';
 import { type KnownRequest, knownRequest } from './known-request.ts';
@@ -81,7 +90,7 @@ export class Truth implements TableSink {
       return;
     }
     const command = entry[0] === ENTRY_KIND.command ? decodeCommand(entry, 1) : undefined;
-    if (command?.[0] === OP.compareState) this.#counters.add('states compared');
+    if (command?.[OPCODE] === OP.compareState) this.#counters.add('states compared');
     if (command === undefined) {
       this.table.skip(index, term);
       return;
@@ -89,7 +98,7 @@ export class Truth implements TableSink {
     this.#events.applies(command, index);
     this.#before(command, index, term);
     this.#newGrants = [];
-    this.#breaksDeadlock = command[0] === OP.breakDeadlock;
+    this.#breaksDeadlock = command[OPCODE] === OP.breakDeadlock;
     this.table.apply(command, index, term, this);
     for (const request of this.#newGrants) this.#judgeGrant(request);
     const { refusedEnds } = this.table.counters();
@@ -113,10 +122,11 @@ export class Truth implements TableSink {
   // What the log asks for ------------------------------------------------------------------------------
 
   #before(command: Command, index: number, term: number): void {
-    switch (command[0]) {
+    switch (command[OPCODE]) {
       case OP.acquire:
       case OP.acquireAll: {
-        const [, session, , handle] = command;
+        const session = command[COMMAND.acquire.session];
+        const handle = command[COMMAND.acquire.seq];
         const requests = this.#requests.get(session) ?? new Map<number, KnownRequest>();
         this.#requests.set(session, requests);
         if (requests.has(handle)) return;
@@ -128,15 +138,17 @@ export class Truth implements TableSink {
         return;
       }
       case OP.cancel: {
-        const request = this.request(command[1], command[5]);
+        const session = command[COMMAND.cancel.session];
+        const handle = command[COMMAND.cancel.handle];
+        const request = this.request(session, handle);
         if (request?.state === 'granted') this.#counters.add('cancel raced a grant');
         else if (request === undefined) {
-          this.#whenDone.set(`${command[1]} ${command[3]}`, () => {
+          this.#whenDone.set(operationKey(command), () => {
             this.#counters.add('cancel overtook its acquire');
-            this.#cancelledBefore.add(`${command[1]} ${command[5]}`);
+            this.#cancelledBefore.add(`${session} ${handle}`);
           });
         } else
-          this.#whenDone.set(`${command[1]} ${command[3]}`, () => {
+          this.#whenDone.set(operationKey(command), () => {
             request.isCancelled = true;
             this.#over(request);
           });
@@ -146,19 +158,18 @@ export class Truth implements TableSink {
       case OP.extend:
       case OP.complete:
       case OP.confirm: {
-        const request = this.request(command[1], command[5]);
-        if (request?.reserves === true)
-          this.#whenDone.set(`${command[1]} ${command[3]}`, () => this.#mayReserve(request));
+        const request = this.request(command[SESSION_COMMAND.session], command[COMMAND.release.handle]);
+        if (request?.reserves === true) this.#whenDone.set(operationKey(command), () => this.#mayReserve(request));
         return;
       }
       case OP.upgrade:
       case OP.downgrade: {
-        const request = this.request(command[1], command[5]);
+        const request = this.request(command[SESSION_COMMAND.session], command[COMMAND.upgrade.handle]);
         if (request === undefined) return;
-        const isShared = command[0] === OP.downgrade;
+        const isShared = command[OPCODE] === OP.downgrade;
         // Even a refusal says that the owner knows of the grant.
         if (request.reserves) this.#mayReserve(request);
-        this.#whenDone.set(`${command[1]} ${command[3]}`, () => {
+        this.#whenDone.set(operationKey(command), () => {
           request.isShared = isShared;
           request.isUpgraded = true;
           const root = this.request(request.session, request.hold);
@@ -167,13 +178,15 @@ export class Truth implements TableSink {
         return;
       }
       case OP.setLimit:
-        this.#whenDone.set(`${command[1]} ${command[3]}`, () => this.#limit(command[5], command[6]));
+        this.#whenDone.set(operationKey(command), () =>
+          this.#limit(command[COMMAND.setLimit.name], command[COMMAND.setLimit.limit]),
+        );
         return;
       case OP.unreserve:
-        this.#whenDone.set(`${command[1]} ${command[3]}`, () => this.#freed(command[5]));
+        this.#whenDone.set(operationKey(command), () => this.#freed(command[COMMAND.unreserve.name]));
         return;
       case OP.endSession:
-        if (command[2] !== term) this.#counters.add('expiry of an earlier term in the log');
+        if (command[COMMAND.endSession.term] !== term) this.#counters.add('expiry of an earlier term in the log');
         return;
       default:
     }
@@ -184,10 +197,7 @@ export class Truth implements TableSink {
   sessionOpened(session: number, nonce: string): void {
     const known = this.#sessionOfNonce.get(nonce);
     if (known !== undefined && known !== session)
-      throw new Violation(
-        'sessions end once',
-        `session ${known} has ended, and its open is carried out again: ${session}`,
-      );
+      throw new Violation('sessions end once', `session ${known} has ended, and its open is applied again: ${session}`);
     this.#sessionOfNonce.set(nonce, session);
     this.#events.sessionOpened(session);
   }
@@ -250,9 +260,9 @@ export class Truth implements TableSink {
   ): void {
     const request = this.request(session, handle);
     if (request === undefined)
-      throw new Violation('at most once', `handle ${handle} of session ${session} is granted, and nobody asked for it`);
+      throw new Violation('at most once', `handle ${handle} of session ${session} is granted, but was never requested`);
     if (request.state === 'granted') {
-      this.#counters.add('grant told again after a reconnect');
+      this.#counters.add('grant sent again after a reconnect');
       if (request.token !== token && !request.isUpgraded && detail?.shares === undefined)
         throw new Violation(
           'at most once',
@@ -295,7 +305,7 @@ export class Truth implements TableSink {
       if (queue === undefined) this.#queues.set(name, [request]);
       else queue.push(request);
     }
-    if (request.patienceMs > 0) this.#events.asksHolders(request);
+    if (request.stealAfterMs > 0) this.#events.asksHolders(request);
   }
 
   ended(session: number, handle: number, reason: string): void {
@@ -380,7 +390,10 @@ export class Truth implements TableSink {
     const { names = [] } = this.request(session, seq) ?? {};
     this.#counters.add('refused for a reservation');
     if (!names.some((name) => this.#reservable.has(name)))
-      throw new Violation('honest reservations', `${names.join(', ')} is reserved, and nobody knew of having it`);
+      throw new Violation(
+        'honest reservations',
+        `${names.join(', ')} is reserved, but its holder never learned of the grant`,
+      );
   }
 
   #judgeGrant(request: KnownRequest): void {
@@ -447,4 +460,9 @@ export class Truth implements TableSink {
       if (at >= 0) queue?.splice(at, 1);
     }
   }
+}
+
+/** Identifies an operation of a session. */
+function operationKey(command: readonly unknown[]): string {
+  return `${command[SESSION_COMMAND.session] as number} ${command[SESSION_COMMAND.seq] as number}`;
 }

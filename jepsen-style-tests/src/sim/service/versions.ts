@@ -1,7 +1,12 @@
 import type { NodeId } from '@lockd/raft';
 import type { Chance, World } from '@lockd/raft/testing';
 import { FIRST_LEVEL, LATEST_LEVEL } from 'lockd/service';
-import type { ServiceNode } from './service-node.ts';
+
+interface UpgradedNode {
+  readonly level: number;
+  stop(): void;
+  kill(): void;
+}
 
 /**
  * Which version each node runs. In a run with an upgrade, each start of a node may bring the earlier or the later
@@ -27,7 +32,7 @@ export class Versions {
   }
 
   /** Starts the upgrade. At its end the operator restarts the remaining nodes with the later version, one by one. */
-  start(nodes: readonly ServiceNode[]): void {
+  start(nodes: readonly UpgradedNode[]): void {
     if (this.#isFinished) return;
     this.#world.at(this.#finishedUs, () => {
       this.#isFinished = true;
@@ -53,7 +58,7 @@ export class Versions {
   }
 
   /** Finishes the upgrade, because the faults are over. */
-  finish(nodes: readonly ServiceNode[]): void {
+  finish(nodes: readonly UpgradedNode[]): void {
     this.#isFinished = true;
     for (const node of nodes) if (node.level < LATEST_LEVEL) node.kill();
   }

@@ -2,7 +2,7 @@ import type { SimulatedProcess, World } from '@lockd/raft/testing';
 import type { Time } from '../../clock.ts';
 
 /** The shortest interval at which `every` calls a function. Beliefs are compared at every grant anyway. */
-const LOOK_EVERY_MS = 50;
+const POLL_INTERVAL_MS = 50;
 /** A shorter sleep is a pause between two steps of a lane. A longer one belongs to its work. */
 const THINKING_MS = 300;
 
@@ -22,7 +22,7 @@ export function workloadTime(world: World, process: SimulatedProcess, pace: () =
     every(ms, fn) {
       let cancel = (): void => {};
       const again = (): void => {
-        cancel = process.clock.after(Math.max(ms, LOOK_EVERY_MS), () => {
+        cancel = process.clock.after(Math.max(ms, POLL_INTERVAL_MS), () => {
           again();
           fn();
         });

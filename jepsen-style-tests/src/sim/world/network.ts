@@ -95,7 +95,7 @@ export class Network<Payload> {
       // Nobody tells the peers, so they go on sending until the endpoint comes back.
       if (how === 'dark') continue;
       this.#break(link);
-      if (how === 'closed' && wasUp) this.#tellClosed(link, peer, name);
+      if (how === 'closed' && wasUp) this.#notifyClosed(link, peer, name);
     }
   }
 
@@ -107,8 +107,8 @@ export class Network<Payload> {
     const link = this.#link(left, right);
     if (!link.isUp) return;
     this.#break(link);
-    this.#tellClosed(link, left, right);
-    this.#tellClosed(link, right, left);
+    this.#notifyClosed(link, left, right);
+    this.#notifyClosed(link, right, left);
   }
 
   /** Lets the endpoint judge again whom it is linked to, as in a new handshake. */
@@ -185,7 +185,7 @@ export class Network<Payload> {
    * `peer` notices the end of its link to `gone` and dials again. If it is refused or gets no answer, it is told that
    * the link is closed.
    */
-  #tellClosed(link: Link, peer: string, gone: string): void {
+  #notifyClosed(link: Link, peer: string, gone: string): void {
     if (this.cuts.has(gone, peer)) {
       this.#dial(link, HANDSHAKE_TIMEOUT_US);
       return;

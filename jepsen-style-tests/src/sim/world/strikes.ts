@@ -11,7 +11,7 @@ export interface Drawn {
 }
 
 /** What all strikes use. */
-export interface StrikeSurroundings {
+export interface StrikeContext {
   readonly world: World;
   readonly trace: Trace;
   readonly counters: Counters;
@@ -35,7 +35,7 @@ export interface Schedule {
  * events and are named after them. The class also records the faults that happened and ends those that last.
  */
 export class Strikes {
-  readonly #around: StrikeSurroundings;
+  readonly #context: StrikeContext;
   readonly #schedule: Schedule;
   readonly #only: ReadonlySet<string> | undefined;
   /** The faults that happened, in order. */
@@ -49,8 +49,8 @@ export class Strikes {
   readonly #held = new Map<object, Map<string, number[]>>();
   #isOver = false;
 
-  constructor(around: StrikeSurroundings, schedule: Schedule) {
-    this.#around = around;
+  constructor(context: StrikeContext, schedule: Schedule) {
+    this.#context = context;
     this.#schedule = schedule;
     const { only } = schedule.limits;
     this.#only = only === undefined ? undefined : new Set(only);
@@ -81,7 +81,7 @@ export class Strikes {
     const drawn = { name, fault, chance: chance.split(name) };
     const { gapMs } = limits;
     const gapUs = this.#drawnUs - lastUs;
-    this.#around.world.in(gapMs === undefined ? gapUs : Math.min(gapUs, 1000 * gapMs), () => {
+    this.#context.world.in(gapMs === undefined ? gapUs : Math.min(gapUs, 1000 * gapMs), () => {
       if (this.#isOver) return;
       strike(drawn);
       this.start(strike);
@@ -116,7 +116,7 @@ export class Strikes {
       if (this.#undo.delete(once)) undo();
     };
     this.#undo.add(once);
-    this.#around.world.in(delayUs, once);
+    this.#context.world.in(delayUs, once);
   }
 
   /** Raises a number of `shape` to `value` for `lastsUs`. If several strikes overlap, the highest value is in force. */
@@ -142,16 +142,16 @@ export class Strikes {
 
   /** Records a strike that happens. It is counted later, if it has an effect. */
   record({ name, fault }: Pick<Drawn, 'name' | 'fault'>): void {
-    this.cameAbout.push({ name, what: fault, atUs: this.#around.world.nowUs });
-    this.say('strikes', `${name}: ${fault}`);
+    this.cameAbout.push({ name, what: fault, atUs: this.#context.world.nowUs });
+    this.log('strikes', `${name}: ${fault}`);
   }
 
   count(fault: string): void {
-    this.#around.counters.add(`fault: ${fault}`);
+    this.#context.counters.add(`fault: ${fault}`);
   }
 
-  say(what: string, details: string, number = 0): void {
-    this.#around.trace.event(this.#around.world.nowUs, 'nemesis', what, () => details, number);
+  log(what: string, details: string, number = 0): void {
+    this.#context.trace.event(this.#context.world.nowUs, 'nemesis', what, () => details, number);
   }
 
   #overlay(

@@ -2,7 +2,7 @@ import { LogStore } from '@lockd/raft/node';
 import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import type { NodeService } from '../node/node-service.ts';
-import { silentLogger } from '../support/log.ts';
+import { type Logger, silentLogger } from '../support/log.ts';
 import type { Internet, Party } from './internet.ts';
 import { addressesOf, openNode, startNode } from './simulated-node.ts';
 import type { VirtualTime } from './virtual-time.ts';
@@ -19,25 +19,32 @@ export interface ClusterParts {
 
 /** One node of a test cluster: its disk, and its process while that is alive. */
 export class ClusterNode {
+  readonly disk: SimulatedDisk;
   readonly #name: string;
   readonly #parts: ClusterParts;
   readonly #chance: Chance;
-  readonly #disk: SimulatedDisk;
+  readonly #log: Logger;
   #process: SimulatedProcess | undefined;
   #service: NodeService | undefined;
 
-  constructor(name: string, parts: ClusterParts) {
+  constructor(name: string, parts: ClusterParts, log: Logger = silentLogger) {
+    this.#log = log;
     this.#name = name;
     this.#parts = parts;
     this.#chance = Chance.of(parts.seed, name);
-    this.#disk = newDisk(parts.time, this.#chance.split('disk'), () => 0);
+    this.disk = newDisk(parts.time, this.#chance.split('disk'), () => 0);
   }
 
   get isAlive(): boolean {
     return this.#process !== undefined;
   }
 
-  /** Whether the node leads and serves clients. */
+  /** Undefined unless the node is running. */
+  get service(): NodeService | undefined {
+    return this.#service;
+  }
+
+  /** Whether the node is the leader and serves clients. */
   get isServing(): boolean {
     return this.#service?.isServing ?? false;
   }
@@ -53,12 +60,12 @@ export class ClusterNode {
     });
   }
 
-  /** Ends the node like `kill -9`. Everything that it wrote stays on its disk. */
+  /** Stops the node like `kill -9`. Everything that it wrote stays on its disk. */
   kill(): void {
     if (this.#process === undefined) return;
     this.#process.die();
     this.#parts.internet.ended(this.#process, 'closed');
-    this.#disk.kill();
+    this.disk.kill();
     this.#process = undefined;
     this.#service = undefined;
   }
@@ -72,9 +79,9 @@ export class ClusterNode {
       party,
       { initialCluster: addressesOf(names), join: undefined, clusterLevel },
       {
-        log: silentLogger,
+        log: this.#log,
         random: chance.below,
-        storage: new LogStore(diskOf(process, this.#disk.mount(), time), process.clock, {
+        storage: new LogStore(diskOf(process, this.disk.mount(), time), process.clock, {
           newInstanceId: () => `${this.#name}-${chance.below(1_000_000_000)}`,
           latestFormat: LATEST_LEVEL,
         }),

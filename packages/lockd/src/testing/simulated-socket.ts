@@ -67,7 +67,7 @@ export class SimulatedSocket implements FrameSocket {
     const isTakenAtOnce = this.bufferedAmount === 0;
     this.#internet.carry(this.outgoing, () => {
       this.#underwayBytes -= data.length;
-      if (!isTakenAtOnce && onTaken !== undefined) this.#tell(onTaken);
+      if (!isTakenAtOnce && onTaken !== undefined) this.#dispatch(onTaken);
       this.#remote?.arrives(data, isBinary);
     });
   }
@@ -101,7 +101,7 @@ export class SimulatedSocket implements FrameSocket {
         other.resetFromAfar();
         return;
       }
-      this.#tell(() => {
+      this.#dispatch(() => {
         if (this.readyState !== CONNECTING) return;
         this.readyState = SOCKET_OPEN;
         this.protocol = protocol;
@@ -115,7 +115,7 @@ export class SimulatedSocket implements FrameSocket {
       this.#remote?.resetFromAfar();
       return;
     }
-    this.#tell(() => {
+    this.#dispatch(() => {
       if (this.readyState === CLOSED) return;
       for (const listener of this.#listeners.message) listener(data, isBinary);
     });
@@ -152,7 +152,7 @@ export class SimulatedSocket implements FrameSocket {
   break(reason: string): void {
     if (this.#isDead) return;
     this.#end(reason);
-    this.#tell(() => {
+    this.#dispatch(() => {
       this.readyState = CLOSED;
       for (const listener of this.#listeners.close) listener();
     });
@@ -171,7 +171,7 @@ export class SimulatedSocket implements FrameSocket {
     this.#internet.forget(this);
   }
 
-  #tell(run: () => void): void {
+  #dispatch(run: () => void): void {
     const { process, usesPromises } = this.party;
     process.arrive(() => {
       run();

@@ -7,7 +7,7 @@ import { ClusterNode } from './cluster-node.ts';
 import { Internet, type Party } from './internet.ts';
 import { ClientClock, clientRandom, simulatedTransport } from './sdk-parts.ts';
 import { clientUrlOf } from './simulated-node.ts';
-import { StandstillNotice } from './standstill-notice.ts';
+import { StallWarning } from './stall-warning.ts';
 import { VirtualTime } from './virtual-time.ts';
 
 export interface TestClusterOptions {
@@ -38,7 +38,7 @@ const NODES: readonly string[] = ['n1', 'n2', 'n3'];
 const ENDPOINTS: readonly string[] = NODES.map(clientUrlOf);
 /** Messages take no time, so a wait of five seconds ends exactly after five seconds. */
 const AT_ONCE = { minDelayUs: 0, maxDelayUs: 0, retransmitPerMille: 0, extraDelayUs: 0 };
-const PATIENCE_MS = 300_000;
+const TIMEOUT_MS = 300_000;
 const LONGEST_WAIT = '168h';
 
 /**
@@ -61,9 +61,9 @@ export class TestCluster {
   #closing: Promise<void> | undefined;
   /** Number of callers that wait in `sleep`. */
   #sleepers = 0;
-  readonly #notice: StandstillNotice = new StandstillNotice(
+  readonly #stallWarning: StallWarning = new StallWarning(
     realClock,
-    () => this.#whoWaits(),
+    () => this.#findStallCause(),
     (message) => process.emitWarning(message, { type: 'LockdWarning' }),
   );
 
@@ -78,14 +78,14 @@ export class TestCluster {
 
   /** Starts a cluster for a test. Resolves when the cluster serves clients. */
   static async start({ seed = 1, advanceTimers }: TestClusterOptions): Promise<TestCluster> {
-    if (!Number.isSafeInteger(seed)) throw invalid('`seed` is a whole number');
+    if (!Number.isSafeInteger(seed)) throw invalid('`seed` must be an integer');
     if (advanceTimers !== undefined && typeof advanceTimers !== 'function')
       throw invalid('`advanceTimers` is a function, like (ms) => vi.advanceTimersByTime(ms)');
     const cluster = new TestCluster(seed);
     await cluster.restartNodes();
     // Set this only now: the first election is no part of the test.
     cluster.#time.passElsewhere = advanceTimers;
-    cluster.#time.onMove = () => cluster.#notice.moved();
+    cluster.#time.onMove = () => cluster.#stallWarning.moved();
     return cluster;
   }
 
@@ -119,7 +119,7 @@ export class TestCluster {
       random: clientRandom(Chance.of(this.#seed, `client ${this.#connects}`)),
     });
     this.#clients.set(client, party.host);
-    // Let the client send all that it has to say now. Otherwise its first request could overtake earlier requests of
+    // Let the client flush its messages now. Otherwise its first request could overtake earlier requests of
     // other clients.
     await this.#time.settle();
     return client;
@@ -136,14 +136,14 @@ export class TestCluster {
    */
   async advanceUntil<Value>(promise: PromiseLike<Value>): Promise<Value> {
     if (typeof (promise as Partial<PromiseLike<Value>> | undefined)?.then !== 'function')
-      throw invalid('advanceUntil(promise) takes what a call returns, and not the function itself');
+      throw invalid('advanceUntil(promise) takes the result of a call, and not the function itself');
     let isSettled = false;
     const settled = (): void => {
       isSettled = true;
     };
     promise.then(settled, settled);
-    await this.#time.pass(PATIENCE_MS, () => isSettled);
-    if (!isSettled) throw new Error("nothing came of it within five minutes of the test cluster's time");
+    await this.#time.pass(TIMEOUT_MS, () => isSettled);
+    if (!isSettled) throw new Error("the promise did not settle within five minutes of the test cluster's time");
     return promise;
   }
 
@@ -153,7 +153,7 @@ export class TestCluster {
   sleep(duration: Duration): Promise<void> {
     const ms = millisecondsOf(duration);
     this.#sleepers += 1;
-    this.#notice.moved();
+    this.#stallWarning.moved();
     return new Promise((resolve) => {
       this.#time.in(1000 * ms, () => {
         this.#sleepers -= 1;
@@ -203,7 +203,7 @@ export class TestCluster {
   async killLeader(): Promise<void> {
     await this.#time.settle();
     const leader = this.#nodes.find((node) => node.isServing);
-    if (leader === undefined) throw new Error('no node leads: restartNodes() brings back those that were killed');
+    if (leader === undefined) throw new Error('no node leads: call restartNodes() to restart the killed nodes');
     leader.kill();
     const alive = this.#nodes.filter((node) => node.isAlive);
     if (2 * alive.length > NODES.length) await this.#untilServed();
@@ -226,7 +226,7 @@ export class TestCluster {
     return this.close();
   }
 
-  async #whoWaits(): Promise<string | undefined> {
+  async #findStallCause(): Promise<string | undefined> {
     if (!this.#time.isAtRest) return undefined;
     if (!this.#nodes.some((node) => node.isServing)) return 'no node leads';
     const rows = await (await this.#rival)?.list();
@@ -236,7 +236,7 @@ export class TestCluster {
   }
 
   async #close(): Promise<void> {
-    this.#notice.stop();
+    this.#stallWarning.stop();
     // The test may have restored the real timers by now.
     this.#time.passElsewhere = undefined;
     await this.advanceUntil(Promise.all([...this.#clients.keys()].map((client) => client.close())));
@@ -266,7 +266,8 @@ export function testCluster(options: TestClusterOptions = {}): Promise<TestClust
 
 function millisecondsOf(duration: Duration): number {
   const ms = durationMs(duration);
-  if (ms === undefined) throw invalid(`a duration is a number of milliseconds, or text with units (${DURATION_UNITS})`);
+  if (ms === undefined)
+    throw invalid(`a duration is a number of milliseconds, or a string with units (${DURATION_UNITS})`);
   return ms;
 }
 

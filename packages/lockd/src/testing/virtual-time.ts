@@ -2,7 +2,7 @@ import { AsyncResource } from 'node:async_hooks';
 import { type Scheduled, World } from '@lockd/raft/testing';
 
 /** A caller that waits for time to pass. */
-interface Wish {
+interface Waiter {
   /** Time at which the wait ends. It is set to the present when `isDone` returns true. */
   untilUs: number;
   readonly isDone: () => boolean;
@@ -11,7 +11,7 @@ interface Wish {
 }
 
 /**
- * Time that stands still until somebody asks it to pass. Everything that is due now happens by itself, as soon as the
+ * Time that stands still until a caller advances it. Everything that is due now happens by itself, as soon as the
  * event loop gets to it. So a caller that awaits an answer which takes no time simply gets it.
  */
 export class VirtualTime extends World {
@@ -19,7 +19,7 @@ export class VirtualTime extends World {
   passElsewhere: ((ms: number) => unknown) | undefined;
   /** Called when something is to happen, after nothing was. */
   onMove: () => void = () => {};
-  readonly #wishes = new Set<Wish>();
+  readonly #waiters = new Set<Waiter>();
   #isGoing = false;
   /**
    * Everything runs in a context of its own. Otherwise it would inherit that of its first caller, which may be inside a
@@ -39,12 +39,12 @@ export class VirtualTime extends World {
    */
   pass(ms: number, isDone: () => boolean = () => false): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#wishes.add({ untilUs: this.nowUs + 1000 * ms, isDone, resolve, reject });
+      this.#waiters.add({ untilUs: this.nowUs + 1000 * ms, isDone, resolve, reject });
       this.#go();
     });
   }
 
-  /** Nothing happens until somebody wishes time to pass, or does something. */
+  /** Nothing happens until a caller advances time or schedules an event. */
   get isAtRest(): boolean {
     return !this.#isGoing;
   }
@@ -75,12 +75,12 @@ export class VirtualTime extends World {
           await this.passElsewhere(1);
           await this.run(this.nowUs + 1000);
         }
-      } while (this.isDue || this.#wishes.size > 0);
+      } while (this.isDue || this.#waiters.size > 0);
     } catch (error) {
-      // If nobody waits, the test run must hear of the error, as an unhandled rejection.
-      if (this.#wishes.size === 0) throw error;
-      for (const { reject } of this.#wishes) reject(error);
-      this.#wishes.clear();
+      // Without a waiter, the error must reach the test runner as an unhandled rejection.
+      if (this.#waiters.size === 0) throw error;
+      for (const { reject } of this.#waiters) reject(error);
+      this.#waiters.clear();
     } finally {
       this.#isGoing = false;
     }
@@ -89,18 +89,18 @@ export class VirtualTime extends World {
   /** The time until which the clock may move before a wait ends. */
   #nextUs(): number {
     let next = Number.POSITIVE_INFINITY;
-    for (const wish of this.#wishes) {
-      if (wish.untilUs > this.nowUs && wish.isDone()) wish.untilUs = this.nowUs;
-      next = Math.min(next, wish.untilUs);
+    for (const waiter of this.#waiters) {
+      if (waiter.untilUs > this.nowUs && waiter.isDone()) waiter.untilUs = this.nowUs;
+      next = Math.min(next, waiter.untilUs);
     }
-    return this.#wishes.size === 0 ? this.nowUs : next;
+    return this.#waiters.size === 0 ? this.nowUs : next;
   }
 
   #fulfil(): void {
-    for (const wish of this.#wishes) {
-      if (wish.untilUs > this.nowUs) continue;
-      this.#wishes.delete(wish);
-      wish.resolve();
+    for (const waiter of this.#waiters) {
+      if (waiter.untilUs > this.nowUs) continue;
+      this.#waiters.delete(waiter);
+      waiter.resolve();
     }
   }
 }

@@ -1,23 +1,21 @@
 import { connect, type LockClient } from '@lockd/client';
 import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
-import { LogStore } from '@lockd/raft/node';
-import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
-import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { Chance, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
 import type { NodeService } from '../../src/node/node-service.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { createLogger } from '../../src/support/log.ts';
-import { Internet, type Party } from '../../src/testing/internet.ts';
+import { ClusterNode } from '../../src/testing/cluster-node.ts';
+import { Internet } from '../../src/testing/internet.ts';
 import { ClientClock, clientRandom, simulatedTransport } from '../../src/testing/sdk-parts.ts';
-import { addressesOf, clientUrlOf, openNode, startNode } from '../../src/testing/simulated-node.ts';
+import { clientUrlOf } from '../../src/testing/simulated-node.ts';
 import { VirtualTime } from '../../src/testing/virtual-time.ts';
 
 const NAMES = ['n1', 'n2', 'n3'] as const;
 /** After this time, elections and the first writes of a cluster are over. */
 const SETTLED_MS = 10_000;
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
-interface DistantNode {
-  readonly party: Party;
+interface RunningNode {
   readonly service: NodeService;
   readonly disk: SimulatedDisk;
   /** The node's log. */
@@ -34,7 +32,7 @@ export class DistantNodes {
   readonly #seed: number;
   readonly #time: VirtualTime = new VirtualTime();
   readonly #internet: Internet;
-  readonly #nodes = new Map<string, DistantNode>();
+  readonly #nodes = new Map<string, { readonly node: ClusterNode; readonly lines: string[] }>();
   #clients = 0;
 
   private constructor(hopMs: number, seed: number) {
@@ -54,7 +52,7 @@ export class DistantNodes {
 
   /** The node that leads and serves, if there is one. */
   get leader(): string | undefined {
-    return [...this.#nodes].find(([, { service }]) => service.isServing)?.[0];
+    return [...this.#nodes].find(([, { node }]) => node.isServing)?.[0];
   }
 
   /** Connects a client. `unreachable` is a node to which it cannot connect. */
@@ -81,8 +79,8 @@ export class DistantNodes {
   /** Lets time pass until `isDone`, and returns how many hops that took. */
   async hopsUntil(isDone: () => boolean): Promise<number> {
     const begunUs = this.#time.nowUs;
-    await this.#time.pass(PATIENCE_MS, isDone);
-    if (!isDone()) throw new Error('nothing came of it within a minute');
+    await this.#time.pass(TIMEOUT_MS, isDone);
+    if (!isDone()) throw new Error('timed out after a minute of virtual time');
     return (this.#time.nowUs - begunUs) / 1000 / this.#hopMs;
   }
 
@@ -104,58 +102,36 @@ export class DistantNodes {
     return promise;
   }
 
-  /** Ends a node like `kill -9`. */
+  /** Stops a node like `kill -9`. */
   kill(name: string): void {
-    const { party } = this.node(name);
-    this.#nodes.delete(name);
-    party.process.die();
-    this.#internet.ended(party.process, 'closed');
+    this.#nodes.get(name)?.node.kill();
   }
 
-  /** Ends a node as SIGTERM does. */
+  /** Shuts a node down gracefully, as SIGTERM does. */
   async stop(name: string): Promise<void> {
     await this.node(name).service.stop('SIGTERM');
     this.kill(name);
   }
 
-  node(name: string): DistantNode {
-    const node = this.#nodes.get(name);
-    if (node === undefined) throw new Error(`${name} does not run`);
-    return node;
+  node(name: string): RunningNode {
+    const { node, lines = [] } = this.#nodes.get(name) ?? {};
+    if (node?.service === undefined) throw new Error(`${name} is not running`);
+    return { service: node.service, disk: node.disk, lines };
   }
 
   #start(name: string): void {
-    const time = this.#time;
-    const chance = Chance.of(this.#seed, name);
-    const process = new SimulatedProcess(name, time, { originMs: 0, ratePpm: 0 });
-    const party = { host: name, process, usesPromises: false };
-    const disk = newDisk(time, chance.split('disk'), () => 0);
     const lines: string[] = [];
-    const clock = { ...realClock, wallMs: () => process.clock.nowMs() };
-    const open = async (): Promise<void> => {
-      const service = await openNode(
-        this.#internet,
-        party,
-        { initialCluster: addressesOf(NAMES), join: undefined },
-        {
-          log: createLogger({ level: 'info', format: 'human', write: (line) => lines.push(line), clock }),
-          random: chance.below,
-          storage: new LogStore(diskOf(process, disk.mount(), time), process.clock, {
-            newInstanceId: () => `${name}-${chance.below(1_000_000_000)}`,
-            latestFormat: LATEST_LEVEL,
-          }),
-          newClusterId: () => `test-${chance.below(1_000_000_000)}`,
-          pid: 0,
-          mayGather: false,
-          onFatal: (reason) => time.fail(new Error(`${name} has stopped: ${reason}`)),
-        },
-      );
-      this.#nodes.set(name, { party, service, disk, lines });
-      startNode(this.#internet, party, service);
+    const clock = { ...realClock, wallMs: () => this.#time.nowUs / 1000 };
+    const log = createLogger({ level: 'info', format: 'human', write: (line) => lines.push(line), clock });
+    const parts = {
+      time: this.#time,
+      internet: this.#internet,
+      seed: this.#seed,
+      names: NAMES,
+      clusterLevel: undefined,
     };
-    process.arrive(() => {
-      time.touch();
-      open().catch((error: unknown) => time.fail(error));
-    });
+    const node = new ClusterNode(name, parts, log);
+    this.#nodes.set(name, { node, lines });
+    node.start();
   }
 }

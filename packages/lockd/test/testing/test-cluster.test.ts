@@ -1,7 +1,7 @@
 import type { HeldLock, LockClient } from '@lockd/client';
 import { type TestCluster, type TestClusterOptions, testCluster } from 'lockd/testing';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { StandstillNotice } from '../../src/testing/standstill-notice.ts';
+import { StallWarning } from '../../src/testing/stall-warning.ts';
 
 let running: TestCluster | undefined;
 
@@ -291,7 +291,7 @@ test('a cluster at which nobody waits is left in peace', async () => {
   const due: (() => void)[] = [];
   const causes = [undefined, 'somebody waits', 'never asked'];
   const told: string[] = [];
-  const notice = new StandstillNotice(
+  const notice = new StallWarning(
     { after: (_ms, callback) => void due.push(callback) as never },
     async () => causes.shift(),
     (message) => told.push(message),
@@ -320,7 +320,7 @@ test('a cluster that gives no answer to who waits is asked again', async () => {
   const due: (() => void)[] = [];
   const answers = [Promise.reject(new Error('the client is closed')), Promise.resolve('somebody waits')];
   const told: string[] = [];
-  const notice = new StandstillNotice(
+  const notice = new StallWarning(
     { after: (_ms, callback) => void due.push(callback) as never },
     () => answers.shift() as Promise<string>,
     (message) => told.push(message),

@@ -1,11 +1,11 @@
 import { type LockClient, LockdError } from '@lockd/client';
 import { Chance, type SimulatedProcess } from '@lockd/raft/testing';
 import { connectSimulated } from '../connect-simulated.ts';
-import { LoneClient, type LoneSurroundings } from '../lone-client.ts';
+import { LoneClient, type LoneContext } from '../lone-client.ts';
 import { workloadTime } from '../workload-time.ts';
 import type { OneHistory } from './one-history.ts';
 
-interface HolderSurroundings extends LoneSurroundings {
+interface HolderContext extends LoneContext {
   readonly endpoints: readonly string[];
   readonly history: OneHistory;
 }
@@ -13,16 +13,16 @@ interface HolderSurroundings extends LoneSurroundings {
 const TIMEOUT_MS = 1_500;
 
 /** Competes for one lock. It often connects anew, and then accepts whichever cluster answers at its endpoints. */
-export class HolderClient extends LoneClient<HolderSurroundings> {
+export class HolderClient extends LoneClient<HolderContext> {
   protected override async run(process: SimulatedProcess): Promise<void> {
-    const { seed, world, history, ttlMs } = this.around;
+    const { seed, world, history, ttlMs } = this.context;
     const chance = Chance.of(seed, `holder ${this.host}`);
     const time = workloadTime(world, process, () => 1);
     const timeouts = { connectTimeout: TIMEOUT_MS, requestTimeout: TIMEOUT_MS };
     while (!this.isFinished) {
       let client: LockClient | undefined;
       try {
-        client = await connectSimulated(this.host, process, this.around, chance, timeouts);
+        client = await connectSimulated(this.host, process, this.context, chance, timeouts);
         for (let rounds = chance.between(1, 4); rounds > 0; rounds -= 1) {
           const lock = await client.acquire('payroll', { wait: TIMEOUT_MS });
           history.granted(this.host, lock);

@@ -1,12 +1,12 @@
 import { LockdError } from '@lockd/client';
 import { Chance, type SimulatedProcess } from '@lockd/raft/testing';
 import { connectSimulated } from '../connect-simulated.ts';
-import { LoneClient, type LoneSurroundings } from '../lone-client.ts';
+import { LoneClient, type LoneContext } from '../lone-client.ts';
 import { workloadTime } from '../workload-time.ts';
 import type { JobBook } from './job-book.ts';
 import type { TokenJudge } from './token-judge.ts';
 
-interface JobSurroundings extends LoneSurroundings {
+interface JobContext extends LoneContext {
   readonly endpoints: readonly string[];
   readonly jobs: JobBook;
   readonly tokens: TokenJudge;
@@ -23,12 +23,12 @@ const NEW_JOBS = 3;
  * A client that is never restarted. It asks again and again for jobs that are to be done once, also for those that are
  * done.
  */
-export class JobClient extends LoneClient<JobSurroundings> {
+export class JobClient extends LoneClient<JobContext> {
   protected override async run(process: SimulatedProcess): Promise<void> {
-    const { seed, world, counters, jobs, tokens, index } = this.around;
+    const { seed, world, counters, jobs, tokens, index } = this.context;
     const chance = Chance.of(seed, `job client ${this.host}`);
     const time = workloadTime(world, process, () => 1);
-    const client = await connectSimulated(this.host, process, this.around, chance, { requestTimeout: 60_000 });
+    const client = await connectSimulated(this.host, process, this.context, chance, { requestTimeout: 60_000 });
     for (let own = 1; !this.isFinished; own += 1) {
       const job = chance.oneIn(3) ? `job ${own} of ${this.host}` : `job ${chance.between(1, jobs.size + NEW_JOBS)}`;
       try {

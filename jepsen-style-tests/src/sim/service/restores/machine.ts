@@ -18,7 +18,7 @@ import type { ServiceProfile } from '../profile.ts';
 import type { Truth } from '../truth.ts';
 
 /** What the machines of one simulation share. */
-export interface MachineSurroundings {
+export interface MachineContext {
   readonly world: World;
   readonly trace: Trace;
   readonly internet: Internet;
@@ -52,17 +52,17 @@ export class Machine {
   readonly id: NodeId;
   /** The flags of the next start. `name` defaults to the machine's. */
   settings: Pick<ServiceConfiguration, 'initialCluster' | 'join'> & { readonly name?: string };
-  readonly #around: MachineSurroundings;
+  readonly #context: MachineContext;
   readonly #chance: Chance;
   #disk: SimulatedDisk;
   #process: SimulatedProcess | undefined;
   #running: RunningNode | undefined;
   #isOut = false;
 
-  constructor(id: NodeId, around: MachineSurroundings, chance: Chance) {
+  constructor(id: NodeId, context: MachineContext, chance: Chance) {
     this.id = id;
-    this.settings = { initialCluster: addressesOf(around.members), join: undefined };
-    this.#around = around;
+    this.settings = { initialCluster: addressesOf(context.members), join: undefined };
+    this.#context = context;
     this.#chance = chance.split(id);
     this.#disk = this.#newDisk();
   }
@@ -83,14 +83,14 @@ export class Machine {
   /** Starts the node, unless it runs or the machine is out of service. */
   start(): void {
     if (this.#isOut || this.#process !== undefined) return;
-    const { world, internet, profile } = this.#around;
+    const { world, internet, profile } = this.#context;
     const { driftPpm } = profile;
     const process = new SimulatedProcess(this.id, world, {
       originMs: this.#chance.below(1_000_000),
       ratePpm: driftPpm === 0 ? 0 : this.#chance.between(-driftPpm, driftPpm),
     });
     this.#process = process;
-    this.#say('starts');
+    this.#log('starts');
     internet.lit(this.id);
     process.arrive(() => {
       world.touch();
@@ -104,19 +104,19 @@ export class Machine {
   end(isDark: boolean): void {
     const process = this.#process;
     if (process === undefined) return;
-    this.#say(isDark ? 'loses power' : 'is killed');
+    this.#log(isDark ? 'loses power' : 'is killed');
     this.#process = undefined;
     this.#running = undefined;
     process.die();
-    this.#around.internet.ended(process, isDark ? 'dark' : 'closed');
+    this.#context.internet.ended(process, isDark ? 'dark' : 'closed');
     if (isDark) {
-      this.#around.internet.wentDark(this.id);
+      this.#context.internet.wentDark(this.id);
       this.#disk.losePower();
     } else this.#disk.kill();
   }
 
   stall(us: number): void {
-    this.#say('stalls', us);
+    this.#log('stalls', us);
     this.#process?.stall(us);
   }
 
@@ -142,7 +142,7 @@ export class Machine {
   }
 
   async #open(process: SimulatedProcess): Promise<void> {
-    const { world, internet, profile, wallMs, truth } = this.#around;
+    const { world, internet, profile, wallMs, truth } = this.#context;
     const party: Party = { host: this.id, process, usesPromises: false };
     const storage = new LogStore(diskOf(process, this.#disk.mount(), world), process.clock, {
       newInstanceId: () => `${this.id}-${this.#chance.below(1_000_000_000)}`,
@@ -166,7 +166,7 @@ export class Machine {
         onFatal: (reason) => {
           world.in(0, () => {
             if (this.#process !== process) return;
-            this.#say(`ends: ${reason}`);
+            this.#log(`ends: ${reason}`);
             this.end(false);
             world.in(RESTART_US, () => this.start());
           });
@@ -192,16 +192,16 @@ export class Machine {
     try {
       judge();
     } catch (error) {
-      this.#around.world.fail(error);
+      this.#context.world.fail(error);
     }
   }
 
   #newDisk(): SimulatedDisk {
-    const { world, profile } = this.#around;
+    const { world, profile } = this.#context;
     return newDisk(world, this.#chance, () => this.#chance.between(profile.syncMinUs, profile.syncMaxUs));
   }
 
-  #say(what: string, number = 0): void {
-    this.#around.trace.event(this.#around.world.nowUs, this.id, what, undefined, number);
+  #log(what: string, number = 0): void {
+    this.#context.trace.event(this.#context.world.nowUs, this.id, what, undefined, number);
   }
 }

@@ -28,7 +28,7 @@ import type { Truth } from '../truth.ts';
 import type { Machine, RunningNode } from './machine.ts';
 
 /** The operator gives up a step that takes longer, and tries something else. */
-const PATIENCE_US = 15_000_000;
+const TIMEOUT_US = 15_000_000;
 /** A clock that goes back stays this far ahead of the time at which the last cluster began. */
 const CLOCK_MARGIN_MS = 1_000;
 const HOUR_MS = 3_600_000;
@@ -79,7 +79,7 @@ export class Operator {
     if (atLeast === undefined) return false;
     for (const { id, running } of machines) {
       if (running === undefined || !(await this.#download(id, running, atLeast))) continue;
-      this.#say('has a backup', `from ${id}`, atLeast);
+      this.#log('has a backup', `from ${id}`, atLeast);
       this.#hasBackup = true;
       return true;
     }
@@ -113,7 +113,7 @@ export class Operator {
       if (machine.id === founder) await this.#begin(machine, cluster);
       else machine.replaceDisk();
     }
-    this.#say('begins a cluster', `at ${index}, with entry ${source.index} of the last one`, index);
+    this.#log('bootstraps a cluster', `at ${index}, with entry ${source.index} of the last one`, index);
     began(cluster);
     for (const machine of this.#machines) {
       machine.putBack();
@@ -142,7 +142,7 @@ export class Operator {
       index: found.index,
     });
     await this.#begin(machine, cluster);
-    this.#say('begins a cluster', `on ${machine.id}, for ${flags.founder}`, found.index);
+    this.#log('bootstraps a cluster', `on ${machine.id}, for ${flags.founder}`, found.index);
     return cluster;
   }
 
@@ -274,11 +274,11 @@ export class Operator {
       },
       (error: unknown) => this.#world.fail(error),
     );
-    await this.#world.run(this.#world.nowUs + PATIENCE_US, () => isDone);
+    await this.#world.run(this.#world.nowUs + TIMEOUT_US, () => isDone);
     return result;
   }
 
-  #say(what: string, details: string, number: number): void {
+  #log(what: string, details: string, number: number): void {
     this.#trace.event(this.#world.nowUs, 'operator', what, () => details, number);
   }
 }

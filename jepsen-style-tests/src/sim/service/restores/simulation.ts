@@ -11,7 +11,7 @@ import { Strikes } from '../../world/strikes.ts';
 import type { Trace } from '../../world/trace.ts';
 import { Violation } from '../../world/violation.ts';
 import { Beliefs } from '../beliefs.ts';
-import { LogStory } from '../log-story.ts';
+import { LogTrace } from '../log-trace.ts';
 import { LatchBook } from '../mixed/latch-book.ts';
 import { drawServiceProfile, SERVICE_CALM, type ServiceProfile } from '../profile.ts';
 import { SimClient } from '../sim-client.ts';
@@ -54,7 +54,7 @@ export function simulateRestores(request: SimulationRequest, print?: Print): Pro
 }
 
 /** What is left of a cluster. */
-interface Remains {
+interface RecoveredState {
   readonly source: RecoverySource;
   /** The source has everything up to this index for certain. */
   readonly knownIndex: number;
@@ -206,7 +206,7 @@ class Restores implements Run {
   }
 
   /** Destroys all machines, or all but one. Resolves to what the operator has left. */
-  async #destroy(): Promise<Remains> {
+  async #destroy(): Promise<RecoveredState> {
     const [survivor, ...lost] = this.#chance.sample(this.#machines, this.#machines.length) as [Machine, ...Machine[]];
     for (const machine of lost) {
       machine.takeOut(this.#chance.oneIn(2));
@@ -227,7 +227,7 @@ class Restores implements Run {
     return { source: backup, knownIndex: backup.index };
   }
 
-  async #restore({ source, knownIndex }: Remains): Promise<void> {
+  async #restore({ source, knownIndex }: RecoveredState): Promise<void> {
     await this.#operator.recover(source, (cluster) => {
       this.#tokens.clusterBegan();
       this.#jobs.restored(knownIndex);
@@ -264,7 +264,7 @@ class Restores implements Run {
   }
 
   #newTruth(cluster?: NewCluster): Truth {
-    const truth = new Truth(new LogStory(this.#world, this.#trace, this.#beliefs), this.#counters);
+    const truth = new Truth(new LogTrace(this.#world, this.#trace, this.#beliefs), this.#counters);
     return cluster === undefined ? truth : truthOf(cluster, truth);
   }
 

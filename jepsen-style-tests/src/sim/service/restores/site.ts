@@ -5,7 +5,7 @@ import { SECOND_US } from '../../raft/member-faults.ts';
 import type { RunParts } from '../../world/run.ts';
 import { Violation } from '../../world/violation.ts';
 import { Beliefs } from '../beliefs.ts';
-import { LogStory } from '../log-story.ts';
+import { LogTrace } from '../log-trace.ts';
 import type { ServiceProfile } from '../profile.ts';
 import { Truth } from '../truth.ts';
 import { Machine, wallClockOf } from './machine.ts';
@@ -53,14 +53,14 @@ export class Site {
         () => [],
         () => truth,
       );
-      const truth: Truth = new Truth(new LogStory(world, trace, beliefs), counters);
+      const truth: Truth = new Truth(new LogTrace(world, trace, beliefs), counters);
       return truth;
     };
     const wallMs = wallClockOf(world);
     const truth = (index: number): Truth => this.#truthAt(index);
-    const around = { world, trace, internet, profile, members: MEMBERS, wallMs, truth };
-    this.machines = MEMBERS.map((id) => new Machine(id, around, chance.split('machines')));
-    this.spare = new Machine(nodeId('spare'), around, chance.split('machines'));
+    const context = { world, trace, internet, profile, members: MEMBERS, wallMs, truth };
+    this.machines = MEMBERS.map((id) => new Machine(id, context, chance.split('machines')));
+    this.spare = new Machine(nodeId('spare'), context, chance.split('machines'));
     this.#operator = new Operator(world, trace, chance.split('operator'), this.machines, {
       wallMs,
       highestToken: () => 0,

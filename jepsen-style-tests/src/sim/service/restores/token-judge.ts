@@ -11,7 +11,7 @@ export class TokenJudge {
   /** The highest token that was told before the cluster that runs now began. */
   #floor = 0;
   /** When each client was last told that it has a lock. */
-  readonly #toldUs = new Map<string, number>();
+  readonly #notifiedUs = new Map<string, number>();
 
   constructor(world: World) {
     this.#world = world;
@@ -34,7 +34,7 @@ export class TokenJudge {
         `${client} is given token ${token}, and an earlier cluster has given out ${this.#floor}`,
       );
     this.#highest = Math.max(this.#highest, token);
-    this.#toldUs.set(client, this.#world.nowUs);
+    this.#notifiedUs.set(client, this.#world.nowUs);
   }
 
   /** Takes the report of a client that keeps a history. */
@@ -45,6 +45,6 @@ export class TokenJudge {
 
   /** Whether the client was given a lock at this time or later. */
   hasServed(client: string, sinceUs: number): boolean {
-    return (this.#toldUs.get(client) ?? -1) >= sinceUs;
+    return (this.#notifiedUs.get(client) ?? -1) >= sinceUs;
   }
 }

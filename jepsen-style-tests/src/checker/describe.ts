@@ -44,7 +44,7 @@ export function describeLine(line: HistoryLine, originNs: number): string {
     }
     case 'expire': {
       const looked = line.lastHeld === undefined ? '' : `; its holder still saw it as held at ${at(line.lastHeld)}`;
-      const told = line.told === undefined ? '' : `; its holder was told of the loss at ${at(line.told)}`;
+      const told = line.told === undefined ? '' : `; its holder was notified of the loss at ${at(line.told)}`;
       return `the service may end the grant of ${line.owner} on ${line.key} by itself from ${at(line.call)} on${looked}${told}`;
     }
   }

@@ -1,35 +1,34 @@
 import type { Clock } from '../support/clock.ts';
 
-/** The notice comes if nothing happens for this long, in real time. A test that only computes seldom takes longer. */
-const PATIENCE_MS = 1000;
+/** The warning is emitted if nothing happens for this long, in real time. A test that only computes seldom takes longer. */
+const TIMEOUT_MS = 1000;
 
 /**
- * Tells once why a test makes no progress if it forgot to let the cluster's time pass. The test runner would only say that the test took
- * too long.
+ * Warns once if a test is stuck because it does not advance the cluster's time. The test runner would only report a timeout.
  */
-export class StandstillNotice {
+export class StallWarning {
   readonly #clock: Pick<Clock, 'after'>;
-  /** Returns who waits for time to pass, or undefined if nobody does. */
+  /** Describes what is waiting for time to pass. Undefined if nothing is. */
   readonly #findCause: () => Promise<string | undefined>;
-  readonly #tell: (message: string) => void;
+  readonly #warn: (message: string) => void;
   #moves = 0;
   #isArmed = false;
-  #isAsking = false;
+  #isChecking = false;
   #isOver = false;
 
   constructor(
     clock: Pick<Clock, 'after'>,
     findCause: () => Promise<string | undefined>,
-    tell: (message: string) => void,
+    warn: (message: string) => void,
   ) {
     this.#clock = clock;
     this.#findCause = findCause;
-    this.#tell = tell;
+    this.#warn = warn;
   }
 
-  /** To be called when something happens in the cluster, or somebody begins to wait. */
+  /** To be called when something happens in the cluster, or a wait begins. */
   moved(): void {
-    if (this.#isAsking) return;
+    if (this.#isChecking) return;
     this.#moves += 1;
     this.#arm();
   }
@@ -43,22 +42,22 @@ export class StandstillNotice {
     if (this.#isArmed || this.#isOver) return;
     this.#isArmed = true;
     const moves = this.#moves;
-    this.#clock.after(PATIENCE_MS, () => {
+    this.#clock.after(TIMEOUT_MS, () => {
       this.#isArmed = false;
-      if (this.#moves === moves) void this.#look();
+      if (this.#moves === moves) void this.#check();
       else this.#arm();
     });
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     if (this.#isOver) return;
-    this.#isAsking = true;
+    this.#isChecking = true;
     // A cluster that is closed meanwhile gives no answer.
     const cause = await this.#findCause().catch(() => undefined);
-    this.#isAsking = false;
+    this.#isChecking = false;
     if (cause === undefined || this.#isOver) return;
     this.#isOver = true;
-    this.#tell(
+    this.#warn(
       `time stands still in the test cluster, and ${cause}: let it pass with cluster.advanceUntil(promise) or cluster.advance('5s')`,
     );
   }

@@ -4,7 +4,7 @@ import { ErrorCounts } from './errors.ts';
 import type { GapReport, Workload } from './workload.ts';
 
 /** Runs cycles without end while faults are injected, and measures how long nobody was granted anything. */
-export class GapWatch {
+export class GapMonitor {
   readonly #driver: LockDriver;
   readonly #workload: Extract<Workload, { type: 'watch-gaps' }>;
   readonly #workers: Promise<void>[];
@@ -54,7 +54,7 @@ export class GapWatch {
    */
   #cycle(worker: number, name: string): Promise<'granted' | 'failed'> {
     return new Promise((resolve) => {
-      const timer = setTimeout(() => resolve('failed'), this.#workload.patienceMs);
+      const timer = setTimeout(() => resolve('failed'), this.#workload.timeoutMs);
       const end = (outcome: 'granted' | 'failed'): void => {
         clearTimeout(timer);
         resolve(outcome);
