@@ -105,6 +105,18 @@ describe('close()', () => {
     expect(world.clock.timers.size).toBe(0);
   });
 
+  test('cancels the waits of a body that it leaves behind', async () => {
+    const { world, cluster, client } = await connected({ onReleaseError: () => {} });
+    cluster.occupy('b');
+    void client.withLock('a', () => client.acquire('b').catch(() => new Promise(() => {})));
+    await world.settle();
+    void client.close();
+    await world.advance(4900);
+    expect(cluster.waiters('b')).toBe(1);
+    await world.advance(200);
+    expect([cluster.holder('a') !== undefined, cluster.waiters('b')]).toEqual([true, 0]);
+  });
+
   test('within a body it does not wait for that body', async () => {
     const { world, cluster, client } = await connected();
     const running = outcome(

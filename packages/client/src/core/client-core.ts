@@ -261,6 +261,9 @@ export class ClientCore implements RequestHost {
    * release the locks (`onDisconnect: 'release'`), it stays open for the TTL, or until the returned function is called.
    */
   leave(why: LockdError): () => void {
+    // A wait that stayed in its queue could be granted to nobody, or make another client's wait look like a deadlock.
+    for (const request of this.requests()) request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
+    this.#flush();
     const isBound = this.#options.openOptions?.releaseOnDisconnect === true;
     let closeLink = isBound ? this.connector.link?.park() : undefined;
     const disconnect = (): void => {
