@@ -20,8 +20,8 @@ export interface KnownRequest {
   limit: number;
   /** Whether the request skips the queue: it steals, or shares what its session holds. */
   readonly isPrivileged: boolean;
-  /** Whether the caller holds a lock already. It need not wait behind a request that waits for that lock. */
-  readonly isNested: boolean;
+  /** Handles of the locks that the caller holds. It need not wait behind a request that waits for one of them. */
+  readonly holding: readonly number[];
   /** Whether the request takes the lock from its holder, who is told afterwards. */
   readonly isThief: boolean;
   /** The notice that a stealing request gives the holders, or 0. */
@@ -63,7 +63,7 @@ export function knownRequest(command: Acquire, index: number, term: number): Kno
     permits: options?.[OPTION.count] ?? 1,
     limit: options?.[OPTION.permits] ?? 0,
     isPrivileged: options !== undefined && (options[OPTION.steal] !== 0 || options[OPTION.reenter].length > 0),
-    isNested: options !== undefined && options[OPTION.holding].length > 0,
+    holding: options?.[OPTION.holding] ?? [],
     isThief: options !== undefined && options[OPTION.steal] !== 0,
     stealAfterMs: options?.[OPTION.stealAfterMs] ?? 0,
     reserves: options !== undefined && options[OPTION.minHoldMs] + options[OPTION.lockDelayMs] > 0,

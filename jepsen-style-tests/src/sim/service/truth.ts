@@ -415,10 +415,13 @@ export class Truth implements TableSink {
   }
 
   #judgeTurn(request: KnownRequest): void {
+    const held = request.holding.flatMap((handle) => this.request(request.session, handle) ?? []);
     for (const name of request.names) {
+      // From level 3 on, a shared request inside a shared lock of the same name bypasses the queue.
+      if (request.isShared && this.table.level >= 3 && held.some(({ names }) => names.includes(name))) continue;
       for (const other of this.#queues.get(name) ?? []) {
         // Such a request may wait for what the caller holds. Then the caller waits neither for it nor for those behind it.
-        if (request.isNested && other.names.length > 1 && this.table.level >= 2) break;
+        if (request.holding.length > 0 && other.names.length > 1 && this.table.level >= 2) break;
         if (other === request || other.index >= request.index || !this.#isInTheWay(other, request)) continue;
         throw new Violation(
           'first come, first served',

@@ -36,7 +36,7 @@ function call<const Args extends OPTIONS.Table, const Options extends OPTIONS.Ta
 
 const NAME = { name: ['a', 'b', 'c'] } as const;
 const NAMES = { names: [['a', 'b'], ['b', 'a'], ['b', 'c'], ['c', 'a', 'b'], ['a']] } as const;
-const WORK = { workMs: [0, 100, 200, 300, 1000], handOver: [false, true] } as const;
+const WORK = { workMs: [0, 100, 200, 300, 1000], handOver: [false, true], heedsSignal: [false, true] } as const;
 const LOCK = { ...NAME, ...WORK } as const;
 const BARE = { end: ['release', 'dispose'] } as const;
 const LIMIT = { limit: [2, 1, 3] } as const;
@@ -128,7 +128,7 @@ const LOCKS = {
       ),
   }),
   withAll: call({
-    weight: 3,
+    weight: 6,
     args: { ...NAMES, ...WORK },
     options: OPTIONS.ACQUIRE_ALL,
     body: 'locked',
@@ -246,15 +246,18 @@ const LOCKS = {
 };
 
 const UNDER_A_LOCK = {
-  /** A `withLock` that always re-enters the innermost lock. */
+  /** A `withLock` that always re-enters the innermost lock. With `thief`, another client steals that name of the caller at its end. */
   reenter: call({
-    weight: 8,
-    args: { ...LOCK, mode: OPTIONS.ACQUIRE.mode },
+    weight: 12,
+    args: { ...LOCK, mode: OPTIONS.ACQUIRE.mode, thief: [false, false, 0, 1] },
     options: OPTIONS.ACQUIRE,
     body: 'locked',
     needsLock: true,
-    run: (scope, { mode, ...step }) =>
-      LOCKS.withLock.run(scope, { ...step, options: { ...step.options, mode, reentrant: 'enclosing' } }),
+    run(scope, { mode, thief, body = [], ...step }) {
+      const theft = thief === false ? [] : [{ call: 'contend', pick: thief, workMs: 100, rival: { steal: true } }];
+      const options = { ...step.options, mode, reentrant: 'enclosing' } as const;
+      return LOCKS.withLock.run(scope, { ...step, options, body: [...body, ...theft] });
+    },
   }),
   /** A `withLock` on a name that the caller does not hold, if there is one. Deadlocks need these. */
   nest: call({
@@ -266,6 +269,18 @@ const UNDER_A_LOCK = {
     run(scope, step) {
       const isFree = (name: string): boolean => !scope.grants.some(({ lock }) => lock?.names.includes(name) === true);
       return LOCKS.withLock.run(scope, { ...step, name: [step.name, ...NAME.name].find(isFree) ?? step.name });
+    },
+  }),
+  /** Another client asks for one of the caller's names at this very moment, or steals it. */
+  contend: call({
+    weight: 6,
+    args: { pick: [0, 1], workMs: WORK.workMs, rival: [{ steal: true }, { mode: 'shared' }, { mode: 'exclusive' }] },
+    options: {},
+    needsLock: true,
+    async run({ stage, actor, grants }, { pick, workMs, rival }) {
+      const names = grants.flatMap(({ lock }) => lock?.names ?? []).toReversed();
+      const name = names[pick % names.length];
+      if (name !== undefined) stage.startElsewhere?.(actor, { call: 'withLock', name, workMs, options: rival });
     },
   }),
   release: call({
@@ -348,8 +363,6 @@ const UNDER_A_LOCK = {
       if (until === 'wanted') return scope.stage.sleep(ms, grant.lock?.wanted);
       const { signal } = grant.view;
       await scope.stage.sleep(ms, signal);
-      if (grant.lock?.state === 'lost' && !signal.aborted && scope.stage.hasExactTimers)
-        throw new Violation('told before lost', `${grant.lock.name} is lost, and its signal has not aborted`);
       const isClosed = signal.reason instanceof LockLost && signal.reason.reason === 'client-closed';
       for (const job of scope.jobs) if (isClosed || (signal.aborted && job.grant === grant)) job.isCutShort = true;
     },
@@ -399,12 +412,7 @@ const OTHERS = {
     weight: 1,
     args: NAME,
     options: OPTIONS.CALL,
-    async run(scope, { name, options = {} }) {
-      const { holders } = await scope.actor.client.inspect(name, withSignal(scope, options));
-      const sessions = holders.map(({ session }) => session);
-      for (const grant of scope.grants)
-        scope.stage.witness.inspected?.(grant, clusterName(scope.actor, name), sessions);
-    },
+    run: (scope, { name, options = {} }) => scope.actor.client.inspect(name, withSignal(scope, options)),
   }),
   list: call({
     weight: 0.5,

@@ -6,15 +6,24 @@
 import fc from 'fast-check';
 import { Random } from '../../../random.ts';
 import { CALLS, type Call } from './calls.ts';
-import { CONNECT, type Table } from './options.ts';
-import { FAULTS, type Program, type Step } from './program.ts';
+import { CLOSE, CONNECT, type Table } from './options.ts';
+import { FAULTS, type Program, type Step, type Task } from './program.ts';
 import './surface.ts';
 
 const MAX_DEPTH = 3;
 /** Each seed uses one of these shares of all calls and options. */
 const SHARES = [0.1, 0.25, 0.5];
 /** Calls and options that change who holds a name or who waits for whom. Most seeds use them. */
-const CENTRAL: ReadonlySet<string> = new Set(['withAll', 'reenter', 'nest', 'upgrade', 'follow', 'mode', 'steal']);
+const CENTRAL: ReadonlySet<string> = new Set([
+  'withAll',
+  'reenter',
+  'nest',
+  'upgrade',
+  'contend',
+  'once',
+  'mode',
+  'steal',
+]);
 const CENTRAL_SHARE = 0.6;
 /** Each seed gives each of its calls one of these multiples of its weight. */
 const CALL_FACTORS = [1, 1, 3];
@@ -105,8 +114,18 @@ export function programs(seed: number): fc.Arbitrary<Program> {
     atMs: fc.nat(20).map((tenths) => 100 * tenths),
     steps: fc.array(steps(seed), { minLength: 1, maxLength: 2 }),
   });
+  // Closes from outside, at times that are independent of the client's own steps.
+  const closing = fc.record({
+    client,
+    atMs: fc.nat(50).map((tenths) => 100 * tenths),
+    steps: optionsOf(seed, CLOSE).map((options) => [{ call: 'close', afterMs: 0, options }]),
+  });
+  const tasks = fc.tuple(
+    fc.array(task, { maxLength: 20, size: 'max' }),
+    fc.array(closing, { maxLength: random.chance(0.7) ? 0 : 3 }),
+  );
   return fc.record({
-    tasks: fc.array(task, { maxLength: 20, size: 'max' }),
+    tasks: tasks.map((lists): Task[] => lists.flat()),
     faults: fc.array(fault, { maxLength: random.chance(0.6) ? 0 : 3 }),
     clients: fc.array(fc.record({ options: optionsOf(seed, CONNECT), lagMs }), { minLength: 1, maxLength: 4 }),
   });

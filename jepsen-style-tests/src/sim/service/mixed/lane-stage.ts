@@ -43,7 +43,6 @@ export class LaneStage implements Stage, Witness {
   readonly latches: LatchBook;
   /** The simulator also upgrades clusters. */
   readonly level = FIRST_LEVEL;
-  readonly hasExactTimers = false;
   readonly #lane: MixedLane;
   readonly #beliefs = new Map<Grant, Belief>();
   readonly #failures: unknown[] = [];

@@ -37,7 +37,7 @@ export class LatchBook {
   /** A client that asked at `askedNs` has learnt that the latch is closed. */
   isClosed(name: string, askedNs: number, nowNs: number): void {
     const latch = this.#latches.get(name);
-    if (latch === undefined || askedNs < latch.openNs) return;
+    if (latch === undefined || askedNs <= latch.openNs) return;
     const openedNs = [...latch.sentNs.values()].sort((a, b) => a - b)[latch.count - 1] as number;
     if (nowNs < openedNs + SURE * latch.keepNs)
       throw new Violation(

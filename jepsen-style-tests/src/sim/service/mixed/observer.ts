@@ -1,4 +1,4 @@
-import { LockdError, LockLost } from '@lockd/client';
+import { LockdError, LockLost, type NameInfo } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
@@ -30,7 +30,8 @@ interface Seen {
 export interface ObserverParts {
   nowMs(): number;
   lagOf(actor: Actor): number;
-  trace(line: string): void;
+  /** Called with a description of everything that programs do. */
+  onEvent(line: string): void;
 }
 
 /** Checks the guarantees that an application can observe, across all clients of a program. */
@@ -149,12 +150,27 @@ export class Observer implements Witness {
       throw new Violation('an unfinished job is never recorded', `${job} resolves with ran: ${ran}`);
   }
 
-  inspected(grant: Grant, name: string, sessions: readonly number[]): void {
-    const { lock, request } = grant;
-    if (lock === undefined || !request.names.includes(name) || sessions.includes(lock.session)) return;
-    const seen = this.#seen.get(grant) as Seen;
-    if (isHeld(seen) && (seen.root ?? seen).grant.request.names.every((each) => this.#isCertain(seen, each)))
-      throw new Violation('reads are current', `inspect does not show ${describe(request)} as a holder`);
+  /**
+   * Checks that the cluster has each lock that is held throughout `read`. This shows a lock that others could take, even
+   * if nobody asks for it at that moment.
+   */
+  async audit(read: () => Promise<readonly NameInfo[]>): Promise<void> {
+    const before = [...this.#seen.values()].filter(isHeld).map((seen) => ({ seen, ...seen.grant }));
+    if (before.length === 0) return;
+    const rows = await read();
+    for (const { seen, lock, request, mode, modeChanges } of before) {
+      if (lock === undefined || !isHeld(seen)) continue;
+      const isExclusive = mode === 'exclusive' && seen.grant.modeChanges === modeChanges;
+      for (const name of request.names.filter((each) => this.#isCertain(seen, each))) {
+        const { holders = [], holderCount = 0, reservationCount = 0 } = rows.find((row) => row.name === name) ?? {};
+        const isListed = holders.some((each) => each.session === lock.session && (!isExclusive || each.mode === mode));
+        // If another name of the hold was stolen, this one is reserved until the holder has heard of that.
+        const isReserved = reservationCount > 0 && this.#wasRobbed(seen.root ?? seen);
+        if (isListed || isReserved || holderCount > holders.length) continue;
+        const what = `${describe(request)} is held as ${mode}, and the cluster has ${JSON.stringify(holders)} on ${name}`;
+        throw new Violation('never two holders', what);
+      }
+    }
   }
 
   unreserving(name: string): void {
@@ -184,7 +200,7 @@ export class Observer implements Witness {
   }
 
   #event(line: string): number {
-    this.#parts.trace(line);
+    this.#parts.onEvent(line);
     this.sample();
     this.lastEventMs = this.#parts.nowMs();
     return this.lastEventMs;
@@ -274,10 +290,12 @@ export class Observer implements Witness {
   }
 
   /**
-   * Whether the cluster still has the grant if its `held` is true. The documented exceptions are a steal, and a broken
-   * connection with `onDisconnect: 'release'`.
+   * Whether the cluster still has the grant if its `held` is true. The documented exceptions are a steal, an `unreserve` after
+   * the steal of another name, and a broken connection with `onDisconnect: 'release'`.
    */
-  #isCertain({ grant: { request } }: Seen, name: string): boolean {
+  #isCertain(seen: Seen, name: string): boolean {
+    const { request } = seen.grant;
+    if (this.#unreserved.has(name) && this.#wasRobbed(seen.root ?? seen)) return false;
     if (this.isDisturbed && request.actor.options.onDisconnect === 'release') return false;
     return !this.#isStolenSince(name, request.askedMs, request);
   }

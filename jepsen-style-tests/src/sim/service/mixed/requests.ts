@@ -17,6 +17,8 @@ export interface LockStep<Options> {
   readonly workMs: number;
   /** Whether the body releases the enclosing lock after its steps, and goes on under its own lock alone. */
   readonly handOver?: boolean;
+  /** Whether that work ends when the lock's signal aborts. */
+  readonly heedsSignal?: boolean;
   readonly body?: readonly Step[];
 }
 
@@ -82,10 +84,17 @@ export async function underLock<Options extends RequestOptions, Result>(
       modeChanges: 0,
     };
     const run = async (jobs: readonly JobRun[]): Promise<void> => {
-      if (step.workMs > 0) await stage.sleep(step.workMs);
-      await scope.run({ ...scope, grants: [grant, ...scope.grants], jobs }, step.body);
+      const inner = { ...scope, grants: [grant, ...scope.grants], jobs };
+      const work = async (): Promise<void> => {
+        if (step.workMs === 0) return;
+        if (step.heedsSignal === true)
+          await scope.run(inner, [{ call: 'follow', up: 0, ms: step.workMs, until: 'signal' }]);
+        else await stage.sleep(step.workMs);
+      };
+      await work();
+      await scope.run(inner, step.body);
       if (step.handOver === true && scope.grants.length > 0) await scope.run(scope, [{ call: 'release', up: 0 }]);
-      if (step.workMs > 0) await stage.sleep(step.workMs);
+      await work();
     };
     try {
       answer();

@@ -1,11 +1,12 @@
 /** Runs one generated program on the test cluster of `lockd/testing`. */
+import { AsyncResource } from 'node:async_hooks';
 import { type LockClient, LockdError } from '@lockd/client';
 import { LATEST_LEVEL, type OpenTestCluster, TestCluster } from 'lockd/service';
 import { Violation } from '../../world/violation.ts';
 import { runSteps } from './calls.ts';
 import { LatchBook } from './latch-book.ts';
 import { Observer } from './observer.ts';
-import type { Fault, Program, ProgramClient } from './program.ts';
+import type { Fault, Program, ProgramClient, Step } from './program.ts';
 import type { Actor, Stage } from './scope.ts';
 
 const TICK_MS = 250;
@@ -32,13 +33,16 @@ class ProgramRun implements Stage {
   readonly witness: Observer;
   readonly latches = new LatchBook();
   readonly level: number;
-  readonly hasExactTimers = true;
   readonly #opened: OpenTestCluster;
   readonly #trace: (line: string) => void;
+  readonly #outside = new AsyncResource('ProgramRun');
+  readonly #actors: Actor[] = [];
   readonly #lags = new Map<Actor, number>();
   readonly #failures: unknown[] = [];
   readonly #originMs: number;
   #running = 0;
+  #auditor: LockClient | undefined;
+  #isAuditDue = false;
 
   constructor(opened: OpenTestCluster, { trace, level = LATEST_LEVEL }: RunSettings) {
     this.level = level;
@@ -48,7 +52,10 @@ class ProgramRun implements Stage {
     this.witness = new Observer({
       nowMs: () => this.nowMs(),
       lagOf: (actor) => this.#lags.get(actor) ?? 0,
-      trace: this.#trace,
+      onEvent: (line) => {
+        this.#trace(line);
+        this.#auditSoon();
+      },
     });
   }
 
@@ -57,16 +64,23 @@ class ProgramRun implements Stage {
   }
 
   sleep(ms: number, signal?: AbortSignal): Promise<void> {
+    if (signal?.aborted === true) return Promise.resolve();
     return new Promise((resolve) => {
-      if (signal?.aborted === true) resolve();
       signal?.addEventListener('abort', () => resolve());
-      void this.#opened.cluster.sleep(ms).then(resolve);
+      void this.#opened.cluster.sleep(ms).then(() => {
+        resolve();
+        this.#auditSoon();
+      });
     });
   }
 
   spawn(work: Promise<void>): void {
     this.#running++;
     void work.catch((error: unknown) => this.fail(error)).then(() => this.#running--);
+  }
+
+  startElsewhere(actor: Actor, step: Step): void {
+    this.#outside.runInAsyncScope(() => this.spawn(this.#runTask(this.#actors.indexOf(actor) + 1, [step])));
   }
 
   fail(error: unknown): void {
@@ -76,17 +90,14 @@ class ProgramRun implements Stage {
   async run({ clients, tasks, faults }: Program): Promise<void> {
     const { cluster } = this.#opened;
     const auditor = await cluster.connect();
+    this.#auditor = auditor;
     const sessionsBefore = (await auditor.status()).sessions;
-    const actors: Actor[] = [];
+    const actors = this.#actors;
     for (const client of clients) actors.push(await this.#connect(`client ${actors.length}`, client));
-    const actorAt = (position: number): Actor => actors[position % actors.length] as Actor;
 
-    for (const { client, atMs, steps } of tasks) {
-      const scope = { stage: this, actor: actorAt(client), grants: [], jobs: [], run: runSteps };
-      this.spawn(this.sleep(atMs).then(() => runSteps(scope, steps)));
-    }
+    for (const { client, atMs, steps } of tasks) this.spawn(this.sleep(atMs).then(() => this.#runTask(client, steps)));
     const injectAll = async (): Promise<void> => {
-      for (const fault of faults) await this.#inject(fault, actorAt(fault.client).client);
+      for (const fault of faults) await this.#inject(fault, this.#actorAt(fault.client).client);
     };
     this.spawn(injectAll());
     await this.#until('every wait settles', async () =>
@@ -105,6 +116,30 @@ class ProgramRun implements Stage {
       const left = { sessions: sessions - sessionsBefore, held, waiting };
       return left.sessions + held + waiting === 0 ? undefined : `all clients are closed: ${JSON.stringify(left)}`;
     });
+  }
+
+  /** Compares the held locks with the cluster, once everything that programs have just sent has taken effect. */
+  #auditSoon(): void {
+    if (this.#isAuditDue) return;
+    this.#isAuditDue = true;
+    void this.#opened.cluster
+      .sleep(1)
+      .then(() => {
+        this.#isAuditDue = false;
+        return this.witness.audit(() => (this.#auditor as LockClient).list());
+      })
+      .catch((error: unknown) => {
+        // A read fails without a quorum.
+        if (!(error instanceof LockdError)) this.fail(error);
+      });
+  }
+
+  #actorAt(position: number): Actor {
+    return this.#actors[position % this.#actors.length] as Actor;
+  }
+
+  #runTask(client: number, steps: readonly Step[]): Promise<void> {
+    return runSteps({ stage: this, actor: this.#actorAt(client), grants: [], jobs: [], run: runSteps }, steps);
   }
 
   async #connect(name: string, { options, lagMs }: ProgramClient): Promise<Actor> {

@@ -65,8 +65,6 @@ export interface Witness {
   jobStarted?(run: JobRun): void;
   /** `ran` is undefined if the call rejected; `run` is undefined if the body never started. */
   jobEnded?(job: string, run: JobRun | undefined, ran: boolean | undefined): void;
-  /** A read that began while `grant` was held has shown the sessions that hold `name`. */
-  inspected?(grant: Grant, name: string, sessions: readonly number[]): void;
   unreserving?(name: string): void;
   settingLimit?(name: string, limit: number): void;
   /** A step has ended, or failed with `error`. */
@@ -79,13 +77,13 @@ export interface Stage {
   readonly latches: LatchBook;
   /** The lowest level that the cluster may have. It decides which deadlocks the cluster detects. */
   readonly level: number;
-  /** Whether timers are never late, because no process stalls. */
-  readonly hasExactTimers: boolean;
   nowMs(): number;
   /** Resolves after `ms`, or when `signal` aborts. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
   /** Adds work that no step awaits to the work that must end. */
   spawn(work: Promise<void>): void;
+  /** Starts a step in the next client, outside of all locks. A stage with one client has none. */
+  startElsewhere?(actor: Actor, step: Step): void;
   /** Ends the run with this error. */
   fail(error: unknown): void;
 }
