@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { COMMANDS } from '../packages/lockd/src/cli/command-table.ts';
 import { readRepository } from './architecture/repository.ts';
 import { pages } from './documentation/pages.ts';
 
@@ -12,8 +13,8 @@ function found(text: string, pattern: RegExp): string[] {
 }
 
 describe('flags of the command', () => {
-  const sources = [...texts].flatMap(([path, text]) => (path.startsWith('packages/lockd/src/cli/') ? [text] : []));
-  const definitions = found(sources.join('\n'), /\b(?:option|Option|addSpelling)\((?:\w+, )?\s*'([^']+)'/g).join('\n');
+  const declared = COMMANDS.flatMap((command) => command.flags ?? []);
+  const definitions = declared.flatMap(({ syntax, aliases = [] }) => [syntax, ...aliases]).join('\n');
   const flags = found(definitions, /--[a-z][a-z-]+/g);
   const flagsOfOthers = ['--entrypoint', '--help', '--json', '--max-old-space-size', '--patch', '--replicas', '--rm'];
   const flagsOn = (page: string): string[] =>

@@ -6,15 +6,11 @@ import { codeSpansOf, pages, snippetsOf } from './documentation/pages.ts';
 import { commandsOf } from './documentation/shell.ts';
 
 // The real parser runs, and the commands behind it do nothing.
-vi.mock('../packages/lockd/src/cli/commands/lazy.ts', async (original) =>
-  Object.fromEntries(Object.keys(await original<object>()).map((name) => [name, () => Promise.resolve(0)])),
-);
-vi.mock('../packages/lockd/src/cli/commands/status-check.ts', () => ({ statusCheck: () => Promise.resolve(0) }));
-vi.mock('../packages/lockd/src/cli/commands/status.ts', () => ({
-  clusterStatus: () => Promise.resolve({}),
-  describeStatus: () => '',
-  statusExitCode: () => 0,
-}));
+vi.mock(import('../packages/lockd/src/cli/command-table.ts'), async (original) => {
+  const load = () => Promise.resolve(() => Promise.resolve(0));
+  const { COMMANDS } = await original();
+  return { COMMANDS: COMMANDS.map((command) => (command.load === undefined ? command : { ...command, load })) };
+});
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const LOCKD = 'packages/lockd/bin/lockd.js';

@@ -1,6 +1,6 @@
 /** The process of the `lockd` command: runs {@link main}, and ends as it says. */
 import { EXIT } from './common/exit-codes.ts';
-import { note } from './common/output.ts';
+import { printError } from './common/output.ts';
 import { main } from './main.ts';
 
 /**
@@ -9,7 +9,7 @@ import { main } from './main.ts';
  */
 function endWithBug(error: unknown): void {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  for (const line of `lockd: a bug, please report it: ${text}`.split('\n')) note(line);
+  for (const line of `lockd: a bug, please report it: ${text}`.split('\n')) printError(line);
   process.exit(EXIT.internal);
 }
 
@@ -29,7 +29,7 @@ function end(): never {
   const failure: NodeJS.ErrnoException | null = process.stdout.errored;
   const isNode = words[0] === 'start' || words[0] === 'cluster';
   if (failure !== null && failure.code !== 'EPIPE' && !isNode && process.exitCode === EXIT.ok) {
-    note(`lockd: the output cannot be written: ${failure.message}`);
+    printError(`lockd: the output cannot be written: ${failure.message}`);
     process.exitCode = EXIT.failed;
   }
   process.exit();

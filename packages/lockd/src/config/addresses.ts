@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { hostProblem, urlProblem } from '@lockd/client/protocol';
+import { hostProblem, urlProblem, webSocketUrl } from '@lockd/client/protocol';
 
 export { clientUrlProblem } from '@lockd/client/protocol';
 
@@ -47,4 +47,10 @@ export function isLoopback(host: string): boolean {
 /** Removes the last dot of a host name. `db.` is the host `db`, looked up in no search domain. */
 export function withoutLastDot(host: string): string {
   return host.replace(/\.$/, '');
+}
+
+/** Converts `HOST:PORT` or an HTTP URL to a WebSocket URL. `scheme` applies if `given` has none. */
+export function clientUrl(given: string, scheme: 'ws' | 'wss' = 'ws'): string {
+  const address = given.trim();
+  return webSocketUrl(address) ?? `${scheme}://${address}`;
 }

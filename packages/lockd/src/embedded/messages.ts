@@ -1,6 +1,6 @@
 /** Messages between the application's thread and the node's thread. */
 import type { NodeStatus } from '@lockd/client/protocol';
-import type { NodeConfiguration } from '../config/config.ts';
+import type { NodeConfiguration } from '../config/settings.ts';
 import type { StartErrorCode } from '../storage/node-error.ts';
 import type { LogFields, LogLevel } from '../support/log.ts';
 import type { PortSocketEnd } from './port-socket.ts';

@@ -2,7 +2,7 @@ import { type MessagePort, Worker } from 'node:worker_threads';
 import type { Transport, WebSocketTransportOptions } from '@lockd/client';
 import type { NodeStatus } from '@lockd/client/protocol';
 import { assertNever } from '@lockd/raft';
-import { checkConfiguration, DEFAULTS, type NodeConfiguration } from '../config/config.ts';
+import { checkConfiguration, DEFAULTS, type NodeConfiguration } from '../config/settings.ts';
 import { claimDataDirectory } from '../storage/data-directory.ts';
 import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';

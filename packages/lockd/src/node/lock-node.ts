@@ -4,14 +4,8 @@ import type { Random } from '@lockd/raft';
 import { levelStorage, StorageError } from '@lockd/raft/node';
 import { firstIndexAt } from '../backup/first-index.ts';
 import { clientUrlProblem, formatHostPort, isLoopback } from '../config/addresses.ts';
-import {
-  asksForToken,
-  ConfigurationError,
-  checkConfiguration,
-  type NodeConfiguration,
-  siteOf,
-  type TlsFiles,
-} from '../config/config.ts';
+import { asksForToken, ConfigurationError, siteOf, type TlsFiles } from '../config/config.ts';
+import { checkConfiguration, type NodeConfiguration } from '../config/settings.ts';
 import { originProblem } from '../gateway/browser-origin.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
 import { handleHttp } from '../gateway/http.ts';
@@ -22,7 +16,13 @@ import { dialPeer } from '../peers/dial.ts';
 import { PEER_LIMITS } from '../peers/limits.ts';
 import { PeerLog } from '../peers/peer-log.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
-import { dataDirectoryError, isOpenToAll, logDirectory, makeDataDirectory } from '../storage/data-directory.ts';
+import {
+  dataDirectoryError,
+  isOpenToAll,
+  logDirectory,
+  makeDataDirectory,
+  publicFiles,
+} from '../storage/data-directory.ts';
 import { ownerOf } from '../storage/directory-owner.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { type Clock, realClock } from '../support/clock.ts';
@@ -31,7 +31,6 @@ import { type Logger, silentLogger } from '../support/log.ts';
 import { Certificates, declareCertificateMetrics } from '../tls/certificates.ts';
 import { NodeService } from './node-service.ts';
 import { connectionShares, openFilesLimit, turnedAwayLog } from './open-files.ts';
-import { publicFiles } from './public-files.ts';
 import { tableBudgetBytes } from './table-budget.ts';
 
 export interface NodeEnvironment {

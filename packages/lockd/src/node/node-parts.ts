@@ -10,7 +10,7 @@ import {
 } from '@lockd/raft/node';
 import { Operations } from '../admin/operations.ts';
 import { BackupService } from '../backup/backup-service.ts';
-import { DEFAULTS, type NodeConfiguration } from '../config/config.ts';
+import { DEFAULTS, type NodeConfiguration } from '../config/settings.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
 import { Gateway } from '../gateway/gateway.ts';
 import { LeaseDriver } from '../leases/lease-driver.ts';

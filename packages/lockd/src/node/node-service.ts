@@ -1,8 +1,8 @@
 import { codecFor, type NodeStatus } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
-import { DEFAULTS } from '../config/config.ts';
 import type { Arrival } from '../gateway/gateway.ts';
+import { DEFAULTS } from '../config/settings.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type NodeParts, openParts, type ServiceConfiguration, type ServiceEnvironment } from './node-parts.ts';

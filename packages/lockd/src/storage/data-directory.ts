@@ -1,3 +1,4 @@
+import { realpathSync, statSync } from 'node:fs';
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { claimDirectory, StorageError } from '@lockd/raft/node';
@@ -5,6 +6,7 @@ import { NodeStartError } from './node-error.ts';
 
 /** Only the owner may read the directory. The log has the names of all locks, and the nonces that prove sessions. */
 const PRIVATE = 0o700;
+const READ_BY_ALL = 0o004;
 /** The right of all users to enter a directory. */
 const ENTERED_BY_ALL = 0o001;
 /** Number of files in a directory among which data directories are looked for. */
@@ -81,4 +83,25 @@ export async function claimDataDirectory(dataDir: string): Promise<() => void> {
 
 export function dataDirectoryError(dataDir: string, error: StorageError): NodeStartError {
   return new NodeStartError('data-directory', `${dataDir}: ${error.message}. ${error.remedy}`, error);
+}
+
+/** Returns the files that every user of this machine can read. Missing files are left out. */
+export function publicFiles(paths: readonly string[]): string[] {
+  // Windows has no such rights, and Node returns made-up ones.
+  if (process.platform === 'win32') return [];
+  return paths.filter((path) => {
+    try {
+      const file = realpathSync(path);
+      return (statSync(file).mode & READ_BY_ALL) !== 0 && isEnteredByAll(dirname(file));
+    } catch {
+      return false;
+    }
+  });
+}
+
+/** Whether every user can enter the directory and all directories above it. */
+function isEnteredByAll(directory: string): boolean {
+  if ((statSync(directory).mode & ENTERED_BY_ALL) === 0) return false;
+  const parent = dirname(directory);
+  return parent === directory || isEnteredByAll(parent);
 }

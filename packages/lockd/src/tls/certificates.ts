@@ -1,11 +1,11 @@
+import { type X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { fileFailure } from '@lockd/client/protocol';
 import { ConfigurationError, type TlsFiles } from '../config/config.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
-import { type Clock, isoTime } from '../support/clock.ts';
+import { type Clock, isoTime, wallMsOf } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
-import { neededCertificates, type Validity } from './certificate-chain.ts';
-import { pemProblem, readPem } from './pem-files.ts';
+import { certificatesIn, type PemParts, pemProblem, readPem } from './pem-files.ts';
 
 /** Contents of the PEM files, as Node's TLS takes them. */
 export interface Pem {
@@ -15,6 +15,15 @@ export interface Pem {
   readonly ca: Buffer | undefined;
 }
 
+/** When a certificate is valid, in milliseconds since 1970. */
+interface Validity {
+  readonly file: string;
+  readonly beginsMs: number;
+  readonly endsMs: number;
+}
+
+/** More certificates than any authority needs to sign for a node. */
+const CHAIN_MAX = 10;
 const LOOK_EVERY_MS = 60_000;
 /** The log warns this long before a certificate ends, but not before its last quarter. Short-lived ones are usually renewed before that. */
 const NOTICE_MS = 14 * 24 * 60 * 60 * 1000;
@@ -158,4 +167,48 @@ function isSame(one: Pem, other: Pem): boolean {
     one.key.equals(other.key) &&
     (one.ca === other.ca || (one.ca !== undefined && other.ca !== undefined && one.ca.equals(other.ca)))
   );
+}
+
+/**
+ * Returns the certificates without which a port does not work: its own, the trusted authority that has signed it, and the last authority that others may
+ * be signed by. Nobody is let in once an authority has expired, and `openssl req -x509` makes one for 30 days.
+ */
+function neededCertificates(files: TlsFiles, pem: PemParts<Buffer>): Validity[] {
+  const [own, ...between] = certificatesIn(pem.cert);
+  const trusted = certificatesIn(pem.ca);
+  const needed = own === undefined ? [] : [validityOf(own, files.cert)];
+  const signer = own === undefined ? undefined : authorityOf(own, between, trusted);
+  for (const authority of new Set([signer, lastOf(trusted)]))
+    if (authority !== undefined) needed.push(validityOf(authority, files.ca ?? files.cert));
+  return needed;
+}
+
+/** Follows the signatures from `certificate` to an authority that is trusted. */
+function authorityOf(
+  certificate: X509Certificate,
+  between: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+): X509Certificate | undefined {
+  let signed = certificate;
+  for (let steps = 0; steps < CHAIN_MAX; steps++) {
+    // Authorities with the same name may have different keys.
+    const hasSigned = (candidate: X509Certificate): boolean =>
+      signed.checkIssued(candidate) && signed.verify(candidate.publicKey);
+    // While an authority is renewed, both of its certificates may be there.
+    const authority = lastOf(trusted.filter(hasSigned));
+    if (authority !== undefined) return authority;
+    const next = between.find((candidate) => candidate !== signed && hasSigned(candidate));
+    if (next === undefined) return undefined;
+    signed = next;
+  }
+  return undefined;
+}
+
+/** Returns the certificate that ends last. */
+function lastOf(certificates: readonly X509Certificate[]): X509Certificate | undefined {
+  return certificates.toSorted((one, other) => wallMsOf(other.validTo) - wallMsOf(one.validTo))[0];
+}
+
+function validityOf({ validFrom, validTo }: X509Certificate, file: string): Validity {
+  return { file, beginsMs: wallMsOf(validFrom), endsMs: wallMsOf(validTo) };
 }

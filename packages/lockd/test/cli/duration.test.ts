@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest';
-import { durationSetting } from '../../src/cli/common/duration.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 
-const read = (wait: string): number | undefined => durationSetting(new Settings({ wait }, {}), 'wait');
+const read = (wait: string): number | undefined => new Settings({ wait }, {}).duration('wait');
 
 test.each([
   ['10', 10_000],
@@ -29,9 +28,9 @@ test.each(['soon', '-1', '1m30', '10 parsecs', '1,5', '1.2.3', 's', '1e3', '10s!
 
 test('a number is milliseconds where it always was', () => {
   const settings = (heartbeat: string): Settings => new Settings({ heartbeat }, {});
-  expect(durationSetting(settings('50'), 'heartbeat', 'milliseconds')).toBe(50);
-  expect(durationSetting(settings('0.1 s'), 'heartbeat', 'milliseconds')).toBe(100);
-  expect(() => durationSetting(settings('soon'), 'heartbeat', 'milliseconds')).toThrow(/give milliseconds/);
+  expect(settings('50').duration('heartbeat', 'milliseconds')).toBe(50);
+  expect(settings('0.1 s').duration('heartbeat', 'milliseconds')).toBe(100);
+  expect(() => settings('soon').duration('heartbeat', 'milliseconds')).toThrow(/give milliseconds/);
 });
 
 test('nothing is no duration', () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { describeLearners } from '../../src/cli/commands/learners.ts';
-import type { StatusRow } from '../../src/cli/commands/status.ts';
+import type { StatusRow } from '../../src/cli/client/cluster-status.ts';
+import { describeLearners } from '../../src/cli/commands/status.ts';
 
 const described = (...roles: StatusRow['role'][]): string | undefined =>
   describeLearners(roles.map((role, position) => ({ name: `n${position + 1}`, role }) as StatusRow));

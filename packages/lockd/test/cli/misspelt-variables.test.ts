@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { misspeltVariables } from '../../src/cli/common/misspelt-variables.ts';
+import { misspeltVariables } from '../../src/cli/common/settings.ts';
 
 const SETTINGS = ['name', 'data-dir', 'endpoints', 'election-timeout', 'client-token', 'client-token-file', 'tls-ca'];
 

@@ -1,19 +1,19 @@
 import { expect, test } from 'vitest';
-import { RestartPause } from '../../src/cli/commands/restart-pause.ts';
+import { RestartBackoff } from '../../src/cli/commands/cluster.ts';
 
 test('a node that dies soon after each start is started a few times a minute, and at once after it has lived', () => {
-  const pause = new RestartPause();
+  const pause = new RestartBackoff();
   let nowMs = 0;
   let starts = 0;
   for (; nowMs < 3_600_000; starts++) {
     pause.started(nowMs);
     nowMs += 300;
-    nowMs += pause.afterDeath(nowMs);
+    nowMs += pause.afterExit(nowMs);
   }
   expect(starts).toBeLessThan(6 * 60 + 10);
   pause.started(nowMs);
-  expect(pause.afterDeath(nowMs + 60_000)).toBe(200);
+  expect(pause.afterExit(nowMs + 60_000)).toBe(200);
   // Killed by hand, say: that is no reason to wait long the next time.
   pause.started(nowMs + 60_200);
-  expect(pause.afterDeath(nowMs + 61_000)).toBe(400);
+  expect(pause.afterExit(nowMs + 61_000)).toBe(400);
 });

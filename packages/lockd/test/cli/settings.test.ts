@@ -3,14 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { accessOf } from '../../src/cli/client/access.ts';
-import { clientUrl, dataDirectory, Settings, tokenSettings } from '../../src/cli/common/settings.ts';
-import {
-  checkConfiguration,
-  type NodeConfiguration,
-  parseHostPort,
-  parseInitialCluster,
-  siteOf,
-} from '../../src/config/config.ts';
+import { Settings, tokenSettings } from '../../src/cli/common/settings.ts';
+import { clientUrl } from '../../src/config/addresses.ts';
+import { dataDirectory, parseHostPort, parseInitialCluster, siteOf } from '../../src/config/config.ts';
+import { flag } from '../../src/config/flag.ts';
+import { checkConfiguration, type NodeConfiguration } from '../../src/config/settings.ts';
 
 describe('where a setting comes from', () => {
   test('the flag wins, then the variable, then the file', () => {
@@ -24,6 +21,14 @@ describe('where a setting comes from', () => {
     expect(settings.flag('restart')).toBe(true);
     expect(settings.flag('insecure-listen')).toBe(false);
     rmSync(directory, { recursive: true });
+  });
+
+  test('a setting is not read from a source that it does not list', () => {
+    const environment = { LOCKD_FORCE: 'true', LOCKD_LEARNER: 'true' };
+    const declared = [flag('--force', '', { sources: ['flag'] }), flag('--learner', '')];
+    const settings = new Settings({}, environment, undefined, declared);
+    expect([settings.flag('force'), settings.flag('learner')]).toEqual([false, true]);
+    expect(new Settings({ force: true }, {}, undefined, declared).flag('force')).toBe(true);
   });
 
   test('a file may hold lists, and nothing that is no setting', () => {

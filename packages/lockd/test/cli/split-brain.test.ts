@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import { connect } from '@lockd/client';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import type { NodeConfiguration } from '../../src/config/config.ts';
+import type { NodeConfiguration } from '../../src/config/settings.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
 import { freePorts } from '../support/ports.ts';
 import { lockd } from '../support/processes.ts';

@@ -1,5 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { describeStatus, type StatusRow } from '../../src/cli/commands/status.ts';
+import { type StatusRow } from '../../src/cli/client/cluster-status.ts';
+import { describeStatus } from '../../src/cli/commands/status.ts';
 import { judge } from '../../src/cli/commands/status-check.ts';
 import { main } from '../../src/cli/main.ts';
 import { TestNodes } from '../support/nodes.ts';

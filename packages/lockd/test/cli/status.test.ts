@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import { jsonCodec, type Member } from '@lockd/client/protocol';
+import { allowedBeside, jsonCodec, type Member } from '@lockd/client/protocol';
 import { afterEach, expect, test } from 'vitest';
 import { WebSocketServer } from 'ws';
-import { allowedBy } from '../../src/cli/client/node-client.ts';
-import { clusterStatus, describeStatus } from '../../src/cli/commands/status.ts';
+import { clusterStatus } from '../../src/cli/client/cluster-status.ts';
+import { describeStatus } from '../../src/cli/commands/status.ts';
 import { type Clock, realClock } from '../../src/support/clock.ts';
 import { freePorts } from '../support/ports.ts';
 
@@ -142,6 +142,6 @@ test('whoever reaches no majority is not told that the cluster has no leader', a
 
 test('who gives wss:// alone asks no member without TLS, which would be shown the credentials', () => {
   const named = ['ws://10.0.0.1:7101', 'wss://n2.example'];
-  expect(allowedBy(['wss://lockd.example'], named)).toEqual(['wss://n2.example']);
-  expect(allowedBy(['wss://lockd.example', 'ws://127.0.0.1:7101'], named)).toEqual(named);
+  expect(named.filter(allowedBeside(['wss://lockd.example']))).toEqual(['wss://n2.example']);
+  expect(named.filter(allowedBeside(['wss://lockd.example', 'ws://127.0.0.1:7101']))).toEqual(named);
 });

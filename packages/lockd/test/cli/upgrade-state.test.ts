@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { StatusRow } from '../../src/cli/commands/status.ts';
-import { describeUpgrade } from '../../src/cli/commands/upgrade-state.ts';
+import type { StatusRow } from '../../src/cli/client/cluster-status.ts';
+import { describeUpgrade } from '../../src/cli/commands/status.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { VERSION } from '../../src/support/version.ts';
 

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, type MockInstance, test, vi } from 'vitest';
-import { checkConfiguration, parseInitialCluster } from '../../src/config/config.ts';
+import { parseInitialCluster } from '../../src/config/config.ts';
+import { checkConfiguration } from '../../src/config/settings.ts';
 import { createNode, type NodeConfiguration } from '../../src/index.ts';
 
 const CONFIGURATION: NodeConfiguration = {

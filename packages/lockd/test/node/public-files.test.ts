@@ -2,7 +2,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { publicFiles } from '../../src/node/public-files.ts';
+import { publicFiles } from '../../src/storage/data-directory.ts';
 
 test.skipIf(process.platform === 'win32')(
   'files that every user can read: by their own rights and those of their folders',

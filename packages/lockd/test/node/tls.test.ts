@@ -8,7 +8,7 @@ import { connect } from '@lockd/client';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { accessOf } from '../../src/cli/client/access.ts';
-import { clusterStatus } from '../../src/cli/commands/status.ts';
+import { clusterStatus } from '../../src/cli/client/cluster-status.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import type { TlsFiles } from '../../src/config/config.ts';
 import { Listener } from '../../src/gateway/listener.ts';

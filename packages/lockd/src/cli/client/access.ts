@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { fileFailure, passwordIn, SUBPROTOCOL_JSON, tokensIn } from '@lockd/client/protocol';
-import { WebSocket } from 'ws';
+import { fileFailure, passwordIn, tokensIn } from '@lockd/client/protocol';
 import { pemProblem, readPem } from '../../tls/pem-files.ts';
 import { endpointsOf, type Settings, usage } from '../common/settings.ts';
 
@@ -35,7 +34,7 @@ function credentialsOf(settings: Settings): Pick<Access, 'credentials' | 'creden
   const credentials = settings.text('credentials');
   const credentialsFile = settings.text('credentials-file');
   const isFileMeant =
-    credentials === undefined || settings.strength('credentials-file') > settings.strength('credentials');
+    credentials === undefined || settings.precedence('credentials-file') > settings.precedence('credentials');
   if (credentialsFile === undefined || !isFileMeant)
     return { credentials: credentials ?? passwordIn(endpointsOf(settings)) };
   try {
@@ -43,16 +42,6 @@ function credentialsOf(settings: Settings): Pick<Access, 'credentials' | 'creden
   } catch (error) {
     throw usage(`--credentials-file ${fileFailure(credentialsFile, error)}`);
   }
-}
-
-/** Opens a connection to one node, which says hello when it is open. Throws if `url` is no WebSocket address. */
-export function openTo(url: string, { credentials, clusterId, tls }: Access): WebSocket {
-  const socket = new WebSocket(url, SUBPROTOCOL_JSON, { perMessageDeflate: false, ...tls });
-  socket.on('open', () => {
-    const hello = { version: 1, client: 'lockd-cli', credentials: credentials ?? null, clusterId: clusterId ?? null };
-    socket.send(JSON.stringify([['hello', hello]]));
-  });
-  return socket;
 }
 
 function pemFile(settings: Settings, name: string): string | undefined {

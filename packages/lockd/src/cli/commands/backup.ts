@@ -10,11 +10,10 @@ import { isoTime, realClock } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { accessOf } from '../client/access.ts';
-import { AdminConnection } from '../client/admin-connection.ts';
-import { toOneCluster } from '../client/one-cluster.ts';
-import { statementOf } from '../client/statement.ts';
+import { statementOf, toOneCluster } from '../client/admin-client.ts';
+import { NodeConnection } from '../client/node-connection.ts';
 import { CommandFailure, EXIT, exitCodeFor } from '../common/exit-codes.ts';
-import { note, say, sayJson } from '../common/output.ts';
+import { print, printError, printJson } from '../common/output.ts';
 import { endpointsOf, type Settings, usage } from '../common/settings.ts';
 import { sourceFailure } from './source-failure.ts';
 
@@ -33,20 +32,20 @@ export async function backup(path: string | undefined, settings: Settings): Prom
     throw usage(`the backup itself goes to stdout: ${settings.isJson ? 'leave out -o json' : 'lockd backup - > FILE'}`);
   const problem = newPathProblem(path, 'file');
   // It may be meant, and a backup is worth more than its name.
-  if (problem !== undefined) note(`lockd: ${problem}`);
+  if (problem !== undefined) printError(`lockd: ${problem}`);
   const endpoints = endpointsOf(settings);
   const access = await toOneCluster(endpoints, accessOf(settings), realClock);
   const reasons: string[] = [];
   for (const url of endpoints) {
-    let connection: AdminConnection | undefined;
+    let connection: NodeConnection | undefined;
     try {
-      connection = await AdminConnection.open(url, access);
+      connection = await NodeConnection.open(url, access);
       const header = await download(connection, path, settings);
       const place = path === STDOUT ? 'the backup' : path;
       const words = `${place} has everything up to entry ${header.index}: ${sizeOf(header.byteLength)}, from ${header.node}.`;
-      if (settings.isJson) sayJson({ ok: true, file: path, ...header });
-      else if (path === STDOUT) note(words);
-      else say(words);
+      if (settings.isJson) printJson({ ok: true, file: path, ...header });
+      else if (path === STDOUT) printError(words);
+      else print(words);
       return EXIT.ok;
     } catch (error) {
       if (error instanceof CommandFailure) throw error;
@@ -62,9 +61,9 @@ export async function backup(path: string | undefined, settings: Settings): Prom
 }
 
 /** Downloads a backup from one node. Rejects with a {@link CommandFailure} if another node would do no better. */
-async function download(connection: AdminConnection, path: string, settings: Settings): Promise<BackupHeader> {
+async function download(connection: NodeConnection, path: string, settings: Settings): Promise<BackupHeader> {
   const asked = async (op: string, args: Readonly<Record<string, unknown>>): Promise<AdminAnswer> => {
-    const answer = await connection.ask(op, args);
+    const answer = await connection.admin(op, args);
     if (!answer.ok) throw new Error(answer.message);
     return answer;
   };
@@ -95,8 +94,8 @@ async function download(connection: AdminConnection, path: string, settings: Set
       saidMs = realClock.nowMs();
       // The snapshot is downloaded twice.
       const bytes = Math.floor(downloadedBytes / 2);
-      if (settings.isJson) sayJson({ event: 'progress', bytes, byteLength });
-      else note(`${sizeOf(bytes)} of ${sizeOf(byteLength)}`);
+      if (settings.isJson) printJson({ event: 'progress', bytes, byteLength });
+      else printError(`${sizeOf(bytes)} of ${sizeOf(byteLength)}`);
     }
   }
   const parts = backupWithoutSecrets(snapshot, content, (written) => {
@@ -117,7 +116,7 @@ async function download(connection: AdminConnection, path: string, settings: Set
   } finally {
     for (const signal of INTERRUPTIONS) process.off(signal, interrupt);
   }
-  await connection.ask('backup-close', { id }).catch(() => undefined);
+  await connection.admin('backup-close', { id }).catch(() => undefined);
   return header;
 }
 
@@ -130,11 +129,11 @@ async function writeToStdout(chunks: AsyncIterable<Uint8Array>): Promise<void> {
 }
 
 async function openWhenReady(
-  connection: AdminConnection,
+  connection: NodeConnection,
   args: Readonly<Record<string, unknown>>,
 ): Promise<AdminAnswer> {
   for (let tries = 1; ; tries++) {
-    const answer = await connection.ask('backup-open', args);
+    const answer = await connection.admin('backup-open', args);
     if (answer.ok) return answer;
     const isUnknown = answer.reason === 'unknown-operation';
     if (answer.reason !== 'not-yet' || tries === SNAPSHOT_TRIES)
@@ -157,7 +156,7 @@ async function inspectBackup(path: string, settings: Settings): Promise<number> 
   const reservations = recoverableReservations(path, table);
   const pauseMs = pauseAfter(table);
   if (settings.isJson) {
-    sayJson({
+    printJson({
       ...header,
       level: table.level,
       sessions,
@@ -170,7 +169,7 @@ async function inspectBackup(path: string, settings: Settings): Promise<number> 
     });
     return EXIT.ok;
   }
-  say(
+  print(
     `Whole: ${path}, ${sizeOf(header.byteLength)}, made at ${isoTime(header.madeMs)} by ${header.node} (lockd ${header.version}).`,
     `  cluster ${header.clusterId ?? '(not known)'} at level ${table.level}, up to entry ${header.index} of term ${header.term}`,
     `  then ${sessions} sessions, ${held} locks held, ${waiting} requests waiting`,

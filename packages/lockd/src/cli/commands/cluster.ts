@@ -3,28 +3,32 @@ import { createServer } from 'node:net';
 import { join, relative, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type NodeStatus, variableName } from '@lockd/client/protocol';
-import { DEFAULTS } from '../../config/config.ts';
+import { dataDirectory } from '../../config/config.ts';
+import { CLUSTER_FLAGS, DEFAULTS } from '../../config/settings.ts';
 import { ownCredentials } from '../../gateway/credentials.ts';
 import { makeDataDirectory } from '../../storage/data-directory.ts';
 import { pause, realClock } from '../../support/clock.ts';
 import { LOCKD } from '../../support/executable.ts';
 import { shellWord } from '../../support/shell-word.ts';
-import { askNode } from '../client/node-client.ts';
+import { askNode } from '../client/node-connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
-import { note, say, sayJson } from '../common/output.ts';
-import { dataDirectory, type Settings, tokenSettings, usage } from '../common/settings.ts';
-import { RestartPause } from './restart-pause.ts';
+import { print, printError, printJson } from '../common/output.ts';
+import { type Settings, tokenSettings, usage } from '../common/settings.ts';
 
 const HOST = '127.0.0.1';
 const READY_TIMEOUT_MS = 60_000;
 const KILL_AFTER_MS = 15_000;
+const MIN_BACKOFF_MS = 200;
+const MAX_BACKOFF_MS = 10_000;
+/** A node that has run for this long did not die because of its start. */
+const STABLE_AFTER_MS = 10_000;
 
 interface ClusterNode {
   readonly name: string;
   readonly clientPort: number;
   readonly peerPort: number;
   readonly dataDir: string;
-  readonly restartPause: RestartPause;
+  readonly backoff: RestartBackoff;
   child: ChildProcess | undefined;
   isReady: boolean;
 }
@@ -70,7 +74,7 @@ class ClusterRun {
         clientPort: clientPort + i,
         peerPort: peerPort + i,
         dataDir: join(this.#dataDir, name),
-        restartPause: new RestartPause(),
+        backoff: new RestartBackoff(),
         child: undefined,
         isReady: false,
       });
@@ -107,14 +111,16 @@ class ClusterRun {
 
   #spawn(node: ClusterNode): void {
     const settings = this.#settings;
-    const passed = ['election-timeout', 'heartbeat', 'allow-origin', 'log-format'].flatMap((name) => {
+    const passed = CLUSTER_FLAGS.filter(({ isSecret }) => isSecret !== true).flatMap(({ name, syntax }) => {
+      if (!syntax.endsWith('>')) return settings.flag(name) ? [`--${name}`] : [];
       const value = settings.text(name);
       return value === undefined ? [] : [`--${name}`, value];
     });
-    const secrets = ['client-token', 'second-client-token', 'client-token-file'].flatMap((name) => {
+    const secrets = CLUSTER_FLAGS.filter(({ isSecret }) => isSecret).flatMap(({ name }) => {
       const value = settings.secret(name);
       return value === undefined ? [] : [[variableName(name), value] as const];
     });
+    const logFormat = settings.text('log-format');
     const child = spawn(
       process.execPath,
       [
@@ -125,6 +131,7 @@ class ClusterRun {
         ...['--listen-client', `${HOST}:${node.clientPort}`, '--listen-peer', `${HOST}:${node.peerPort}`],
         ...['--initial-cluster', this.#initialCluster, '--output', 'json'],
         ...['--log-level', settings.text('log-level') ?? 'warn'],
+        ...(logFormat === undefined ? [] : ['--log-format', logFormat]),
         ...passed,
       ],
       {
@@ -135,21 +142,21 @@ class ClusterRun {
       },
     );
     node.child = child;
-    node.restartPause.started(realClock.nowMs());
+    node.backoff.started(realClock.nowMs());
     node.isReady = false;
     if (child.stdout !== null) {
       createInterface({ input: child.stdout }).on('line', (line) => {
         if (!line.includes('"ready"')) return;
         node.isReady = true;
         if (this.#isAnnounced)
-          this.#say(
+          this.#print(
             { event: 'node-started', name: node.name, pid: child.pid },
             `${node.name} is back (pid ${child.pid}).`,
           );
       });
     }
     child.on('error', (error) => {
-      this.#say({ event: 'node-failed', name: node.name, reason: error.message }, error.message);
+      this.#print({ event: 'node-failed', name: node.name, reason: error.message }, error.message);
       // A process that could not be started never exits.
       if (child.pid === undefined) this.#onGone(node, this.#isAnnounced ? undefined : EXIT.failed);
     });
@@ -165,7 +172,7 @@ class ClusterRun {
         : this.#restarts
           ? ' It is started again.'
           : ' It is not started again (--restart does).';
-      this.#say(
+      this.#print(
         { event: 'node-exited', name: node.name, pid: child.pid, code, signal },
         `${node.name} (pid ${child.pid}) ${how}.${next}`,
       );
@@ -181,7 +188,7 @@ class ClusterRun {
       if (failure !== undefined) {
         this.#fail('a node could not be started', `${node.name} could not be started (see above)`, failure);
       } else if (this.#restarts) {
-        void pause(node.restartPause.afterDeath(realClock.nowMs())).then(() => {
+        void pause(node.backoff.afterExit(realClock.nowMs())).then(() => {
           if (!this.#isStopping) this.#spawn(node);
         });
       }
@@ -224,7 +231,7 @@ class ClusterRun {
       peer: `${HOST}:${node.peerPort}`,
       dataDir: node.dataDir,
     }));
-    this.#say({ event: 'ready', leader, nodes }, ...this.#welcome(leader));
+    this.#print({ event: 'ready', leader, nodes }, ...this.#welcome(leader));
   }
 
   async #servingLeader(): Promise<string | undefined> {
@@ -254,7 +261,7 @@ class ClusterRun {
     const strangers = names.filter((other) => !members.some((member) => member.name === other));
     if (isLeader && strangers.length > 0) {
       const whatToDo = 'add them with lockd member add, or choose another --data-dir';
-      note(`lockd: ${strangers.join(', ')} take no part: ${whose}; ${whatToDo}`);
+      printError(`lockd: ${strangers.join(', ')} take no part: ${whose}; ${whatToDo}`);
     }
   }
 
@@ -283,9 +290,9 @@ class ClusterRun {
     ];
   }
 
-  #say(event: Readonly<Record<string, unknown>>, ...lines: readonly string[]): void {
-    if (this.#isJson) sayJson(event);
-    else say(...lines);
+  #print(event: Readonly<Record<string, unknown>>, ...lines: readonly string[]): void {
+    if (this.#isJson) printJson(event);
+    else print(...lines);
   }
 }
 
@@ -322,4 +329,25 @@ function checkPort(port: number, node: string): Promise<void> {
 function howThisWasStarted(): string {
   const script = process.argv[1] ?? '';
   return script.endsWith('.js') ? `node ${shellWord(relative(process.cwd(), script) || script)}` : 'npx lockd';
+}
+
+/**
+ * The time before a node that died is started again. It is short at first, and doubles if the node dies soon after each
+ * start. If a port is taken or a disk is broken, the node would otherwise die several times a second, each time with a
+ * few lines in the log and a second of CPU time.
+ */
+export class RestartBackoff {
+  #startedMs = 0;
+  #nextMs = MIN_BACKOFF_MS;
+
+  started(nowMs: number): void {
+    this.#startedMs = nowMs;
+  }
+
+  /** Returns the milliseconds until the node is to be started again. */
+  afterExit(nowMs: number): number {
+    const pauseMs = nowMs - this.#startedMs < STABLE_AFTER_MS ? this.#nextMs : MIN_BACKOFF_MS;
+    this.#nextMs = Math.min(MAX_BACKOFF_MS, pauseMs * 2);
+    return pauseMs;
+  }
 }

@@ -1,7 +1,7 @@
 import type { LockClient, NameInfo } from '@lockd/client';
 import { printable } from '@lockd/client/protocol';
 import { shellWord } from '../../support/shell-word.ts';
-import { note } from '../common/output.ts';
+import { printError } from '../common/output.ts';
 
 /**
  * Tells the user how to write a name that was copied from the output of a command, where it is escaped. Of `"a\nb"` a shell makes a name with a backslash, which is
@@ -10,7 +10,7 @@ import { note } from '../common/output.ts';
 export async function noteCopiedName(client: LockClient, info: NameInfo): Promise<void> {
   const original = unescaped(info.name);
   if (isInUse(info) || original === info.name || !isInUse(await client.inspect(original))) return;
-  note(`lockd: ${printable(original, 'name')} is in use: write it as ${shellWord(original)} in bash`);
+  printError(`lockd: ${printable(original, 'name')} is in use: write it as ${shellWord(original)} in bash`);
 }
 
 function isInUse({ holderCount, waiterCount, reservationCount = 0 }: NameInfo): boolean {

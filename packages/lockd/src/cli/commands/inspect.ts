@@ -4,7 +4,7 @@ import { realClock } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
-import { note, say, sayJson } from '../common/output.ts';
+import { print, printError, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
 
@@ -23,8 +23,8 @@ export async function inspect(name: string, settings: Settings): Promise<number>
     await noteCopiedName(client, found);
     return found;
   });
-  if (settings.isJson) sayJson(info);
-  else say(...describe(info));
+  if (settings.isJson) printJson(info);
+  else print(...describe(info));
   return EXIT.ok;
 }
 
@@ -36,12 +36,12 @@ export async function list(prefix: string | undefined, settings: Settings): Prom
       const after = rows.at(-1)?.name;
       rows = await client.list(prefix, { limit: PAGE_ROWS, ...(after === undefined ? {} : { after }) });
       for (const row of rows) {
-        if (settings.isJson) sayJson(row);
-        else say(`${printable(row.name, 'name')}  ${stateOf(row)}, ${row.waiterCount} waiting`);
+        if (settings.isJson) printJson(row);
+        else print(`${printable(row.name, 'name')}  ${stateOf(row)}, ${row.waiterCount} waiting`);
       }
     } while (rows.length === PAGE_ROWS);
     if (rows.length === 0 && prefix?.endsWith('*') === true)
-      note(`lockd: no name begins with ${printable(prefix, 'name')}: give the beginning without the star`);
+      printError(`lockd: no name begins with ${printable(prefix, 'name')}: give the beginning without the star`);
   });
   return EXIT.ok;
 }

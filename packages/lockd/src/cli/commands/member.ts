@@ -1,11 +1,10 @@
 import { type AdminAnswer, printable, printableJson, withoutSecrets } from '@lockd/client/protocol';
-import { clientUrlProblem, hostPortProblem } from '../../config/addresses.ts';
+import { clientUrl, clientUrlProblem, hostPortProblem } from '../../config/addresses.ts';
 import { pause, realClock } from '../../support/clock.ts';
 import { askCluster } from '../client/admin-client.ts';
-import { durationSetting } from '../common/duration.ts';
 import { EXIT } from '../common/exit-codes.ts';
-import { note, say, sayJson, table } from '../common/output.ts';
-import { clientUrl, type Settings, usage } from '../common/settings.ts';
+import { print, printError, printJson, table } from '../common/output.ts';
+import { type Settings, usage } from '../common/settings.ts';
 
 /** A member in the answer to `member-list`. */
 interface Member {
@@ -40,8 +39,8 @@ export async function listMembers(settings: Settings): Promise<number> {
       shownAddress(member.client),
     ]),
   ];
-  say(...table(rows));
-  if (answer['isChanging'] === true) say('', 'A change of the members is under way.');
+  print(...table(rows));
+  if (answer['isChanging'] === true) print('', 'A change of the members is under way.');
   return EXIT.ok;
 }
 
@@ -116,8 +115,22 @@ export async function transferLeader(name: string | undefined, settings: Setting
   return conclude(settings, answer, `${String(answer['leader'])} leads.`);
 }
 
+/**
+ * `lockd finish-upgrade`: lets the cluster use the features of the new version. After that, no node can go back to the
+ * earlier one.
+ */
+export async function finishUpgrade(settings: Settings): Promise<number> {
+  const answer = await askCluster(settings, 'finish-upgrade');
+  const level = String(answer['level']);
+  const words =
+    answer['already'] === true
+      ? `Nothing to do: the cluster is at level ${level}, the highest that all members know.`
+      : `The upgrade is finished: the cluster is at level ${level}.`;
+  return conclude(settings, answer, words);
+}
+
 async function promote(name: string, settings: Settings, waits: boolean): Promise<AdminAnswer> {
-  const timeoutMs = durationSetting(settings, 'timeout') ?? 600_000;
+  const timeoutMs = settings.duration('timeout') ?? 600_000;
   const endMs = realClock.nowMs() + timeoutMs;
   let shown = '';
   for (;;) {
@@ -154,7 +167,7 @@ function shownAddress(address: string | null): string {
 
 function progress(settings: Settings, event: Readonly<Record<string, unknown>>): void {
   if (settings.isJson) {
-    sayJson({ event: 'progress', ...event });
+    printJson({ event: 'progress', ...event });
     return;
   }
   const { step, name, reason } = event;
@@ -164,15 +177,15 @@ function progress(settings: Settings, event: Readonly<Record<string, unknown>>):
         ? `waiting for ${String(name)} to connect: is it started? The notes in lockd status say what it needs`
         : `${String(name)} has ${percent(event['progress'] as number)} of the log`
       : `${String(name)}: ${String(step)}`;
-  note(what);
+  printError(what);
 }
 
 /** Prints the result of an operation, and returns the exit code. */
-export function conclude(settings: Settings, answer: AdminAnswer, words: string): number {
-  if (settings.isJson) sayJson(answer);
-  else if (answer.ok) say(words);
-  else note(`lockd: ${answer.message}`);
-  if (!settings.isJson && typeof answer['warning'] === 'string') note(`lockd: warning: ${answer['warning']}`);
+function conclude(settings: Settings, answer: AdminAnswer, words: string): number {
+  if (settings.isJson) printJson(answer);
+  else if (answer.ok) print(words);
+  else printError(`lockd: ${answer.message}`);
+  if (!settings.isJson && typeof answer['warning'] === 'string') printError(`lockd: warning: ${answer['warning']}`);
   if (answer.ok) return EXIT.ok;
   return answer.reason === 'no-leader' ? EXIT.unavailable : EXIT.failed;
 }

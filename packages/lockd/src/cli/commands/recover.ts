@@ -7,17 +7,16 @@ import { livingPeers, type NamedAddress } from '../../backup/living-peers.ts';
 import { makeNewCluster, recoveredCluster } from '../../backup/new-cluster.ts';
 import { pauseAfter, pauseAssumptions, pauseCoverage } from '../../backup/pause.ts';
 import { type RecoverySource, readSource } from '../../backup/recovery-source.ts';
-import { ConfigurationError, parseInitialCluster } from '../../config/config.ts';
+import { dataDirectory, parseInitialCluster } from '../../config/config.ts';
 import { dialPeer, speaksTls } from '../../peers/dial.ts';
 import { closeNewFiles, isInUse } from '../../storage/data-directory.ts';
 import { ownerOf } from '../../storage/directory-owner.ts';
 import { isoTime, pause, realClock } from '../../support/clock.ts';
 import { type Access, accessOf } from '../client/access.ts';
-import { askNode, type NodeAnswer } from '../client/node-client.ts';
-import { durationSetting } from '../common/duration.ts';
+import { askNode, type NodeAnswer } from '../client/node-connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
-import { note, say, sayJson } from '../common/output.ts';
-import { dataDirectory, endpointsOf, type Settings, usage } from '../common/settings.ts';
+import { print, printError, printJson } from '../common/output.ts';
+import { endpointsOf, type Settings, usage } from '../common/settings.ts';
 import { sourceFailure } from './source-failure.ts';
 
 const ANSWER_TIMEOUT_MS = 2000;
@@ -42,7 +41,7 @@ export async function recover(path: string, settings: Settings): Promise<number>
   if (path === '') throw usage('the source is empty: give a backup, or the data directory of a stopped node');
   const target = targetOf(settings);
   const above = indexSetting(settings, 'above');
-  const givenPauseMs = durationSetting(settings, 'pause');
+  const givenPauseMs = settings.duration('pause');
   closeNewFiles();
   await refuseUsed(target.dataDir);
   const source = await readSource(resolve(path)).catch(sourceFailure);
@@ -75,8 +74,8 @@ export async function recover(path: string, settings: Settings): Promise<number>
     const reason = error.code === 'STORAGE_FULL' ? 'the disk is full' : error.message;
     throw new CommandFailure(`no cluster was made in ${dataDir}: ${reason}. Nothing was changed`, EXIT.dataDirectory);
   });
-  if (settings.isJson) sayJson({ event: 'recovered', clusterId, dataDir, name, others, firstIndex: index });
-  else say(...nextSteps(clusterId, index, target, isSuccessor));
+  if (settings.isJson) printJson({ event: 'recovered', clusterId, dataDir, name, others, firstIndex: index });
+  else print(...nextSteps(clusterId, index, target, isSuccessor));
   return EXIT.ok;
 }
 
@@ -84,13 +83,9 @@ function targetOf(settings: Settings): Target {
   const name = settings.required('name', 'n1');
   const dataDir = resolve(dataDirectory(settings.required('data-dir', `./data/${name}`)));
   const list = settings.required('initial-cluster', `${name}=HOST:PORT,…`);
-  try {
-    const members = parseInitialCluster(list);
-    if (!members.has(name)) throw usage(`--initial-cluster does not name ${name}, which is to begin the cluster`);
-    return { name, dataDir, members, others: [...members.keys()].filter((member) => member !== name) };
-  } catch (error) {
-    throw error instanceof ConfigurationError ? usage(error.message) : error;
-  }
+  const members = parseInitialCluster(list);
+  if (!members.has(name)) throw usage(`--initial-cluster does not name ${name}, which is to begin the cluster`);
+  return { name, dataDir, members, others: [...members.keys()].filter((member) => member !== name) };
 }
 
 /** Returns a setting that is a token. `Settings.integer` takes only up to 15 digits, and tokens have 16. */
@@ -134,7 +129,7 @@ async function refuseLiving({ clients, peers }: OldAddresses, access: Access): P
     if (answer.isReachable || answer.reason !== tlsProblem('socket hang up', url)) return [withoutSecrets(url), answer];
     // A load balancer without live nodes drops a plain connection just as a TLS port does.
     const { hostname, port } = new URL(url);
-    return [withoutSecrets(url), { ...answer, isThere: await speaksTls(`${hostname}:${port || 80}`) }];
+    return [withoutSecrets(url), { ...answer, mayBeNode: await speaksTls(`${hostname}:${port || 80}`) }];
   };
   const [answers, atPeerPorts] = await Promise.all([
     Promise.all([...clients].map(ask)),
@@ -145,7 +140,7 @@ async function refuseLiving({ clients, peers }: OldAddresses, access: Access): P
   const found = new Set<string>();
   for (const [url, answer] of answers) {
     if (!answer.isReachable) {
-      if (answer.isThere === true) living.push(`a node at ${url}`);
+      if (answer.mayBeNode === true) living.push(`a node at ${url}`);
       continue;
     }
     const { name, role, clusterId, lastIndex } = answer.status;
@@ -171,11 +166,11 @@ function sayLosses(path: string, source: RecoverySource, pauseMs: number, settin
   const coverage = pauseCoverage(table, pauseMs);
   if (settings.isJson) {
     const { clusterId } = source;
-    sayJson({ event: 'losses', clusterId, index, sessions, held, waiting, completions, pauseMs, ...coverage });
+    printJson({ event: 'losses', clusterId, index, sessions, held, waiting, completions, pauseMs, ...coverage });
     return;
   }
   const when = header === undefined ? '' : `, made at ${isoTime(header.madeMs)}`;
-  say(
+  print(
     `A new cluster begins with what ${path} knows: entry ${index} of cluster ${source.clusterId ?? '(not known)'}${when}.`,
     `Lost: all sessions (${sessions} are known), all locks (${held} held) and all waiting requests (${waiting}).`,
     `Kept: ${completions} records of finished \`once\` work, and names that are reserved.`,
@@ -183,7 +178,7 @@ function sayLosses(path: string, source: RecoverySource, pauseMs: number, settin
     ...pauseAssumptions(coverage),
   );
   if (pauseMs > 0)
-    say(
+    print(
       `Clients may still believe in locks of the old cluster, so nothing is written for ${Math.ceil(pauseMs / 1000)} s. Ctrl-C stops it.`,
     );
 }
@@ -191,8 +186,8 @@ function sayLosses(path: string, source: RecoverySource, pauseMs: number, settin
 async function countDown(pauseMs: number, settings: Settings): Promise<void> {
   const endMs = realClock.nowMs() + pauseMs;
   for (let leftMs = pauseMs; leftMs > 0; leftMs = endMs - realClock.nowMs()) {
-    if (settings.isJson) sayJson({ event: 'progress', step: 'pause', leftMs });
-    else note(`${Math.ceil(leftMs / 1000)} s left`);
+    if (settings.isJson) printJson({ event: 'progress', step: 'pause', leftMs });
+    else printError(`${Math.ceil(leftMs / 1000)} s left`);
     await pause(Math.min(leftMs, COUNTDOWN_MS));
   }
 }

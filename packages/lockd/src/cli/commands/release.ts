@@ -1,11 +1,10 @@
 import type { HolderInfo, NameInfo } from '@lockd/client';
 import { LIMITS, metadataWords, printable, withGrace } from '@lockd/client/protocol';
 import { durationText } from '../../support/duration-text.ts';
+import { statementOf } from '../client/admin-client.ts';
 import { withClient } from '../client/connection.ts';
-import { statementOf } from '../client/statement.ts';
-import { durationSetting } from '../common/duration.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
-import { say, sayJson } from '../common/output.ts';
+import { print, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
 
@@ -30,13 +29,13 @@ export function describeBreak({ reservations = [] }: NameInfo): string | undefin
 export async function release(name: string, settings: Settings): Promise<number> {
   if (!settings.flag('force'))
     throw usage(`a lock is its holder's to release: --force takes it away (lockd inspect NAME shows from whom)`);
-  const breakMs = durationSetting(settings, 'break') ?? DEFAULT_BREAK_MS;
+  const breakMs = settings.duration('break') ?? DEFAULT_BREAK_MS;
   // A holder that cannot be told counts its session by its own clock, which may run slower than the leader's.
   const minHold = Math.max(breakMs, Math.min(withGrace(breakMs), LIMITS.maxDurationMs));
   const conclude = (words: string, from: readonly HolderInfo[] = [], freeInMs = 0): number => {
     const taken = from.map(({ session, token }) => ({ session, token }));
-    if (settings.isJson) sayJson({ ok: true, name, from: taken, freeInMs });
-    else say(words);
+    if (settings.isJson) printJson({ ok: true, name, from: taken, freeInMs });
+    else print(words);
     return EXIT.ok;
   };
   return await withClient(settings, async (client) => {

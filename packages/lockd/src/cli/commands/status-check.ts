@@ -1,11 +1,9 @@
-import { printable } from '@lockd/client/protocol';
 import { pause, realClock } from '../../support/clock.ts';
 import { askCluster } from '../client/admin-client.ts';
+import { type ClusterStatus, type StatusRow, statusExitCode } from '../client/cluster-status.ts';
 import { withClient } from '../client/connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
-import { say, sayJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
-import { type ClusterStatus, describeStatus, type StatusRow, statusExitCode } from './status.ts';
 
 /** Time that the voters get to store the test write. */
 const STORE_TIMEOUT_MS = 2000;
@@ -32,25 +30,20 @@ interface Voter {
   readonly hasStored: boolean;
 }
 
-/** `lockd status --check`: prints the status and whether one more node may stop. Returns the exit code. */
-export async function statusCheck(status: ClusterStatus, settings: Settings): Promise<number> {
-  let check: Check;
-  let failure: number = EXIT.failed;
+/** `lockd status --check`: checks whether any one node can stop without a loss of quorum. */
+export async function statusCheck(
+  status: ClusterStatus,
+  settings: Settings,
+): Promise<{ readonly check: Check; readonly exitCode: number }> {
   try {
     if (statusExitCode(status) !== EXIT.ok || status.leader === null)
       throw new CommandFailure('the endpoints do not lead to one cluster with a leader', EXIT.unavailable);
-    check = judge(await testWrite(settings), status.nodes);
+    const check = judge(await testWrite(settings), status.nodes);
+    return { check, exitCode: check.ok ? EXIT.ok : EXIT.failed };
   } catch (error) {
     if (!(error instanceof CommandFailure)) throw error;
-    check = refusal(error.message);
-    failure = error.exitCode;
+    return { check: refusal(error.message), exitCode: error.exitCode };
   }
-  if (settings.isJson) sayJson({ ...status, check });
-  else {
-    process.stdout.write(describeStatus(status));
-    say(printable(check.message));
-  }
-  return check.ok ? EXIT.ok : failure;
 }
 
 /**

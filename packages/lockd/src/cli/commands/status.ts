@@ -1,177 +1,35 @@
-import { type Member, type NodeStatus, printable, withoutSecrets } from '@lockd/client/protocol';
+import { printable, withoutSecrets } from '@lockd/client/protocol';
+import { FIRST_LEVEL, LATEST_LEVEL } from '../../lock-table/commands/levels.ts';
 import { QUORUM_LOSS_REMEDY } from '../../node/remedies.ts';
-import type { Clock } from '../../support/clock.ts';
-import type { Access } from '../client/access.ts';
-import { allowedBy, askNode, type NodeAnswer } from '../client/node-client.ts';
-import { describeClusters } from '../client/one-cluster.ts';
-import { EXIT } from '../common/exit-codes.ts';
-import { table } from '../common/output.ts';
-import { describeLearners } from './learners.ts';
-import { describeUpgrade } from './upgrade-state.ts';
+import { realClock } from '../../support/clock.ts';
+import { VERSION } from '../../support/version.ts';
+import { accessOf } from '../client/access.ts';
+import { describeClusters } from '../client/admin-client.ts';
+import {
+  type ClusterStatus,
+  clusterStatus,
+  clustersIn,
+  isShutOut,
+  type StatusRow,
+  statusExitCode,
+} from '../client/cluster-status.ts';
+import { print, printJson, table } from '../common/output.ts';
+import { endpointsOf, type Settings } from '../common/settings.ts';
 
-/** One node in `lockd status -o json`. Fields that only the node itself knows are null if it is unreachable. */
-export interface StatusRow {
-  readonly name: string;
-  readonly reachable: boolean;
-  readonly client: string | null;
-  readonly clusterId: string | null;
-  readonly pid: number | null;
-  readonly role: NodeStatus['role'] | null;
-  readonly reason: string | null;
-  readonly term: number | null;
-  readonly commitIndex: number | null;
-  readonly appliedIndex: number | null;
-  readonly lastIndex: number | null;
-  readonly sessions: number | null;
-  readonly held: number | null;
-  readonly waiting: number | null;
-  /** Version of lockd. This field and the next two are null if the node runs the first release. */
-  readonly version: string | null;
-  /** The cluster level in force, and the highest that this node understands. */
-  readonly level: number | null;
-  readonly latestLevel: number | null;
-  /** Whether the node is ready, and the members that it is connected to. Both are null before 0.3.0. */
-  readonly ready: boolean | null;
-  readonly peers: readonly string[] | null;
-  /** Risks of a split brain. Null before 0.3.0. */
-  readonly warnings: readonly string[] | null;
-}
-
-export interface ClusterStatus {
-  readonly leader: string | null;
-  readonly term: number | null;
-  readonly clusterId: string | null;
-  readonly nodes: readonly StatusRow[];
-}
-
-/** A member, with the cluster of the node that named it. */
-type NamedMember = Member & { readonly clusterId: string | null };
-
-/** Time for all nodes together. `lockd status` ends within three seconds. */
-const TIMEOUT_MS = 2400;
-/** A member that was named late still gets this long. */
-const MIN_TIMEOUT_MS = 400;
-
-/**
- * Returns all members, whether or not they answer and whether or not there is a leader. Never rejects. `areGuessed`
- * means that the user gave no endpoints. Then, if one endpoint answers, the others need not.
- */
-export async function clusterStatus(
-  endpoints: readonly string[],
-  access: Access,
-  clock: Clock,
-  areGuessed = false,
-): Promise<ClusterStatus> {
-  const answers = new Map<string, NodeAnswer>();
-  const endMs = clock.nowMs() + TIMEOUT_MS;
-  const ask = async (address: string): Promise<readonly NamedMember[]> => {
-    const timeoutMs = Math.max(MIN_TIMEOUT_MS, Math.round((endMs - clock.nowMs()) / 100) * 100);
-    const answer = await askNode(address, access, timeoutMs, clock);
-    answers.set(address, answer);
-    if (!answer.isReachable) return [];
-    const { clusterId: namedBy, members } = answer.status;
-    return members.map((member) => ({ ...member, clusterId: namedBy }));
-  };
-  const given = new Set(endpoints.map(normalUrl));
-  const asked = new Set(given);
-  const membersNamedBy = async (endpoint: string): Promise<readonly NamedMember[]> => {
-    const members = await ask(endpoint);
-    const named = members.flatMap((member) => (member.client === null ? [] : [normalUrl(member.client)]));
-    const fresh = allowedBy([...given], named).filter((address) => !asked.has(address));
-    for (const address of fresh) asked.add(address);
-    // Do not wait for the other endpoints: one of them may stay silent until its time is over.
-    await Promise.all([...new Set(fresh)].map(ask));
-    return members;
-  };
-  const learnt = (await Promise.all([...given].map(membersNamedBy))).flat();
-
-  const clusterIds = [...answers.values()].flatMap((answer) =>
-    answer.isReachable ? (answer.status.clusterId ?? []) : [],
-  );
-  // Nodes of two clusters may have the same name. A node that does not know its cluster yet counts as one of the first
-  // cluster.
-  const keyOf = (name: string, cluster: string | null): string => JSON.stringify([cluster ?? clusterIds[0], name]);
-  const rows = new Map<string, StatusRow>();
-  const copies: StatusRow[] = [];
-  let leader: { readonly name: string; readonly term: number } | undefined;
-  let newestTerm = -1;
-  let clusterId: string | null = null;
-  for (const [address, answer] of answers) {
-    if (!answer.isReachable) continue;
-    const { status } = answer;
-    const key = keyOf(status.name, status.clusterId);
-    const row = reachableRow(status, address);
-    const other = rows.get(key);
-    // A copy of a member's data directory has the member's name. Show both, so that neither hides the other.
-    if (other !== undefined && isShutOut(other) !== isShutOut(row)) copies.push(isShutOut(row) ? row : other);
-    if (other === undefined || !isShutOut(row)) rows.set(key, row);
-    clusterId ??= status.clusterId;
-    newestTerm = Math.max(newestTerm, status.term);
-    if (status.role === 'leader' && status.term >= (leader?.term ?? -1)) leader = status;
+/** `lockd status [--check]` */
+export async function showStatus(settings: Settings): Promise<number> {
+  const areDefaults = settings.text('endpoints') === undefined;
+  const status = await clusterStatus(endpointsOf(settings), accessOf(settings), realClock, areDefaults);
+  // Only the check needs the SDK, which takes time to load.
+  const { check, exitCode } = settings.flag('check')
+    ? await (await import('./status-check.ts')).statusCheck(status, settings)
+    : { check: undefined, exitCode: statusExitCode(status) };
+  if (settings.isJson) printJson({ ...status, check });
+  else {
+    process.stdout.write(describeStatus(status));
+    if (check !== undefined) print(check.message);
   }
-  // A leader that cannot be reached from here may still lead. So believe the nodes with the newest term.
-  const informed = [...answers.values()].find(
-    (answer) => answer.isReachable && answer.status.term === newestTerm && answer.status.leader !== null,
-  );
-  const leaderName = leader?.name ?? (informed?.isReachable === true ? informed.status.leader : null);
-  for (const member of learnt) {
-    const key = keyOf(member.name, member.clusterId);
-    if (rows.has(key)) continue;
-    const answer = member.client === null ? undefined : answers.get(normalUrl(member.client));
-    const isRunning =
-      member.name === leaderName || [...rows.values()].some(({ peers }) => peers?.includes(member.name));
-    const reason = `${whyUnreachable(member.client, answer)}${isRunning ? '; other members are still connected to it' : ''}`;
-    rows.set(key, unreachableRow(member.name, member.client, reason));
-  }
-  // Only a given address can belong to a stranger. It may also be another address of a member that cannot be reached at
-  // its own.
-  const known = new Set([...rows.values()].map((row) => (row.client === null ? null : normalUrl(row.client))));
-  const strangers = [...given].flatMap((address) => {
-    const answer = answers.get(address);
-    return answer?.isReachable === false && !known.has(address)
-      ? [unreachableRow(address, address, answer.reason)]
-      : [];
-  });
-  const elsewhere = [...rows.values()].filter(
-    (row) => !row.reachable && (row.client === null || !given.has(normalUrl(row.client))),
-  );
-  const areMissed = !areGuessed || rows.size === 0;
-  if (areMissed && strangers.length > elsewhere.length) for (const row of strangers) rows.set(row.name, row);
-  // A given endpoint may hold a password, and the output may go to others.
-  const shown = (address: string): string => (given.has(address) ? withoutSecrets(address) : address);
-  const nodes = [...rows.values(), ...copies]
-    .map((row) => ({ ...row, name: shown(row.name), client: row.client === null ? null : shown(row.client) }))
-    .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
-  return { leader: leaderName, term: newestTerm === -1 ? null : newestTerm, clusterId, nodes };
-}
-
-/** Whether the node takes no part, because it waits or has given up. */
-function isShutOut({ role }: StatusRow): boolean {
-  return role === 'joining' || role === 'damaged' || role === 'quarantined';
-}
-
-/** Says why a member is unreachable. `answer` came from the address that the member gives for itself. */
-function whyUnreachable(client: string | null, answer: NodeAnswer | undefined): string {
-  if (client === null) return 'its client address is not known yet';
-  if (answer === undefined) return 'not asked without TLS: start it with --advertise-client wss://…';
-  // All nodes that listen on a wildcard address give 127.0.0.1.
-  return answer.isReachable
-    ? `${answer.status.name} answers at that address: start it with --advertise-client, and its own`
-    : answer.reason;
-}
-
-/** Returns the client addresses of the nodes that answer, by cluster. */
-function clustersIn(status: ClusterStatus): ReadonlyMap<string, readonly string[]> {
-  const clusters = new Map<string, string[]>();
-  for (const { clusterId, client } of status.nodes) {
-    if (clusterId !== null && client !== null) clusters.set(clusterId, [...(clusters.get(clusterId) ?? []), client]);
-  }
-  return clusters;
-}
-
-export function statusExitCode(status: ClusterStatus): number {
-  if (clustersIn(status).size > 1) return EXIT.unavailable;
-  return status.nodes.some((node) => node.reachable) ? EXIT.ok : EXIT.unavailable;
+  return exitCode;
 }
 
 export function describeStatus(status: ClusterStatus): string {
@@ -216,56 +74,46 @@ function describeQuorumLoss({ leader, clusterId, nodes }: ClusterStatus): string
     : undefined;
 }
 
-function reachableRow(status: NodeStatus, address: string): StatusRow {
-  const { name, clusterId, pid, role, reason, term, commitIndex, appliedIndex, lastIndex, sessions, held, waiting } =
-    status;
-  return {
-    name,
-    reachable: true,
-    client: address,
-    clusterId: clusterId ?? null,
-    pid,
-    role,
-    reason,
-    term,
-    commitIndex,
-    appliedIndex,
-    lastIndex,
-    sessions,
-    held,
-    waiting,
-    version: status.version ?? null,
-    level: status.level ?? null,
-    latestLevel: status.latestLevel ?? null,
-    ready: status.isReady ?? null,
-    peers: Array.isArray(status.peers) ? status.peers : null,
-    warnings: Array.isArray(status.warnings) ? status.warnings : null,
-  };
+/** Names the members without a vote. After `lockd recover` these are all but one. Returns undefined if there are none. */
+export function describeLearners(nodes: readonly StatusRow[]): string | undefined {
+  const learners = nodes.filter(({ role }) => role === 'learner').map(({ name }) => name);
+  const [first] = learners;
+  if (first === undefined) return undefined;
+  const others = nodes.filter(({ name }) => !learners.includes(name));
+  const dependence = others.length === 1 ? `, so nothing is granted without ${others[0]?.name}` : '';
+  return `${learners.join(', ')} ${learners.length === 1 ? 'has' : 'have'} no vote${dependence}. Give one with: lockd member promote ${first} --wait`;
 }
 
-function unreachableRow(name: string, client: string | null, reason: string): StatusRow {
-  const nothing = {
-    clusterId: null,
-    pid: null,
-    role: null,
-    term: null,
-    commitIndex: null,
-    appliedIndex: null,
-    lastIndex: null,
-    sessions: null,
-    held: null,
-    waiting: null,
-    version: null,
-    level: null,
-    latestLevel: null,
-    ready: null,
-    peers: null,
-    warnings: null,
-  };
-  return { name, reachable: false, client, reason, ...nothing };
+/** Says how far an upgrade is and what to do next. Returns undefined if none is under way. */
+export function describeUpgrade(nodes: readonly StatusRow[], leader: string | null = null): string | undefined {
+  // A node that waits for its first cluster has no level yet.
+  const reachable = nodes.filter((node) => node.reachable && node.clusterId !== null);
+  const held = reachable.filter(isHeld);
+  const latest = Math.max(
+    held.length > 0 ? LATEST_LEVEL : FIRST_LEVEL,
+    ...reachable.map((node) => node.latestLevel ?? FIRST_LEVEL),
+  );
+  const inForce = Math.max(FIRST_LEVEL, ...reachable.map((node) => node.level ?? FIRST_LEVEL));
+  if (latest <= inForce) return undefined;
+  const earlier = reachable.filter((node) => !held.includes(node) && (node.latestLevel ?? FIRST_LEVEL) < latest);
+  if (earlier.length > 0)
+    return `An upgrade is under way: ${listOf(earlier)} ${earlier.length === 1 ? 'runs' : 'run'} an earlier version, or a setting holds the cluster level there.`;
+  if (held.length > 0)
+    return `An upgrade is not finished, because --cluster-level holds ${listOf(held)} at level ${inForce}. When nobody wants to go back any more, start ${held.length === 1 ? 'it' : 'them'} without that flag, or without LOCKD_CLUSTER_LEVEL.`;
+  const missing = nodes.filter((node) => !node.reachable);
+  const running = missing.filter(({ name }) => name === leader || nodes.some(({ peers }) => peers?.includes(name)));
+  if (running.length > 0)
+    return `An upgrade is not finished. The version of ${listOf(running)} is not known: try again.`;
+  if (missing.length > 0)
+    return `An upgrade is not finished, because ${listOf(missing)} cannot be reached. Start it. Only if it is gone for good, remove it with lockd member remove.`;
+  return 'All members are upgraded. You can go back to the earlier version until a day after the last upgrade, or until you run lockd finish-upgrade.';
 }
 
-function normalUrl(address: string): string {
-  const url = address.includes('://') ? address : `ws://${address}`;
-  return url.endsWith('/') ? url.slice(0, -1) : url;
+/** Whether the node runs this very version, and a setting keeps it at an earlier level. */
+function isHeld({ version, latestLevel }: StatusRow): boolean {
+  return version === VERSION && latestLevel !== null && latestLevel < LATEST_LEVEL;
+}
+
+function listOf(nodes: readonly StatusRow[]): string {
+  return nodes.map((node) => node.name).join(', ');
 }

@@ -7,7 +7,7 @@ import { closeNewFiles, directoriesNear, logDirectory } from '../../storage/data
 import { asOwnerOf } from '../../storage/directory-owner.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { EXIT } from '../common/exit-codes.ts';
-import { say, sayJson } from '../common/output.ts';
+import { print, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 
 /** `lockd verify --data-dir DIR`: checks the data of a stopped node, as its next start would. */
@@ -23,9 +23,9 @@ export async function verify(settings: Settings): Promise<number> {
     throw usage(`${dataDir} is no data directory of a node. Give --data-dir ${near.map(shellWord).join(' or ')}`);
   if (settings.isJson) {
     const { type, ...rest } = verdict;
-    sayJson({ verdict: type, dataDir, ...rest });
+    printJson({ verdict: type, dataDir, ...rest });
   } else {
-    say(...describe(dataDir, verdict));
+    print(...describe(dataDir, verdict));
   }
   switch (verdict.type) {
     case 'whole':

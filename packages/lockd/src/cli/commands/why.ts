@@ -5,7 +5,7 @@ import { durationText } from '../../support/duration-text.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
-import { say, sayJson } from '../common/output.ts';
+import { print, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
 import { describeBreak } from './release.ts';
@@ -17,8 +17,8 @@ const LINKS_MAX = 20;
 export async function why(name: string, settings: Settings): Promise<number> {
   const names = await withClient(settings, (client) => follow(client, name));
   const sentences = explain(names, realClock.wallMs());
-  if (settings.isJson) sayJson({ name, sentences, isCycle: isCycle(names), names });
-  else say(...sentences);
+  if (settings.isJson) printJson({ name, sentences, isCycle: isCycle(names), names });
+  else print(...sentences);
   return EXIT.ok;
 }
 

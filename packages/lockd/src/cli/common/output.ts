@@ -2,17 +2,17 @@
 import { printable, printableJson } from '@lockd/client/protocol';
 
 /** Writes each text as one line to stdout. */
-export function say(...lines: readonly string[]): void {
+export function print(...lines: readonly string[]): void {
   for (const line of lines) process.stdout.write(`${printable(line)}\n`);
 }
 
 /** Writes `value` as one line of JSON to stdout, for programs. */
-export function sayJson(value: unknown): void {
+export function printJson(value: unknown): void {
   process.stdout.write(`${printableJson(value)}\n`);
 }
 
 /** Writes one line to stderr: progress, or what went wrong. */
-export function note(line: string): void {
+export function printError(line: string): void {
   process.stderr.write(`${printable(line)}\n`);
 }
 

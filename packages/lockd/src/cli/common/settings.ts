@@ -1,16 +1,17 @@
 import { readFileSync } from 'node:fs';
 import {
+  DURATION_UNITS,
+  durationMs,
   fileFailure,
   parseSettings,
   readEndpoints,
   settingIn,
   variableName,
-  webSocketUrl,
 } from '@lockd/client/protocol';
-import { DEFAULTS, type TokenSettings } from '../../config/config.ts';
-import { newPathProblem } from '../../config/new-path.ts';
+import type { TokenSettings } from '../../config/config.ts';
+import { type Flag, type FlagReader, SOURCES, type Source } from '../../config/flag.ts';
+import { DEFAULTS, NODE_SETTINGS } from '../../config/settings.ts';
 import { CommandFailure, EXIT } from './exit-codes.ts';
-import { type MisspeltVariable, misspeltVariables } from './misspelt-variables.ts';
 
 /** Where `lockd cluster` listens by default. */
 export const DEFAULT_ENDPOINTS: readonly string[] = [0, 1, 2].map(
@@ -21,10 +22,11 @@ export const DEFAULT_ENDPOINTS: readonly string[] = [0, 1, 2].map(
 export const OUTPUTS = ['text', 'json'] as const;
 
 /** Finds a setting. The flag comes first, then the variable `LOCKD_…`, then the file of --config. */
-export class Settings {
+export class Settings implements FlagReader {
   /** Whether the output is for programs. */
   readonly isJson: boolean;
   readonly misspelt: readonly MisspeltVariable[];
+  readonly #declared: readonly Flag[];
   readonly #flags: Readonly<Record<string, unknown>>;
   readonly #environment: NodeJS.ProcessEnv;
   readonly #file: Readonly<Record<string, unknown>>;
@@ -37,27 +39,40 @@ export class Settings {
     flags: Readonly<Record<string, unknown>>,
     environment: NodeJS.ProcessEnv,
     known?: ReadonlySet<string>,
-    own: readonly string[] = [],
+    declared: readonly Flag[] = [],
   ) {
+    this.#declared = declared;
     this.#flags = flags;
     this.#environment = environment;
     const path = flags['config'] ?? environment['LOCKD_CONFIG'];
     this.#file = typeof path === 'string' && path !== '' ? readConfigFile(path, known) : {};
-    this.misspelt = misspeltVariables(environment, own);
+    this.misspelt = misspeltVariables(
+      environment,
+      declared.filter(({ sources }) => sources.includes('environment')).map(({ name }) => name),
+    );
     this.isJson = this.oneOf('output', OUTPUTS) === 'json';
   }
 
-  /**
-   * Tells which of two settings wins if they exclude each other: the one with the larger number. Returns 3 for a flag,
-   * 2 for a variable, 1 for the file, and 0 if the setting is not given.
-   */
-  strength(name: string): number {
-    const places = [this.#file[name], this.#environment[variableName(name)], this.#flags[name]];
-    return places.findLastIndex((value) => value !== undefined) + 1;
+  /** Returns the source that the setting comes from, or undefined if it is not set. */
+  sourceOf(name: string): Source | undefined {
+    const permitted = this.#declared.find((flag) => flag.name === name)?.sources ?? SOURCES;
+    return SOURCES.find((source) => permitted.includes(source) && this.#valueIn(source, name) !== undefined);
+  }
+
+  /** Of two mutually exclusive settings, the one with the higher precedence applies. Returns 0 if the setting is not set. */
+  precedence(name: string): number {
+    const source = this.sourceOf(name);
+    return source === undefined ? 0 : SOURCES.length - SOURCES.indexOf(source);
+  }
+
+  #valueIn(source: Source, name: string): unknown {
+    if (source === 'environment') return settingIn(this.#environment, name);
+    return source === 'flag' ? this.#flags[name] : this.#file[name];
   }
 
   #given(name: string): unknown {
-    return this.#flags[name] ?? settingIn(this.#environment, name) ?? this.#file[name];
+    const source = this.sourceOf(name);
+    return source === undefined ? undefined : this.#valueIn(source, name);
   }
 
   text(name: string): string | undefined {
@@ -91,6 +106,15 @@ export class Settings {
     return Number(value);
   }
 
+  duration(name: string, unit: 'seconds' | 'milliseconds' = 'seconds'): number | undefined {
+    const text = this.text(name);
+    if (text === undefined) return undefined;
+    const ms = durationMs(text, unit === 'seconds' ? 1000 : 1);
+    if (ms === undefined)
+      throw usage(`--${name} ${text}: expected ${unit}, or a duration with units (${DURATION_UNITS})`);
+    return ms;
+  }
+
   flag(name: string): boolean {
     const value = this.text(name)?.trim().toLowerCase();
     if (value === undefined || value === 'false' || value === '0') return false;
@@ -119,12 +143,11 @@ export class Settings {
  * then be let in.
  */
 export function tokenSettings(settings: Settings): TokenSettings {
-  const second = settings.secret('second-client-token');
+  const { clientToken, clientTokens, clientTokenFiles } = NODE_SETTINGS;
   return {
-    clientToken: settings.secret('client-token'),
-    clientTokens: second === undefined ? undefined : [second],
-    clientTokenFiles:
-      settings.secret('client-token-file') === undefined ? undefined : settings.list('client-token-file'),
+    clientToken: clientToken.read(settings),
+    clientTokens: clientTokens.read(settings),
+    clientTokenFiles: clientTokenFiles.read(settings),
   };
 }
 
@@ -139,19 +162,6 @@ export function endpointsOf(settings: Settings): readonly string[] {
   return urls;
 }
 
-/** Returns the WebSocket URL of a client address, for which `HOST:PORT` or a web address is enough. */
-export function clientUrl(given: string, scheme: 'ws' | 'wss' = 'ws'): string {
-  const address = given.trim();
-  return webSocketUrl(address) ?? `${scheme}://${address}`;
-}
-
-/** Returns `path`, a data directory. Throws if it is new and would get a name that nobody means. */
-export function dataDirectory(path: string): string {
-  const problem = newPathProblem(path, 'directory');
-  if (problem !== undefined) throw usage(`--data-dir ${problem}`);
-  return path;
-}
-
 export function usage(message: string): CommandFailure {
   return new CommandFailure(message, EXIT.usage);
 }
@@ -162,4 +172,34 @@ function readConfigFile(path: string, known: ReadonlySet<string> | undefined): R
   } catch (error) {
     throw usage(`--config ${fileFailure(path, error)}`);
   }
+}
+
+interface MisspeltVariable {
+  readonly variable: string;
+  /** The variable that is probably meant. */
+  readonly meant: string;
+}
+
+/**
+ * Finds variables that have no effect, and differ from those of `settings` only in capitals, underlines or an ending such as `S`, `MS` or `FILE`. Others that begin
+ * with LOCKD_ may be the user's own, or come from Kubernetes.
+ */
+export function misspeltVariables(environment: NodeJS.ProcessEnv, settings: readonly string[]): MisspeltVariable[] {
+  // The longest first: LOCKD_CLIENT_TOKEN_FILES means the files, and not the token.
+  const known = settings.map(variableName).toSorted((one, other) => other.length - one.length);
+  return Object.keys(environment).flatMap((variable) => {
+    if (!/^lockd/i.test(variable) || known.includes(variable)) return [];
+    const near = known.filter((name) => stemOf(name) === stemOf(variable));
+    const meant = near.find((name) => lettersOf(variable).startsWith(lettersOf(name))) ?? near[0];
+    // Whoever has both knows the right one, and the other may be for something else.
+    return meant === undefined || environment[meant] !== undefined ? [] : [{ variable, meant }];
+  });
+}
+
+function lettersOf(variable: string): string {
+  return variable.toUpperCase().replace(/[^A-Z]/g, '');
+}
+
+function stemOf(variable: string): string {
+  return lettersOf(variable).replace(/(?:FILE|PATH|LIST|MS)?S?$/, '');
 }

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import type { HeldLock, LockClient } from '@lockd/client';
 import { pause, realClock } from '../../support/clock.ts';
 import { EXIT, exitCodeFor } from '../common/exit-codes.ts';
-import { note } from '../common/output.ts';
+import { printError } from '../common/output.ts';
 import { type GroupMember, named, ProcessGroup } from './process-group.ts';
 import { Watchdog } from './watchdog.ts';
 
@@ -52,7 +52,7 @@ function notStarted(program: string, { code, message }: NodeJS.ErrnoException): 
   const notFound = isScript
     ? 'the program in its first line is not found. Has the script line ends of Windows?'
     : 'not found';
-  say(`${program}: ${code === 'ENOENT' ? notFound : message}`);
+  warn(`${program}: ${code === 'ENOENT' ? notFound : message}`);
   return code === 'ENOENT' ? EXIT.notFound : EXIT.notExecutable;
 }
 
@@ -108,7 +108,7 @@ class GuardedCommand {
     const stopListening = this.#client.on('suspect', ({ remainingMs }) => {
       this.#isDoubted = true;
       const seconds = Math.max(0, Math.round(remainingMs / 100) / 10);
-      say(`no node has answered for a while; the lock is safe for another ${seconds} s. Asking the command to stop.`);
+      warn(`no node has answered for a while; the lock is safe for another ${seconds} s. Asking the command to stop.`);
       void this.#pass('SIGTERM', group);
     });
     const onLost = (): void => this.#kill(group);
@@ -138,7 +138,7 @@ class GuardedCommand {
     const cause = reason instanceof Error ? reason.message : 'the lock is lost';
     group.signal('SIGKILL');
     const strangers = await group.strangers();
-    say(`${cause}. ${strangers.length === 0 ? 'Killing the command.' : unstoppable(strangers)}`);
+    warn(`${cause}. ${strangers.length === 0 ? 'Killing the command.' : unstoppable(strangers)}`);
   }
 
   /**
@@ -149,7 +149,7 @@ class GuardedCommand {
     group.signal(signal);
     const strangers = await group.strangers();
     if (strangers.length === 0) return true;
-    say(
+    warn(
       `${signal} does not reach processes of another user, which go on: ${named(strangers)}. ${adviceFor(strangers)}`,
     );
     return false;
@@ -162,7 +162,7 @@ class GuardedCommand {
   async #awaitBackground(group: ProcessGroup): Promise<void> {
     let left = await this.#remaining(group, this.#isInterrupted ? INTERRUPTED_GRACE_MS : BACKGROUND_SILENCE_MS);
     if (left.length > 0 && this.#killing === undefined && !this.#isInterrupted) {
-      say(
+      warn(
         `the command has ended, and what it has left in the background keeps the lock: ${named(left)}. (-o lets it go on without the lock.)`,
       );
       left = await this.#remaining(group, Number.POSITIVE_INFINITY);
@@ -174,7 +174,7 @@ class GuardedCommand {
     if (left.length === 0) return;
     group.signal('SIGKILL');
     left = await this.#remaining(group, KILL_GRACE_MS);
-    if (left.length > 0 && this.#killing === undefined) say(unstoppable(left));
+    if (left.length > 0 && this.#killing === undefined) warn(unstoppable(left));
   }
 
   /**
@@ -220,6 +220,6 @@ function adviceFor(strangers: readonly GroupMember[]): string {
   return `To end them: sudo kill ${pids}. For a command that needs another user, put sudo in front of lockd: sudo lockd run … -- COMMAND`;
 }
 
-function say(text: string): void {
-  note(`lockd: ${text}`);
+function warn(text: string): void {
+  printError(`lockd: ${text}`);
 }

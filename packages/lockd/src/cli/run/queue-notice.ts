@@ -1,7 +1,7 @@
 import type { LockClient, NameInfo } from '@lockd/client';
 import { printable } from '@lockd/client/protocol';
 import { pause, realClock } from '../../support/clock.ts';
-import { note } from '../common/output.ts';
+import { printError } from '../common/output.ts';
 
 /** Users who wait no longer than this are not told for whom. */
 const SILENCE_MS = 1000;
@@ -16,7 +16,7 @@ export function tellWhileWaiting(client: LockClient, name: string): () => void {
   let isWaiting = true;
   const tell = async (): Promise<void> => {
     const queue = await describeQueue(client, name);
-    if (isWaiting && queue !== undefined) note(`lockd: waiting for ${JSON.stringify(name)}: ${queue}`);
+    if (isWaiting && queue !== undefined) printError(`lockd: waiting for ${JSON.stringify(name)}: ${queue}`);
   };
   const cancel = realClock.after(SILENCE_MS, () => void tell());
   return () => {

@@ -1,30 +1,34 @@
 import { hostname } from 'node:os';
 import { type HeldLock, type LockClient, LockdError } from '@lockd/client';
-import { LIMITS, shortened } from '@lockd/client/protocol';
-import { keepAlive, realClock } from '../../support/clock.ts';
+import { LIMITS, shortened, withoutSecrets } from '@lockd/client/protocol';
+import { keepAlive, pause, realClock } from '../../support/clock.ts';
+import { accessOf } from '../client/access.ts';
 import { connectFor, failureOf } from '../client/connection.ts';
-import { durationSetting } from '../common/duration.ts';
-import { EXIT, exitCodeFor } from '../common/exit-codes.ts';
-import { note } from '../common/output.ts';
-import { type Settings, usage } from '../common/settings.ts';
-import { refusalWithoutNodes } from './answering.ts';
+import { askNode } from '../client/node-connection.ts';
+import { CommandFailure, EXIT, exitCodeFor } from '../common/exit-codes.ts';
+import { printError } from '../common/output.ts';
+import { endpointsOf, type Settings, usage } from '../common/settings.ts';
 import { FORWARDED, runGuarded } from './guarded-command.ts';
 import { describeQueue, tellWhileWaiting } from './queue-notice.ts';
 
+/** Nodes are asked only after this time. A healthy cluster has opened a session by then. */
+const PATIENCE_MS = 500;
+/** A node that takes longer than this counts as not answering. */
+const ANSWER_TIMEOUT_MS = 2000;
 /** Bounds of the time to find a node. Even with a short -w there must be time for an election. */
 const SHORTEST_CONNECT_MS = 2000;
 const LONGEST_CONNECT_MS = 10_000;
 
 /** `lockd run NAME … -- COMMAND`: like flock(1), for a cluster. Resolves to the exit code. */
 export async function run(name: string, command: readonly string[], settings: Settings): Promise<number> {
-  const strengthOfFlag = (flag: string): number => (settings.flag(flag) ? settings.strength(flag) : 0);
-  const [shared, exclusive] = [strengthOfFlag('shared'), strengthOfFlag('exclusive')];
+  const precedenceOf = (flag: string): number => (settings.flag(flag) ? settings.precedence(flag) : 0);
+  const [shared, exclusive] = [precedenceOf('shared'), precedenceOf('exclusive')];
   if (shared > 0 && shared === exclusive) throw usage('-s and -x exclude each other');
   const isShared = shared > exclusive;
   const wait = settings.text('wait');
-  const [nonblock, waits] = [strengthOfFlag('nonblock'), wait === undefined ? 0 : settings.strength('wait')];
+  const [nonblock, waits] = [precedenceOf('nonblock'), wait === undefined ? 0 : settings.precedence('wait')];
   if (nonblock > 0 && nonblock === waits) throw usage('-n and -w exclude each other');
-  const waitMs = nonblock > waits ? 0 : Math.min(durationSetting(settings, 'wait') ?? Infinity, LIMITS.maxDurationMs);
+  const waitMs = nonblock > waits ? 0 : Math.min(settings.duration('wait') ?? Infinity, LIMITS.maxDurationMs);
   const conflictCode = settings.integer('conflict-exit-code') ?? EXIT.failed;
   if (conflictCode > 255) throw usage(`-E ${conflictCode}: an exit code is from 0 to 255`);
   const [program] = command;
@@ -38,7 +42,7 @@ export async function run(name: string, command: readonly string[], settings: Se
   const onSignal = (signal: NodeJS.Signals): void => interrupted.abort(signal);
   for (const signal of FORWARDED) process.on(signal, onSignal);
   try {
-    const sessionTtl = durationSetting(settings, 'session-ttl');
+    const sessionTtl = settings.duration('session-ttl');
     const connecting = connectFor(settings, {
       clientName: 'lockd-run',
       metadata: { host: hostname(), pid: String(process.pid), command: shortened(program, 200) },
@@ -112,9 +116,32 @@ async function acquireOnce(
     if (waitMs > 0 && error instanceof LockdError && error.code === 'LOCKD_SESSION_EXPIRED') return undefined;
     if (error instanceof LockdError && (error.code === 'LOCKD_BUSY' || error.code === 'LOCKD_WAIT_TIMEOUT')) {
       const queue = await describeQueue(client, name);
-      note(`lockd: ${queue === undefined ? error.message : `${JSON.stringify(name)} is ${queue}`}`);
+      printError(`lockd: ${queue === undefined ? error.message : `${JSON.stringify(name)} is ${queue}`}`);
       return options.conflictCode;
     }
     throw failureOf(error);
   }
+}
+
+/**
+ * Rejects with a {@link CommandFailure} if no node answers at any endpoint. Otherwise never settles, because a node
+ * that answers may soon have a leader.
+ *
+ * For commands that do not want to wait. The SDK itself keeps trying, because a node may be started.
+ */
+async function refusalWithoutNodes(settings: Settings): Promise<never> {
+  await pause(PATIENCE_MS);
+  const access = accessOf(settings);
+  const answers = await Promise.all(
+    endpointsOf(settings).map(async (endpoint) => {
+      const answer = await askNode(endpoint, access, ANSWER_TIMEOUT_MS, realClock);
+      return answer.isReachable ? undefined : `${withoutSecrets(endpoint)} (${answer.reason})`;
+    }),
+  );
+  if (!answers.includes(undefined))
+    throw new CommandFailure(
+      `no node answers at ${answers.join(', ')}: start the cluster, or give other addresses with --endpoints`,
+      EXIT.unavailable,
+    );
+  return new Promise(() => {});
 }

@@ -1,0 +1,356 @@
+/**
+ * The commands of `lockd`. To add one, add an entry to `COMMANDS` and write its handler. The parser and the help derive
+ * from the entry.
+ */
+import { type Flag, flag } from '../config/flag.ts';
+import { CLUSTER_FLAGS, DEFAULTS, NODE_FLAGS } from '../config/settings.ts';
+import { EXIT_CODES_HELP } from './common/exit-codes.ts';
+import { DEFAULT_ENDPOINTS, OUTPUTS, type Settings, usage } from './common/settings.ts';
+
+export interface CommandDeclaration<Arguments extends readonly string[] = readonly string[], Handler = never> {
+  /** A subcommand, such as `member add`, comes after the entry of its group. */
+  readonly name: string;
+  readonly summary: string;
+  /** Each is `<REQUIRED>` or `[OPTIONAL]`, optionally followed by a space and its help. */
+  readonly arguments?: Arguments;
+  readonly flags?: readonly Flag[];
+  /** Replaces the generated usage line. */
+  readonly usage?: string;
+  /** Printed after the flags in the help. */
+  readonly details?: string;
+  /**
+   * For a command that runs another program: returns the handler's arguments. `words` are the arguments before the
+   * first `--`, and `operands` those after it, if there is one.
+   */
+  readonly parseOperands?: (
+    words: readonly string[],
+    operands: readonly string[] | undefined,
+    settings: Settings,
+  ) => readonly unknown[];
+  /**
+   * Imports the handler, which gets the arguments and then the settings, and resolves to the exit code. Loading Raft and
+   * LevelDB takes longer than most commands run, so nothing is imported in advance. A group has no handler.
+   */
+  readonly load?: () => Promise<Handler>;
+}
+
+export type AnyCommand = CommandDeclaration<readonly string[], (...values: never) => Promise<number>>;
+
+type ValuesOf<Arguments extends readonly string[]> = {
+  -readonly [Index in keyof Arguments]: Arguments[Index] extends `<${string}` ? string : string | undefined;
+};
+
+/** Checks at compile time that the handler takes the declared arguments. */
+function command<const Arguments extends readonly string[] = []>(
+  declaration: CommandDeclaration<
+    Arguments,
+    NoInfer<(...values: [...ValuesOf<Arguments>, Settings]) => Promise<number>>
+  >,
+): AnyCommand {
+  return declaration;
+}
+
+const CONFIG = flag('--config <FILE>', 'JSON file with settings, named like these flags', {
+  sources: ['flag', 'environment'],
+});
+const OUTPUT = flag('-o, --output <FORMAT>', 'output format; json prints one object per line', { choices: OUTPUTS });
+const REASON = flag('--reason <TEXT>', 'reason to record in the audit log');
+const LOG_FORMAT = flag('--log-format <FORMAT>', 'log format: human or json', {
+  default: 'human on a terminal, otherwise json',
+});
+const logLevel = (level: string): Flag =>
+  flag('--log-level <LEVEL>', 'log level: debug, info, warn or error', { default: level });
+const MEMBER_CLIENT = flag('--client <URL>', 'URL at which clients reach the node', {
+  default: 'the URL that it advertises',
+});
+const MEMBER_TIMEOUT = flag('--timeout <SECONDS>', 'maximum time to wait for the node to catch up', { default: '600' });
+const MEMBER_FORCE = flag('--force', 'remove the member even if no quorum of the remaining members is reachable');
+
+/** For clusters that require an auth token or use TLS. */
+const ACCESS = [
+  flag('--credentials <TOKEN>', 'auth token; prefer LOCKD_CREDENTIALS'),
+  flag('--credentials-file <FILE>', 'file with the auth token on its first line'),
+  flag('--tls-ca <FILE>', "CA (PEM) that signed the nodes' certificates", { default: 'the CAs that Node.js trusts' }),
+  flag('--tls-cert <FILE>', 'client certificate (PEM) for mTLS'),
+  flag('--tls-key <FILE>', 'private key (PEM) of the client certificate'),
+  CONFIG,
+];
+
+/** For every command that connects to a cluster. */
+const CONNECTION = [
+  flag('--endpoints <LIST>', 'comma-separated client addresses of the nodes', { default: DEFAULT_ENDPOINTS.join(',') }),
+  flag('--cluster-id <ID>', 'refuse nodes of any other cluster'),
+  ...ACCESS,
+];
+
+export const COMMANDS: readonly AnyCommand[] = [
+  command({
+    name: 'start',
+    summary: 'run one node in the foreground',
+    flags: [...NODE_FLAGS, OUTPUT, logLevel('info'), LOG_FORMAT, CONFIG],
+    details: `
+Example for the first of three nodes:
+  lockd start --name n1 --data-dir ./data/n1 --listen-client 127.0.0.1:7101 --listen-peer 127.0.0.1:7201 \\
+    --initial-cluster n1=127.0.0.1:7201,n2=127.0.0.1:7202,n3=127.0.0.1:7203
+
+SIGTERM starts a graceful shutdown: the node transfers leadership, finishes
+in-flight requests, closes its log and exits with code 0.
+${EXIT_CODES_HELP}`,
+    load: async () => (await import('./commands/start.ts')).start,
+  }),
+  command({
+    name: 'cluster',
+    summary: 'run a local cluster for development, one process per node',
+    flags: [
+      flag('--nodes <N>', 'number of nodes', { default: '3' }),
+      flag('--data-dir <DIR>', "parent of the nodes' data directories, kept between runs", {
+        default: DEFAULTS.dataDir,
+      }),
+      flag('--client-port <PORT>', 'first of N consecutive client ports', { default: String(DEFAULTS.clientPort) }),
+      flag('--peer-port <PORT>', 'first of N consecutive peer ports', { default: String(DEFAULTS.peerPort) }),
+      flag('--restart', 'restart nodes that exit'),
+      ...CLUSTER_FLAGS,
+      OUTPUT,
+      logLevel('warn'),
+      LOG_FORMAT,
+      CONFIG,
+    ],
+    load: async () => (await import('./commands/cluster.ts')).cluster,
+  }),
+  command({
+    name: 'status',
+    summary: 'show the leader and the state of every member',
+    flags: [
+      flag('--check', 'exit with code 0 only if any one node can stop safely; for rolling restarts'),
+      ...CONNECTION,
+      OUTPUT,
+    ],
+    load: async () => (await import('./commands/status.ts')).showStatus,
+  }),
+  {
+    name: 'run',
+    summary: 'run a command while holding a lock, like flock(1)',
+    usage: 'NAME [options] -- COMMAND [ARGUMENTS…]',
+    arguments: ['[NAME] name of the lock; if it starts with -, write: lockd run -- -NAME -- COMMAND'],
+    // The aliases are those of flock(1).
+    flags: [
+      flag('-x, --exclusive', 'take an exclusive lock (default)', { aliases: ['-e'] }),
+      flag('-s, --shared', 'take a shared lock'),
+      flag('-n, --nonblock', 'do not wait: exit with code 1 if the lock is busy', { aliases: ['--nb'] }),
+      flag('-w, --wait <TIME>', 'exit with code 1 after waiting this long: seconds, or 500ms, 1m30s', {
+        default: 'no limit',
+        aliases: ['--timeout <TIME>'],
+      }),
+      flag('-E, --conflict-exit-code <CODE>', 'exit code if the lock is busy', { default: '1' }),
+      flag('-o, --close', 'release the lock when the command exits, even if it leaves background processes'),
+      flag('-c, --command <COMMAND>', 'shell command line to run, instead of -- COMMAND'),
+      flag('--session-ttl <TIME>', 'how long the lock outlives this process if it dies', { default: '15s' }),
+      ...CONNECTION,
+    ],
+    details: `
+Examples:
+  lockd run nightly -- ./report.sh               wait for the lock
+  lockd run nightly -n -- ./report.sh            exit with code 1 if it is busy
+  lockd run deploy -w 60 -c 'echo "$LOCKD_NAME $LOCKD_TOKEN"'
+  sudo lockd run upgrade -- apt-get upgrade      not: lockd run … -- sudo …
+
+The command gets the lock's name and fencing token in the environment variables
+LOCKD_NAME and LOCKD_TOKEN. Send the fencing token with every write, and have the
+storage reject smaller ones.
+
+The command runs in its own process group. If no node responds for half of the
+session TTL, the group gets SIGTERM. If the lock is lost, the group gets SIGKILL
+before another client can get the lock, even if lockd itself is paused or killed.
+Background processes keep the lock until they exit, as with flock, unless -o is set.
+
+lockd cannot stop processes that leave the group (daemons), that run as another
+user (put sudo before lockd), or that are paused with the whole machine. Only the
+fencing token protects against those.
+${EXIT_CODES_HELP}`,
+    parseOperands: lockAndCommand,
+    load: async () => (await import('./run/run.ts')).run,
+  },
+  command({
+    name: 'inspect',
+    summary: 'show the holders and waiters of a lock',
+    arguments: ['<NAME>'],
+    flags: [...CONNECTION, OUTPUT],
+    load: async () => (await import('./commands/inspect.ts')).inspect,
+  }),
+  command({
+    name: 'why',
+    summary: 'explain what blocks a lock',
+    arguments: ['<NAME>'],
+    flags: [...CONNECTION, OUTPUT],
+    load: async () => (await import('./commands/why.ts')).why,
+  }),
+  command({
+    name: 'ls',
+    summary: 'list locks in use',
+    arguments: ['[PREFIX]'],
+    flags: [...CONNECTION, OUTPUT],
+    load: async () => (await import('./commands/inspect.ts')).list,
+  }),
+  command({
+    name: 'release',
+    summary: 'take a lock from its holder by force',
+    arguments: ['<NAME>'],
+    flags: [
+      flag('--force', 'required, because the holder may still be working'),
+      flag(
+        '--break <DURATION>',
+        'how long the lock stays reserved, so that an unreachable holder can detect the loss',
+        { default: '15s' },
+      ),
+      REASON,
+      ...CONNECTION,
+      OUTPUT,
+    ],
+    load: async () => (await import('./commands/release.ts')).release,
+  }),
+  command({
+    name: 'finish-upgrade',
+    summary: 'enable the features of a new version once all members run it; prevents rollback',
+    flags: [...CONNECTION, OUTPUT],
+    load: async () => (await import('./commands/member.ts')).finishUpgrade,
+  }),
+  command({
+    name: 'member',
+    summary: 'list or change the members of the cluster',
+    details: `
+To add a node:
+  lockd member add n4 --peer 10.0.0.4:7201
+  lockd start --name n4 --join n1=10.0.0.1:7201,n2=10.0.0.2:7201 --data-dir …      (on its machine)
+  lockd member promote n4 --wait
+
+If a node's data is lost or corrupt, start it with an empty data directory, then:
+  lockd member replace n3`,
+  }),
+  command({
+    name: 'member list',
+    summary: 'list the members with their addresses and replication progress',
+    flags: [...CONNECTION, OUTPUT],
+    load: async () => (await import('./commands/member.ts')).listMembers,
+  }),
+  command({
+    name: 'member add',
+    summary: 'add a node as a learner, which receives the log but does not vote',
+    arguments: ['<NAME>'],
+    flags: [
+      flag('--peer <HOST:PORT>', 'address at which the other nodes reach the node'),
+      MEMBER_CLIENT,
+      REASON,
+      ...CONNECTION,
+      OUTPUT,
+    ],
+    load: async () => (await import('./commands/member.ts')).addMember,
+  }),
+  command({
+    name: 'member promote',
+    summary: 'promote a learner that has caught up to a voter',
+    arguments: ['<NAME>'],
+    flags: [
+      flag('--wait', 'wait until the learner has caught up, and print its progress'),
+      MEMBER_TIMEOUT,
+      REASON,
+      ...CONNECTION,
+      OUTPUT,
+    ],
+    load: async () => (await import('./commands/member.ts')).promoteMember,
+  }),
+  command({
+    name: 'member remove',
+    summary: 'remove a member, even if it is the leader or unreachable',
+    arguments: ['<NAME>'],
+    flags: [MEMBER_FORCE, REASON, ...CONNECTION, OUTPUT],
+    load: async () => (await import('./commands/member.ts')).removeMember,
+  }),
+  command({
+    name: 'member replace',
+    summary: 'let a member rejoin with an empty data directory: remove, add, catch up, promote',
+    arguments: ['<NAME>'],
+    flags: [
+      flag('--peer <HOST:PORT>', 'address at which the other nodes reach the node', { default: 'unchanged' }),
+      MEMBER_CLIENT,
+      flag('--learner', 'leave the node a learner, instead of waiting to promote it'),
+      MEMBER_TIMEOUT,
+      MEMBER_FORCE,
+      REASON,
+      ...CONNECTION,
+      OUTPUT,
+    ],
+    load: async () => (await import('./commands/member.ts')).replaceMember,
+  }),
+  command({
+    name: 'transfer-leader',
+    summary: 'transfer leadership to NAME, or to the voter with the most up-to-date log',
+    arguments: ['[NAME]'],
+    flags: [REASON, ...CONNECTION, OUTPUT],
+    load: async () => (await import('./commands/member.ts')).transferLeader,
+  }),
+  command({
+    name: 'backup',
+    summary: 'write the state of a running cluster to a file',
+    arguments: ['[FILE] backup file, or - for stdout'],
+    flags: [
+      flag('--inspect', 'verify FILE and summarize its contents, instead of writing it'),
+      REASON,
+      ...CONNECTION,
+      OUTPUT,
+    ],
+    load: async () => (await import('./commands/backup.ts')).backup,
+  }),
+  command({
+    name: 'recover',
+    summary: 'bootstrap a new cluster from a backup, or from the data of one surviving node',
+    arguments: ['<SOURCE> a backup file, or the data directory of a stopped node'],
+    flags: [
+      flag('--name <NAME>', 'name of the first node of the new cluster'),
+      flag('--data-dir <DIR>', 'new data directory of that node, on this machine'),
+      flag('--initial-cluster <LIST>', 'all members, as for lockd start: n1=HOST:PORT,n2=HOST:PORT,…'),
+      flag('--pause <TIME>', "time to wait for the old cluster's locks to expire", {
+        default: 'the longest TTL, at least 1m',
+      }),
+      flag('--above <TOKEN>', 'make all new fencing tokens larger than this one, regardless of the clock'),
+      flag(
+        '--successor',
+        "let the old cluster's clients switch to the new one without a restart; never use in a drill",
+      ),
+      flag('--endpoints <LIST>', 'additional client addresses to check for running nodes of the old cluster'),
+      flag('--force', 'recover even if nodes of the old cluster respond'),
+      ...ACCESS,
+      OUTPUT,
+    ],
+    details: `
+Example for three nodes of which only n1 survives:
+  mv /var/lib/lockd /var/lib/lockd.old
+  lockd recover /var/lib/lockd.old --name n1 --data-dir /var/lib/lockd --initial-cluster n1=…,n2=…,n3=…
+
+Held locks are not restored. Every new fencing token is larger than every old one.`,
+    load: async () => (await import('./commands/recover.ts')).recover,
+  }),
+  command({
+    name: 'verify',
+    summary: "check a stopped node's data directory for corruption",
+    flags: [flag('--data-dir <DIR>', 'data directory to check'), OUTPUT, CONFIG],
+    load: async () => (await import('./commands/verify.ts')).verify,
+  }),
+];
+
+function lockAndCommand(
+  words: readonly string[],
+  operands: readonly string[] | undefined,
+  settings: Settings,
+): [name: string, command: readonly string[]] {
+  const commandLine = settings.text('command');
+  if (words.length > 1 || (operands === undefined && commandLine === undefined))
+    throw usage('separate the command with --, as in: lockd run NAME -- COMMAND; or pass a shell command line with -c');
+  // A name that starts with - follows its own --: lockd run -- -NAME -- COMMAND.
+  const rest = operands === undefined ? [] : words.length === 0 ? operands : ['--', ...operands];
+  const [name, separator, ...program] = [...words, ...rest];
+  if (name === undefined || (separator === undefined ? commandLine === undefined : separator !== '--'))
+    throw usage('the name of the lock is missing, as in: lockd run NAME -- COMMAND');
+  if (separator === undefined) return [name, [process.env['SHELL'] || '/bin/sh', '-c', commandLine ?? '']];
+  if (settings.sourceOf('command') === 'flag') throw usage('-c COMMAND and -- COMMAND are mutually exclusive');
+  return [name, program];
+}

@@ -1,0 +1,415 @@
+/**
+ * The settings of a node. To add one, add a field to `NodeConfiguration` and an entry to `NODE_SETTINGS`. Its flag,
+ * environment variable, key in the configuration file, help text and `createNode` validation derive from the entry.
+ */
+import { printableJson, withoutSecrets } from '@lockd/client/protocol';
+import { FIRST_LEVEL, LATEST_LEVEL } from '../lock-table/commands/levels.ts';
+import { clientUrl, clientUrlProblem, formatHostPort, type HostPort, isLoopback } from './addresses.ts';
+import {
+  addressProblem,
+  asksForToken,
+  bareToken,
+  ConfigurationError,
+  dataDirectory,
+  isNodeName,
+  NODE_NAME_RULE,
+  parseHostPort,
+  parseInitialCluster,
+  siteOf,
+  type TlsFiles,
+  type TokenSettings,
+} from './config.ts';
+import { type Flag, type FlagReader, flag } from './flag.ts';
+import {
+  ADDRESS,
+  BOOLEAN,
+  MEMBERS,
+  NUMBER,
+  ORIGINS,
+  optional,
+  STRING,
+  STRINGS,
+  TLS_FILES,
+  type ValueType,
+} from './value-types.ts';
+
+/** Settings of one node, for `createNode`. */
+export interface NodeConfiguration extends TokenSettings {
+  /** Name of the node, unique in the cluster: up to 64 letters, digits, `.`, `_` and `-`. */
+  readonly name: string;
+  /** Data directory. It is created if it does not exist. No other node may use it. */
+  readonly dataDir: string;
+  /** Address to listen on for clients, health probes and metrics. */
+  readonly listenClient: HostPort;
+  /** Address to listen on for the other nodes. */
+  readonly listenPeer: HostPort;
+  /** WebSocket URL at which clients reach this node. Default: derived from `listenClient`. */
+  readonly advertiseClient?: string | undefined;
+  /** Address (`host:port`) at which the other nodes reach this node. Default: its address in `initialCluster`. */
+  readonly advertisePeer?: string | undefined;
+  /** Name and peer address (`host:port`) of every initial member, including this node. Must be empty if `join` is set. */
+  readonly initialCluster: ReadonlyMap<string, string>;
+  /** Names and peer addresses of some members of an existing cluster, for a node added with `lockd member add`. */
+  readonly join?: ReadonlyMap<string, string> | undefined;
+  /**
+   * Bootstraps the cluster with a majority of `initialCluster`, instead of waiting for all members. Set it for one
+   * start of one node only. If it stays set, nodes that lose their data can bootstrap a second cluster. Default false.
+   */
+  readonly found?: boolean | undefined;
+  /**
+   * Confirms that `dataDir` was moved here and is not a copy, so that the node serves immediately. Otherwise a leader
+   * must admit the node first. Default false.
+   */
+  readonly moved?: boolean | undefined;
+  /**
+   * A follower starts an election after one to two times this many milliseconds without a leader. From 50 to 60000.
+   * Default 500.
+   */
+  readonly electionTimeoutMs?: number | undefined;
+  /** Heartbeat interval in milliseconds, from 5 to a fifth of `electionTimeoutMs`. Default 100. */
+  readonly heartbeatMs?: number | undefined;
+  /** Minimum growth of the Raft log between two snapshots, in bytes. Default 64 MiB. */
+  readonly snapshotMinBytes?: number | undefined;
+  /**
+   * Highest cluster level that this node accepts. While one member pins the level, every node can be rolled back to the
+   * version of that level. Default: the highest level that this version supports.
+   */
+  readonly clusterLevel?: number | undefined;
+  /**
+   * Additional web origins, such as `https://admin.example`, whose pages may connect if no auth token is required.
+   * Pages from the members' own hosts and from localhost may always connect. Default: none.
+   */
+  readonly allowOrigins?: readonly string[] | undefined;
+  /** Enables TLS for clients (`wss://`). With `ca`, clients need a certificate signed by that CA (mTLS). Default: no TLS. */
+  readonly clientTls?: TlsFiles | undefined;
+  /** Enables mTLS between nodes. `ca` is required, and must have signed the certificates of all nodes. Default: no TLS. */
+  readonly peerTls?: TlsFiles | undefined;
+  /** Allows unauthenticated clients on a non-loopback address. Default false. */
+  readonly insecureListen?: boolean | undefined;
+  /** Allows unauthenticated peers on a non-loopback address. Default false. */
+  readonly insecurePeerListen?: boolean | undefined;
+}
+
+export const DEFAULTS = {
+  electionTimeoutMs: 500,
+  heartbeatMs: 100,
+  clientPort: 7101,
+  peerPort: 7201,
+  dataDir: '.lockd',
+} as const;
+
+export interface NodeSetting<Value> {
+  /** How `lockd start` gets the setting. Each flag lists its sources. Empty if only `createNode` has the setting. */
+  readonly flags: readonly Flag[];
+  /** Whether `lockd cluster` has the flags too, and passes them to its nodes. */
+  readonly isClusterFlag?: true;
+  /** What `createNode` accepts. */
+  readonly type: ValueType;
+  /** Builds the value from the flags. */
+  read(flags: FlagReader): Value;
+  /** Returns an error message if the value is invalid. It names settings by their flags; see {@link withOptionNames}. */
+  check?(configuration: NodeConfiguration): string | undefined;
+}
+
+type NodeSettings = { readonly [Key in keyof Required<NodeConfiguration>]: NodeSetting<NodeConfiguration[Key]> };
+
+/** In the order of the help, and of validation. */
+export const NODE_SETTINGS: NodeSettings = {
+  name: {
+    flags: [flag('--name <NAME>', 'name of this node, unique in the cluster')],
+    type: STRING,
+    read: readName,
+    check: ({ name }) => (isNodeName(name) ? undefined : `--name ${JSON.stringify(name)}: ${NODE_NAME_RULE}`),
+  },
+  dataDir: {
+    flags: [flag('--data-dir <DIR>', 'data directory, which no other node may use')],
+    type: STRING,
+    read: (flags) => dataDirectory(flags.required('data-dir', `./data/${readName(flags)}`)),
+    check: ({ dataDir }) => (dataDir === '' ? '--data-dir is empty' : undefined),
+  },
+  listenClient: {
+    flags: [
+      flag('--listen-client <HOST:PORT>', 'address to listen on for clients (WebSocket, /livez, /readyz, /metrics)'),
+    ],
+    type: ADDRESS,
+    read: (flags) => readListenAddress(flags, 'listen-client', DEFAULTS.clientPort),
+  },
+  listenPeer: {
+    flags: [flag('--listen-peer <HOST:PORT>', 'address to listen on for the other nodes')],
+    type: ADDRESS,
+    read: (flags) => readListenAddress(flags, 'listen-peer', DEFAULTS.peerPort),
+    check: ({ listenClient, listenPeer }) =>
+      listenClient.port !== 0 && formatHostPort(listenClient) === formatHostPort(listenPeer)
+        ? `--listen-client and --listen-peer are both ${formatHostPort(listenPeer)}: use different ports`
+        : undefined,
+  },
+  initialCluster: {
+    flags: [flag('--initial-cluster <LIST>', 'initial members, the same on every node: n1=HOST:PORT,n2=HOST:PORT,…')],
+    type: { ...MEMBERS, expected: `${MEMBERS.expected}, or an empty Map if \`join\` is set` },
+    read: (flags) =>
+      flags.text('join') !== undefined && flags.text('initial-cluster') === undefined
+        ? new Map()
+        : parseInitialCluster(
+            flags.required('initial-cluster', 'n1=127.0.0.1:7201,n2=127.0.0.1:7202,n3=127.0.0.1:7203'),
+          ),
+    check({ name, initialCluster, join }) {
+      if (join !== undefined) return initialCluster.size > 0 ? 'use --initial-cluster or --join, not both' : undefined;
+      if (!initialCluster.has(name))
+        return `--initial-cluster does not include this node: ${name} is not one of ${[...initialCluster.keys()].join(', ')}. Add ${name}=HOST:PORT, or correct --name; a node that was added later uses --join instead`;
+      return membersProblem('--initial-cluster', initialCluster);
+    },
+  },
+  join: {
+    flags: [flag('--join <LIST>', 'join an existing cluster through these members: n1=HOST:PORT,…')],
+    type: optional(MEMBERS),
+    read: (flags) => ifGiven(flags.text('join'), (members) => parseInitialCluster(members, '--join')),
+    check: ({ join }) =>
+      join?.size === 0
+        ? '--join is empty: expected n1=HOST:PORT,…'
+        : ifGiven(join, (members) => membersProblem('--join', members)),
+  },
+  found: {
+    ...switchSetting(flag('--found', 'bootstrap with a majority of the initial members; use once, on one node')),
+    check: ({ found, join }) =>
+      found === true && join !== undefined
+        ? '--found bootstraps a new cluster, and --join joins an existing one: use only one of them'
+        : undefined,
+  },
+  moved: switchSetting(flag('--moved', 'confirm that the data directory was moved here and is not a copy')),
+  advertiseClient: {
+    flags: [
+      flag('--advertise-client <URL>', 'URL at which clients reach this node', { default: 'the listen address' }),
+    ],
+    type: optional(STRING),
+    read: (flags) =>
+      ifGiven(flags.text('advertise-client'), (url) =>
+        clientUrl(url, readTlsFiles(flags, 'client-tls') === undefined ? 'ws' : 'wss'),
+      ),
+    check({ advertiseClient: url, clientTls }) {
+      if (url === undefined) return undefined;
+      const problem = clientUrlProblem(url);
+      if (problem !== undefined) return `--advertise-client ${printableJson(withoutSecrets(url))}: ${problem}`;
+      return clientTls !== undefined && url.startsWith('ws://')
+        ? `--advertise-client ${withoutSecrets(url)}: the client port has TLS enabled, so use wss://`
+        : undefined;
+    },
+  },
+  advertisePeer: {
+    flags: [
+      flag('--advertise-peer <HOST:PORT>', 'address at which the other nodes reach this node', {
+        default: 'its address in --initial-cluster, or the listen address',
+      }),
+    ],
+    type: optional(STRING),
+    read: (flags) => flags.text('advertise-peer')?.trim(),
+    check: ({ advertisePeer }) => ifGiven(advertisePeer, (address) => addressProblem('--advertise-peer', address)),
+  },
+  electionTimeoutMs: {
+    flags: [
+      flag('--election-timeout <MS>', 'start an election after one to two times this long without a leader', {
+        default: String(DEFAULTS.electionTimeoutMs),
+      }),
+    ],
+    isClusterFlag: true,
+    type: NUMBER,
+    read: (flags) => flags.duration('election-timeout', 'milliseconds'),
+    check({ electionTimeoutMs }) {
+      const ms = electionTimeoutMs ?? DEFAULTS.electionTimeoutMs;
+      return isBetween(ms, 50, 60_000)
+        ? undefined
+        : `--election-timeout ${ms}: expected whole milliseconds from 50 to 60000`;
+    },
+  },
+  heartbeatMs: {
+    flags: [
+      flag('--heartbeat <MS>', 'heartbeat interval, at most a fifth of the election timeout', {
+        default: String(DEFAULTS.heartbeatMs),
+      }),
+    ],
+    isClusterFlag: true,
+    type: NUMBER,
+    read: (flags) => flags.duration('heartbeat', 'milliseconds'),
+    check({ heartbeatMs, electionTimeoutMs }) {
+      const ms = heartbeatMs ?? DEFAULTS.heartbeatMs;
+      const maxMs = Math.floor((electionTimeoutMs ?? DEFAULTS.electionTimeoutMs) / 5);
+      return isBetween(ms, 5, maxMs)
+        ? undefined
+        : `--heartbeat ${ms}: expected whole milliseconds from 5 to a fifth of --election-timeout (${maxMs})`;
+    },
+  },
+  snapshotMinBytes: {
+    flags: [
+      flag('--snapshot-min-bytes <BYTES>', 'minimum growth of the Raft log between snapshots', { default: '67108864' }),
+    ],
+    type: NUMBER,
+    read: (flags) => flags.integer('snapshot-min-bytes'),
+  },
+  clusterLevel: {
+    flags: [flag('--cluster-level <LEVEL>', 'pin the cluster level during an upgrade, so that you can roll back')],
+    type: NUMBER,
+    read: (flags) => flags.integer('cluster-level'),
+    check: ({ clusterLevel = LATEST_LEVEL }) =>
+      isBetween(clusterLevel, FIRST_LEVEL, LATEST_LEVEL)
+        ? undefined
+        : `--cluster-level ${clusterLevel}: this version supports levels ${FIRST_LEVEL} to ${LATEST_LEVEL}`,
+  },
+  clientToken: {
+    flags: [
+      flag('--client-token <TOKEN>', 'auth token that clients must present; prefer LOCKD_CLIENT_TOKEN', {
+        isSecret: true,
+      }),
+    ],
+    isClusterFlag: true,
+    type: optional(STRING),
+    read: (flags) => flags.secret('client-token'),
+    check: ({ clientToken }) =>
+      ifGiven(clientToken, bareToken) === '' ? `--client-token is empty${ADMITS_EVERYONE}` : undefined,
+  },
+  clientTokens: {
+    flags: [flag('--second-client-token <TOKEN>', 'a second accepted auth token, for rotation', { isSecret: true })],
+    isClusterFlag: true,
+    type: optional(STRINGS),
+    read: (flags) => ifGiven(flags.secret('second-client-token'), (token) => [token]),
+    check: ({ clientTokens }) =>
+      clientTokens?.length === 0 || clientTokens?.map(bareToken).includes('')
+        ? `--second-client-token is empty or contains an empty auth token${ADMITS_EVERYONE}`
+        : undefined,
+  },
+  clientTokenFiles: {
+    flags: [
+      flag('--client-token-file <LIST>', 'comma-separated files with accepted auth tokens, one per line', {
+        isSecret: true,
+      }),
+    ],
+    isClusterFlag: true,
+    type: optional(STRINGS),
+    read: (flags) => ifGiven(flags.secret('client-token-file'), () => flags.list('client-token-file')),
+    check: ({ clientTokenFiles }) =>
+      clientTokenFiles?.length === 0 ? `--client-token-file lists no file${ADMITS_EVERYONE}` : undefined,
+  },
+  allowOrigins: {
+    flags: [flag('--allow-origin <URL>', 'comma-separated web origins that may connect if no auth token is required')],
+    isClusterFlag: true,
+    type: optional(ORIGINS),
+    read: (flags) => flags.list('allow-origin'),
+    check: ({ allowOrigins }) =>
+      ifGiven(
+        allowOrigins?.find((origin) => siteOf(origin) === undefined),
+        (origin) =>
+          `--allow-origin ${JSON.stringify(origin)}: expected an origin such as https://admin.example, without a path`,
+      ),
+  },
+  clientTls: {
+    flags: [
+      flag('--client-tls-cert <FILE>', 'certificate (PEM) of the client port; enables TLS'),
+      flag('--client-tls-key <FILE>', 'private key (PEM) of the client port'),
+      flag('--client-tls-ca <FILE>', 'require client certificates signed by this CA (PEM); enables mTLS'),
+    ],
+    type: optional(TLS_FILES),
+    read: (flags) => readTlsFiles(flags, 'client-tls'),
+  },
+  peerTls: {
+    flags: [
+      flag('--peer-tls-cert <FILE>', 'certificate (PEM) of the peer port; enables mTLS between nodes'),
+      flag('--peer-tls-key <FILE>', 'private key (PEM) of the peer port'),
+      flag('--peer-tls-ca <FILE>', "CA (PEM) that signs the certificates of this cluster's nodes, and no others"),
+    ],
+    type: optional(TLS_FILES),
+    read: (flags) => readTlsFiles(flags, 'peer-tls'),
+    check: ({ peerTls }) =>
+      peerTls !== undefined && peerTls.ca === undefined
+        ? '--peer-tls-ca is missing: set it to the CA that signs the certificates of the other nodes'
+        : undefined,
+  },
+  insecureListen: {
+    ...switchSetting(flag('--insecure-listen', 'allow unauthenticated clients on a non-loopback address')),
+    check(configuration) {
+      const { listenClient, clientTls, insecureListen } = configuration;
+      const isAuthenticated = asksForToken(configuration) || clientTls?.ca !== undefined;
+      if (isLoopback(listenClient.host) || isAuthenticated || insecureListen === true) return undefined;
+      return `--listen-client ${formatHostPort(listenClient)} is reachable from other machines without authentication: set --client-token or --client-tls-ca, or --insecure-listen if the network is trusted`;
+    },
+  },
+  insecurePeerListen: {
+    ...switchSetting(flag('--insecure-peer-listen', 'allow unauthenticated peers on a non-loopback address')),
+    check({ listenPeer, peerTls, insecurePeerListen }) {
+      if (isLoopback(listenPeer.host) || peerTls !== undefined || insecurePeerListen === true) return undefined;
+      return `--listen-peer ${formatHostPort(listenPeer)} is reachable from other machines without authentication: set --peer-tls-cert, --peer-tls-key and --peer-tls-ca, or --insecure-peer-listen if the network is trusted`;
+    },
+  },
+};
+
+const ADMITS_EVERYONE = ', which would admit clients without an auth token';
+
+const ENTRIES = Object.entries(NODE_SETTINGS) as [keyof NodeConfiguration, NodeSetting<unknown>][];
+
+/** The node's flags of `lockd start`. */
+export const NODE_FLAGS: readonly Flag[] = ENTRIES.flatMap(([, { flags }]) => flags);
+/** The flags that `lockd cluster` passes to its nodes. */
+export const CLUSTER_FLAGS: readonly Flag[] = ENTRIES.flatMap(([, { flags, isClusterFlag }]) =>
+  isClusterFlag ? flags : [],
+);
+
+/** Builds the configuration of `lockd start`. The result still needs {@link checkConfiguration}. */
+export function readConfiguration(flags: FlagReader): NodeConfiguration {
+  return Object.fromEntries(
+    ENTRIES.map(([key, setting]) => [key, setting.read(flags)]),
+  ) as unknown as NodeConfiguration;
+}
+
+/** Throws a {@link ConfigurationError} for the first invalid setting. */
+export function checkConfiguration(configuration: NodeConfiguration): void {
+  // All types come first, because a check may read other settings.
+  for (const [key, { type }] of ENTRIES)
+    if (!type.accepts(configuration?.[key])) throw new ConfigurationError(`\`${key}\` must be ${type.expected}`);
+  for (const [, setting] of ENTRIES) {
+    const problem = setting.check?.(configuration);
+    if (problem !== undefined) throw new ConfigurationError(problem);
+  }
+}
+
+/** Replaces the flags in an error message with the options of `createNode`: `clientTls.ca` for --client-tls-ca. */
+export function withOptionNames(message: string): string {
+  return message.replaceAll(/(?<=^|[\s(])--([a-z]+(?:-[a-z]+)*)/g, (text, name: string) => {
+    const [key, setting] = ENTRIES.find(([, { flags }]) => flags.some((each) => each.name === name)) ?? [];
+    if (setting === undefined) return text;
+    // Several flags make up an object, whose fields are the last words of the flags.
+    return setting.flags.length === 1 ? `\`${key}\`` : `\`${key}.${name.split('-').at(-1)}\``;
+  });
+}
+
+function switchSetting(declared: Flag): NodeSetting<boolean> {
+  return { flags: [declared], type: BOOLEAN, read: (flags) => flags.flag(declared.name) };
+}
+
+function readName(flags: FlagReader): string {
+  return flags.required('name', 'n1').trim();
+}
+
+function readListenAddress(flags: FlagReader, name: string, examplePort: number): HostPort {
+  return parseHostPort(flags.required(name, `127.0.0.1:${examplePort}`).trim(), `--${name}`, 'listen');
+}
+
+function readTlsFiles(flags: FlagReader, prefix: 'client-tls' | 'peer-tls'): TlsFiles | undefined {
+  const [cert, key, ca] = ['cert', 'key', 'ca'].map((file) => flags.text(`${prefix}-${file}`));
+  if (cert !== undefined && key !== undefined) return { cert, key, ca };
+  if (cert === undefined && key === undefined && ca === undefined) return undefined;
+  throw new ConfigurationError(
+    `--${prefix}-${cert === undefined ? 'cert' : 'key'} is missing: TLS needs a certificate and its private key`,
+  );
+}
+
+/** An application may pass addresses without a port. The node would dial port 80 forever, without an error. */
+function membersProblem(flagName: string, members: ReadonlyMap<string, string>): string | undefined {
+  return [...members]
+    .map(([name, address]) => addressProblem(`${flagName} ${name}`, address))
+    .find((problem) => problem !== undefined);
+}
+
+function isBetween(value: number, min: number, max: number): boolean {
+  return Number.isInteger(value) && value >= min && value <= max;
+}
+
+function ifGiven<Value, Result>(value: Value | undefined, use: (value: Value) => Result): Result | undefined {
+  return value === undefined ? undefined : use(value);
+}
