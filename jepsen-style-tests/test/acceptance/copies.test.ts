@@ -44,7 +44,7 @@ test('copies of the directories of a running cluster take no part, whether the o
         const isThere = what === 'run on';
         const words = isThere
           ? `a copy of the data directory of ${victim} was started at `
-          : `${victim} is not there, but its data directory, or a copy of it, is at `;
+          : `${victim} is unreachable, but a node with its data directory runs at `;
         const isTold = async (): Promise<boolean> => {
           const rows = await statusOf(endpoints);
           return others.every((name) => rows.some((row) => row.name === name && row.reason?.includes(words)));

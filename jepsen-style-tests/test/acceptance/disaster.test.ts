@@ -83,7 +83,10 @@ test('all machines are lost: a backup gives a new cluster, twice, and no token o
     const list = members[members.indexOf('--initial-cluster') + 1] as string;
     const elsewhere = ['--name', 'n1', '--data-dir', join(directory, 'other'), '--initial-cluster', list];
     const refused = await lockd('recover', file, ...elsewhere);
-    expect(refused).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('the old cluster may be alive') });
+    expect(refused).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining('the old cluster may still be running'),
+    });
 
     // Runs on all the time.
     const application = await connect({ endpoints: [...endpoints], sessionTtl: SESSION_TTL });

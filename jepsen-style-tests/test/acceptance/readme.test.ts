@@ -38,7 +38,7 @@ describe('the README and the guides, as written', () => {
         const { stdout } = await execute('sh', ['-c', command], { cwd: ROOT, env });
         said.push(stdout);
       }
-      expect(said[0]).toMatch(/leads in term \d+/);
+      expect(said[0]).toMatch(/is the leader in term \d+/);
       expect(said[1]).toMatch(/holding nightly-report with fencing token \d+/);
     });
   }, 60_000);

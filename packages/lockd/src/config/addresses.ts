@@ -3,6 +3,7 @@ import { hostProblem, urlProblem, webSocketUrl } from '@lockd/client/protocol';
 
 export { clientUrlProblem } from '@lockd/client/protocol';
 
+/** An address to listen on. */
 export interface HostPort {
   readonly host: string;
   /** 0 means any free port. */
@@ -12,23 +13,23 @@ export interface HostPort {
 const HOST_PORT = /^(\[[^\]]*\]|[^:]+):(\d{1,5})$/;
 
 /**
- * Returns undefined if `text` is a valid `HOST:PORT`, and otherwise what is wrong and how to correct it. With `listen`, the host may be a name that no URL can
- * have, such as `node.1`, because this machine may still know it.
+ * Returns an error message unless `text` is a valid `HOST:PORT`. With `listen`, the host may be a name that is invalid
+ * in a URL, such as `node.1`, because it may still resolve locally.
  */
 export function hostPortProblem(text: string, use: 'connect' | 'listen' = 'connect'): string | undefined {
   const [, host, port] = HOST_PORT.exec(text) ?? [];
   if (host !== undefined && Number(port) <= 65_535)
     return hostProblem(host) ?? (use === 'connect' ? urlProblem(host) : undefined);
   return isIPv6(text) || isIPv6(text.replace(/:\d+$/, ''))
-    ? 'give [HOST]:PORT for an IPv6 address, such as [::1]:7101'
-    : 'give HOST:PORT, such as 127.0.0.1:7101';
+    ? 'expected [HOST]:PORT for an IPv6 address, such as [::1]:7101'
+    : 'expected HOST:PORT, such as 127.0.0.1:7101';
 }
 
 function isNumeric(host: string): boolean {
   return /^[\d.]+$/.test(host);
 }
 
-/** Splits a text for which {@link hostPortProblem} returns undefined. */
+/** Splits a string for which {@link hostPortProblem} returns undefined. */
 export function splitHostPort(text: string): HostPort {
   const [, given = '', port] = HOST_PORT.exec(text) ?? [];
   const host = given.replace(/^\[|\]$/g, '');

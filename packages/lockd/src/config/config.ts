@@ -2,7 +2,7 @@ import { printable, printableJson, withoutSecrets } from '@lockd/client/protocol
 import { formatHostPort, type HostPort, hostPortProblem, splitHostPort } from './addresses.ts';
 import { newPathProblem } from './new-path.ts';
 
-/** A setting of the node is wrong. The message tells the operator what to correct. It is thrown before anything is opened. */
+/** A setting of the node is invalid. It is thrown before any file or port is opened. */
 export class ConfigurationError extends Error {
   override readonly name = 'ConfigurationError';
 
@@ -11,12 +11,13 @@ export class ConfigurationError extends Error {
   }
 }
 
-/** Paths of PEM files. The node reads them once a minute, so that a renewed certificate needs no restart. */
+/** Paths of PEM files. The node reloads them once a minute, so certificates can be rotated without a restart. */
 export interface TlsFiles {
-  /** This node's certificate, followed by the intermediate certificates up to its authority. */
+  /** This node's certificate, followed by any intermediate certificates. */
   readonly cert: string;
+  /** The certificate's private key, unencrypted. */
   readonly key: string;
-  /** Authorities that sign the certificates of those who connect to this node. */
+  /** The CAs that sign the certificates of connecting clients or peers. */
   readonly ca?: string | undefined;
 }
 
@@ -36,7 +37,10 @@ export function isNodeName(text: string): boolean {
   return /^[A-Za-z0-9._-]{1,64}$/.test(text);
 }
 
-/** Returns a web site as browsers write it: in small letters, and without a slash at its end. Returns undefined if `text` is no web site. */
+/**
+ * Returns the origin as browsers send it: in lower case, without a trailing slash. Returns undefined if `text` is not
+ * an origin.
+ */
 export function siteOf(text: string): string | undefined {
   if (!URL.canParse(text)) return undefined;
   const { origin, href } = new URL(text);
@@ -44,15 +48,15 @@ export function siteOf(text: string): string | undefined {
 }
 
 /**
- * Returns a token without the spaces, line ends and quotes around it. They come from files and from copying, such as a Kubernetes secret that was made with `echo`
- * or from a file of variables.
+ * Strips whitespace and quotes around an auth token. They come from copying, or from a Kubernetes secret made with
+ * `echo` or from an env file.
  */
 export function bareToken(token: string): string {
   const bare = token.trim();
   return /^(["'])(.+)\1$/s.exec(bare)?.[2] ?? bare;
 }
 
-/** Whether clients have to show a token. */
+/** Whether clients must present an auth token. */
 export function asksForToken({ clientToken, clientTokens, clientTokenFiles }: TokenSettings): boolean {
   return clientToken !== undefined || clientTokens !== undefined || clientTokenFiles !== undefined;
 }
@@ -84,7 +88,7 @@ export function parseInitialCluster(text: string, flag = '--initial-cluster'): M
     if (name === undefined || !isNodeName(name) || address === undefined || rest.length > 0) {
       throw new ConfigurationError(`${flag}: ${JSON.stringify(withoutSecrets(part))} is not NAME=HOST:PORT`);
     }
-    if (members.has(name)) throw new ConfigurationError(`${flag} names ${name} twice`);
+    if (members.has(name)) throw new ConfigurationError(`${flag} lists ${name} twice`);
     const hostPort = formatHostPort(parseHostPort(address, `${flag} ${name}`));
     for (const [other, taken] of members) {
       if (taken === hostPort)

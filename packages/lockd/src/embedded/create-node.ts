@@ -74,7 +74,7 @@ async function startInCallersThread(
 function warnOfMistakes(configuration: NodeConfiguration, { thread }: EmbeddingOptions): void {
   const warn = (message: string): void => process.emitWarning(message, { type: 'LockdWarning' });
   if (thread !== undefined && thread !== 'own' && thread !== 'caller')
-    warn("`thread` is 'own' or 'caller': the node gets a thread of its own");
+    warn("`thread` must be 'own' or 'caller': using 'own'");
   const problem =
     typeof configuration?.dataDir === 'string' ? newPathProblem(configuration.dataDir, 'directory') : undefined;
   if (problem !== undefined) warn(`\`dataDir\` ${problem}`);
@@ -83,7 +83,7 @@ function warnOfMistakes(configuration: NodeConfiguration, { thread }: EmbeddingO
     const isNear = (setting: string): boolean => setting.toLowerCase().startsWith(given.toLowerCase());
     const meant = Object.keys(NODE_SETTINGS).find(isNear);
     const hint = Object.hasOwn(OPTIONS, given)
-      ? ': give it in the second argument'
+      ? ': pass it in the second argument'
       : meant === undefined
         ? ''
         : `: did you mean \`${meant}\`?`;

@@ -6,15 +6,12 @@ import type { Logger } from '../support/log.ts';
 export interface EmbeddingOptions {
   /** Receives the node's log, in the caller's thread. @default silent */
   readonly log?: Logger | undefined;
-  /**
-   * The node takes no part any more, because its storage failed or its thread has died. Called at most once, and not
-   * for `stop`.
-   */
+  /** Called at most once, if the node stops because its storage failed or its thread crashed. Not called for `stop`. */
   readonly onFatal?: ((reason: string) => void) | undefined;
   /**
-   * `caller` runs the node in the caller's thread, for tests and for bundles without the file of the node's own thread.
-   * The node then stands still while the caller's event loop is busy, and its open ports keep the process alive until
-   * it is stopped. @default 'own'
+   * `'own'` runs the node in a worker thread. `'caller'` runs it in the calling thread, for tests and for bundles that
+   * lack the worker's file. The node is then blocked while the caller's event loop is busy, and keeps the process alive
+   * until it is stopped. @default 'own'
    */
   readonly thread?: 'own' | 'caller' | undefined;
 }
@@ -26,17 +23,19 @@ export interface EmbeddedNode {
   readonly clientUrl: string;
   /** Address at which other nodes reach this one, `host:port`. */
   readonly peerAddress: string;
-  /** Resolves to what `lockd status` shows of this node. Rejects if the node has stopped. */
+  /**
+   * Resolves to this node's status, as in `lockd status`. Rejects with a `NodeStoppedError` if the node has stopped.
+   */
   status(): Promise<NodeStatus>;
   /**
-   * Returns a transport for `connect`. It reaches this node without a socket, and the others by WebSocket. It brings
-   * the address and the client token of this node, so `endpoints` and `credentials` may be left out. `toOthers` has
-   * options for the WebSockets, such as `tls`.
+   * Returns a transport for `connect` that reaches this node without a socket, and the other nodes by WebSocket. It
+   * supplies this node's address and auth token, so `endpoints` and `credentials` are optional. `toOthers` has options
+   * for the WebSockets, such as `tls`.
    */
   localTransport(toOthers?: WebSocketTransportOptions): Transport;
   /**
-   * Hands leadership over, finishes what is under way and closes the storage. Takes a bounded time. Calling it again
-   * returns the same promise.
+   * Shuts down gracefully: transfers leadership, finishes in-flight requests and closes the storage. Takes a bounded
+   * time. Repeated calls return the same promise.
    */
   stop(reason?: string): Promise<void>;
 }

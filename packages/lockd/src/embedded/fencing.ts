@@ -1,2 +1,5 @@
-/** `lockd/fencing`: keeps holders that have lost their lock from writing to a SQL database (docs/fencing.md). */
+/**
+ * `lockd/fencing`: checks fencing tokens in a SQL database, to reject writes from former lock holders
+ * (docs/fencing.md).
+ */
 export * from '@lockd/client/fencing';

@@ -31,7 +31,7 @@ export function localTransport(node: LocalNode, toOthers?: WebSocketTransportOpt
     takesUrls: true,
     defaults: {
       endpoints: [clientUrl],
-      // Read for each connection, because the file may have another token by then.
+      // Read for each connection, because the auth token in the file may have been rotated.
       get credentials() {
         return credentials();
       },
@@ -47,13 +47,13 @@ function openPort(end: PortSocketEnd, handler: ConnectionHandler): Connection {
   const socket = new PortSocket(end);
   let reason = 'the connection was closed';
   socket.on('message', (frame) => handler.onFrame(frame));
-  socket.on('close', (said) => handler.onClose(said === '' ? reason : said));
+  socket.on('close', (given) => handler.onClose(given === '' ? reason : given));
   queueMicrotask(() => handler.onOpen(SUBPROTOCOL_MSGPACK));
   return {
     send(frame) {
       socket.send(frame);
       if (socket.bufferedAmount <= GATEWAY_LIMITS.maxBufferedBytes) return;
-      reason = 'the node does not take what it is sent';
+      reason = 'the node is not reading its connection';
       socket.terminate();
     },
     close: () => socket.close(),

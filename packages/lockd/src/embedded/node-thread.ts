@@ -12,9 +12,7 @@ import { localTransport } from './local-transport.ts';
 import type { MessageFromNode, MessageToNode, ThreadData } from './messages.ts';
 import { portSocketEnds } from './port-socket.ts';
 
-/**
- * Time to stop, after the election time-out. A node that has not stopped by then never will, so its thread is ended.
- */
+/** Shutdown timeout, in addition to the election timeout. After it, the thread is terminated. */
 const STOP_MS = 10_000;
 
 interface Waiter<Value> {
@@ -23,8 +21,8 @@ interface Waiter<Value> {
 }
 
 /**
- * A node in its own thread, as the application's thread uses it. The thread keeps the process alive only while somebody
- * waits for an answer from it. So an application that has finished can end, and the node then ends as in a crash.
+ * The application's handle of a node in a worker thread. The thread keeps the process alive only while a call is
+ * pending. An application that has finished can therefore exit, which is like a crash for the node.
  */
 export class NodeThread implements EmbeddedNode {
   readonly name: string;
@@ -34,12 +32,12 @@ export class NodeThread implements EmbeddedNode {
   readonly #log: Logger;
   readonly #worker: Worker;
   #onFatal: ((reason: string) => void) | undefined;
-  /** The callers that wait for the node to start, for its status, and for its end. */
+  /** The pending calls of `start`, `status` and `stop`. */
   #starting: Waiter<NodeThread> | undefined;
-  readonly #asking: Waiter<NodeStatus>[] = [];
+  readonly #statusWaiters: Waiter<NodeStatus>[] = [];
   #stopping: Promise<void> | undefined;
   #stopped: Waiter<void> | undefined;
-  #hasEnded = false;
+  #isTerminated = false;
   /** The error that ended the thread. */
   #cause: NodeJS.ErrnoException | undefined;
 
@@ -86,19 +84,19 @@ export class NodeThread implements EmbeddedNode {
   }
 
   status(): Promise<NodeStatus> {
-    if (this.#hasEnded) return Promise.reject(new NodeStoppedError(this.name));
+    if (this.#isTerminated) return Promise.reject(new NodeStoppedError(this.name));
     return new Promise((resolve, reject) => {
-      this.#asking.push({ resolve, reject });
+      this.#statusWaiters.push({ resolve, reject });
       this.#worker.ref();
-      this.#say({ type: 'status' });
+      this.#post({ type: 'status' });
     });
   }
 
   localTransport(toOthers?: WebSocketTransportOptions): Transport {
     const connect = () => {
-      if (this.#hasEnded) return undefined;
+      if (this.#isTerminated) return undefined;
       const [near, far] = portSocketEnds();
-      this.#say({ type: 'client', end: far }, [far.port]);
+      this.#post({ type: 'client', end: far }, [far.port]);
       return near;
     };
     const { clientUrl } = this;
@@ -106,19 +104,19 @@ export class NodeThread implements EmbeddedNode {
   }
 
   stop(reason = 'the node is stopping'): Promise<void> {
-    this.#stopping ??= this.#hasEnded
+    this.#stopping ??= this.#isTerminated
       ? Promise.resolve()
       : new Promise((resolve, reject) => {
           this.#stopped = { resolve, reject };
           this.#worker.ref();
-          this.#say({ type: 'stop', reason });
+          this.#post({ type: 'stop', reason });
           const { electionTimeoutMs = DEFAULTS.electionTimeoutMs } = this.#configuration;
-          realClock.after(electionTimeoutMs + STOP_MS, () => this.#end());
+          realClock.after(electionTimeoutMs + STOP_MS, () => this.#terminate());
         });
     return this.#stopping;
   }
 
-  #say(message: MessageToNode, transferred: readonly MessagePort[] = []): void {
+  #post(message: MessageToNode, transferred: readonly MessagePort[] = []): void {
     this.#worker.postMessage(message, transferred);
   }
 
@@ -129,70 +127,69 @@ export class NodeThread implements EmbeddedNode {
         this.peerAddress = message.peerAddress;
         this.#starting?.resolve(this);
         this.#starting = undefined;
-        this.#rest();
+        this.#unrefIfIdle();
         break;
       case 'refused':
         this.#starting?.reject(new NodeStartError(message.code, message.message, message.cause));
-        this.#end();
+        this.#terminate();
         break;
       case 'status':
-        this.#asking.shift()?.resolve(message.status);
-        this.#rest();
+        this.#statusWaiters.shift()?.resolve(message.status);
+        this.#unrefIfIdle();
         break;
       case 'log':
         this.#log[message.level](message.message, message.fields);
         break;
       case 'fatal':
-        this.#tellFatal(message.reason);
+        this.#reportFatal(message.reason);
         break;
       case 'stopped':
         if (message.error !== undefined) this.#stopped?.reject(message.error);
-        this.#end();
+        this.#terminate();
         break;
       default:
         assertNever(message);
     }
   }
 
-  /** If nobody waits for the thread, it no longer keeps the process alive. */
-  #rest(): void {
-    if (this.#asking.length === 0 && this.#stopping === undefined) this.#worker.unref();
+  #unrefIfIdle(): void {
+    if (this.#statusWaiters.length === 0 && this.#stopping === undefined) this.#worker.unref();
   }
 
   #onExit(): void {
-    if (this.#hasEnded) return;
-    const reason = `the node's thread has died: ${this.#cause?.message ?? 'nobody knows of what'}`;
-    this.#end();
+    if (this.#isTerminated) return;
+    const reason = `the node's thread has crashed: ${this.#cause?.message ?? 'unknown cause'}`;
+    this.#terminate();
     if (this.#starting !== undefined) {
       this.#starting.reject(this.#startError(reason));
     } else if (this.#stopping === undefined) {
-      this.#log.error('the node has ended', { reason });
-      this.#tellFatal(reason);
+      this.#log.error('the node has stopped unexpectedly', { reason });
+      this.#reportFatal(reason);
     }
   }
 
   #startError(reason: string): Error {
     const cause = this.#cause;
     if (cause?.code !== 'MODULE_NOT_FOUND') return new Error(reason, { cause });
-    const advice = "where an application is bundled, leave lockd out of the bundle, or give { thread: 'caller' }";
+    const advice = "if the application is bundled, mark lockd as external, or pass { thread: 'caller' }";
     return new NodeStartError('configuration', `${reason}: ${advice}`, cause);
   }
 
-  #tellFatal(reason: string): void {
+  #reportFatal(reason: string): void {
     const onFatal = this.#onFatal;
     this.#onFatal = undefined;
     onFatal?.(reason);
   }
 
-  /** Ends the thread, and answers everybody who waits for it. Does not wait for work that its disk still holds up. */
-  #end(): void {
-    // The time to stop may be over long after the node has stopped, when the next one has the directory.
-    if (this.#hasEnded) return;
-    this.#hasEnded = true;
+  /** Terminates the thread and settles all pending calls. Does not wait for pending disk I/O. */
+  #terminate(): void {
+    // The shutdown timer may fire long after the node has stopped, when another node uses the directory.
+    if (this.#isTerminated) return;
+    this.#isTerminated = true;
     this.#releaseDirectory();
     void this.#worker.terminate();
     this.#worker.unref();
-    for (const asking of this.#asking.splice(0)) asking.reject(new NodeStoppedError(this.name));
+    for (const waiter of this.#statusWaiters.splice(0)) waiter.reject(new NodeStoppedError(this.name));
     this.#stopped?.resolve();
   }
 }

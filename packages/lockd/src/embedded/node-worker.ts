@@ -1,4 +1,4 @@
-/** The file that runs in the node's own thread. The application ends the thread after `refused` or `stopped`. */
+/** The entry point of the node's worker thread. The application terminates the thread after `refused` or `stopped`. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { assertNever, invariant } from '@lockd/raft';
 import { LockNode } from '../node/lock-node.ts';
@@ -11,13 +11,13 @@ const port = parentPort;
 invariant(port !== null, 'this file is run by createNode');
 const { configuration, isLogged } = workerData as ThreadData;
 
-const say = (message: MessageFromNode): void => port.postMessage(message);
+const post = (message: MessageFromNode): void => port.postMessage(message);
 
 const log: Logger = {
-  debug: (message, fields) => say({ type: 'log', level: 'debug', message, fields }),
-  info: (message, fields) => say({ type: 'log', level: 'info', message, fields }),
-  warn: (message, fields) => say({ type: 'log', level: 'warn', message, fields }),
-  error: (message, fields) => say({ type: 'log', level: 'error', message, fields }),
+  debug: (message, fields) => post({ type: 'log', level: 'debug', message, fields }),
+  info: (message, fields) => post({ type: 'log', level: 'info', message, fields }),
+  warn: (message, fields) => post({ type: 'log', level: 'warn', message, fields }),
+  error: (message, fields) => post({ type: 'log', level: 'error', message, fields }),
 };
 
 function serve(node: LockNode, message: MessageToNode): void {
@@ -26,12 +26,12 @@ function serve(node: LockNode, message: MessageToNode): void {
       node.acceptLocal(new PortSocket(message.end));
       break;
     case 'status':
-      say({ type: 'status', status: node.status() });
+      post({ type: 'status', status: node.status() });
       break;
     case 'stop':
       node.stop(message.reason).then(
-        () => say({ type: 'stopped', error: undefined }),
-        (error: unknown) => say({ type: 'stopped', error }),
+        () => post({ type: 'stopped', error: undefined }),
+        (error: unknown) => post({ type: 'stopped', error }),
       );
       break;
     default:
@@ -43,12 +43,12 @@ try {
   const node = await LockNode.start(configuration, {
     isEmbedded: true,
     log: isLogged ? log : silentLogger,
-    onFatal: (reason) => say({ type: 'fatal', reason }),
+    onFatal: (reason) => post({ type: 'fatal', reason }),
   });
   port.on('message', (message: MessageToNode) => serve(node, message));
-  say({ type: 'started', clientUrl: node.clientUrl, peerAddress: node.peerAddress });
+  post({ type: 'started', clientUrl: node.clientUrl, peerAddress: node.peerAddress });
 } catch (error) {
   // Any other error is a bug, and ends the thread.
   if (!(error instanceof NodeStartError)) throw error;
-  say({ type: 'refused', code: error.code, message: error.message, cause: error.cause });
+  post({ type: 'refused', code: error.code, message: error.message, cause: error.cause });
 }

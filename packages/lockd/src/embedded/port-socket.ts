@@ -9,10 +9,7 @@ import { type FrameSocket, SOCKET_OPEN } from '../support/frame-socket.ts';
  */
 export interface PortSocketEnd {
   readonly port: MessagePort;
-  /**
-   * Number of bytes that each side has taken, modulo 2^32. This is shared memory, so neither side has to send its
-   * number.
-   */
+  /** Bytes that each side has read, modulo 2^32. The memory is shared, so no acknowledgements are needed. */
   readonly taken: Int32Array;
   /** The index of this side in `taken`. */
   readonly side: 0 | 1;
@@ -63,7 +60,7 @@ export class PortSocket extends EventEmitter<PortSocketEvents> implements FrameS
     return this.#readyState;
   }
 
-  /** Number of bytes that the other side has not taken yet. */
+  /** Bytes that the other side has not read yet. */
   get bufferedAmount(): number {
     const { taken, side } = this.#end;
     return (this.#sentBytes - Atomics.load(taken, 1 - side)) | 0;
@@ -96,7 +93,7 @@ export class PortSocket extends EventEmitter<PortSocketEvents> implements FrameS
     while (!this.#isPaused) {
       const message = this.#waiting.shift();
       if (message === undefined) return;
-      this.#take(message);
+      this.#deliver(message);
     }
   }
 
@@ -106,10 +103,10 @@ export class PortSocket extends EventEmitter<PortSocketEvents> implements FrameS
 
   #onMessage(message: PortMessage): void {
     if (this.#isPaused) this.#waiting.push(message);
-    else this.#take(message);
+    else this.#deliver(message);
   }
 
-  #take(message: PortMessage): void {
+  #deliver(message: PortMessage): void {
     if (message.type === 'frame') {
       Atomics.add(this.#end.taken, this.#end.side, message.frame.length);
       this.emit('message', message.frame, true);

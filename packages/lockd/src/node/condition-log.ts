@@ -7,29 +7,29 @@ import { STALL_REMEDY } from './remedies.ts';
  * would write a line every second.
  */
 export class ConditionLog {
-  readonly #log: Logger;
+  readonly #logger: Logger;
   #condition: NodeCondition | undefined;
   readonly #reasons = new Set<string | undefined>();
 
   constructor(log: Logger) {
-    this.#log = log;
+    this.#logger = log;
   }
 
-  say(condition: NodeCondition, reason: string | undefined): void {
+  log(condition: NodeCondition, reason: string | undefined): void {
     if (condition !== this.#condition) this.#reasons.clear();
     this.#condition = condition;
     if (this.#reasons.has(reason)) return;
     this.#reasons.add(reason);
-    if (condition === 'serving') this.#log.info('takes part', { condition, reason });
-    else if (condition === 'joining') this.#log.info('waits to take part', { condition, reason });
+    if (condition === 'serving') this.#logger.info('serving', { condition, reason });
+    else if (condition === 'joining') this.#logger.info('waiting to join the cluster', { condition, reason });
     // This node still votes and acknowledges entries.
-    else if (condition === 'disk-full') this.#log.error('takes no new locks', { condition, reason });
-    else this.#log.error('does not take part', { condition, reason });
+    else if (condition === 'disk-full') this.#logger.error('refusing new locks', { condition, reason });
+    else this.#logger.error('not serving', { condition, reason });
   }
 
   /** Logs that the disk has stalled, or works again. */
   logDisk(isStalled: boolean): void {
-    if (isStalled) this.#log.error('the disk is stalled: a log write does not finish', { remedy: STALL_REMEDY });
-    else this.#log.info('the disk works again');
+    if (isStalled) this.#logger.error('the disk is stalled: a log write has not completed', { remedy: STALL_REMEDY });
+    else this.#logger.info('the disk has recovered');
   }
 }

@@ -32,7 +32,7 @@ export class DeadlockDetector {
   }
 
   /** Begins a search if one is due, and runs one slice of it. Call this at the end of each turn. */
-  look(): void {
+  tick(): void {
     const { clock, driver, log, turns } = this.#dependencies;
     this.#search ??= this.#beginSearch();
     if (this.#search === undefined) return;

@@ -15,32 +15,28 @@ export interface DiskHandoverDependencies {
 }
 
 /**
- * A voter is not offered leadership again before this time. If no node has room, leadership would otherwise move around
- * without end.
+ * Minimum time between two transfers to the same voter. If all disks are full, leadership would otherwise circulate
+ * forever.
  */
 const PAUSE_MS = 60_000;
-/**
- * If nobody can be offered leadership, look again after this time. Another node may return or get more room, and does
- * not tell this one.
- */
-const LOOK_AGAIN_MS = 1000;
+/** Retry interval if no voter qualifies. This node is not notified when another one returns or frees space. */
+const RETRY_MS = 1000;
 
 /**
- * Hands leadership over if the leader's disk is almost full. Such a leader refuses all new locks, even if the other
- * nodes have room. It does not know how full their disks are, so it tries one after the other. A new leader without
- * room does the same.
+ * Transfers leadership if the leader's disk is almost full, because such a leader refuses all new locks. The free space
+ * of the other nodes is unknown, so it tries them in turn. A new leader with a full disk does the same.
  */
 export class DiskHandover {
   readonly #dependencies: DiskHandoverDependencies;
   readonly #offeredMs = new Map<NodeId, number>();
-  #willLookAgain = false;
+  #isRetryScheduled = false;
 
   constructor(dependencies: DiskHandoverDependencies) {
     this.#dependencies = dependencies;
   }
 
   /** To be called after every change of status or condition, which includes a failed transfer. */
-  look(): void {
+  check(): void {
     const { self, clock, electionTimeoutMs, driver } = this.#dependencies;
     const { role, isReady, transferringTo, configuration } = driver.status();
     if (driver.condition() !== 'disk-full' || role !== 'leader' || !isReady || transferringTo !== undefined) return;
@@ -52,19 +48,19 @@ export class DiskHandover {
       return nowMs - progress.lastHeardMs < electionTimeoutMs && nowMs - offeredMs >= PAUSE_MS;
     });
     if (next === undefined) {
-      this.#lookAgain();
+      this.#scheduleRetry();
       return;
     }
     this.#offeredMs.set(next, nowMs);
     driver.transferLeadership(next);
   }
 
-  #lookAgain(): void {
-    if (this.#willLookAgain) return;
-    this.#willLookAgain = true;
-    this.#dependencies.clock.after(LOOK_AGAIN_MS, () => {
-      this.#willLookAgain = false;
-      this.look();
+  #scheduleRetry(): void {
+    if (this.#isRetryScheduled) return;
+    this.#isRetryScheduled = true;
+    this.#dependencies.clock.after(RETRY_MS, () => {
+      this.#isRetryScheduled = false;
+      this.check();
     });
   }
 }

@@ -10,7 +10,7 @@ import type { SplitBrainGuard } from '../peers/split-brain-guard.ts';
 import type { StatusSource } from '../requests/queries.ts';
 import { durationText } from '../support/duration-text.ts';
 import type { ServiceConfiguration } from './node-parts.ts';
-import { damageRemedy, describeCopy, emptyRemedy, FOUNDING_REMEDY, movedRemedy, STALL_REMEDY } from './remedies.ts';
+import { BOOTSTRAP_REMEDY, damageRemedy, describeCopy, emptyRemedy, movedRemedy, STALL_REMEDY } from './remedies.ts';
 
 export interface HealthDependencies {
   readonly configuration: ServiceConfiguration;
@@ -20,19 +20,19 @@ export interface HealthDependencies {
   readonly addresses: PeerAddresses;
   readonly guard: Pick<SplitBrainGuard, 'alarms' | 'bootstrapWarning'>;
   readonly software: NodeVersion;
-  /** Process id that the status shows to people. */
+  /** Process id to report in the status. */
   readonly pid: number;
-  /** Returns what is wrong outside this node, such as an expired certificate. Undefined if nothing is. */
+  /** Returns an external problem, such as an expired certificate, or undefined. */
   readonly problem: (() => string | undefined) | undefined;
 }
 
-/** A follower with more committed entries to apply answers its clients noticeably late. */
+/** With more unapplied entries than this, a follower responds noticeably late. */
 const UNAPPLIED_MAX = 100_000;
 
-/** Answers how this node is: for `lockd status`, for probes, and for the log. */
+/** Reports the health of this node, for `lockd status`, the probes and the log. */
 export class Health implements StatusSource {
   readonly #dependencies: HealthDependencies;
-  /** Whether the node was told to stop. */
+  /** Whether shutdown has started. */
   isStopping = false;
 
   constructor(dependencies: HealthDependencies) {
@@ -55,7 +55,7 @@ export class Health implements StatusSource {
       commitIndex,
       appliedIndex,
       lastIndex,
-      members: members.length > 0 ? members : this.#foundingMembers(),
+      members: members.length > 0 ? members : this.#initialMembers(),
       sessions,
       held,
       waiting,
@@ -75,7 +75,7 @@ export class Health implements StatusSource {
     return driver.condition() === 'stopped' ? `stopped: ${driver.conditionReason() ?? ''}` : undefined;
   }
 
-  /** Why this node cannot take part until an operator acts, or undefined. A restart does not help. */
+  /** Why this node cannot serve until an operator acts, or undefined. A restart does not help. */
   whyOut(): string | undefined {
     const { driver } = this.#dependencies;
     const condition = driver.condition();
@@ -95,7 +95,7 @@ export class Health implements StatusSource {
     const { role, isReady, leader, commitIndex, appliedIndex } = driver.status();
     if (role === 'leader' ? !isReady : leader === undefined) return 'no leader';
     const unapplied = commitIndex - appliedIndex;
-    return unapplied > UNAPPLIED_MAX ? `catching up: ${unapplied} entries of the log to apply` : undefined;
+    return unapplied > UNAPPLIED_MAX ? `catching up: ${unapplied} log entries to apply` : undefined;
   }
 
   /** Returns the reason for a condition, and what an operator can do about it. */
@@ -108,11 +108,11 @@ export class Health implements StatusSource {
       case 'quarantined':
         return `${reason}. ${quarantineRemedy(driver.quarantined()?.cause, name, dataDir)}`;
       case 'removed':
-        return `${reason}. Stop it; to bring it back while lockd status shows a leader, move ${dataDir} away, start it with --join and run: lockd member add ${name} --peer ${addresses.peerAddressOf(name as NodeId)}`;
+        return `${reason}. Stop it. To add it again while lockd status shows a leader, move ${dataDir} away, start it with --join and run: lockd member add ${name} --peer ${addresses.peerAddressOf(name as NodeId)}`;
       case 'joining':
         if (driver.isDisowned()) return `${reason}. ${emptyRemedy(name, dataDir)}`;
         if (driver.isApart()) return `${reason}. ${movedRemedy(name)}`;
-        return driver.isFounding() ? `${reason}. ${FOUNDING_REMEDY}` : reason;
+        return driver.isFounding() ? `${reason}. ${BOOTSTRAP_REMEDY}` : reason;
       default:
         return reason;
     }
@@ -131,7 +131,7 @@ export class Health implements StatusSource {
     const reason = driver.conditionReason();
     if (reason !== undefined) {
       const remedy = this.withRemedy(driver.condition(), reason);
-      // The others may run, and the certificates be wrong.
+      // The other nodes may be running, with a certificate problem as the real cause.
       const causes = driver.condition() === 'joining' && driver.isFounding() ? [problem?.(), this.#isolation()] : [];
       return [...causes, remedy].filter((text) => text !== undefined).join('; ');
     }
@@ -150,10 +150,10 @@ export class Health implements StatusSource {
     const peers = transport.dialingWrongAddress();
     if (peers.length === 0) return undefined;
     const own = addresses.peerAddressOf(configuration.name as NodeId);
-    return `${peers.join(', ')} cannot reach this node at ${own}: open the way there, or correct this address in the node's own --initial-cluster or --advertise-peer`;
+    return `${peers.join(', ')} cannot reach this node at ${own}: check the network and firewalls, or correct this address in the node's own --initial-cluster or --advertise-peer`;
   }
 
-  /** Nobody can ask a node for its own reason if it has never had a link, because its client address is not known. */
+  /** A node that never had a link has no known client address, so it cannot report the refusal itself. */
   #refusals(): string[] {
     const { transport, addresses } = this.#dependencies;
     const unknown = [...transport.refusals()].filter(([name]) => addresses.clientAddressOf(name) === undefined);
@@ -168,8 +168,8 @@ export class Health implements StatusSource {
     return failures.length === 0 ? undefined : `cannot reach ${failures.join('; ')}`;
   }
 
-  /** The members from the configuration, as long as the log has none. */
-  #foundingMembers(): Member[] {
+  /** The configured members, for use until the log has a membership entry. */
+  #initialMembers(): Member[] {
     const { configuration, addresses } = this.#dependencies;
     return [...configuration.initialCluster.keys()].map((name) => ({
       name,

@@ -30,7 +30,7 @@ import type { FrameSocket } from '../support/frame-socket.ts';
 import { type Logger, silentLogger } from '../support/log.ts';
 import { Certificates, declareCertificateMetrics } from '../tls/certificates.ts';
 import { NodeService } from './node-service.ts';
-import { connectionShares, openFilesLimit, turnedAwayLog } from './open-files.ts';
+import { connectionShares, openFilesLimit, rejectionLog } from './open-files.ts';
 import { tableBudgetBytes } from './table-budget.ts';
 
 export interface NodeEnvironment {
@@ -40,9 +40,7 @@ export interface NodeEnvironment {
   readonly random?: Random | undefined;
   /** Whether the node runs inside an application. Default false. */
   readonly isEmbedded?: boolean | undefined;
-  /**
-   * Called at most once: the node takes no part any more and cannot continue, for example because its storage failed.
-   */
+  /** Called at most once, if the node stops because of a fatal error such as a storage failure. */
   readonly onFatal?: ((reason: string) => void) | undefined;
 }
 
@@ -98,7 +96,7 @@ export class LockNode {
     const clientTokens = ClientTokens.of(configuration, clock, log);
     warnOfPublicSecrets(configuration, log);
     await makeDataDirectory(configuration.dataDir);
-    await warnOfRights(configuration.dataDir, log);
+    await warnOfPermissions(configuration.dataDir, log);
     const service = await NodeService.open(configuration, {
       log,
       clock,
@@ -118,8 +116,8 @@ export class LockNode {
     });
     let client: Listener | undefined;
     try {
-      // For example, the directory belongs to another member. Throw, because the caller has no node yet that `onFatal`
-      // could be about.
+      // For example, the directory belongs to another member. Throw instead of calling `onFatal`, because the caller
+      // has no node yet.
       if (service.driver.condition() === 'stopped')
         throw new NodeStartError(
           'data-directory',
@@ -130,11 +128,11 @@ export class LockNode {
       const shares = connectionShares(openFilesLimit());
       const boundOf = (maxConnections: number): ConnectionBound => ({
         maxConnections,
-        onTurnedAway: turnedAwayLog(log, clock, maxConnections),
+        onTurnedAway: rejectionLog(log, clock, maxConnections),
       });
       client = await listenForClients(configuration, service, {
         ...boundOf(Math.min(shares.clients, GATEWAY_LIMITS.maxConnections)),
-        maxOverflow: shares.visitors,
+        maxOverflow: shares.overflow,
         scarceFromHandle: shares.scarceFromHandle,
         tls: clientTls === undefined ? undefined : { pem: clientTls.current, isCertificateNeeded: false },
       });
@@ -149,7 +147,7 @@ export class LockNode {
       for (const [what, { loopbackOfName }] of Object.entries(listeners))
         if (loopbackOfName !== undefined)
           log.warn(
-            `no other machine reaches the ${what} port, because the name of its host leads to loopback here: give an IP address, or correct /etc/hosts`,
+            `the ${what} port is unreachable from other machines, because its host name resolves to loopback: use an IP address, or correct /etc/hosts`,
             { address: loopbackOfName },
           );
       const renewals = [
@@ -158,13 +156,13 @@ export class LockNode {
         clientTokens?.keepFresh(),
       ];
       const node = new LockNode(configuration, log, service, listeners, () => {
-        for (const end of renewals) end?.();
+        for (const stop of renewals) stop?.();
       });
       service.start(node.#addresses);
       return node;
     } catch (error) {
       await client?.close();
-      await service.stop('it cannot start');
+      await service.stop('startup failed');
       throw error;
     }
   }
@@ -188,14 +186,14 @@ export class LockNode {
     return this.#service.status();
   }
 
-  /** Whether this node leads and has applied the first entry of its term. */
+  /** Whether this node is the leader and has applied the first entry of its term. */
   get isServing(): boolean {
     return this.#service.isServing;
   }
 
   /**
-   * Hands leadership over, finishes what is under way, says goodbye and closes the storage. Takes a bounded time.
-   * Calling it again returns the same promise.
+   * Shuts down gracefully: transfers leadership, finishes in-flight requests, closes the connections and the storage.
+   * Takes a bounded time. Repeated calls return the same promise.
    */
   stop(reason = 'the node is stopping'): Promise<void> {
     this.#stopping ??= this.#stop(reason);
@@ -214,37 +212,39 @@ export class LockNode {
 
   #reachablePeer(): string {
     const { advertisePeer, initialCluster } = this.#configuration;
-    // The listener may use a wildcard address or any free port. The initial cluster says what others use.
+    // The listener may use a wildcard address or port 0, so prefer the address that the other nodes were given.
     return advertisePeer ?? initialCluster.get(this.name) ?? formatHostPort(this.#peerListener.address);
   }
 
   #reachableUrl(): string {
     const { advertiseClient, clientTls } = this.#configuration;
     const { host, port } = this.#clientListener.address;
-    // Nobody can connect to a wildcard address.
+    // Clients cannot connect to a wildcard address.
     const reachable = host === '0.0.0.0' || host === '::' ? '127.0.0.1' : host;
     if (advertiseClient === undefined && reachable !== host) {
-      this.#log.warn('clients are told to come to 127.0.0.1: give --advertise-client for those on other machines');
+      this.#log.warn('advertising 127.0.0.1 to clients: set --advertise-client for clients on other machines');
     }
     if (!isLoopback(host) && !asksForToken(this.#configuration) && clientTls?.ca === undefined) {
-      this.#log.warn('anybody who reaches the client port may take and release locks (--insecure-listen)');
+      this.#log.warn(
+        'the client port has no authentication: anyone who can reach it can acquire and release locks (--insecure-listen)',
+      );
     }
     const scheme = clientTls === undefined ? 'ws' : 'wss';
     const url = advertiseClient ?? `${scheme}://${formatHostPort({ host: reachable, port })}`;
     if (clientUrlProblem(url) !== undefined)
-      this.#log.warn('clients are told an address that they cannot connect to: give --advertise-client', {
+      this.#log.warn('the advertised client address is not usable: set --advertise-client', {
         address: url,
       });
     else if (url.startsWith('ws:') && new URL(url).port === '' && port !== WEB_PORT)
       this.#log.warn(
-        `clients are told to come to port ${WEB_PORT}: give --advertise-client a port, unless a proxy is there`,
+        `advertising port ${WEB_PORT} to clients: add a port to --advertise-client, unless a proxy listens there`,
         { address: url, listensAt: port },
       );
     return url;
   }
 }
 
-/** Port of a WebSocket URL that names none. */
+/** Default port of a `ws://` URL. */
 const WEB_PORT = 80;
 
 function certificatesIn(files: TlsFiles | undefined, flags: string): Certificates | undefined {
@@ -254,38 +254,42 @@ function certificatesIn(files: TlsFiles | undefined, flags: string): Certificate
 function warnOfPublicSecrets({ clientTokenFiles = [], clientTls, peerTls }: NodeConfiguration, log: Logger): void {
   const keys = [clientTls, peerTls].flatMap((files) => files?.key ?? []);
   for (const file of publicFiles([...clientTokenFiles, ...keys]))
-    log.warn('every user of this machine can read a secret of this node', { file, remedy: `chmod o= ${file}` });
+    log.warn('a secret file of this node is world-readable', { file, remedy: `chmod o= ${file}` });
 }
 
-async function warnOfRights(dataDir: string, log: Logger): Promise<void> {
+async function warnOfPermissions(dataDir: string, log: Logger): Promise<void> {
   if (await isOpenToAll(dataDir))
-    log.warn('every user of this machine can reach the log, which holds what clients prove their sessions with', {
+    log.warn('the data directory is accessible to all users, and contains session secrets', {
       dataDir,
       remedy: `chmod -R go= ${dataDir}`,
     });
   const owner = await ownerOf(dataDir);
   if (owner !== undefined)
-    log.warn('root runs this node with the data of another user, who cannot start it any more after this', {
+    log.warn('running as root with the data directory of another user, who will no longer be able to start the node', {
       dataDir,
       remedy: `chown -R ${owner.uid}:${owner.gid} ${dataDir}`,
     });
 }
 
-/** Logs failed TLS connections, because the node that dials does not always hear the reason. */
+/** Logs failed TLS handshakes, because the dialing node does not always receive the reason. */
 function tlsLog(log: Logger): (address: string, reason: string) => void {
   const peers = new PeerLog(log);
   return (address, reason) =>
-    peers.logOnce(address, 'warn', 'a peer fails to connect with TLS: is its certificate from --peer-tls-ca?', {
-      reason,
-    });
+    peers.logOnce(
+      address,
+      'warn',
+      'TLS handshake with a peer failed: check that --peer-tls-ca signed its certificate',
+      {
+        reason,
+      },
+    );
 }
 
 type ConnectionBound = Pick<ListenerOptions, 'maxConnections' | 'onTurnedAway'>;
 /** The options of a listener that differ between nodes. */
 type Conditions = ConnectionBound & Pick<ListenerOptions, 'tls' | 'maxOverflow' | 'scarceFromHandle'>;
 
-const NOT_CERTIFIED =
-  'this cluster asks for a TLS certificate, and none of its authority was shown (`tls.cert`, --tls-cert)';
+const NOT_CERTIFIED = 'this cluster requires a TLS client certificate signed by its CA (`tls.cert`, --tls-cert)';
 
 function listenForClients(
   configuration: NodeConfiguration,
@@ -298,12 +302,12 @@ function listenForClients(
     address: listenClient,
     ...conditions,
     what: 'clients',
-    // Accept more than a frame may have, so that a frame that is too large gets an answer that says so.
+    // Accept more than the frame limit, so that an oversized frame gets an error response.
     maxPayloadBytes: 4 * LIMITS.maxFrameBytes,
     chooseProtocol: (offered) => [...offered].find((name) => codecFor(name) !== undefined),
     onSocket: (socket, { isCertified, isOverflow, origin, host, ...arrival }) => {
       let refusal = clientTls?.ca === undefined || isCertified ? undefined : NOT_CERTIFIED;
-      // If clients need a token, any web page may connect: it knows the token only if somebody gave it to the page.
+      // If an auth token is required, any origin may connect, because a foreign page does not have the auth token.
       if (!asksForToken(configuration) && origin !== undefined)
         refusal ??= originProblem(origin, { host, members: service.status().members, allowed });
       service.acceptClient(socket, socket.protocol, { ...arrival, isVisitor: isOverflow, refusal });
@@ -322,8 +326,8 @@ function listenForClients(
   });
 }
 
-/** Clients that use the wrong port show this text to the person who configured them. */
-const PEERS_ONLY = 'this port is for the other nodes; clients use the other one';
+/** Clients that connect to the wrong port show this message to their user. */
+const PEERS_ONLY = 'this is the peer port; clients must use the client port';
 
 function listenForPeers(
   { listenPeer }: NodeConfiguration,
@@ -336,7 +340,7 @@ function listenForPeers(
     what: 'peers',
     maxPayloadBytes: PEER_LIMITS.maxFrameBytes,
     onSocket: (socket, { origin }) => {
-      // Nodes offer no subprotocol, and are no web page.
+      // Nodes send neither a subprotocol nor an origin.
       if (socket.protocol === '' && origin === undefined) service.acceptPeer(socket);
       else socket.on('error', () => {}).close(1002, PEERS_ONLY);
     },
@@ -364,6 +368,7 @@ function startError(error: unknown, configuration: NodeConfiguration): Error {
 /** Chooses the first index of a new cluster, and logs what a bootstrap assumes. Unlike `recover`, it does not pause. */
 function bootstrapIndex(clock: Clock, log: Logger): ReturnType<typeof firstIndexAt> {
   const first = firstIndexAt(clock.wallMs());
-  if ('index' in first) log.info('bootstraps a new cluster, assuming that no client holds a lock from an earlier one');
+  if ('index' in first)
+    log.info('bootstrapping a new cluster, assuming that no client holds a lock from an earlier one');
   return first;
 }

@@ -55,45 +55,49 @@ export type ServiceConfiguration = Pick<
   | 'clusterLevel'
 >;
 
-/** What a node uses from outside: time, chance, storage and network. */
+/** A node's external dependencies: time, randomness, storage and network. */
 export interface ServiceEnvironment {
   readonly log: Logger;
   readonly clock: Clock;
   readonly random: Random;
   /** Storage of the log. The service closes it. */
   readonly storage: LogStorage;
-  /** Begins to connect to the peer at `host:port`. Throws only if the address is invalid. */
+  /** Starts to connect to the peer at `host:port`. Throws only if the address is invalid. */
   readonly dialPeer: (address: string) => FrameSocket;
   readonly newClusterId: () => string;
-  /** Process id that the status shows to people. */
+  /** Process id to report in the status. */
   readonly pid: number;
-  /** Returns since when programs of this cluster level run on this data directory. Wall clock. Default: now. */
+  /**
+   * Returns the wall-clock time since which a version with this cluster level has used the data directory. Default:
+   * now.
+   */
   readonly upgradedSince?: (start: number) => Promise<number>;
-  /** Tells logs that the first release has begun from later ones (see `LevelKeeper`). */
+  /** Distinguishes logs created by the first release from later ones (see `LevelKeeper`). */
   readonly firstIndexMin?: number;
-  /** Time between two comparisons of all members' states, in milliseconds. Default: an hour. */
+  /**
+   * Interval between corruption checks, which compare the lock tables of all members, in milliseconds. Default: one
+   * hour.
+   */
   readonly compareEveryMs?: number;
-  /** Bytes of the heap for the lock table. Default: no bound. */
+  /** Heap budget of the lock table, in bytes. Default: unlimited. */
   readonly tableBudgetBytes?: number | undefined;
   /** Whether the node runs inside an application. */
   readonly isEmbedded?: boolean | undefined;
-  /**
-   * Called at most once: the node takes no part any more and cannot continue, for example because its storage failed.
-   */
+  /** Called at most once, if the node stops because of a fatal error such as a storage failure. */
   readonly onFatal: (reason: string) => void;
-  /** Returns what is wrong outside this node, such as an expired certificate, for `status`. Undefined if nothing is. */
+  /** Returns an external problem to report in the status, such as an expired certificate, or undefined. */
   readonly problem?: () => string | undefined;
-  /** Tokens that clients must show, if some are in files. Default: those in the configuration. */
+  /** The accepted auth tokens, if some come from files. Default: those in the configuration. */
   readonly clientTokens?: ClientTokens | undefined;
   /** Options of the Raft driver that differ from its defaults. */
   readonly tuning?: Omit<Partial<DriverOptions>, 'id' | 'initialCluster' | 'seeds' | 'newClusterId'>;
-  /** If false, commands never wait to be proposed together with others. Default true. */
+  /** Set to false to disable group commit, so that commands are never delayed for batching. Default true. */
   readonly mayGather?: boolean | undefined;
-  /** Wraps the lock table's state machine, for observers. The result must pass every call on. */
+  /** Wraps the lock table's state machine, to observe it. The wrapper must forward every call. */
   readonly observe?: (machine: StateMachine, table: LockTable) => StateMachine;
 }
 
-/** All parts of a node. `turn.ts` says in which order they act. */
+/** All parts of a node. `turn.ts` defines the order in which they run. */
 export interface NodeParts {
   readonly environment: ServiceEnvironment;
   readonly software: NodeVersion;
@@ -125,8 +129,8 @@ export interface NodeParts {
 }
 
 /**
- * Recovers the stored state, and makes the parts around it. Each part is given those that it calls. Rejects with a
- * `StorageError` if the stored state cannot be used at all, and then leaves nothing open.
+ * Recovers the stored state, and creates and wires the parts. Rejects with a `StorageError` if the stored state is
+ * unusable, and then leaves nothing open.
  */
 export async function openParts(
   configuration: ServiceConfiguration,
@@ -205,7 +209,7 @@ export async function openParts(
     mayGather: environment.mayGather,
     clientTokens: environment.clientTokens ?? ClientTokens.of(configuration, clock, log),
   });
-  // Until now nobody was connected who could hear what the recovered log says.
+  // Set only now, because no client needs the events from replaying the log.
   sink.sessions = gateway.sessions;
   return {
     environment,
@@ -259,7 +263,7 @@ function driverOptions(
   };
 }
 
-/** Returns what this node tells the others about its program. */
+/** Returns the version information that this node sends to its peers. */
 async function softwareOf(
   { clusterLevel = LATEST_LEVEL }: ServiceConfiguration,
   { clock, storage, upgradedSince, isEmbedded = false, tableBudgetBytes }: ServiceEnvironment,

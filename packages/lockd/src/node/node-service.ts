@@ -1,8 +1,8 @@
 import { codecFor, type NodeStatus } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
-import type { Arrival } from '../gateway/gateway.ts';
 import { DEFAULTS } from '../config/settings.ts';
+import type { Arrival } from '../gateway/gateway.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type NodeParts, openParts, type ServiceConfiguration, type ServiceEnvironment } from './node-parts.ts';
@@ -16,7 +16,7 @@ export interface ServiceAddresses {
   readonly peer: string;
 }
 
-/** Time that a stopping node waits for requests under way, in milliseconds. */
+/** Time that a stopping node waits for in-flight requests. */
 const DRAIN_MS = 500;
 
 /**
@@ -43,7 +43,7 @@ export class NodeService {
     return new NodeService(configuration, await openParts(configuration, environment));
   }
 
-  /** Begins to take part. To be called once, when others can reach the node. */
+  /** Starts to serve. Call this once, when the node is reachable. */
   start(own: ServiceAddresses): void {
     const parts = this.#parts;
     const { driver, transport, addresses, guard, gateway, operations, comparison, levels } = parts;
@@ -102,7 +102,7 @@ export class NodeService {
     return health.status(gateway.members());
   }
 
-  /** Whether this node leads and has applied the first entry of its term. */
+  /** Whether this node is the leader and has applied the first entry of its term. */
   get isServing(): boolean {
     const { role, isReady } = this.driver.status();
     return role === 'leader' && isReady;
@@ -113,12 +113,14 @@ export class NodeService {
     return this.#parts.driver;
   }
 
-  /** Number of renewals that had to wait because the end of their session was proposed. */
+  /** Number of renewals that arrived after their session's expiry had been proposed. */
   get heldBackRenewals(): number {
     return this.#parts.leases.heldBackRenewals.value;
   }
 
-  /** For observers: the numbers of things under way, by kind. All become 0 some time after the last client has gone. */
+  /**
+   * Counts of in-flight work by kind, for leak checks. All reach 0 some time after the last client has disconnected.
+   */
   underWay(): Readonly<Record<string, number>> {
     const { driver, gateway, leases } = this.#parts;
     const { configuration, lastIndex, appliedIndex } = driver.status();
@@ -139,7 +141,7 @@ export class NodeService {
     return this.#parts.health.whyNotLive();
   }
 
-  /** Why this node cannot take part until an operator acts, or undefined. A restart does not help. */
+  /** Why this node cannot serve until an operator acts, or undefined. A restart does not help. */
   whyOut(): string | undefined {
     return this.#parts.health.whyOut();
   }
@@ -160,8 +162,8 @@ export class NodeService {
   }
 
   /**
-   * Hands leadership over, finishes what is under way, says goodbye and closes the storage. Takes a bounded time.
-   * Calling it again returns the same promise.
+   * Shuts down gracefully: transfers leadership, finishes in-flight requests, closes the connections and the storage.
+   * Takes a bounded time. Repeated calls return the same promise.
    */
   stop(reason: string): Promise<void> {
     this.#stopping ??= this.#stop(reason);
@@ -185,22 +187,22 @@ export class NodeService {
     operations.stop();
     backups.stop();
     gateway.stop(reason, this.#successor());
-    // The log must learn which connections have ended now. If this node does not lead any more, it forwards that to the
+    // The log must record the closed connections. If this node is no longer the leader, it forwards the commands to the
     // next leader, which may not be known yet.
     await this.#until(() => gateway.route.waitingBytes === 0 && isDone(), DRAIN_MS);
     leaseDriver.stop();
     try {
       await driver.stop();
     } finally {
-      // Do this even if the storage could not write its last data, so that the process can end.
+      // Also after a failed final write, so that the process can exit.
       transport.stop(reason);
       turns.stop();
     }
   }
 
   /**
-   * The node that leads or is about to, if that is another one. Until the new leader has spoken, it is the one that this
-   * node has voted for.
+   * The current or next leader, unless that is this node. Before the new leader's first message, it is the candidate
+   * that this node voted for.
    */
   #successor(): NodeId | undefined {
     const { leader, votedFor } = this.driver.status();
@@ -211,8 +213,8 @@ export class NodeService {
   /** Resolves when `condition` is true, or after `timeoutMs`. */
   async #until(condition: () => boolean, timeoutMs: number): Promise<void> {
     const { clock } = this.#parts.environment;
-    const endMs = clock.nowMs() + timeoutMs;
-    while (!condition() && clock.nowMs() < endMs) {
+    const deadlineMs = clock.nowMs() + timeoutMs;
+    while (!condition() && clock.nowMs() < deadlineMs) {
       await new Promise<void>((resolve) => {
         clock.after(1, resolve);
       });

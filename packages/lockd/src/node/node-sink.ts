@@ -7,11 +7,11 @@ import type { StateMachineEvents } from '../storage/lock-state-machine.ts';
 import type { Clock } from '../support/clock.ts';
 
 /**
- * Passes on the reports of the lock table. The gateway's sessions get what clients must hear, and the lease manager
- * gets deadlines.
+ * Routes the events of the lock table: responses and pushes to the gateway's sessions, and deadlines to the lease
+ * manager.
  */
 export class NodeSink implements TableSink, StateMachineEvents {
-  /** The gateway's sessions. Undefined while the node recovers, when nobody is connected. */
+  /** Undefined during recovery, when no client is connected. */
   sessions: Sessions | undefined;
   /** Time of the turn. Deadlines that begin in this turn count from it. */
   nowMs = 0;
@@ -103,6 +103,6 @@ export class NodeSink implements TableSink, StateMachineEvents {
     this.#leases.deadlineEnded(kind);
   }
 
-  /** Does nothing: the lease manager looks at the table itself when the node asks for its next deadline. */
+  /** The lease manager checks the table itself when it computes its next deadline. */
   workLeft(): void {}
 }

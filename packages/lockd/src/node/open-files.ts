@@ -3,40 +3,40 @@ import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 
-/** Number of files that are reserved for the log and its snapshots. Half as many are reserved for other nodes. */
+/** File descriptors reserved for the log and its snapshots. Half as many are reserved for peers. */
 const RESERVED = 256;
 
 /** Numbers of connections that each port may have. */
 export interface ConnectionShares {
   readonly clients: number;
   /** Connections beyond `clients`, for probes and operators. */
-  readonly visitors: number;
+  readonly overflow: number;
   readonly peers: number;
-  /** File handles with this number or a higher one show that few are left. */
+  /** A file descriptor with this number or higher means that few are left. */
   readonly scarceFromHandle: number;
 }
 
 /**
- * Divides the open files between log and connections. The log must get the files it needs, because a node that cannot
- * open one must stop. `openFiles` is the number of files that the process may have open, sockets included.
+ * Divides the file descriptors between the log and the connections. The log has priority, because a node that cannot
+ * open a file must stop. `openFiles` is the limit of the process, including sockets.
  */
 export function connectionShares(openFiles: number): ConnectionShares {
   const reserved = Math.min(RESERVED, Math.floor(openFiles / 4));
   const peers = Math.floor(reserved / 2);
-  const visitors = Math.max(8, Math.floor(reserved / 4));
+  const overflow = Math.max(8, Math.floor(reserved / 4));
   return {
-    clients: openFiles - reserved - peers - visitors,
-    visitors,
+    clients: openFiles - reserved - peers - overflow,
+    overflow,
     peers,
-    // The system gives the lowest free number. So this also notices files that the log or the application around the
-    // node has open.
-    scarceFromHandle: openFiles - visitors,
+    // The kernel assigns the lowest free descriptor, so this also accounts for files opened by the log or by an
+    // embedding application.
+    scarceFromHandle: openFiles - overflow,
   };
 }
 
 /**
- * Returns the limit of open files of this process (`ulimit -n`), which Node has raised as far as it may. Returns
- * `Infinity` if the system does not tell.
+ * Returns the open files limit of this process (`ulimit -n`), which Node.js raises to the hard limit. Returns
+ * `Infinity` if it is unknown.
  */
 export function openFilesLimit(): number {
   try {
@@ -47,19 +47,19 @@ export function openFilesLimit(): number {
   }
 }
 
-const SAY_AGAIN_MS = 60_000;
+const LOG_INTERVAL_MS = 60_000;
 
-/** Returns a function to call for each connection that is turned away. It logs that at most once a minute. */
-export function turnedAwayLog(log: Logger, clock: Clock, connections: number): () => void {
-  let saidMs = Number.NEGATIVE_INFINITY;
+/** Returns a function to call for each rejected connection. It logs at most once a minute. */
+export function rejectionLog(log: Logger, clock: Clock, connections: number): () => void {
+  let loggedMs = Number.NEGATIVE_INFINITY;
   return () => {
     const nowMs = clock.nowMs();
-    if (nowMs - saidMs < SAY_AGAIN_MS) return;
-    saidMs = nowMs;
+    if (nowMs - loggedMs < LOG_INTERVAL_MS) return;
+    loggedMs = nowMs;
     log.warn(
       connections === GATEWAY_LIMITS.maxConnections
-        ? 'turns connections away: there are as many as a node takes'
-        : 'turns connections away: there are as many as `ulimit -n` allows',
+        ? 'rejecting connections: the connection limit of the node is reached'
+        : 'rejecting connections: the open files limit (`ulimit -n`) is reached',
       { connections },
     );
   };

@@ -4,7 +4,7 @@ import { resourceLimits } from 'node:worker_threads';
 const MIB = 1024 * 1024;
 /** The heap limit includes the young generation, which holds no lasting state. This is its usual size. */
 const YOUNG_BYTES = 48 * MIB;
-/** Code, connections, and the nonces of ended sessions. */
+/** Code, connections, and the nonces of closed and expired sessions. */
 const BASE_BYTES = 32 * MIB;
 /** A node that installs a snapshot has two tables for a while, and the garbage collector needs room too. */
 const HEAP_SHARE = 1 / 3;

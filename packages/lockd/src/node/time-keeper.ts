@@ -3,7 +3,7 @@ import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
 import { type Proposer, proposeCommand } from '../support/proposer.ts';
 
-/** Precision of the times since when locks are held. A leader notes the time in the log no more often than this. */
+/** Minimum interval between timestamps in the log, and therefore the precision of a lock's age. */
 const INTERVAL_MS = 5000;
 
 export interface TimeKeeperDependencies {
@@ -12,7 +12,7 @@ export interface TimeKeeperDependencies {
   readonly driver: Proposer;
 }
 
-/** Notes the time in the log after something has happened there, so that people can be told since when a lock is held. */
+/** Appends a timestamp to the log after activity, so that `inspect` can report how long a lock has been held. */
 export class TimeKeeper {
   readonly #dependencies: TimeKeeperDependencies;
   #nextMs = 0;
@@ -21,8 +21,8 @@ export class TimeKeeper {
     this.#dependencies = dependencies;
   }
 
-  /** Notes the time if that is due. To be called at the end of each turn. */
-  look(): void {
+  /** Proposes a timestamp if one is due. Call this at the end of each turn. */
+  tick(): void {
     const { clock, table, driver } = this.#dependencies;
     if (!table.wantsTimeNote || clock.nowMs() < this.#nextMs) return;
     const { role, isReady } = driver.status();

@@ -7,9 +7,9 @@ import { NodeStartError } from './node-error.ts';
 /** Only the owner may read the directory. The log has the names of all locks, and the nonces that prove sessions. */
 const PRIVATE = 0o700;
 const READ_BY_ALL = 0o004;
-/** The right of all users to enter a directory. */
+/** Permission for all users to enter a directory. */
 const ENTERED_BY_ALL = 0o001;
-/** Number of files in a directory among which data directories are looked for. */
+/** Maximum number of directory entries to search for data directories. */
 const MAX_CANDIDATES = 1000;
 
 /** Returns the directory of the log in a node's data directory. */
@@ -17,7 +17,7 @@ export function logDirectory(dataDir: string): string {
   return join(dataDir, 'raft');
 }
 
-/** Whether a node keeps, or ever kept, anything in this data directory. Rejects with errors of the file system. */
+/** Whether a node has ever stored anything in this data directory. Rejects with file system errors. */
 export async function isInUse(dataDir: string): Promise<boolean> {
   const names = await readdir(logDirectory(dataDir)).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return [];
@@ -27,8 +27,8 @@ export async function isInUse(dataDir: string): Promise<boolean> {
 }
 
 /**
- * Finds the data directories that may be meant by `directory`, where no node keeps anything: the one that it is a part of, or those in it. `lockd cluster` keeps
- * those of its nodes in one directory.
+ * Finds the data directories that the user may have meant by `directory`: its parent, or its children, as with `lockd
+ * cluster`.
  */
 export async function directoriesNear(directory: string): Promise<readonly string[]> {
   const around = dirname(directory);
@@ -42,7 +42,7 @@ export async function directoriesNear(directory: string): Promise<readonly strin
 }
 
 /**
- * Makes the data directory of a node. Does not change the rights of existing directories. Rejects with a {@link
+ * Creates the data directory of a node. Keeps the permissions of existing directories. Rejects with a {@link
  * NodeStartError}.
  */
 export async function makeDataDirectory(dataDir: string): Promise<void> {
@@ -51,16 +51,13 @@ export async function makeDataDirectory(dataDir: string): Promise<void> {
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const isBlocked = code === 'ENOTDIR' || code === 'EEXIST';
-    const reason = isBlocked ? 'a file is in its way, or a symbolic link that leads nowhere' : message;
-    throw new NodeStartError('data-directory', `${dataDir} cannot be made: ${reason}`, error);
+    const reason = isBlocked ? 'its path contains a file or a dangling symbolic link' : message;
+    throw new NodeStartError('data-directory', `${dataDir} cannot be created: ${reason}`, error);
   }
 }
 
-/**
- * Makes all files that this process creates from now on readable for their owner only. LevelDB leaves this to the
- * process.
- */
-export function closeNewFiles(): void {
+/** Makes all files that this process creates readable only by their owner. LevelDB has no option for this. */
+export function restrictUmask(): void {
   process.umask(0o077);
 }
 
@@ -71,8 +68,8 @@ export async function isOpenToAll(dataDir: string): Promise<boolean> {
 }
 
 /**
- * Claims the data directory for one node of this process. Call the returned function when the node has ended. Rejects
- * with a {@link NodeStartError} if another node of this process has the directory.
+ * Claims the data directory for one node of this process. Call the returned function when the node has stopped. Rejects
+ * with a {@link NodeStartError} if another node of this process uses the directory.
  */
 export async function claimDataDirectory(dataDir: string): Promise<() => void> {
   await makeDataDirectory(dataDir);
@@ -87,7 +84,7 @@ export function dataDirectoryError(dataDir: string, error: StorageError): NodeSt
 
 /** Returns the files that every user of this machine can read. Missing files are left out. */
 export function publicFiles(paths: readonly string[]): string[] {
-  // Windows has no such rights, and Node returns made-up ones.
+  // Windows has no such permission bits, and Node.js reports synthetic ones.
   if (process.platform === 'win32') return [];
   return paths.filter((path) => {
     try {

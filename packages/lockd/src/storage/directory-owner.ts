@@ -7,7 +7,7 @@ export interface Owner {
   readonly gid: number;
 }
 
-/** Returns the owner of a directory. Returns undefined if there is none, or if this process could not work for another user anyway. */
+/** Returns the owner of a directory, if this process is root and the owner is not. */
 export async function ownerOf(directory: string): Promise<Owner | undefined> {
   if (process.geteuid?.() !== 0) return undefined;
   const found = await stat(directory).catch(() => undefined);
@@ -15,8 +15,9 @@ export async function ownerOf(directory: string): Promise<Owner | undefined> {
 }
 
 /**
- * Runs `work` as the owner of `directory` if this process is root. LevelDB makes new files whenever it opens a log. If these belonged to root, the node could not
- * start any more as the user that owns the rest. Do nothing else in the meantime: the whole process has the rights of the owner.
+ * Runs `work` as the owner of `directory` if this process is root. LevelDB creates files whenever it opens a log, and
+ * files owned by root would prevent the owner from starting the node. Do nothing else meanwhile: the whole process has
+ * the owner's permissions.
  */
 export async function asOwnerOf<Result>(directory: string, work: () => Promise<Result>): Promise<Result> {
   const owner = await ownerOf(directory);
@@ -31,12 +32,12 @@ export async function asOwnerOf<Result>(directory: string, work: () => Promise<R
     setegid(owner.gid);
     seteuid(owner.uid);
   } catch {
-    // A container may take this right from root.
+    // A container may deny this capability to root.
     returnToRoot();
     return work();
   }
   try {
-    // Directories above this one may be closed to its owner.
+    // The owner may lack access to a parent directory.
     const isReached = await readdir(directory).then(
       () => true,
       () => false,
@@ -48,7 +49,7 @@ export async function asOwnerOf<Result>(directory: string, work: () => Promise<R
   }
 }
 
-/** Gives new and empty directories to `owner`: `directory`, and those above it up to `firstMade`. */
+/** Changes the owner of `directory`, and of its new parents up to `firstMade`. */
 export async function giveDirectories(directory: string, firstMade: string, owner: Owner): Promise<void> {
   for (let path = directory; ; path = dirname(path)) {
     await chown(path, owner.uid, owner.gid);

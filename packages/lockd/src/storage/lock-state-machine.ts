@@ -7,7 +7,7 @@ import type { TableSink } from '../lock-table/state/sink.ts';
 export interface StateMachineEvents {
   /** Called before each run of entries is applied. */
   onApply(): void;
-  /** Called when a snapshot has replaced the state. The sink is not told about the entries in between. */
+  /** Called when a snapshot has replaced the state. The sink gets no events for the skipped entries. */
   onReplaced(): void;
 }
 

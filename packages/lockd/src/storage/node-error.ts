@@ -1,8 +1,9 @@
 import { printable } from '@lockd/client/protocol';
 
-/** Why a node could not be started. */
+/** Why a node could not start: an invalid setting, a port that cannot be bound, or an unusable data directory. */
 export type StartErrorCode = 'configuration' | 'listen' | 'data-directory';
 
+/** `createNode` rejects with this error if the node cannot start. Branch on `code`. */
 export class NodeStartError extends Error {
   override readonly name = 'NodeStartError';
   readonly code: StartErrorCode;
@@ -13,7 +14,7 @@ export class NodeStartError extends Error {
   }
 }
 
-/** Thrown if a node is asked after it has stopped. */
+/** Thrown by calls on a node that has stopped. */
 export class NodeStoppedError extends Error {
   override readonly name = 'NodeStoppedError';
   readonly code = 'stopped';

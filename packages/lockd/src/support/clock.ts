@@ -1,9 +1,9 @@
 // Do not import `@lockd/raft/node` here: it loads Raft and LevelDB, and most commands need only a clock.
 import { type Clock as RaftClock, realClock as raftClock } from '@lockd/raft/clock';
 
-/** Time and turns of the event loop. All code in this package that needs either is given a `Clock`. */
+/** Time and event loop scheduling. All code in this package that needs either receives a `Clock`. */
 export interface Clock extends RaftClock {
-  /** Wall clock, in milliseconds since 1970. Use it only to show times to people, never for a decision. */
+  /** Wall clock in Unix milliseconds. Use it only for display, never for a decision. */
   wallMs(): number;
 }
 
@@ -15,7 +15,7 @@ export const realClock: Clock = {
   wallMs: () => Date.now(),
 };
 
-/** Formats a time for people, like `2026-01-02T03:04:05.678Z`. */
+/** Formats a time like `2026-01-02T03:04:05.678Z`. */
 export function isoTime(wallMs: number): string {
   return new Date(wallMs).toISOString();
 }

@@ -1,20 +1,20 @@
 /**
- * A connection that carries whole frames: a WebSocket of `ws`, or its stand-in in the simulator. It has only what a node needs. Events are as in `ws`. `close`
- * comes once, however the connection ended, and is the last event.
+ * A connection that carries whole frames: a WebSocket of `ws`, or a simulated one. Events are as in `ws`. `close` is
+ * always emitted exactly once, as the last event.
  */
 export interface FrameSocket {
   /** {@link SOCKET_OPEN} from the event `open` until one side closes. */
   readonly readyState: number;
-  /** Bytes that were sent but that the kernel has not taken yet. */
+  /** Bytes queued by `send` that have not been written to the kernel yet. */
   readonly bufferedAmount: number;
-  /** A string is sent as a text frame. `onTaken` is called when the kernel has taken the frame. */
-  send(frame: Uint8Array | string, onTaken?: () => void): void;
+  /** A string is sent as a text frame. `onWritten` is called when the frame has been written to the kernel. */
+  send(frame: Uint8Array | string, onWritten?: () => void): void;
   /** Closes the connection. Frames that were sent before still arrive if that is possible. */
   close(code?: number, reason?: string): void;
   /** Stops reading from the other side until `resume`. A few frames may still come. Absent if the other side never sends that much. */
   pause?(): void;
   resume?(): void;
-  /** Ends the connection at once, without telling the other side. */
+  /** Destroys the connection immediately, without a closing handshake. */
   terminate(): void;
   on(event: 'open', listener: () => void): unknown;
   /** `data` is bytes even for a text frame. `isBinary` tells which it was. */

@@ -5,7 +5,7 @@ export const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
-/** Log for people and for log collectors. Do not call it for each operation. */
+/** Receives a node's log. Each entry has a message and optional structured fields. */
 export interface Logger {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
@@ -20,12 +20,14 @@ export interface LogOptions {
   readonly write: (line: string) => void;
   /** Default: the machine's clock. */
   readonly clock?: Pick<Clock, 'wallMs'>;
-  /** Name of the node. It is in every line. */
+  /** Name of the node, added to every line. */
   readonly name?: string;
 }
 
+/** A logger that discards everything. */
 export const silentLogger: Logger = { debug() {}, info() {}, warn() {}, error() {} };
 
+/** Creates a logger that writes one line per entry, as text or JSON, and drops entries below `options.level`. */
 export function createLogger(options: LogOptions): Logger {
   const { clock = realClock } = options;
   const lowest = LOG_LEVELS.indexOf(options.level);

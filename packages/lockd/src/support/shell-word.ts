@@ -1,6 +1,6 @@
 import { printable } from '@lockd/client/protocol';
 
-/** Returns `text` as one word for a shell, for commands that a message proposes. Bash reads characters that nobody sees from `$'\u200b'`. */
+/** Quotes `text` for a shell command that a message suggests. Invisible characters use Bash's `$'\u200b'` syntax. */
 export function shellWord(text: string): string {
   if (/^[\w@%+:,./-]+$/.test(text)) return text;
   if (printable(text) === text) return `'${text.replaceAll("'", String.raw`'\''`)}'`;

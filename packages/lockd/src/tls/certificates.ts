@@ -11,107 +11,115 @@ import { certificatesIn, type PemParts, pemProblem, readPem } from './pem-files.
 export interface Pem {
   readonly cert: Buffer;
   readonly key: Buffer;
-  /** Authorities whose certificates are trusted. Undefined means the system's well-known authorities. */
+  /** Trusted CAs. Undefined means the default CAs of Node.js. */
   readonly ca: Buffer | undefined;
 }
 
 /** When a certificate is valid, in milliseconds since 1970. */
 interface Validity {
   readonly file: string;
-  readonly beginsMs: number;
-  readonly endsMs: number;
+  readonly validFromMs: number;
+  readonly expiresMs: number;
 }
 
-/** More certificates than any authority needs to sign for a node. */
+/** Upper bound on the length of a certificate chain. */
 const CHAIN_MAX = 10;
-const LOOK_EVERY_MS = 60_000;
-/** The log warns this long before a certificate ends, but not before its last quarter. Short-lived ones are usually renewed before that. */
+const RELOAD_INTERVAL_MS = 60_000;
+/**
+ * The node warns this long before a certificate expires, but only in the last quarter of its lifetime. Short-lived
+ * certificates are usually renewed before that.
+ */
 const NOTICE_MS = 14 * 24 * 60 * 60 * 1000;
 const NOTICE_SHARE = 1 / 4;
 
-/** Certificate of one port. Its files can be replaced while the node runs, as is usual if certificates last only a few weeks. */
+/** The certificate of one port. Its files can be rotated while the node runs. */
 export class Certificates {
   readonly #files: TlsFiles;
   readonly #flags: string;
   #current: Pem;
-  /** Files that hold certificates which cannot be read, and are left out. */
+  /** Files that contain unreadable certificates, which are skipped. */
   #unreadable: readonly string[] = [];
-  /** Of the certificates that this port needs, the one that ends first. */
+  /** Of the certificates that this port needs, the one that expires first. */
   #first: Validity;
 
-  /** `flags` is the beginning of the options that gave the files, such as `--client-tls`. Throws a {@link ConfigurationError} if the files cannot be used. */
+  /**
+   * `flags` is the common prefix of the files' flags, such as `--client-tls`. Throws a {@link ConfigurationError} if
+   * the files are unusable.
+   */
   constructor(files: TlsFiles, flags: string) {
     this.#files = files;
     this.#flags = flags;
     this.#current = this.#read();
-    this.#first = this.#firstToEnd();
+    this.#first = this.#firstToExpire();
   }
 
   get current(): Pem {
     return this.#current;
   }
 
-  /** End of the certificate, or of its authority if that comes first. Milliseconds since 1970. */
-  get endsMs(): number {
-    return this.#first.endsMs;
+  /** Expiry of the certificate or its CA, whichever is earlier, in Unix milliseconds. */
+  get expiresMs(): number {
+    return this.#first.expiresMs;
   }
 
-  #firstToEnd(): Validity {
+  #firstToExpire(): Validity {
     return neededCertificates(this.#files, this.#current).reduce((one, other) =>
-      other.endsMs < one.endsMs ? other : one,
+      other.expiresMs < one.expiresMs ? other : one,
     );
   }
 
-  /** Returns what is wrong with the certificate at that time of the wall clock and what to do, or undefined if nothing is wrong. */
+  /** Returns an error message if the certificate is not valid at `wallMs`. */
   problem(wallMs: number): string | undefined {
-    const { file, beginsMs, endsMs } = this.#first;
-    if (wallMs < beginsMs)
-      return `its certificate ${file} begins at ${isoTime(beginsMs)}, and its clock says ${isoTime(wallMs)}: set the clock`;
-    if (wallMs < endsMs) return undefined;
-    return `its certificate ${file} has expired (${isoTime(endsMs)}): replace the file, no restart is needed`;
+    const { file, validFromMs, expiresMs } = this.#first;
+    if (wallMs < validFromMs)
+      return `its certificate ${file} is not valid before ${isoTime(validFromMs)}, but the system time is ${isoTime(wallMs)}: correct the clock`;
+    if (wallMs < expiresMs) return undefined;
+    return `its certificate ${file} has expired (${isoTime(expiresMs)}): replace the file, no restart is needed`;
   }
 
   /**
-   * Reads the files once a minute and calls `onChange` if they have changed. If they do not match, perhaps because only one is replaced so far, it keeps the
-   * old ones until the next look. Logs a certificate that is about to end. Returns a function that stops the looks.
+   * Reloads the files once a minute, and calls `onChange` if they have changed. Keeps the previous ones while the files
+   * do not match, as in the middle of a rotation. Warns before a certificate expires. Returns a function that stops
+   * reloading.
    */
   keepFresh(clock: Clock, log: Logger, onChange: (pem: Pem) => void): () => void {
     let lastProblem: string | undefined;
-    let announcedMs: number | undefined;
-    const announceUnreadable = (): void => {
+    let warnedOfMs: number | undefined;
+    const warnOfUnreadable = (): void => {
       for (const file of this.#unreadable)
-        log.warn('leaves out a certificate that is damaged or cut off: put the whole one into the file', { file });
+        log.warn('ignoring a corrupt or truncated certificate: replace it in the file', { file });
     };
-    const announceEnd = (): void => {
-      const { file, beginsMs, endsMs } = this.#first;
-      const noticeMs = Math.min(NOTICE_MS, (endsMs - beginsMs) * NOTICE_SHARE);
-      if (endsMs === announcedMs || endsMs - clock.wallMs() > noticeMs) return;
-      announcedMs = endsMs;
-      log.warn('a certificate has to be replaced', { file, ends: isoTime(endsMs) });
+    const warnOfExpiry = (): void => {
+      const { file, validFromMs, expiresMs } = this.#first;
+      const noticeMs = Math.min(NOTICE_MS, (expiresMs - validFromMs) * NOTICE_SHARE);
+      if (expiresMs === warnedOfMs || expiresMs - clock.wallMs() > noticeMs) return;
+      warnedOfMs = expiresMs;
+      log.warn('a certificate expires soon or has expired: replace it', { file, ends: isoTime(expiresMs) });
     };
-    const look = (): void => {
-      cancel = clock.after(LOOK_EVERY_MS, look);
+    const reload = (): void => {
+      cancel = clock.after(RELOAD_INTERVAL_MS, reload);
       try {
         const read = this.#read();
         lastProblem = undefined;
         if (isSame(read, this.#current)) {
-          announceEnd();
+          warnOfExpiry();
           return;
         }
         this.#current = read;
-        this.#first = this.#firstToEnd();
-        log.info('uses the new certificate', { file: this.#files.cert });
-        announceUnreadable();
+        this.#first = this.#firstToExpire();
+        log.info('loaded a new certificate', { file: this.#files.cert });
+        warnOfUnreadable();
         onChange(read);
       } catch (error) {
         const problem = error instanceof Error ? error.message : String(error);
-        if (problem !== lastProblem) log.error('goes on with the old certificate', { reason: problem });
+        if (problem !== lastProblem)
+          log.error('cannot reload the certificate; keeping the previous one', { reason: problem });
         lastProblem = problem;
       }
     };
-    announceUnreadable();
-    announceEnd();
-    let cancel = clock.after(LOOK_EVERY_MS, look);
+    warnOfUnreadable();
+    warnOfExpiry();
+    let cancel = clock.after(RELOAD_INTERVAL_MS, reload);
     return () => cancel();
   }
 
@@ -151,13 +159,13 @@ export function declareCertificateMetrics(
     metrics.gauge(
       'lockd_client_certificate_expiry_timestamp_seconds',
       "Unix time at which the client port's certificate or its CA expires, whichever is earlier.",
-      () => client.endsMs / 1000,
+      () => client.expiresMs / 1000,
     );
   if (peer !== undefined)
     metrics.gauge(
       'lockd_peer_certificate_expiry_timestamp_seconds',
       "Unix time at which the peer port's certificate or its CA expires, whichever is earlier.",
-      () => peer.endsMs / 1000,
+      () => peer.expiresMs / 1000,
     );
 }
 
@@ -170,33 +178,33 @@ function isSame(one: Pem, other: Pem): boolean {
 }
 
 /**
- * Returns the certificates without which a port does not work: its own, the trusted authority that has signed it, and the last authority that others may
- * be signed by. Nobody is let in once an authority has expired, and `openssl req -x509` makes one for 30 days.
+ * Returns the certificates that a port depends on: its own, the trusted CA that signed it, and the trusted CA that
+ * expires last. An expired CA locks everyone out, and `openssl req -x509` creates one that lasts 30 days.
  */
 function neededCertificates(files: TlsFiles, pem: PemParts<Buffer>): Validity[] {
   const [own, ...between] = certificatesIn(pem.cert);
   const trusted = certificatesIn(pem.ca);
   const needed = own === undefined ? [] : [validityOf(own, files.cert)];
-  const signer = own === undefined ? undefined : authorityOf(own, between, trusted);
-  for (const authority of new Set([signer, lastOf(trusted)]))
-    if (authority !== undefined) needed.push(validityOf(authority, files.ca ?? files.cert));
+  const signer = own === undefined ? undefined : issuingCa(own, between, trusted);
+  for (const ca of new Set([signer, lastOf(trusted)]))
+    if (ca !== undefined) needed.push(validityOf(ca, files.ca ?? files.cert));
   return needed;
 }
 
-/** Follows the signatures from `certificate` to an authority that is trusted. */
-function authorityOf(
+/** Follows the chain from `certificate` to a trusted CA. */
+function issuingCa(
   certificate: X509Certificate,
   between: readonly X509Certificate[],
   trusted: readonly X509Certificate[],
 ): X509Certificate | undefined {
   let signed = certificate;
   for (let steps = 0; steps < CHAIN_MAX; steps++) {
-    // Authorities with the same name may have different keys.
+    // CAs with the same name may have different keys.
     const hasSigned = (candidate: X509Certificate): boolean =>
       signed.checkIssued(candidate) && signed.verify(candidate.publicKey);
-    // While an authority is renewed, both of its certificates may be there.
-    const authority = lastOf(trusted.filter(hasSigned));
-    if (authority !== undefined) return authority;
+    // During a CA's renewal, both of its certificates may be present.
+    const ca = lastOf(trusted.filter(hasSigned));
+    if (ca !== undefined) return ca;
     const next = between.find((candidate) => candidate !== signed && hasSigned(candidate));
     if (next === undefined) return undefined;
     signed = next;
@@ -204,11 +212,11 @@ function authorityOf(
   return undefined;
 }
 
-/** Returns the certificate that ends last. */
+/** Returns the certificate that expires last. */
 function lastOf(certificates: readonly X509Certificate[]): X509Certificate | undefined {
   return certificates.toSorted((one, other) => wallMsOf(other.validTo) - wallMsOf(one.validTo))[0];
 }
 
 function validityOf({ validFrom, validTo }: X509Certificate, file: string): Validity {
-  return { file, beginsMs: wallMsOf(validFrom), endsMs: wallMsOf(validTo) };
+  return { file, validFromMs: wallMsOf(validFrom), expiresMs: wallMsOf(validTo) };
 }

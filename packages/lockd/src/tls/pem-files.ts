@@ -3,7 +3,7 @@ import { createSecureContext } from 'node:tls';
 import { tidyPem } from '@lockd/client/protocol';
 import { shellWord } from '../support/shell-word.ts';
 
-/** A certificate, its key and the trusted authorities: the paths of PEM files, or their contents. */
+/** A certificate, its private key and the trusted CAs, as paths or contents of PEM files. */
 export interface PemParts<Part> {
   readonly cert?: Part | undefined;
   readonly key?: Part | undefined;
@@ -19,14 +19,14 @@ export interface PemProblem {
 /** The content of a PEM file as TLS takes it. */
 export interface PemContent {
   readonly pem: string;
-  /** Number of certificates in the file that cannot be read. They are left out: TLS would ignore all that come after one. */
+  /** Number of unreadable certificates. They are removed, because OpenSSL would ignore all that follow one. */
   readonly unreadable: number;
 }
 
 const CERTIFICATE =
   /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----(?:(?!-----(?:BEGIN|END)).)*(?:-----END [A-Z\d ]+-----)?/gs;
 
-/** Reads the content of a PEM file as people save and join them. */
+/** Normalizes the content of a PEM file, which may have been edited or concatenated by hand. */
 export function readPem(content: string | Buffer): PemContent {
   let unreadable = 0;
   const pem = tidyPem(String(content)).replace(CERTIFICATE, (certificate) => {
@@ -43,14 +43,14 @@ export function certificatesIn(pem: string | Buffer = ''): X509Certificate[] {
 }
 
 /**
- * Returns undefined if TLS can use these files. OpenSSL does not say which of them is wrong, and takes a file without any authority: then everybody would be
- * refused. A certificate and its key are given together.
+ * Returns undefined if TLS can use these files. OpenSSL does not report which file is wrong, and accepts a CA file
+ * without certificates, which would lock everyone out. `cert` and `key` must be given together.
  */
 export function pemProblem(files: PemParts<string>, pem: PemParts<string | Buffer>): PemProblem | undefined {
   for (const part of ['ca', 'cert'] as const) {
     const content = pem[part];
     if (content !== undefined && !holdsCertificate(content))
-      return { part, text: `${files[part]} holds no whole certificate in PEM form (-----BEGIN CERTIFICATE-----)` };
+      return { part, text: `${files[part]} contains no complete PEM certificate (-----BEGIN CERTIFICATE-----)` };
   }
   if (pem.cert === undefined) return undefined;
   try {
@@ -69,12 +69,12 @@ function keyProblem(
   message: string,
 ): string {
   if (code === 'ERR_OSSL_X509_KEY_VALUES_MISMATCH')
-    return `${key} is not the key of the first certificate in ${cert}: put the certificate that goes with the key first`;
+    return `${key} is not the key of the first certificate in ${cert}: put the matching certificate first`;
   if (/^-----BEGIN ENCRYPTED|^Proc-Type:.*ENCRYPTED/m.test(content))
-    return `${key} is protected by a password, and nobody can enter it: write the key without one (openssl pkey -in ${shellWord(String(key))})`;
+    return `${key} is protected by a password, which is not supported: decrypt the key (openssl pkey -in ${shellWord(String(key))})`;
   return /-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(content)
     ? `${key} does not work with ${cert}: ${message}`
-    : `${key} holds no private key in PEM form (-----BEGIN PRIVATE KEY-----)`;
+    : `${key} contains no PEM private key (-----BEGIN PRIVATE KEY-----)`;
 }
 
 function holdsCertificate(pem: string | Buffer): boolean {

@@ -29,13 +29,13 @@ async function fakeNode(
 }
 
 test.each([
-  ['goes before it has answered', (socket: WebSocket) => socket.close(), { repeated: true }],
+  ['disconnects before it responds', (socket: WebSocket) => socket.close(), { repeated: true }],
   [
-    'takes no part any more',
+    'has stopped serving',
     (socket: WebSocket) => socket.send(JSON.stringify([['result', 1, { ok: false, reason: 'no-leader' }]])),
     {},
   ],
-])('a node that %s: the others are asked, though only it was given', async (_what, onRequest, more) => {
+])('if the only given node %s, the request goes to the other members', async (_what, onRequest, more) => {
   const [removed, left] = (await freePorts(2)) as [number, number];
   const other = `ws://127.0.0.1:${left}`;
   await fakeNode(removed, other, onRequest);
@@ -47,7 +47,7 @@ test.each([
   });
 });
 
-test('a node of an earlier version, which does not know the request, is to be upgraded', async () => {
+test('asks for an upgrade if a node does not support the request', async () => {
   const [port] = (await freePorts(1)) as [number];
   const refusal = { ok: false, reason: 'unknown-operation', message: 'this node knows no operation "finish-upgrade"' };
   await fakeNode(port, `ws://127.0.0.1:${port}`, (socket) => socket.send(JSON.stringify([['result', 1, refusal]])));

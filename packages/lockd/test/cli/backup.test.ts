@@ -37,7 +37,7 @@ async function endpoint(onRead: () => void): Promise<string> {
   return `ws://127.0.0.1:${(server.address() as { port: number }).port}`;
 }
 
-test('a backup that is interrupted leaves nothing behind, and ends as a signal ends a command', async () => {
+test('an interrupted backup leaves no file, and exits with the code of the signal', async () => {
   let before: readonly string[] = [];
   const endpoints = await endpoint(() => {
     before = readdirSync(directory);
@@ -52,14 +52,14 @@ test('a backup that is interrupted leaves nothing behind, and ends as a signal e
   expect(process.listenerCount('SIGHUP')).toBe(0);
 });
 
-test('a backup is made under an odd name, too, and the user hears of it', async () => {
+test('writes a backup with a suspicious file name, and warns about it', async () => {
   const written = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   const endpoints = await endpoint(() => process.emit('SIGHUP', 'SIGHUP'));
   for (const name of ['locks.bak', '$(date).bak', 'locks.bak\r'])
     await expect(backup(join(directory, name), new Settings({ endpoints }, {}))).rejects.toThrow(/^interrupted/);
   expect(written.mock.calls).toEqual([
-    [expect.stringMatching(/the new file would have "\$\(date\)\.bak" in its name: write what it stands for/)],
-    [expect.stringMatching(/the new file would have "\\r" in its name: leave it out/)],
+    [expect.stringMatching(/the new file would have "\$\(date\)\.bak" in its name: write its value/)],
+    [expect.stringMatching(/the new file would have "\\r" in its name: remove it/)],
   ]);
   written.mockRestore();
 });

@@ -6,7 +6,7 @@ import { cluster } from '../../src/cli/commands/cluster.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { neighbouringPorts } from '../support/ports.ts';
 
-test('nodes whose program cannot be executed end the cluster', async () => {
+test('lockd cluster exits if its nodes cannot be spawned', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockd-cluster-'));
   const { execPath } = process;
   onTestFinished(() => {

@@ -53,7 +53,7 @@ describe('a name that begins with -, after --', { timeout: 90_000 }, () => {
     },
   );
 
-  test('an unknown flag is named without its value', async () => {
+  test('the error for an unknown flag omits its value', async () => {
     const { code, stderr } = await lockd('ls', ...endpoints, '--credentails=SECRET\u001b[31m');
     expect([code, stderr]).toEqual([64, expect.stringContaining("'--credentails=…'")]);
     expect(stderr).not.toContain('SECRET');
@@ -63,10 +63,10 @@ describe('a name that begins with -, after --', { timeout: 90_000 }, () => {
 test.each([
   ['release', 'x', '—force'],
   ['run', 'x', '–', 'true'],
-])('a dash that was a hyphen before it was copied is named: %s %s %s', async (...words) => {
+])('reports a typographic dash in place of a hyphen: %s %s %s', async (...words) => {
   const { code, stderr } = await lockd(...words);
   expect([code, stderr]).toEqual([
     64,
-    expect.stringContaining(`"${words[2]}" begins with a dash and not with a hyphen`),
+    expect.stringContaining(`"${words[2]}" starts with a typographic dash, not a hyphen`),
   ]);
 });

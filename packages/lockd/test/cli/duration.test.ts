@@ -23,16 +23,16 @@ test.each([
 });
 
 test.each(['soon', '-1', '1m30', '10 parsecs', '1,5', '1.2.3', 's', '1e3', '10s!'])('%s is refused', (text) => {
-  expect(() => read(text)).toThrow(/^--wait .*: give seconds, or a duration with units \(ms, s, m, h, d,/);
+  expect(() => read(text)).toThrow(/^--wait .*: expected seconds, or a duration with units \(ms, s, m, h, d,/);
 });
 
-test('a number is milliseconds where it always was', () => {
+test('a plain number means milliseconds for settings in milliseconds', () => {
   const settings = (heartbeat: string): Settings => new Settings({ heartbeat }, {});
   expect(settings('50').duration('heartbeat', 'milliseconds')).toBe(50);
   expect(settings('0.1 s').duration('heartbeat', 'milliseconds')).toBe(100);
-  expect(() => settings('soon').duration('heartbeat', 'milliseconds')).toThrow(/give milliseconds/);
+  expect(() => settings('soon').duration('heartbeat', 'milliseconds')).toThrow(/expected milliseconds/);
 });
 
-test('nothing is no duration', () => {
+test('an empty duration counts as not set', () => {
   expect(read('')).toBeUndefined();
 });

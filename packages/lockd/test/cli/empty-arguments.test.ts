@@ -8,13 +8,13 @@ type Command = (word: string, settings: Settings) => Promise<number>;
 
 const runNothing: Command = (word, settings) => run('NAME', [word], settings);
 const commands: readonly (readonly [name: string, message: string, Command, flags: Record<string, unknown>])[] = [
-  ['backup', 'say where the backup goes', backup, {}],
-  ['backup --inspect', 'say where the backup goes', backup, { inspect: true }],
+  ['backup', 'the file name is missing', backup, {}],
+  ['backup --inspect', 'the file name is missing', backup, { inspect: true }],
   ['recover', 'the source is empty', recover, {}],
   ['run NAME --', 'no command', runNothing, {}],
 ];
 
-test.each(commands)('lockd %s "$NOT_SET" says what is missing', async (_name, message, command, flags) => {
+test.each(commands)('lockd %s "$NOT_SET" reports the missing argument', async (_name, message, command, flags) => {
   await expect(command('', new Settings(flags, {}))).rejects.toMatchObject({
     exitCode: 64,
     message: expect.stringContaining(message) as string,

@@ -44,7 +44,7 @@ async function statusOf(settings: Settings): Promise<string> {
   return describeStatus(await clusterStatus(endpointsOf(settings), accessOf(settings), realClock));
 }
 
-test('names and metadata of clients are shown escaped by every command, and whole to programs', async () => {
+test('every command escapes names and metadata in text output, and keeps them unchanged in JSON', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl: endpoints } = await cluster.leader();
   const client = await connect({ endpoints: [endpoints] });
@@ -78,7 +78,7 @@ test('names and metadata of clients are shown escaped by every command, and whol
   await client.close();
 });
 
-test('a name that was copied as it is shown is not taken for a free one', async () => {
+test('hints at the real name if an escaped name was copied from the output', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl: endpoints } = await cluster.leader();
   let notes = '';
@@ -102,10 +102,10 @@ test('a name that was copied as it is shown is not taken for a free one', async 
   await list('nightly', settings);
   expect(notes).toBe('');
   await list('nightly*', settings);
-  expect(notes).toMatch(/no name begins with nightly\*: give the beginning without the star/);
+  expect(notes).toMatch(/no lock name starts with nightly\*: give the prefix without the */);
 });
 
-test('addresses that an older node accepted forge no row', async () => {
+test('addresses that an older node accepted cannot forge a table row', async () => {
   const odd = { name: 'b9', peer: '\u001bc:22399', client: 'ws://127.0.0.1:1/\nFORGED  voter, leads' };
   const member = { ...odd, role: 'learner', reachable: false, isLeader: false, lag: 0, progress: 1 };
   const endpoints = await stranger(['result', 1, { ok: true, members: [member, null, { name: 7 }] }]);
@@ -118,7 +118,7 @@ test.each([
   { peer: '127.0.0.1:1', client: 'ws://127.0.0.1:1/\nFORGED' },
   { peer: '\u001bc:1' },
   { peer: '127.0.0.256:1' },
-])('member add asks no node for the address %j', async (given) => {
+])('member add rejects the address %j without contacting a node', async (given) => {
   const endpoints = await stranger(['result', 1, { ok: true }]);
   await expect(addMember('b9', new Settings({ endpoints, ...given }, {}))).rejects.toMatchObject({
     exitCode: 64,
@@ -126,8 +126,8 @@ test.each([
   });
 });
 
-describe('a server that is no node', () => {
-  test('sends the terminal no codes in its errors', async () => {
+describe('a server that is not a node', () => {
+  test('cannot send escape sequences to the terminal through its errors', async () => {
     const endpoints = await stranger(['error', 0, 0, 'LOCKD_UNAUTHORIZED', '\u001b]0;owned\u0007\nFORGED', 'x', false]);
     const settings = new Settings({ endpoints }, {});
     const status = await statusOf(settings);
@@ -136,12 +136,15 @@ describe('a server that is no node', () => {
     await expect(list('', settings)).rejects.toThrow(/^[ -~]*$/);
   });
 
-  test.each([null, 7, {}, { members: 7 }, { name: 'x', members: [null] }])('and answers %j is told so', async (odd) => {
-    const endpoints = await stranger(['welcome', odd], ['result', 1, odd]);
-    const settings = new Settings({ endpoints }, {});
-    expect(await statusOf(settings)).toContain('no node of lockd');
-    await expect(listMembers(settings)).rejects.toThrow(/no node of lockd/);
-  });
+  test.each([null, 7, {}, { members: 7 }, { name: 'x', members: [null] }])(
+    'is reported as such if it responds with %j',
+    async (odd) => {
+      const endpoints = await stranger(['welcome', odd], ['result', 1, odd]);
+      const settings = new Settings({ endpoints }, {});
+      expect(await statusOf(settings)).toContain('not a lockd node');
+      await expect(listMembers(settings)).rejects.toThrow(/not a lockd node/);
+    },
+  );
 });
 
 describe('the password of an endpoint', () => {

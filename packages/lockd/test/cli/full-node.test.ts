@@ -41,7 +41,7 @@ test.skipIf(process.platform !== 'linux')(
       const endpoints = ['--endpoints', `ws://127.0.0.1:${client}`];
       expect(await lockd('status', ...endpoints)).toMatchObject({
         code: 0,
-        stdout: expect.stringContaining('n1 leads'),
+        stdout: expect.stringContaining('n1 is the leader'),
       });
       expect(await lockd('release', 'x', '--force', ...endpoints)).toMatchObject({ code: 0 });
       expect(sockets.filter((socket) => !socket.closed).length).toBeGreaterThan(50);

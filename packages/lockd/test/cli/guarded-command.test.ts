@@ -29,7 +29,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true });
 });
 
-test('a command of another user cannot be stopped, and that is said: when a signal comes, and when the lock is lost', async () => {
+test('warns that a process of another user cannot be stopped, on a signal and on loss of the lock', async () => {
   const loss = new AbortController();
   const lock = { name: 'x', token: 7, held: true, remaining: 60_000, signal: loss.signal } as HeldLock;
   const client = { on: () => () => undefined } as unknown as LockClient;
@@ -41,7 +41,7 @@ test('a command of another user cannot be stopped, and that is said: when a sign
   const program = `setInterval(() => fs.existsSync(${JSON.stringify(end)}) && process.exit(4), 50)`;
   const ended = runGuarded(client, lock, [process.execPath, '-e', program], { close: false });
   process.emit('SIGUSR2', 'SIGUSR2');
-  await until('the first warning', () => /SIGUSR2 does not reach .*, which go on: \S+ \(pid \d+\)\./.test(said));
+  await until('the first warning', () => /SIGUSR2 does not reach .*, which keep running: \S+ \(pid \d+\)\./.test(said));
   loss.abort(new Error('lock "x" is lost'));
   await until('the second warning', () =>
     /is lost\. WARNING: .* cannot be killed.* WITHOUT the lock.*\(pid (\d+)\).* sudo kill \1\. .*sudo lockd run/.test(

@@ -5,12 +5,12 @@ import { describeLearners } from '../../src/cli/commands/status.ts';
 const described = (...roles: StatusRow['role'][]): string | undefined =>
   describeLearners(roles.map((role, position) => ({ name: `n${position + 1}`, role }) as StatusRow));
 
-test('lockd status names members without a vote, and says if the cluster depends on one node', () => {
+test('lockd status lists learners, and reports if the cluster depends on one node', () => {
   expect(described('leader', 'follower', null)).toBeUndefined();
   expect(described('leader', 'follower', 'learner')).toBe(
-    'n3 has no vote. Give one with: lockd member promote n3 --wait',
+    'n3 has no vote. To promote a learner, run: lockd member promote n3 --wait',
   );
   expect(described('leader', 'learner', 'learner')).toMatch(
-    /^n2, n3 have no vote, so nothing is granted without n1\. .* promote n2 --wait$/,
+    /^n2, n3 have no vote, so the cluster is unavailable without n1\. .* promote n2 --wait$/,
   );
 });

@@ -29,7 +29,7 @@ test.each([{ peer: 'host3' }, { peer: 'host2:7201' }, { client: 'ws://[host3' }]
   },
 );
 
-test('seconds that lockd run is to wait do not keep a member from its vote', async () => {
+test('member promote ignores a wait time that is set for lockd run', async () => {
   const [port] = (await freePorts(1)) as [number];
   server = new WebSocketServer({ host: '127.0.0.1', port, handleProtocols: () => jsonCodec.subprotocol });
   server.on('connection', (socket) => socket.send(JSON.stringify([['result', 1, { ok: true }]])));
@@ -37,7 +37,7 @@ test('seconds that lockd run is to wait do not keep a member from its vote', asy
   expect(await promoteMember('n3', settings)).toBe(0);
 });
 
-test('whoever removes the third voter hears that the cluster has no reserve any more', async () => {
+test('removing the third voter warns that the cluster tolerates no more failures', async () => {
   const [port] = (await freePorts(1)) as [number];
   server = new WebSocketServer({ host: '127.0.0.1', port, handleProtocols: () => jsonCodec.subprotocol });
   const voters = ['n1', 'n2', 'n4'];
@@ -49,5 +49,5 @@ test('whoever removes the third voter hears that the cluster has no reserve any 
   await removeMember('n4', settings);
   const lines = said.mock.calls.map(([line]) => String(line));
   said.mockRestore();
-  expect(lines.map((line) => line.includes('unless both n1 and n2 run'))).toEqual([false, true]);
+  expect(lines.map((line) => line.includes('only while both n1 and n2 are running'))).toEqual([false, true]);
 });

@@ -50,7 +50,7 @@ async function cluster(clusterId: string): Promise<{ readonly client: string; re
 
 const anybody = { credentials: undefined, tls: undefined };
 
-test('status shows the nodes of both clusters, though they have one name, says so and fails', async () => {
+test('status shows the nodes of both clusters despite equal names, and fails', async () => {
   const [red, blue] = [await cluster('red'), await cluster('blue')];
   const status = await clusterStatus([red.client, blue.client], anybody, realClock);
   expect(new Set(status.nodes.map((node) => node.clusterId))).toEqual(new Set(['blue', 'red']));
@@ -60,7 +60,7 @@ test('status shows the nodes of both clusters, though they have one name, says s
   expect([meant.clusterId, statusExitCode(meant)]).toEqual(['blue', 0]);
 });
 
-test('nothing is changed in either of them, unless it was said which one is meant', async () => {
+test('admin requests change neither cluster unless --cluster-id selects one', async () => {
   const [red, blue] = [await cluster('red'), await cluster('blue')];
   const flags = { endpoints: `${red.client},${blue.client}` };
   await expect(askCluster(new Settings(flags, {}), 'member-remove')).rejects.toMatchObject({ exitCode: 69 });

@@ -58,7 +58,7 @@ describe('lockd start, as built', { timeout: TIMEOUT_MS }, () => {
     ...['--initial-cluster', cluster, '-o', 'json'],
   ];
 
-  test('says that it is ready, serves, and ends with 0 on SIGTERM', async () => {
+  test('prints a ready line, serves, and exits with code 0 on SIGTERM', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
     const node = new Process(flags('n1', join(directory, 'alone'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`));
     const ready = await node.event('ready');
@@ -95,7 +95,7 @@ describe('lockd start, as built', { timeout: TIMEOUT_MS }, () => {
     expect(await node.ended()).toBe(0);
   });
 
-  test('goes on when nobody reads its log any more', async () => {
+  test('keeps running after its log pipe is closed', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
     const node = new Process(flags('n1', join(directory, 'unread'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`));
     await node.event('ready');
@@ -107,7 +107,7 @@ describe('lockd start, as built', { timeout: TIMEOUT_MS }, () => {
     expect(await node.ended()).toBe(0);
   });
 
-  test('ends by itself when who started it was gone before it listened for that', async () => {
+  test('exits if its parent process exited during its startup', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
     const args = flags('n1', join(directory, 'orphan'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`);
     const child = spawn(process.execPath, [LOCKD, ...args], { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] });
@@ -116,7 +116,7 @@ describe('lockd start, as built', { timeout: TIMEOUT_MS }, () => {
     expect(await once(child, 'exit')).toEqual([0, null]);
   });
 
-  test('a bug ends it with a code of its own, wherever it shows', async () => {
+  test('exits with code 70 on an uncaught error', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
     const bug = `process.on('SIGUSR2',()=>{throw(new(Error)('planted'))})`;
     const node = new Process(flags('n1', join(directory, 'bug'), clientPort, peerPort, `n1=127.0.0.1:${peerPort}`), {
@@ -124,24 +124,27 @@ describe('lockd start, as built', { timeout: TIMEOUT_MS }, () => {
     });
     await node.event('ready');
     node.child.kill('SIGUSR2');
-    expect([await node.ended(), node.stderr]).toEqual([70, expect.stringMatching(/please report it: Error: planted/)]);
+    expect([await node.ended(), node.stderr]).toEqual([
+      70,
+      expect.stringMatching(/please report this bug: Error: planted/),
+    ]);
   });
 
-  test('says which Node.js it needs', async () => {
+  test('reports the required Node.js version', async () => {
     const older = `Object.defineProperty(process,'versions',{value:{node:'20.18.3'}})`;
     const node = new Process(['--version'], { NODE_OPTIONS: `--import=data:text/javascript,${older}` });
     expect([await node.ended(), node.stderr]).toEqual([64, expect.stringMatching(/20\.19, 22\.12 or later is needed/)]);
   });
 
-  test.skipIf(!existsSync('/dev/full'))('says that its output was lost on a full disk', async () => {
+  test.skipIf(!existsSync('/dev/full'))('reports output that was lost on a full disk', async () => {
     const toFullDisk = '"$0" "$1" --version > /dev/full';
     await expect(promisify(execFile)('sh', ['-c', toFullDisk, process.execPath, LOCKD])).rejects.toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(/^lockd: the output cannot be written: ENOSPC/) as string,
+      stderr: expect.stringMatching(/^lockd: cannot write the output: ENOSPC/) as string,
     });
   });
 
-  test('says what is missing or wrong', async () => {
+  test('reports missing and invalid settings', async () => {
     const missing = await lockd('start', '--name', 'n1');
     expect([missing.code, missing.stderr]).toEqual([64, expect.stringMatching(/--data-dir/)]);
     const stranger = await lockd(...flags('n9', directory, 1, 2, 'n1=127.0.0.1:2'));
@@ -154,7 +157,10 @@ describe('lockd start, as built', { timeout: TIMEOUT_MS }, () => {
     const unmounted = join(directory, 'unmounted');
     symlinkSync('/nonexistent/volume', unmounted);
     const nowhere = await lockd(...flags('n1', unmounted, 1, 2, 'n1=127.0.0.1:2'));
-    expect([nowhere.code, nowhere.stderr]).toEqual([73, expect.stringMatching(/^lockd: .*unmounted cannot be made/)]);
+    expect([nowhere.code, nowhere.stderr]).toEqual([
+      73,
+      expect.stringMatching(/^lockd: .*unmounted cannot be created/),
+    ]);
     // As from a variable that was never filled: whoever connects would be let in.
     const tokenless = await lockd(...flags('n1', directory, 1, 2, 'n1=127.0.0.1:2'), '--client-token', '');
     expect([tokenless.code, tokenless.stderr]).toEqual([64, expect.stringMatching(/--client-token.*is empty/)]);
@@ -164,7 +170,7 @@ describe('lockd start, as built', { timeout: TIMEOUT_MS }, () => {
 });
 
 describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () => {
-  test('a cluster from start to the death of its leader and a second start', async () => {
+  test('a cluster starts, survives the crash of its leader, and restarts', async () => {
     const { args, clientPort } = await clusterFlags('three');
     const cluster = new Process(args);
     try {
@@ -250,7 +256,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     }
   });
 
-  test('a cluster says when its data is of one with more or fewer nodes', async () => {
+  test('reports data that belongs to a cluster with more or fewer nodes', async () => {
     const { args } = await clusterFlags('resized', '--nodes', '1');
     const ended = async (cluster: Process): Promise<string> => {
       await cluster.event('ready');
@@ -260,7 +266,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     };
     expect(await ended(new Process(args))).toBe('');
     expect(await ended(new Process([...args, '--nodes', '2']))).toMatch(
-      /n2 take no part: .*resized is of a cluster of n1;/,
+      /not in the cluster: n2; .*resized belongs to a cluster of n1;/,
     );
 
     const { args: two } = await clusterFlags('shrunk', '--nodes', '2');
@@ -268,11 +274,11 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     const one = await lockd(...two, '--nodes', '1');
     expect([one.code, one.stderr]).toEqual([
       69,
-      expect.stringMatching(/shrunk is of a cluster of n1, n2: run as many/),
+      expect.stringMatching(/shrunk belongs to a cluster of n1, n2: start the same number/),
     ]);
   });
 
-  test('run says how the command ended, or that it could not begin', async () => {
+  test("run reports the command's exit code, or that it could not start", async () => {
     const { args, clientPort } = await clusterFlags('one', '--nodes', '1');
     const cluster = new Process(args);
     try {
@@ -284,7 +290,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
       const script = join(directory, 'windows.sh');
       writeFileSync(script, '#!/bin/sh\r\ntrue\r\n', { mode: 0o755 });
       const fromWindows = await run('x', '--', script);
-      expect([fromWindows.code, fromWindows.stderr]).toEqual([127, expect.stringMatching(/line ends of Windows/)]);
+      expect([fromWindows.code, fromWindows.stderr]).toEqual([127, expect.stringMatching(/Windows line endings/)]);
       const throughFile = await run('x', '--', join(process.execPath, 'x'));
       expect([throughFile.code, throughFile.stderr]).toEqual([126, expect.stringMatching(/^lockd: .*ENOTDIR/)]);
       for (const words of [['x'], ['x', 'sh', '-c', 'true'], ['x', 'ls', '-n']]) {
@@ -299,11 +305,11 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
       const wrongPort = await lockd('member', 'list', '--endpoints', node.peer);
       expect([wrongPort.code, wrongPort.stderr]).toEqual([69, expect.stringMatching(/check --endpoints/)]);
       const unanswered = await lockd('status', '--endpoints', node.peer);
-      expect(unanswered.stdout).toMatch(/this port is for the other nodes[^]*--endpoints gives other/);
+      expect(unanswered.stdout).toMatch(/this is the peer port[^]*Check --endpoints/);
       const misled = await lockd('run', '--endpoints', node.peer, 'x', '-w', '1', '--', 'true');
-      expect([misled.code, misled.stderr]).toEqual([69, expect.stringMatching(/this port is for the other nodes/)]);
+      expect([misled.code, misled.stderr]).toEqual([69, expect.stringMatching(/this is the peer port/)]);
       const moved = await lockd('member', 'add', 'n1', '--peer', node.peer, '--endpoints', `127.0.0.1:${clientPort}`);
-      expect(moved.stdout).toBe(`n1 was a voter already. The other nodes reach it at ${node.peer} from now on.\n`);
+      expect(moved.stdout).toBe(`n1 is already a voter. Its peer address is now ${node.peer}.\n`);
       expect((await run('-s', '-x', 'x', '--', 'true')).code).toBe(64);
       expect((await run('x', '-w', 'soon', '--', 'true')).code).toBe(64);
       expect((await run('x', '-w', '.5', '--', 'true')).code).toBe(0);
@@ -332,7 +338,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     }
   });
 
-  test('Ctrl-Z stops the command too, which would else go on while its lock runs out', async () => {
+  test('Ctrl-Z also suspends the command, which would otherwise outlive its lock', async () => {
     const { args, clientPort } = await clusterFlags('stopped', '--nodes', '1');
     const cluster = new Process(args);
     const [pidFile, go] = [join(directory, 'stopped-pid'), join(directory, 'stopped-go')];
@@ -358,7 +364,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     }
   });
 
-  test('run goes on waiting when it was stopped, or cut off, for longer than its session lasts', async () => {
+  test('run keeps waiting after being paused or partitioned for longer than its session TTL', async () => {
     const { args, clientPort } = await clusterFlags('patient', '--nodes', '1');
     const cluster = new Process(args);
     const endpoint = `ws://127.0.0.1:${clientPort}`;
@@ -381,7 +387,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     }
   });
 
-  test('what a slow reader has not taken yet is not cut off, and no process list shows the token of clients', async () => {
+  test('output to a slow reader is not truncated, and the process list shows no auth token', async () => {
     const { args, clientPort } = await clusterFlags('slow', '--nodes', '1', '--client-token', 'planted-secret');
     const cluster = new Process(args);
     const endpoint = `ws://127.0.0.1:${clientPort}`;
@@ -420,7 +426,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     }
   });
 
-  test('run gives up looking for a cluster at once on a signal, and not long after -w', async () => {
+  test('run stops connecting immediately on a signal, and shortly after -w', async () => {
     let isAsked = false;
     const silent = createServer(() => {
       isAsked = true;
@@ -439,7 +445,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     }
   });
 
-  test('run goes on waiting after the cluster was away for longer than its session may last', async () => {
+  test('run keeps waiting after an outage longer than its session TTL', async () => {
     const { args, clientPort } = await clusterFlags('away', '--nodes', '1');
     const cluster = new Process(args);
     const endpoints = `ws://127.0.0.1:${clientPort}`;

@@ -68,7 +68,7 @@ const recover = (source: string, dataDir: string, ...more: string[]) =>
   );
 
 describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
-  test('a backup says what is in it', async () => {
+  test('backup --inspect summarizes a backup', async () => {
     const { code, stdout } = await lockd('backup', '--inspect', at('backup'), '-o', 'json');
     expect(code).toBe(0);
     expect(JSON.parse(stdout)).toMatchObject({ sessions: 1, held: 1, completions: 1, members: ['n1'], node: 'n1' });
@@ -77,14 +77,14 @@ describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
     );
   });
 
-  test('a backup goes through a pipe, and a reader that leaves early gets no whole one', async () => {
+  test('a backup can be piped, and fails if the reader exits early', async () => {
     const sh = (script: string) => promisify(execFile)('bash', ['-c', script, process.execPath, LOCKD, at('piped')]);
     const command = `"$0" "$1" backup - --endpoints ${endpoint}`;
     const { stderr } = await sh(`set -o pipefail; ${command} | cat > "$2"`);
-    expect(stderr).toMatch(/^the backup has everything up to entry \d+/);
+    expect(stderr).toMatch(/^the backup contains the state up to entry \d+/);
     expect((await lockd('backup', '--inspect', at('piped'))).code).toBe(0);
     const cut = await sh(`exec 3> >(true); wait $!; ${command} >&3; echo $?`);
-    expect(cut).toEqual({ stdout: '1\n', stderr: expect.stringContaining('no whole backup') as string });
+    expect(cut).toEqual({ stdout: '1\n', stderr: expect.stringContaining('not a complete backup') as string });
   });
 
   test('bad input is refused in one clear line, and changes nothing', async () => {
@@ -99,8 +99,8 @@ describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
       ['empty', 'holds no data of a node', 73],
       ['n1', 'is in use: stop the node that runs with it first', 73],
       ['backup', 'n1 at ws://127.0.0.1:', 1, '--asking'],
-      ['backup', '--above 5x: give a token', 64, '--above', '5x'],
-      ['backup', '--initial-cluster does not name n9', 64, '--name', 'n9'],
+      ['backup', '--above 5x: expected a fencing token', 64, '--above', '5x'],
+      ['backup', '--initial-cluster does not include n9', 64, '--name', 'n9'],
     ];
     const before = readdirSync(directory).sort();
     for (const [source, words, code, ...more] of cases) {
@@ -110,12 +110,12 @@ describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
     }
     expect(await recover(at('backup'), at('n1'))).toMatchObject({
       code: 73,
-      stderr: expect.stringContaining('holds the data of a node'),
+      stderr: expect.stringContaining('contains the data of a node'),
     });
     expect(readdirSync(directory).sort()).toEqual(before);
   });
 
-  test('a full disk is named, and nothing is left behind', async ({ skip }) => {
+  test('reports a full disk, and leaves no files behind', async ({ skip }) => {
     const volume = at('volume');
     mkdirSync(volume);
     const isMounted =
@@ -136,7 +136,7 @@ describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
     }
   });
 
-  test('the data of a stopped node, and then that of its successor, begin clusters with larger tokens', async () => {
+  test('recovering from a stopped node, and then from its successor, gives larger fencing tokens each time', async () => {
     await node?.stop();
     const inspected = await lockd('backup', '--inspect', at('n1'), '-o', 'json');
     expect(inspected, 'a directory is no backup').toMatchObject({ code: 64, stdout: '' });
@@ -147,7 +147,7 @@ describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
     }
     expect(await lockd('verify', '--data-dir', at('backup'))).toMatchObject({
       ...{ code: 64, stdout: '' },
-      stderr: expect.stringContaining('backup is no directory') as string,
+      stderr: expect.stringContaining('backup is not a directory') as string,
     });
     let largest = 0;
     for (const [source, target] of [
@@ -171,7 +171,7 @@ describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
     node = undefined;
   });
 
-  test('an operator who is root leaves the data to the user that runs the node', async ({ skip }) => {
+  test('recovering as root keeps the owner of the data', async ({ skip }) => {
     skip(process.getuid?.() !== 0, 'only root can work for another user');
     const inside = (name: string): string[] =>
       readdirSync(at(name), { recursive: true, encoding: 'utf8' }).map((file) => join(at(name), file));

@@ -15,7 +15,7 @@ afterEach(async () => {
   await cluster?.stop();
 });
 
-test('a lock that is taken away is told to its holders, and given to the next one after the break period', async () => {
+test('a forced release notifies the holders, and grants the lock to the next waiter after the break period', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl } = await cluster.leader();
   const [holder, waiter] = [await connect({ endpoints: [clientUrl] }), await connect({ endpoints: [clientUrl] })];
@@ -45,7 +45,7 @@ test('a lock that is taken away is told to its holders, and given to the next on
   expect(kept.held).toBe(false);
 });
 
-test('why names the break of a forced release and who ordered it, and does not offer to end it', async () => {
+test('why reports the break of a forced release and its author, and does not suggest removing it', async () => {
   cluster = await TestNodes.start(1);
   const leader = await cluster.leader();
   const { clientUrl } = leader;
@@ -59,7 +59,7 @@ test('why names the break of a forced release and who ordered it, and does not o
   expect(sentence).not.toMatch(/minHold|--force/);
 });
 
-test('a name that is only reserved is free again', async () => {
+test('removes the reservation of a lock without holders', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl } = await cluster.leader();
   const client = await connect({ endpoints: [clientUrl] });
@@ -69,7 +69,7 @@ test('a name that is only reserved is free again', async () => {
   expect(await client.tryAcquire('report')).toMatchObject({ ok: true });
 });
 
-test('nothing is taken without --force, and no permits', async () => {
+test('requires --force, and refuses semaphores', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl } = await cluster.leader();
   const client = await connect({ endpoints: [clientUrl] });
@@ -85,7 +85,7 @@ test('nothing is taken without --force, and no permits', async () => {
   expect([lock.held, permit.held]).toEqual([true, true]);
 });
 
-test('programs learn who has lost a lock', async () => {
+test('JSON output lists the former holders', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl } = await cluster.leader();
   const client = await connect({ endpoints: [clientUrl] });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { RestartBackoff } from '../../src/cli/commands/cluster.ts';
 
-test('a node that dies soon after each start is started a few times a minute, and at once after it has lived', () => {
+test('restarts back off for a crash-looping node, and reset after a long run', () => {
   const pause = new RestartBackoff();
   let nowMs = 0;
   let starts = 0;

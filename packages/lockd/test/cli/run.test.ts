@@ -53,11 +53,11 @@ describe('lockd run, as built', { timeout: 90_000 }, () => {
     };
   }
 
-  test('keeps the lock for what the command leaves in the background, says so, and stops it when asked to', async () => {
+  test('keeps the lock for background processes, reports them, and stops them on a signal', async () => {
     const { text, pid } = sleeper('background');
     const holder = start('job', '--', 'sh', '-c', `${text}; exit 3`);
     const left = await pid();
-    await until('a word about it', () => /keeps the lock: sleep \(pid \d+\)/.test(holder.stderr));
+    await until('a word about it', () => /keep the lock: sleep \(pid \d+\)/.test(holder.stderr));
     expect(await run('job', '-n', '--', 'true')).toMatchObject({ code: 1 });
     expect(isAlive(left)).toBe(true);
     holder.child.kill('SIGTERM');
@@ -74,7 +74,7 @@ describe('lockd run, as built', { timeout: 90_000 }, () => {
     expect(readIfThere(file)).toBe('done');
   });
 
-  test('leaves the background alone with -o', async () => {
+  test('ignores background processes with -o', async () => {
     const { text, pid } = sleeper('closed');
     expect(await run('job', '-o', '--', 'sh', '-c', text)).toMatchObject({ code: 0, stderr: '' });
     expect(isAlive(await pid())).toBe(true);
@@ -89,7 +89,7 @@ describe('lockd run, as built', { timeout: 90_000 }, () => {
     await until('the command to end', () => !isAlive(command));
   });
 
-  test('that is frozen has its command killed before somebody else has the lock', async () => {
+  test('when paused, has its command killed before another client gets the lock', async () => {
     const { text, pid } = sleeper('frozen');
     // The command ignores SIGTERM.
     const holder = start('--session-ttl', '2', 'frozen', '--', 'sh', '-c', `trap '' TERM; ${text}; wait`);
@@ -105,7 +105,7 @@ describe('lockd run, as built', { timeout: 90_000 }, () => {
     expect([await holder.ended(), holder.stderr]).toEqual([75, expect.stringMatching(/lost/)]);
   });
 
-  test('takes the spellings of flock(1), and says who holds the lock', async () => {
+  test('accepts the flag aliases of flock(1), and prints the holder', async () => {
     expect(await run('job', '-c', 'echo "$LOCKD_NAME"; exit 5')).toMatchObject({ code: 5, stdout: 'job\n' });
     expect(await run('-c', 'echo "$LOCKD_NAME"', '--', '-x')).toMatchObject({ code: 0, stdout: '-x\n' });
     expect(await run('job', '-c', 'true', '--', 'true')).toMatchObject({ code: 64 });
@@ -121,7 +121,7 @@ describe('lockd run, as built', { timeout: 90_000 }, () => {
     expect(await holder.ended()).toBe(143);
   });
 
-  test('does not look for nodes for long with -n: where nobody listens, and where nobody answers', async () => {
+  test('fails quickly with -n if the nodes refuse connections or do not respond', async () => {
     const silent = createServer();
     await new Promise<void>((done) => silent.listen(0, '127.0.0.1', done));
     onTestFinished(() => void silent.close());
@@ -131,7 +131,7 @@ describe('lockd run, as built', { timeout: 90_000 }, () => {
     expect(refused).toMatchObject({
       code: 69,
       stderr: expect.stringMatching(
-        /no node answers at .*\(nobody listens there\), .*\(no answer within \d+ ms\)/,
+        /no node responds at .*\(connection refused\), .*\(no response within \d+ ms\)/,
       ) as string,
     });
   });

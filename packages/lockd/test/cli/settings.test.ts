@@ -10,7 +10,7 @@ import { flag } from '../../src/config/flag.ts';
 import { checkConfiguration, type NodeConfiguration } from '../../src/config/settings.ts';
 
 describe('where a setting comes from', () => {
-  test('the flag wins, then the variable, then the file', () => {
+  test('the flag takes precedence, then the environment variable, then the file', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
     const config = join(directory, 'lockd.json');
     writeFileSync(config, JSON.stringify({ name: 'file', 'data-dir': 'file', heartbeat: 50, restart: true }));
@@ -31,7 +31,7 @@ describe('where a setting comes from', () => {
     expect(new Settings({ force: true }, {}, undefined, declared).flag('force')).toBe(true);
   });
 
-  test('a file may hold lists, and nothing that is no setting', () => {
+  test('a file may contain arrays, but no unknown keys', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
     const config = join(directory, 'lockd.json');
     writeFileSync(config, JSON.stringify({ endpoints: ['ws://a', 'ws://b'], electionTimeout: 1000 }));
@@ -40,7 +40,7 @@ describe('where a setting comes from', () => {
     rmSync(directory, { recursive: true });
   });
 
-  test('a file may begin with a byte order mark, and a variable that names none is no file', () => {
+  test('a file may start with a byte order mark, and an empty LOCKD_CONFIG is ignored', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
     const config = join(directory, 'lockd.json');
     writeFileSync(config, '\uFEFF{\r\n  "name": "n1"\r\n}\r\n');
@@ -88,7 +88,7 @@ describe('where a setting comes from', () => {
     [' \n', /lockd\.json: the file is empty: write a JSON object/],
     ['{"client-token": "hunter2 na\uFFFDve"}', /no UTF-8 text/],
     ['\uFFFD\uFFFD{\0"\0n\0a\0m\0e\0"\0', /no UTF-8 text/],
-  ])('a mistake in the file %j is named without its text, which may be a token', (text, message) => {
+  ])('the error for the file %j does not quote it, because it may contain an auth token', (text, message) => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
     const config = join(directory, 'lockd.json');
     writeFileSync(config, text);
@@ -98,18 +98,18 @@ describe('where a setting comes from', () => {
     rmSync(directory, { recursive: true });
   });
 
-  test('a new data directory gets no name that nobody means', () => {
+  test('rejects a new data directory whose name is probably a mistake', () => {
     for (const [path, message] of [
-      ['~/lockd', /"~\/lockd".*give the whole path/],
-      ['"/nonexistent/lockd"', /leave it out/],
-      ['$HOME/lockd', /"\$HOME" in its name: write what it stands for/],
+      ['~/lockd', /"~\/lockd".*use an absolute path/],
+      ['"/nonexistent/lockd"', /remove it/],
+      ['$HOME/lockd', /"\$HOME" in its name: write its value/],
       ['/nonexistent/${DISK:-a}/lockd', /"\$\{DISK:-a\}" in its name/],
       ['%USERPROFILE%\\lockd', /"%USERPROFILE%" in its name/],
       ['/nonexistent/lockd # on the fast disk', /" # on the fast disk" in its name: put the comment on a line/],
       ['/nonexistent/donn\uFFFDes', /"\uFFFD" in its name: save the file/],
-      ['/nonexistent/lockd ', /" " in its name: leave it out/],
-      ['\u202a/nonexistent/lockd', /"\\u202a" in its name: leave it out/],
-      ['/nonexistent/lockd\r', /"\/nonexistent\/lockd\\r".*"\\r" in its name: leave it out/],
+      ['/nonexistent/lockd ', /" " in its name: remove it/],
+      ['\u202a/nonexistent/lockd', /"\\u202a" in its name: remove it/],
+      ['/nonexistent/lockd\r', /"\/nonexistent\/lockd\\r".*"\\r" in its name: remove it/],
     ] as const)
       expect(() => dataDirectory(path)).toThrow(message);
     for (const path of ['/nonexistent/a~', '~a/lockd', "it's here", 'my disk #1', '100%', 'US$ 5', 'données'])
@@ -121,7 +121,7 @@ describe('where a setting comes from', () => {
     rmSync(used, { recursive: true });
   });
 
-  test('a variable may have the quotes of its file', () => {
+  test('strips the quotes that an env file leaves around a value', () => {
     const variables = {
       LOCKD_NAME: '"n1"',
       LOCKD_HEARTBEAT: "'50'\r",
@@ -139,19 +139,19 @@ describe('where a setting comes from', () => {
     ['LOCKD_CONFIG', '{"client-token": "SECRET"}'],
     ['LOCKD_TLS_KEY', '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----\n'],
     ['LOCKD_CREDENTIALS_FILE', 'SECRET0123456789abcdef'],
-  ])('%s has a path, and what should be in the file is not repeated', (variable, text) => {
+  ])('%s expects a path, and the error does not repeat file contents', (variable, text) => {
     const access = (): unknown => accessOf(new Settings({}, { [variable]: text }));
     expect(access).toThrow(/^--[a-z-]+:? there is no such file.*give the path/);
     expect(access).not.toThrow(/SECRET/);
   });
 
-  test('a secret that is there and empty is no secret', () => {
+  test('rejects an empty secret', () => {
     const settings = new Settings({}, { LOCKD_CLIENT_TOKEN: '' });
     expect(() => settings.secret('client-token')).toThrow(/LOCKD_CLIENT_TOKEN\) is empty/);
     expect(new Settings({}, {}).secret('client-token')).toBeUndefined();
   });
 
-  test('the tokens of clients: one with a comma is one, and files are several', () => {
+  test('an auth token may contain a comma, while token files are split at commas', () => {
     const settings = new Settings(
       { 'client-token': 'a,b' },
       { LOCKD_SECOND_CLIENT_TOKEN: 'c,d', LOCKD_CLIENT_TOKEN_FILE: '/run/old, /run/new' },
@@ -164,7 +164,7 @@ describe('where a setting comes from', () => {
     expect(() => tokenSettings(new Settings({}, { LOCKD_CLIENT_TOKEN_FILE: '' }))).toThrow(/_FILE\) is empty/);
   });
 
-  test('the credentials of a command: a flag wins over a variable, whichever of the two it is', () => {
+  test('for credentials, either flag takes precedence over either environment variable', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
     const file = join(directory, 'token');
     writeFileSync(file, 'from a file\n');
@@ -181,18 +181,18 @@ describe('where a setting comes from', () => {
     rmSync(directory, { recursive: true });
   });
 
-  test('what is missing or wrong is named, with what would be right', () => {
+  test('errors name the setting and what is expected', () => {
     expect(() => new Settings({}, {}).required('name', 'n1')).toThrow(/--name.*LOCKD_NAME.*--name n1/);
     expect(() => new Settings({ heartbeat: 'soon' }, {}).integer('heartbeat')).toThrow(/--heartbeat soon/);
     expect(() => new Settings({ 'log-format': 'xml' }, {}).oneOf('log-format', ['human', 'json'])).toThrow(
       /human or json/,
     );
-    expect(() => new Settings({}, { LOCKD_OUTPUT: 'jsno' })).toThrow(/--output jsno: give text or json/);
+    expect(() => new Settings({}, { LOCKD_OUTPUT: 'jsno' })).toThrow(/--output jsno: expected text or json/);
     expect(() => new Settings({ config: '/nonexistent/lockd.json' }, {})).toThrow(/--config \/nonexistent/);
   });
 });
 
-describe('what a node is started with', () => {
+describe('node configuration', () => {
   const good: NodeConfiguration = {
     name: 'n1',
     dataDir: 'data',
@@ -222,7 +222,7 @@ describe('what a node is started with', () => {
     [
       'an address without TLS for a port that speaks it',
       { clientTls: { cert: 'n1.pem', key: 'n1.key' }, advertiseClient: 'ws://lockd.example' },
-      /--advertise-client.*give wss:/,
+      /--advertise-client.*use wss:/,
     ],
     [
       'TLS between nodes that let anybody in',
@@ -232,22 +232,22 @@ describe('what a node is started with', () => {
     ['a web site with a path', { allowOrigins: ['https://admin.example/a'] }, /--allow-origin .*without a path/],
     ['an empty token', { listenClient: { host: '0.0.0.0', port: 1 }, clientToken: '' }, /--client-token is empty/],
     ['a token that is a line end', { clientToken: '\r\n' }, /--client-token is empty/],
-    ['no token at all in their list', { clientTokens: [] }, /`clientTokens`.*is empty/],
+    ['no token at all in their list', { clientTokens: [] }, /--second-client-token is empty/],
     ['an empty second token', { clientToken: 'first', clientTokens: [''] }, /--second-client-token.*empty/],
     ['a token of spaces', { clientToken: '  ' }, /--client-token is empty/],
     ['a second token that is a line end', { clientTokens: ['\n'] }, /--second-client-token.*empty/],
-    ['no file with tokens', { clientTokenFiles: [] }, /--client-token-file names no file/],
+    ['no file with tokens', { clientTokenFiles: [] }, /--client-token-file lists no file/],
     [
       'a member without a port',
       { initialCluster: new Map([...good.initialCluster, ['n2', '10.0.0.2']]) },
-      /--initial-cluster n2 "10.0.0.2": give HOST:PORT/,
+      /--initial-cluster n2 "10.0.0.2": expected HOST:PORT/,
     ],
   ])('%s is refused', (_what, wrong, message) => {
     expect(() => checkConfiguration(good)).not.toThrow();
     expect(() => checkConfiguration({ ...good, ...wrong })).toThrow(message);
   });
 
-  test('an address for clients is read as people write it', () => {
+  test('converts a client address to a WebSocket URL', () => {
     const typed = ['10.0.0.1:7101', ' ws://a ', 'HTTP://a:1/', 'https://a', 'ftp://a'];
     expect(typed.map((address) => clientUrl(address))).toEqual([
       ...['ws://10.0.0.1:7101', 'ws://a', 'ws://a:1/', 'wss://a', 'ftp://a'],
@@ -255,7 +255,7 @@ describe('what a node is started with', () => {
     expect(clientUrl('a:1', 'wss')).toBe('wss://a:1');
   });
 
-  test('web sites are read as browsers write them', () => {
+  test('normalizes origins as browsers do', () => {
     for (const typed of ['https://admin.example', 'https://Admin.Example/', 'HTTPS://admin.example:443'])
       expect(siteOf(typed)).toBe('https://admin.example');
     for (const wrong of [

@@ -68,14 +68,14 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }));
 describe('split-brain protection, as built', { timeout: 90_000 }, () => {
   test('recover finds a live node at the peer address in its source, and at a given endpoint', async () => {
     await startOld();
-    const stderr = expect.stringContaining(`n1 at 127.0.0.1:${ports.n1} answers`) as string;
+    const stderr = expect.stringContaining(`n1 at 127.0.0.1:${ports.n1} responds`) as string;
     expect(await recover('n2', 'refused', ['n2'])).toMatchObject({ code: 1, stderr });
     await stopAll();
     const moved = await start('n3', 'elsewhere', { initialCluster: listOf('n3') });
     await until('it serves', () => moved.isServing || undefined);
     expect(await recover('n2', 'refused', ['n2'], '--endpoints', moved.clientUrl)).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining(`n3 at ${moved.clientUrl} answers`),
+      stderr: expect.stringContaining(`n3 at ${moved.clientUrl} responds`),
     });
     expect(existsSync(at('refused'))).toBe(false);
   });
@@ -89,7 +89,7 @@ describe('split-brain protection, as built', { timeout: 90_000 }, () => {
     const asPeer = await recover('n2', `peer-${code}`, ['n2', 'n3']);
     const asEndpoint = await recover('n2', `endpoint-${code}`, ['n2'], '--endpoints', `127.0.0.1:${ports.n3}`);
     await new Promise((resolve) => server.close(resolve));
-    const stderr = code === 0 ? '' : (expect.stringContaining(`127.0.0.1:${ports.n3} answers`) as string);
+    const stderr = code === 0 ? '' : (expect.stringContaining(`127.0.0.1:${ports.n3} responds`) as string);
     expect([asPeer, asEndpoint]).toMatchObject([
       { code, stderr },
       { code, stderr },

@@ -43,7 +43,7 @@ afterEach(async () => {
   await cluster?.stop();
 });
 
-test('status --check exits with 0 for a whole cluster, and with 1 after a node has stopped', async () => {
+test('status --check exits with code 0 for a healthy cluster, and with 1 after a node has stopped', async () => {
   cluster = await TestNodes.start(3);
   const leader = await cluster.leader();
   let written = '';

@@ -37,7 +37,7 @@ async function fakeNode(
 const nodesOf = async (...endpoints: string[]): Promise<[string, boolean][]> =>
   (await clusterStatus(endpoints, ANYBODY, realClock)).nodes.map((node) => [node.name, node.reachable]);
 
-test('a member that was asked at another address than its own is one node, whether or not it answers', async () => {
+test('a member queried at a second address has one row, reachable or not', async () => {
   const [here, gone, inside] = (await freePorts(3)) as [number, number, number];
   const members = [
     // Behind a translation of addresses: nobody out here reaches what it says of itself.
@@ -59,7 +59,7 @@ test('a member that was asked at another address than its own is one node, wheth
   ]);
 });
 
-test('a copy of a member, which takes no part, and the member itself are two rows, whoever is asked', async () => {
+test('a member and a copy of it have separate rows, whichever is queried', async () => {
   const [member, copy] = (await freePorts(2)) as [number, number];
   const members = [{ name: 'n1', client: `ws://127.0.0.1:${member}`, role: 'voter' }] as const;
   await fakeNode('n1', member, members);
@@ -74,7 +74,7 @@ test('a copy of a member, which takes no part, and the member itself are two row
   }
 });
 
-test('where nobody listens at an address that nobody gave, no node is missing once another one answers', async () => {
+test('unreachable default endpoints are omitted if another one responds', async () => {
   const [here, gone] = (await freePorts(2)) as [number, number];
   const guess = [`ws://127.0.0.1:${here}`, `ws://127.0.0.1:${gone}`];
   const seen = async () => (await clusterStatus(guess, ANYBODY, realClock, true)).nodes.map(({ name }) => name);
@@ -83,7 +83,7 @@ test('where nobody listens at an address that nobody gave, no node is missing on
   expect(await seen()).toEqual(['n1']);
 });
 
-test('members that a node names are asked at once, also while another endpoint is silent', async () => {
+test('queries discovered members without waiting for an unresponsive endpoint', async () => {
   const silent = createServer().listen(0, '127.0.0.1');
   const alsoSilent = createServer().listen(0, '127.0.0.1');
   await Promise.all([once(silent, 'listening'), once(alsoSilent, 'listening')]);
@@ -110,7 +110,7 @@ test('members that a node names are asked at once, also while another endpoint i
   alsoSilent.close();
 });
 
-test('a member at whose address another one answers is told apart from one whose address is not known', async () => {
+test('distinguishes a member whose address another node uses from one whose address is unknown', async () => {
   const [port] = (await freePorts(1)) as [number];
   // Three machines whose nodes listen on 0.0.0.0, and nothing says where clients reach them.
   const client = `ws://127.0.0.1:${port}`;
@@ -120,27 +120,27 @@ test('a member at whose address another one answers is told apart from one whose
   expect(nodes[1]).toMatchObject({
     name: 'n2',
     reachable: false,
-    reason: expect.stringMatching(/n1 answers at that.*--advertise-client/),
+    reason: expect.stringMatching(/n1 responds at that.*--advertise-client/),
   });
 });
 
-test('whoever reaches no majority is not told that the cluster has no leader', async () => {
+test('does not claim that there is no leader if only a minority is reachable', async () => {
   const [here, gone] = (await freePorts(2)) as [number, number];
   const verdict = async (port: number): Promise<string> =>
     describeStatus(await clusterStatus([`ws://127.0.0.1:${port}`], ANYBODY, realClock));
-  expect(await verdict(gone)).toMatch(/No node says how it is/);
+  expect(await verdict(gone)).toMatch(/No node returned its status/);
   const members = [here, gone].map((port, index) => ({
     name: `n${index + 1}`,
     client: `ws://127.0.0.1:${port}`,
     role: 'voter' as const,
   }));
   await fakeNode('n1', here, members, null);
-  expect(await verdict(here)).toMatch(/cannot be told from here/);
+  expect(await verdict(here)).toMatch(/unreachable nodes may have one/);
   await fakeNode('n2', gone, members, null);
-  expect(await verdict(here)).toMatch(/nothing is granted or renewed now/);
+  expect(await verdict(here)).toMatch(/locks cannot be granted or renewed/);
 });
 
-test('who gives wss:// alone asks no member without TLS, which would be shown the credentials', () => {
+test('with only wss:// endpoints, credentials are not sent to members without TLS', () => {
   const named = ['ws://10.0.0.1:7101', 'wss://n2.example'];
   expect(named.filter(allowedBeside(['wss://lockd.example']))).toEqual(['wss://n2.example']);
   expect(named.filter(allowedBeside(['wss://lockd.example', 'ws://127.0.0.1:7101']))).toEqual(named);

@@ -12,33 +12,33 @@ const FINISHED = { ...LATER, level: LATEST_LEVEL };
 const described = (...nodes: Partial<StatusRow>[]): string | undefined =>
   describeUpgrade(nodes.map((node, position) => ({ name: `n${position + 1}`, ...node }) as StatusRow));
 
-describe('what lockd status says of an upgrade', () => {
-  test('is nothing where all members run one version, whether or not all answer', () => {
+describe('the upgrade note of lockd status', () => {
+  test('is absent if all members run one version, reachable or not', () => {
     expect(described(FIRST_RELEASE, FIRST_RELEASE, SILENT)).toBeUndefined();
     expect(described(FINISHED, FINISHED, SILENT)).toBeUndefined();
     expect(described(SILENT, SILENT)).toBeUndefined();
   });
 
-  test('is nothing where a cluster has not begun yet', () => {
+  test('is absent before bootstrap', () => {
     const waiting = { ...LATER, clusterId: null };
     expect(described(waiting, waiting, SILENT)).toBeUndefined();
     expect(described(waiting, waiting, waiting)).toBeUndefined();
   });
 
-  test('names who runs an earlier version, who is missing, and the last step', () => {
+  test('lists members with an earlier version, unreachable members, and the last step', () => {
     expect(described(LATER, FIRST_RELEASE, FIRST_RELEASE)).toMatch(/n2, n3 run an earlier version/);
     expect(described(LATER, LATER, SILENT)).toMatch(/n3 cannot be reached.*lockd member remove/);
     expect(described(LATER, LATER, LATER)).toMatch(/lockd finish-upgrade/);
   });
 
-  test('does not offer to remove a silent member that other members are connected to', () => {
+  test('does not suggest removing an unreachable member that others are connected to', () => {
     expect(described(LATER, { ...LATER, peers: ['n1', 'n3'] }, SILENT)).toMatch(/version of n3 is not known/);
   });
 
-  test('names the setting that keeps the way back open, also if all members have it', () => {
+  test('reports a pinned cluster level, even if all members pin it', () => {
     const held = { ...LATER, version: VERSION, latestLevel: 1 };
-    expect(described(LATER, held, LATER)).toMatch(/--cluster-level holds n2 at level 1\. .* start it without/);
-    expect(described(held, held, held)).toMatch(/--cluster-level holds n1, n2, n3 at level 1/);
+    expect(described(LATER, held, LATER)).toMatch(/--cluster-level pins n2 at level 1\. .* restart it without/);
+    expect(described(held, held, held)).toMatch(/--cluster-level pins n1, n2, n3 at level 1/);
     expect(described(held, FIRST_RELEASE, SILENT)).toMatch(/n2 runs an earlier version/);
   });
 });

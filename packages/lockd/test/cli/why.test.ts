@@ -29,22 +29,22 @@ const held = (name: string, session: number, waitsFor?: string): NameInfo => ({
 });
 
 describe('lockd why', () => {
-  test('says who has it, for how long, and who is next', () => {
+  test('reports the holder, its hold time and the first waiter', () => {
     const waiters = [{ session: 9, handle: 1, mode: 'exclusive', position: 1, since: 40 * MINUTE_MS }] as const;
     const info = { ...held('report', 7), waiters, waiterCount: 3 };
     expect(explain([info], 41 * MINUTE_MS)).toEqual([
       'report is held by session 7 (host=web7) for 41 min.',
-      '3 requests wait; first comes session 9, for 60 s now.',
+      '3 requests are waiting; the first is session 9, which has waited 60 s.',
     ]);
   });
 
-  test('says what keeps a name from others that nobody holds', () => {
+  test('reports the reservation of a lock without holders', () => {
     const reservations = [{ why: 'minHold', mode: 'exclusive', token: 5, restMs: 50 * MINUTE_MS }] as const;
     expect(explain([{ ...nothing, reservations, reservationCount: 1 }], 0)).toEqual([
-      'Nobody holds report. It stays reserved for 50 min because of minHold; lockd release --force report ends that. Do that only if the former holder has stopped working.',
+      'Nobody holds report. It stays reserved for 50 min because of minHold; lockd release --force report removes the reservation. Do that only if the former holder has stopped working.',
     ]);
     const command = (name: string): string | undefined =>
-      /; (lockd release .*) ends that/s.exec(
+      /; (lockd release .*) removes the reservation/s.exec(
         explain([{ ...nothing, name, reservations, reservationCount: 1 }], 0).join(),
       )?.[1];
     expect(['a b', "x'; rm -rf ~", '-o', 'a\n\u202e'].map(command)).toEqual([
@@ -56,10 +56,10 @@ describe('lockd why', () => {
     expect(explain([nothing], 0)).toEqual(['report is free.']);
   });
 
-  test('follows holders that wait themselves, and names a cycle', () => {
+  test('follows holders that are waiting, and reports a deadlock', () => {
     const sentences = explain([held('a', 1, 'b'), held('b', 2, 'a')], MINUTE_MS);
-    expect(sentences).toContain('Session 1 waits for b itself.');
-    expect(sentences.at(-1)).toContain('They wait for each other');
+    expect(sentences).toContain('Session 1 is itself waiting for b.');
+    expect(sentences.at(-1)).toContain('This is a deadlock');
   });
 });
 

@@ -19,7 +19,7 @@ function start(...given: ConstructorParameters<typeof Application>): Application
 }
 
 describe('an application with a node inside, as built', { timeout: 90_000 }, () => {
-  test('blocked for three seconds beside the leader, it loses its own lock, knows it, and disturbs nobody else', async () => {
+  test('blocked for three seconds on the leader, it detects the loss of its own lock and affects no other client', async () => {
     const { members, remove } = await configurations(3, { electionTimeoutMs: 700 });
     cleanups.push(remove);
     const [own, ...others] = members as [(typeof members)[0], ...typeof members];
@@ -68,7 +68,7 @@ describe('an application with a node inside, as built', { timeout: 90_000 }, () 
     ['that has closed its client and stopped its node', 'stop', 0],
     ['that has closed its client and forgotten its node', 'end', 0],
     ['that exits in the middle of writes', 'exit', 7],
-  ])('one %s ends at once, and its log is as it should be', async (_, command, code) => {
+  ])('one %s exits immediately, and its log is intact', async (_, command, code) => {
     const { members, remove } = await configurations(1);
     cleanups.push(remove);
     const [member] = members as [(typeof members)[0]];

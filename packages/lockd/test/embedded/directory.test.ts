@@ -70,7 +70,7 @@ describe('a data directory with a node, as built', { timeout: 60_000 }, () => {
     expect(await exitCodeElsewhere(rival)).toEqual([73, true]);
   });
 
-  test('goes to one of two nodes that are started at once, and to the next one when that has stopped', async () => {
+  test('is claimed by one of two concurrently started nodes, and is free after that one stops', async () => {
     const { createNode } = await builtPackage();
     const { members, remove } = await configurations(1);
     cleanups.push(remove);
@@ -83,7 +83,7 @@ describe('a data directory with a node, as built', { timeout: 60_000 }, () => {
     await next.stop();
   });
 
-  test('stays with the next node when the time is over that the one before had to stop', async () => {
+  test("stays claimed by the next node when the previous node's shutdown timer fires", async () => {
     const { createNode } = await builtPackage();
     const { members, remove } = await configurations(1);
     cleanups.push(remove);
@@ -100,7 +100,7 @@ describe('a data directory with a node, as built', { timeout: 60_000 }, () => {
     expect(claimed.size).toBe(1);
   });
 
-  test('is closed to others', async () => {
+  test('is inaccessible to other users', async () => {
     const { dataDir } = await nodeAndRival();
     for (const directory of [dataDir, join(dataDir, 'raft'), join(dataDir, 'raft', 'log')])
       expect(rightsOf(directory)).toBe('700');
@@ -109,7 +109,7 @@ describe('a data directory with a node, as built', { timeout: 60_000 }, () => {
   test.each([
     ['is new', undefined, 700],
     ['is there, open to all', 0o755, 755],
-  ])('that %s is closed in all its parts, with lockd start', async (_, made, own) => {
+  ])('that %s has only private files, with lockd start', async (_, made, own) => {
     const { members, remove } = await configurations(1);
     cleanups.push(remove);
     const [{ dataDir, name }] = members as [NodeConfiguration];
@@ -134,7 +134,7 @@ describe('a data directory with a node, as built', { timeout: 60_000 }, () => {
   });
 });
 
-test('a log that every user can reach is told apart from one behind a closed directory', async () => {
+test('distinguishes a world-accessible log from one inside a private directory', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-rights-'));
   cleanups.push(() => rmSync(dataDir, { recursive: true }));
   mkdirSync(join(dataDir, 'raft'));

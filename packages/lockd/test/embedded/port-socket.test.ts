@@ -26,7 +26,7 @@ test('frames arrive in order, and before the close that follows them', async () 
   expect([near.readyState, far.readyState]).toEqual([3, 3]);
 });
 
-test('an end that is terminated closes the other one, and hears of it too', async () => {
+test('terminating one end emits close on both', async () => {
   const { near, events } = pair();
   let hasHeard = false;
   near.on('close', () => {
@@ -37,7 +37,7 @@ test('an end that is terminated closes the other one, and hears of it too', asyn
   expect(events).toEqual(['closed: ']);
 });
 
-test('a paused end keeps what arrives, its close included, and has not taken it', async () => {
+test('a paused end buffers frames and the close, and does not count them as read', async () => {
   const { near, far, events } = pair();
   far.pause();
   near.send(Buffer.from('one'));
@@ -52,7 +52,7 @@ test('a paused end keeps what arrives, its close included, and has not taken it'
   expect([near.bufferedAmount, events]).toEqual([0, ['one', 'three', 'closed: done']]);
 });
 
-test('a node that takes nothing does not fill the memory: the client gives the connection up', async () => {
+test('the client closes a connection that the node does not read, so memory stays bounded', async () => {
   const [near] = portSocketEnds();
   const clientUrl = 'ws://127.0.0.1:1';
   const transport = localTransport({ clientUrl, configuration: {}, connect: () => near });
@@ -67,5 +67,5 @@ test('a node that takes nothing does not fill the memory: the client gives the c
     };
     const connection = transport.open(clientUrl, handler);
   });
-  expect(reason).toBe('the node does not take what it is sent');
+  expect(reason).toBe('the node is not reading its connection');
 });

@@ -18,11 +18,11 @@ beforeEach(() => {
 afterEach(() => warnings.mockRestore());
 
 test.each([
-  [{ name: 'n2' }, /^`initialCluster` does not name this node: .* or correct `name`; .* takes `join` instead$/],
-  [{ listenClient: { host: '0.0.0.0', port: 1 } }, /: give `clientToken` or `clientTls.ca`, or `insecureListen` if/],
+  [{ name: 'n2' }, /^`initialCluster` does not include this node: .* or correct `name`; .* uses `join` instead$/],
+  [{ listenClient: { host: '0.0.0.0', port: 1 } }, /: set `clientToken` or `clientTls.ca`, or `insecureListen` if/],
   [{ electionTimeoutMs: 5 }, /^`electionTimeoutMs` 5: /],
   [{ clientTokens: [] }, /^`clientTokens` is empty/],
-])('%j is refused in terms of the settings, and not of the flags of a command', async (wrong, message) => {
+])('the error for %j names options, not flags', async (wrong, message) => {
   await expect(createNode({ ...CONFIGURATION, ...wrong })).rejects.toMatchObject({
     name: 'NodeStartError',
     code: 'configuration',
@@ -56,7 +56,9 @@ test('a setting of the wrong type is a configuration error that names it', () =>
     for (const value of [...odd, ...maps]) expect(check(value)).not.toThrow(TypeError);
     expect(check(Symbol('s'))).toThrow(`\`${key}\``);
   }
-  expect(() => checkConfiguration({ ...CONFIGURATION, moved: 'false' as never })).toThrow('`moved` is true or false');
+  expect(() => checkConfiguration({ ...CONFIGURATION, moved: 'false' as never })).toThrow(
+    '`moved` must be true or false',
+  );
 });
 
 test('a member list with two million spaces is parsed in linear time', () => {
@@ -64,23 +66,23 @@ test('a member list with two million spaces is parsed in linear time', () => {
   expect([...parseInitialCluster(`n1 = a:1${spaces}n2${spaces}=b:1`).keys()]).toEqual(['n1', 'n2']);
 });
 
-test('settings that do not exist cause a warning, which says what is meant', async () => {
+test('unknown settings cause a warning with a suggestion', async () => {
   const wrong = { electionTimeout: 500, onFatal: 1, zebra: true, dataDir: '' };
   await expect(createNode({ ...CONFIGURATION, ...wrong }, { thread: 'main' as 'own' })).rejects.toThrow(
     '`dataDir` is empty',
   );
   expect(warnings.mock.calls.map(([message]) => message)).toEqual([
-    "`thread` is 'own' or 'caller': the node gets a thread of its own",
+    "`thread` must be 'own' or 'caller': using 'own'",
     '`createNode` has no setting `electionTimeout`: did you mean `electionTimeoutMs`?',
-    '`createNode` has no setting `onFatal`: give it in the second argument',
+    '`createNode` has no setting `onFatal`: pass it in the second argument',
     '`createNode` has no setting `zebra`',
   ]);
 });
 
-test('a new data directory that nobody means causes a warning', async () => {
+test('warns about a new data directory whose name is probably a mistake', async () => {
   const wrong = { dataDir: '~/lockd', electionTimeoutMs: 5 };
   await expect(createNode({ ...CONFIGURATION, ...wrong })).rejects.toThrow('`electionTimeoutMs`');
   expect(warnings.mock.calls).toMatchObject([
-    [expect.stringMatching(/^`dataDir` "~\/lockd": .*give the whole path/), {}],
+    [expect.stringMatching(/^`dataDir` "~\/lockd": .*use an absolute path/), {}],
   ]);
 });

@@ -29,7 +29,7 @@ describe.each(['own', 'caller'] as const)(
       remove();
     }, 60_000);
 
-    test('a client of each has only its transport, and takes and releases what the others see', async () => {
+    test("clients with only a local transport see each other's acquires and releases", async () => {
       const clients = await Promise.all(nodes.map((node) => connect({ transport: node.localTransport() })));
       cleanups.push(() => Promise.all(clients.map((client) => client.close())));
       let token = 0;
@@ -44,7 +44,7 @@ describe.each(['own', 'caller'] as const)(
       expect(roles.sort()).toEqual(['follower', 'follower', 'leader']);
     });
 
-    test('a client whose node is stopped keeps what it holds, and goes on at the others', async () => {
+    test('a client whose node stops keeps its locks, and fails over to the others', async () => {
       const [node] = nodes.splice(0, 1) as [EmbeddedNode];
       const client = await connect({ transport: node.localTransport() });
       cleanups.push(() => client.close());
@@ -58,7 +58,7 @@ describe.each(['own', 'caller'] as const)(
   },
 );
 
-describe('a node in a thread of its own, as built', { timeout: 60_000 }, () => {
+describe('a node in a worker thread, as built', { timeout: 60_000 }, () => {
   async function alone(more: Partial<NodeConfiguration> = {}): Promise<NodeConfiguration> {
     const { members, remove } = await configurations(1, more);
     cleanups.push(remove);
@@ -75,7 +75,7 @@ describe('a node in a thread of its own, as built', { timeout: 60_000 }, () => {
     await client.close();
   });
 
-  test('says why it cannot start', async () => {
+  test('reports why it cannot start', async () => {
     const { createNode } = await builtPackage();
     const configuration = await alone();
     const node = await createNode(configuration);
@@ -99,7 +99,7 @@ describe('a node in a thread of its own, as built', { timeout: 60_000 }, () => {
   test.each([
     ['an error that nobody has caught', 'throw new Error("planted")', /planted/],
     ['want of memory', 'for (const all = []; ; ) all.push(new Array(1e6).fill(0.5))', /memory limit/],
-  ])('that dies of %s is told of once, and the others go on', async (_, planted, reason) => {
+  ])('that crashes from %s calls onFatal once, and the others keep running', async (_, planted, reason) => {
     const { createNode } = await builtPackage();
     const { members, remove } = await configurations(3);
     cleanups.push(remove);

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { Listener, type ListenerOptions } from '../../src/gateway/listener.ts';
-import { connectionShares, turnedAwayLog } from '../../src/node/open-files.ts';
+import { connectionShares, rejectionLog } from '../../src/node/open-files.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { createLogger } from '../../src/support/log.ts';
 import { freePorts } from '../support/ports.ts';
@@ -59,13 +59,13 @@ describe('connections that are not even HTTP', () => {
   test('are closed at once beyond the bound, which the log tells, and those within it stay', async () => {
     const lines: string[] = [];
     const log = createLogger({ level: 'warn', format: 'human', write: (line) => lines.push(line) });
-    await listen({ maxConnections: 2, onTurnedAway: turnedAwayLog(log, realClock, 2) });
+    await listen({ maxConnections: 2, onTurnedAway: rejectionLog(log, realClock, 2) });
     const [first, second, third] = [await dial(), await dial(), await dial()];
     await until('the third to end', () => third.closed);
     expect([first.closed, second.closed]).toEqual([false, false]);
     const fourth = await dial();
     await until('the fourth to end', () => fourth.closed);
-    expect(lines).toEqual([expect.stringMatching(/turns connections away.*ulimit -n.*connections=2/)]);
+    expect(lines).toEqual([expect.stringMatching(/rejecting connections.*ulimit -n.*connections=2/)]);
   });
 });
 
@@ -137,7 +137,7 @@ test.skipIf(process.platform !== 'linux')(
 );
 
 test.each([120, 1024, 20_000])('of %d open files connections leave some for the log', (openFiles) => {
-  const { clients, peers, visitors: overflow, scarceFromHandle } = connectionShares(openFiles);
+  const { clients, peers, overflow, scarceFromHandle } = connectionShares(openFiles);
   expect(clients).toBeGreaterThanOrEqual(openFiles / 2);
   expect(peers).toBeGreaterThan(0);
   expect(overflow).toBeGreaterThanOrEqual(8);

@@ -25,7 +25,7 @@ test('a search that throws is logged once, and later searches still run', () => 
   });
   for (let second = 0; second < 10; second++) {
     isBroken = second < 9;
-    watch.look();
+    watch.tick();
     clock.advance(1000);
   }
   expect(log.error).toHaveBeenCalledTimes(1);

@@ -22,7 +22,7 @@ vi.mock('@lockd/raft/node', async (original) => {
   return { ...raft, levelStorage };
 });
 
-test('the disk of the leader fills up, and a node that has room leads', async () => {
+test("leadership moves to a node with free space when the leader's disk fills up", async () => {
   const cluster = await TestNodes.start(3);
   try {
     const before = await cluster.leader();
@@ -78,12 +78,12 @@ describe('a leader whose disk is almost full', () => {
   function settle(): void {
     for (let before = -1; before !== moves; ) {
       before = moves;
-      for (const node of nodes.values()) node.look();
+      for (const node of nodes.values()) node.check();
       if (moves > 100) throw new Error('the office goes round without end');
     }
   }
 
-  test('hands over to one that has room, whoever else has none', () => {
+  test('transfers leadership until it reaches a node with free space', () => {
     settle();
     expect(leader).toBe('n1');
     full = new Set(['n1', 'n2']);
@@ -91,14 +91,14 @@ describe('a leader whose disk is almost full', () => {
     expect(leader).toBe('n3');
   });
 
-  test('hands over to nobody who is not there', () => {
+  test('does not transfer leadership to an unreachable node', () => {
     full = new Set(['n1']);
     silent = new Set(['n2']);
     settle();
     expect(leader).toBe('n3');
   });
 
-  test('hands over as soon as one with room comes back, although nobody tells it', () => {
+  test('transfers leadership as soon as a node with free space returns', () => {
     full = new Set(['n1', 'n2']);
     silent = new Set(['n3']);
     settle();
@@ -108,7 +108,7 @@ describe('a leader whose disk is almost full', () => {
     expect(leader).toBe('n3');
   });
 
-  test('stays at last where nobody has room', () => {
+  test('stops transferring leadership if no node has free space', () => {
     full = new Set(voters);
     settle();
     expect(moves).toBeLessThanOrEqual(6);

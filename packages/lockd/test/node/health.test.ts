@@ -12,10 +12,10 @@ test('a node that was restarted under load is ready when it has applied its log,
   expect(follower(1_000_000, 1_000_000).whyNotReady()).toBeUndefined();
   // Under load a follower is always a little behind.
   expect(follower(1_000_000, 990_000).whyNotReady()).toBeUndefined();
-  expect(follower(1_000_000, 400_000).whyNotReady()).toBe('catching up: 600000 entries of the log to apply');
+  expect(follower(1_000_000, 400_000).whyNotReady()).toBe('catching up: 600000 log entries to apply');
 });
 
-test('a node that waits for the founders of its cluster says why it cannot reach them', () => {
+test('a node that waits for the initial members reports why they are unreachable', () => {
   const failures: string[] = [];
   const driver = {
     ...{ condition: () => 'joining', conditionReason: () => 'waiting for n2', clusterId: () => undefined },
@@ -32,16 +32,16 @@ test('a node that waits for the founders of its cluster says why it cannot reach
   expect(health.status([]).reason).toMatch(/^cannot reach n2: certificate has expired; waiting for n2\. Start them/);
 });
 
-test('a member that has started without its data asks for them before it is replaced', () => {
+test('a member that starts without its data suggests restoring the data before replacing it', () => {
   const driver = { isDisowned: () => true };
   const configuration = { name: 'n3', dataDir: '/var/lib/lockd' };
   const health = new Health({ driver, configuration } as unknown as ConstructorParameters<typeof Health>[0]);
   expect(health.withRemedy('joining', 'n1 knows another data directory under the name n3')).toMatch(
-    /^n1 knows .* n3\. \/var\/lib\/lockd was empty\. .*not mounted.* lockd member replace n3$/,
+    /^n1 knows .* n3\. \/var\/lib\/lockd was empty\. .*unmounted.* lockd member replace n3$/,
   );
 });
 
-test('a member that was never let in, such as one with an earlier version, is explained by those that refuse it', () => {
+test('members report why they refuse a node that never connected, such as one with an earlier version', () => {
   const clients = new Map([['n3', 'ws://10.0.0.3:7101']]);
   const driver = {
     ...{ condition: () => 'serving', conditionReason: () => undefined, clusterId: () => 'c' },

@@ -12,7 +12,7 @@ async function probe(node: LockNode, path: string): Promise<[status: number, bod
   return [response.status, await response.text()];
 }
 
-test('a damaged node is alive and not ready: no supervisor restarts it, and no client is sent there', async () => {
+test('a damaged node is live but not ready, so it is neither restarted nor sent clients', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-probes-'));
   mkdirSync(join(dataDir, 'raft'));
   writeFileSync(join(dataDir, 'raft', 'marker'), 'x'.repeat(8192));
@@ -55,7 +55,7 @@ test('the size of the log is a metric', async () => {
   }
 });
 
-test('so is one that was removed', async () => {
+test('a removed node is live but not ready', async () => {
   const cluster = await TestNodes.start(3);
   try {
     const removed = await cluster.follower();

@@ -6,7 +6,7 @@ import { Settings } from '../../src/cli/common/settings.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 
-test('a damaged node may run on while its successor is awaited: it does not take that place', async () => {
+test('a damaged node that keeps running is not mistaken for its replacement', async () => {
   const cluster = await TestNodes.start(3);
   onTestFinished(() => cluster.stop());
   const { clientUrl: endpoints } = await cluster.leader();

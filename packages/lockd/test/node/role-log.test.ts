@@ -9,27 +9,37 @@ const following = { role: 'follower', term: first, leader: n1, isReady: false, t
 const leading = { role: 'leader', term: first, leader: n1, isReady: true, transferringTo: undefined } as const;
 
 test.each([
-  ['the leader is silent', following, { role: 'pre-candidate', leader: undefined }, 'n1 has not been heard in time'],
-  ['the leader hands over', following, { role: 'candidate', term: second, leader: undefined }, 'n1 hands over'],
+  [
+    'the leader is silent',
+    following,
+    { role: 'pre-candidate', leader: undefined },
+    'no heartbeat from n1 within the election timeout',
+  ],
+  [
+    'the leader hands over',
+    following,
+    { role: 'candidate', term: second, leader: undefined },
+    'n1 is transferring leadership',
+  ],
   ['another leader is heard', following, { term: second, leader: n2 }, undefined],
   [
     'nobody answers the leader',
     leading,
     { role: 'follower', leader: undefined },
-    'no majority answers this node and stores its entries',
+    'no quorum acknowledges the entries of this node',
   ],
-  ['a new term begins', leading, { role: 'follower', term: second, leader: n2 }, 'another node campaigns'],
+  ['a new term begins', leading, { role: 'follower', term: second, leader: n2 }, 'another node started an election'],
   [
     'the leader is told to hand over',
     { ...leading, transferringTo: n2 },
     { role: 'follower', term: second, leader: n2, transferringTo: undefined },
-    'this node hands over to n2',
+    'this node is transferring leadership to n2',
   ],
 ] as const)('%s: the log says why', (_what, before, change, reason) => {
   const reasons: unknown[] = [];
   const log = new RoleLog({ ...silentLogger, info: (_message, fields) => reasons.push(fields?.['reason']) });
-  log.say(before);
-  log.say(before);
-  log.say({ ...before, ...change });
+  log.log(before);
+  log.log(before);
+  log.log({ ...before, ...change });
   expect(reasons).toEqual([undefined, reason]);
 });

@@ -40,7 +40,7 @@ async function operate(node: LockNode, op: string, args: Readonly<Record<string,
   return answer as AdminAnswer;
 }
 
-test('two nodes more, started with a list of three, wait for the cluster of one that is there, and join it', async () => {
+test('two new nodes with an initial cluster of three wait for the existing single-node cluster, and join it', async () => {
   const ports = await freePorts(3);
   const all = new Map(ports.map((port, position) => [`n${position + 1}`, `127.0.0.1:${port}`]));
   const first = await start('n1', new Map([...all].slice(0, 1)));
@@ -56,7 +56,7 @@ test('two nodes more, started with a list of three, wait for the cluster of one 
   expect(others.map((node) => node.status().role)).toEqual(['learner', 'learner']);
 });
 
-test('machines that have all moved find each other by the lists they are started with, whatever an operator said before', async () => {
+test('nodes that have all moved reconnect by their configured addresses, despite earlier member add commands', async () => {
   const ports = await freePorts(4);
   const [before, after] = [ports.slice(0, 2), ports.slice(2)].map(
     (pair) => new Map(pair.map((port, position) => [`n${position + 1}`, `127.0.0.1:${port}`])),

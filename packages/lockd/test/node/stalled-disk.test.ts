@@ -27,7 +27,7 @@ test.each(['leader', 'follower'] as const)('a hung disk of the %s is reported un
   expect([service.whyNotReady(), service.whyNotLive()]).toEqual([expect.stringMatching(/^disk stalled/), undefined]);
   expect(service.metrics()).toMatch(/^lockd_raft_is_serving 0$[^]*^lockd_log_write_pending_seconds 10\b/m);
   expect(lines.filter((line) => line.includes('the disk is stalled'))).toHaveLength(1);
-  expect(lines.join('').includes('a write to the disk of this node is overdue')).toBe(role === 'leader');
+  expect(lines.join('').includes('a disk write on this node is overdue')).toBe(role === 'leader');
   expect(stalledMs()).toBeGreaterThan(8000);
   expect(lock.held).toBe(true);
 
@@ -35,7 +35,7 @@ test.each(['leader', 'follower'] as const)('a hung disk of the %s is reported un
   await nodes.pass(1000);
   expect(service.status()).toMatchObject({ isReady: true, reason: null });
   expect(service.metrics()).toMatch(/^lockd_raft_is_serving 1$/m);
-  expect(lines.join('')).toContain('the disk works again');
+  expect(lines.join('')).toContain('the disk has recovered');
   expect(stalledMs()).toBe(0);
 });
 

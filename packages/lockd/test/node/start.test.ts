@@ -36,7 +36,7 @@ test('a node does not start with the directory of another member, and leaves it 
   }
 });
 
-test('a node that sends its clients to port 80 says so', async () => {
+test('warns when advertising port 80 to clients', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const lines: string[] = [];
@@ -51,7 +51,7 @@ test('a node that sends its clients to port 80 says so', async () => {
     );
     await node.stop();
   }
-  const warning = expect.stringMatching(/come to port 80: give --advertise-client a port/) as string;
+  const warning = expect.stringMatching(/advertising port 80 to clients: add a port/) as string;
   expect(lines.filter((line) => line.includes('advertise'))).toEqual([warning, warning]);
 });
 
@@ -73,10 +73,10 @@ test('a host name that leads to loopback, as that of the machine itself in Debia
     { log },
   );
   await node.stop();
-  expect(lines).toEqual([expect.stringMatching(/no other machine reaches the peer port.*address=127\.0\.0\.1/)]);
+  expect(lines).toEqual([expect.stringMatching(/the peer port.*address=127\.0\.0\.1/)]);
 });
 
-test('root hears that it takes the data from the user that runs the node', async ({ skip }) => {
+test('warns when root uses the data directory of another user', async ({ skip }) => {
   skip(process.getuid?.() !== 0, 'only root can work with the data of others');
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
@@ -96,7 +96,7 @@ test('root hears that it takes the data from the user that runs the node', async
   expect(lines).toEqual([expect.stringContaining(`chown -R 65534:65534 ${dataDir}`)]);
 });
 
-test('a bundle without the file of the thread is told of in words', async () => {
+test('explains the error if a bundle lacks the worker file', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   // As here: a thread cannot run the sources.
@@ -109,11 +109,11 @@ test('a bundle without the file of the thread is told of in words', async () => 
   };
   await expect(createNode(configuration)).rejects.toMatchObject({
     code: 'configuration',
-    message: expect.stringMatching(/leave lockd out of the bundle/) as string,
+    message: expect.stringMatching(/mark lockd as external/) as string,
   });
 });
 
-test('what plain JavaScript gets wrong is refused in words', async () => {
+test('rejects options of the wrong type with a clear error', async () => {
   const good = {
     name: 'n1',
     dataDir: '/nonexistent/lockd',
@@ -122,13 +122,13 @@ test('what plain JavaScript gets wrong is refused in words', async () => {
     initialCluster: new Map([['n1', '127.0.0.1:1']]),
   };
   const wrong: readonly (readonly [object | undefined, RegExp])[] = [
-    [undefined, /`name` is missing/],
-    [{ ...good, dataDir: undefined }, /`dataDir` is missing/],
-    [{ ...good, listenClient: '127.0.0.1:7101' }, /`listenClient` is an address like \{ host/],
-    [{ ...good, listenPeer: { host: '127.0.0.1', port: '7201' } }, /`listenPeer` is an address like/],
-    [{ ...good, initialCluster: { n1: '127.0.0.1:1' } }, /`initialCluster` is a Map/],
+    [undefined, /`name` must be a string/],
+    [{ ...good, dataDir: undefined }, /`dataDir` must be a string/],
+    [{ ...good, listenClient: '127.0.0.1:7101' }, /`listenClient` must be an address like \{ host/],
+    [{ ...good, listenPeer: { host: '127.0.0.1', port: '7201' } }, /`listenPeer` must be an address like/],
+    [{ ...good, initialCluster: { n1: '127.0.0.1:1' } }, /`initialCluster` must be a Map/],
     // Each hello of a client would throw.
-    [{ ...good, clientToken: 42 }, /`clientToken` is a string/],
+    [{ ...good, clientToken: 42 }, /`clientToken` must be a string/],
   ];
   for (const [configuration, message] of wrong) {
     await expect(createNode(configuration as NodeConfiguration)).rejects.toMatchObject({

@@ -47,7 +47,7 @@ test.each([1, 3])(
   60_000,
 );
 
-test('a node whose storage cannot write its last says so, and takes no more connections', async () => {
+test('reports an error if the final write fails during shutdown, and accepts no more connections', async () => {
   const dataDir = await mkdtemp(join(tmpdir(), 'lockd-stop-'));
   cleanups.push(() => rm(dataDir, { recursive: true, force: true }));
   const service = await NodeService.open(

@@ -43,8 +43,8 @@ function logInto(lines: string[]): Logger {
   return createLogger({ level: 'info', format: 'human', write: (line) => lines.push(line) });
 }
 
-describe.skipIf(!canSign)('a cluster that speaks TLS on both ports, and asks for certificates', () => {
-  test('serves clients that have one, tells the others why not, and answers health checks of anybody', async () => {
+describe.skipIf(!canSign)('a cluster with mTLS on both ports', () => {
+  test('serves clients with a certificate, refuses others with a reason, and answers all health probes', async () => {
     const files = authority.sign('node');
     cluster = await TestNodes.start(3, { clientTls: files, peerTls: files });
     const endpoints = [...cluster.nodes.values()].map((node) => node.clientUrl);
@@ -91,14 +91,14 @@ describe.skipIf(!canSign)('a cluster that speaks TLS on both ports, and asks for
       expect([path, await codeOf(path)]).toEqual([path, 200]);
   });
 
-  test('has no link to a node whose certificate is of another authority, and both sides log why', async () => {
+  test('refuses a node whose certificate is from another CA, and both sides log the reason', async () => {
     const lines: string[] = [];
     cluster = await TestNodes.start(3, { peerTls: authority.sign('node') }, { log: logInto(lines) });
     await cluster.stopNode('n3');
     lines.length = 0;
     await cluster.startNode('n3', { peerTls: { ...stranger.sign('n3'), ca: authority.ca } });
     await until('n3 to be told', () =>
-      lines.some((line) => /fails to connect with TLS|cannot reach a peer/.test(line)),
+      lines.some((line) => /TLS handshake with a peer failed|cannot reach a peer/.test(line)),
     );
     expect(cluster.nodes.get('n3')?.status().leader).toBe(null);
     const n3 = cluster.nodes.get('n3');
@@ -107,7 +107,7 @@ describe.skipIf(!canSign)('a cluster that speaks TLS on both ports, and asks for
   });
 });
 
-describe.skipIf(!canSign)('a client port that asks for certificates', () => {
+describe.skipIf(!canSign)('a client port that requires certificates', () => {
   const versions = ['TLSv1.2', 'TLSv1.3'] as const;
   const clients = ['none', 'right', "a stranger's"] as const;
 
@@ -166,7 +166,7 @@ function ticketOf(options: ConnectionOptions): Promise<Buffer> {
   });
 }
 
-describe.skipIf(!canSign)('connections on which no TLS begins', () => {
+describe.skipIf(!canSign)('connections that start no TLS handshake', () => {
   const listen = (requestTimeoutMs: number): Promise<Listener> =>
     Listener.open({
       address: { host: '127.0.0.1', port: 0 },
@@ -185,7 +185,7 @@ describe.skipIf(!canSign)('connections on which no TLS begins', () => {
     return socket;
   };
 
-  test('are closed when their time is over', async () => {
+  test('are closed after a timeout', async () => {
     const listener = await listen(100);
     const socket = await dial(listener);
     await until('the connection to end', () => socket.closed);
@@ -200,8 +200,8 @@ describe.skipIf(!canSign)('connections on which no TLS begins', () => {
   });
 });
 
-describe.skipIf(!canSign)('a port that speaks TLS and is full', () => {
-  test('has the places of those that have gone, and answers probes meanwhile', async () => {
+describe.skipIf(!canSign)('a TLS port at its connection limit', () => {
+  test('reuses the slots of closed connections, and answers probes meanwhile', async () => {
     const files = authority.sign('node');
     const listener = await Listener.open({
       address: { host: '127.0.0.1', port: 0 },
@@ -233,7 +233,7 @@ describe.skipIf(!canSign)('a port that speaks TLS and is full', () => {
   });
 });
 
-test.skipIf(!canSign)('a node with TLS between nodes and one without it say so about each other', async () => {
+test.skipIf(!canSign)('nodes with and without peer TLS both report the mismatch', async () => {
   const pem = new Certificates(authority.sign('n1'), '--peer-tls').current;
   for (const [own, others, message] of [
     [pem, undefined, /^that node speaks no TLS with other nodes/],
@@ -255,31 +255,33 @@ test.skipIf(!canSign)('a node with TLS between nodes and one without it say so a
 /** Returns the file that is named when the first certificate has expired. */
 function firstToExpire(files: TlsFiles): string | undefined {
   const certificates = new Certificates(files, '--peer-tls');
-  return /certificate (\S+) has expired/.exec(certificates.problem(certificates.endsMs) ?? '')?.[1];
+  return /certificate (\S+) has expired/.exec(certificates.problem(certificates.expiresMs) ?? '')?.[1];
 }
 
-describe.skipIf(!canSign)('a certificate that is about to end, or has ended', () => {
-  test('is told by the log, once, and by the status', () => {
+describe.skipIf(!canSign)('a certificate that expires soon or has expired', () => {
+  test('is logged once, and reported in the status', () => {
     const lines: string[] = [];
     const clock = new FakeClock();
     const certificates = new Certificates(authority.sign('n1'), '--peer-tls');
-    const { endsMs } = certificates;
+    const { expiresMs } = certificates;
     // Of two days.
     let leftMs = 24 * 3_600_000;
-    clock.wallMs = () => endsMs - leftMs;
+    clock.wallMs = () => expiresMs - leftMs;
     const end = certificates.keepFresh(clock, logInto(lines), () => {});
     clock.advance(600_000);
     expect(lines).toEqual([]);
     leftMs = 1;
     clock.advance(600_000);
     end();
-    expect(lines).toEqual([expect.stringMatching(/a certificate has to be replaced.*n1/)]);
-    expect(certificates.problem(endsMs - 1)).toBeUndefined();
-    expect(certificates.problem(endsMs - 30 * 24 * 3_600_000)).toMatch(/n1.*\.pem begins at .*: set the clock/);
-    expect(certificates.problem(endsMs)).toMatch(/n1.*\.pem has expired .*replace the file/);
+    expect(lines).toEqual([expect.stringMatching(/a certificate expires soon or has expired: replace it.*n1/)]);
+    expect(certificates.problem(expiresMs - 1)).toBeUndefined();
+    expect(certificates.problem(expiresMs - 30 * 24 * 3_600_000)).toMatch(
+      /n1.*\.pem is not valid before .*: correct the clock/,
+    );
+    expect(certificates.problem(expiresMs)).toMatch(/n1.*\.pem has expired .*replace the file/);
   });
 
-  test('is that of the authority if it ends first, unless a later one is trusted', () => {
+  test("is the CA's if that expires first, unless a later one is trusted", () => {
     const short = new TestAuthority(1);
     try {
       const files = short.sign('n1');
@@ -296,7 +298,7 @@ describe.skipIf(!canSign)('a certificate that is about to end, or has ended', ()
 });
 
 describe.skipIf(!canSign)('a certificate that is renewed while the node runs', () => {
-  test('is shown to whoever connects from then on; files that do not go together change nothing', async () => {
+  test('is used for new connections; mismatched files are ignored', async () => {
     const files = authority.sign('n1');
     const [first, second] = [authority.sign('first'), authority.sign('second')];
     replaceFiles(files, first);
@@ -326,7 +328,10 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
 
       replaceFiles(files, { ...second, key: first.key });
       clock.advance(180_000);
-      expect([await shown(), lines]).toEqual(['first', [expect.stringContaining('goes on with the old certificate')]]);
+      expect([await shown(), lines]).toEqual([
+        'first',
+        [expect.stringContaining('cannot reload the certificate; keeping the previous one')],
+      ]);
 
       replaceFiles(files, second);
       clock.advance(60_000);
@@ -341,7 +346,7 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
     }
   });
 
-  test('stays valid while the file of an authority is empty, as it is for a moment when it is written', () => {
+  test('stays valid while the CA file is briefly empty during a write', () => {
     const files = authority.sign('n1');
     const ca = `${files.cert}.ca`;
     copyFileSync(files.ca, ca);
@@ -352,11 +357,15 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
     writeFileSync(ca, '');
     clock.advance(60_000);
     end();
-    expect(lines).toEqual([expect.stringMatching(/goes on with the old certificate.*\.ca holds no whole certificate/)]);
+    expect(lines).toEqual([
+      expect.stringMatching(
+        /cannot reload the certificate; keeping the previous one.*\.ca contains no complete PEM certificate/,
+      ),
+    ]);
     expect(certificates.current.ca).toEqual(readFileSync(files.ca));
   });
 
-  test('has to be there at the start, and to go with its key', () => {
+  test('must exist at startup, and match its key', () => {
     const files = authority.sign('n1');
     const other = authority.sign('n2');
     const at = (name: string, content: string | Buffer): string => {
@@ -368,11 +377,14 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
     const cases: readonly (readonly [wrong: Partial<TlsFiles>, message: RegExp])[] = [
       [{ cert: '/nowhere/n1.pem' }, /^--client-tls-cert: .*\/nowhere\/n1\.pem/],
       [{ key: '/nowhere/n1.key' }, /^--client-tls-key: .*\/nowhere\/n1\.key/],
-      [{ cert: at('text', 'no certificate\n') }, /^--client-tls-cert: .*\.text holds no whole certificate/],
-      [{ cert: at('cut', certificate?.subarray(0, 200) ?? '') }, /\.cut holds no whole certificate/],
-      [{ cert: at('der', new X509Certificate(certificate as Buffer).raw) }, /\.der holds no whole certificate/],
-      [{ ca: files.key }, /^--client-tls-ca: .*\.key holds no whole certificate/],
-      [{ key: files.cert }, /^--client-tls-key: .*\.pem holds no private key/],
+      [{ cert: at('text', 'no certificate\n') }, /^--client-tls-cert: .*\.text contains no complete PEM certificate/],
+      [{ cert: at('cut', certificate?.subarray(0, 200) ?? '') }, /\.cut contains no complete PEM certificate/],
+      [
+        { cert: at('der', new X509Certificate(certificate as Buffer).raw) },
+        /\.der contains no complete PEM certificate/,
+      ],
+      [{ ca: files.key }, /^--client-tls-ca: .*\.key contains no complete PEM certificate/],
+      [{ key: files.cert }, /^--client-tls-key: .*\.pem contains no PEM private key/],
       [{ key: other.key }, /^--client-tls-key: .*n2.*\.key is not the key of the first certificate in .*n1.*\.pem/],
       [{ cert: at('order', Buffer.concat([root, certificate] as Buffer[])) }, /first certificate in .*\.order/],
       [
@@ -392,7 +404,7 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
     expect(() => new Certificates({ cert: bundle, key: bundle, ca: bundle }, '--client-tls')).not.toThrow();
   });
 
-  test('is found with its authorities in files as people join, indent and save them', async () => {
+  test('is read with its CAs from concatenated, indented or re-encoded files', async () => {
     const [files, strange] = [authority.sign('n1'), stranger.sign('n2')];
     const { cert, key, ca } = pemIn(files);
     const [first, second] = [readFileSync(strange.ca, 'utf8'), String(ca)];
@@ -423,7 +435,7 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
       expect([await isTrusted(bundle), bundle]).toEqual([true, bundle]);
   });
 
-  test('is left out if it is damaged or cut off, and the log says in which file', () => {
+  test('is ignored if it is corrupt or truncated, and the log names the file', () => {
     const files = authority.sign('n1');
     const ca = `${files.cert}.ca`;
     const whole = readFileSync(files.ca, 'utf8');
@@ -431,14 +443,14 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
     const lines: string[] = [];
     const clock = new FakeClock();
     new Certificates({ ...files, ca }, '--client-tls').keepFresh(clock, logInto(lines), () => {})();
-    expect(lines[0]).toMatch(/leaves out a certificate that is damaged or cut off.*n1.*\.ca/);
+    expect(lines[0]).toMatch(/ignoring a corrupt or truncated certificate.*n1.*\.ca/);
   });
 
-  test('has to go with its key in commands, too', () => {
+  test('must match its key in commands too', () => {
     const { cert, key, ca } = authority.sign('admin');
     const accessFor = (flags: Readonly<Record<string, string>>) => (): unknown => accessOf(new Settings(flags, {}));
     expect(accessFor({ 'tls-ca': ca, 'tls-cert': cert, 'tls-key': key })).not.toThrow();
-    expect(accessFor({ 'tls-ca': key })).toThrow(/^--tls-ca: .*holds no whole certificate/);
+    expect(accessFor({ 'tls-ca': key })).toThrow(/^--tls-ca: .*contains no complete PEM certificate/);
     expect(accessFor({ 'tls-cert': cert, 'tls-key': authority.sign('n2').key })).toThrow(
       /^--tls-key: .*is not the key/,
     );

@@ -3,20 +3,20 @@ import { fileFailure, passwordIn, tokensIn } from '@lockd/client/protocol';
 import { pemProblem, readPem } from '../../tls/pem-files.ts';
 import { endpointsOf, type Settings, usage } from '../common/settings.ts';
 
-/** What commands need to get into a cluster. */
+/** The credentials and TLS settings with which a command connects. */
 export interface Access {
   readonly credentials: string | undefined;
   /** The file that `credentials` came from. A command that runs for long reads it again for each connection. */
   readonly credentialsFile?: string | undefined;
   /** Nodes of another cluster refuse this id. Undefined if any cluster will do. */
   readonly clusterId?: string | undefined;
-  /** PEM texts. Without `ca`, the authorities that Node knows are trusted. */
+  /** PEM contents. Without `ca`, the default CAs of Node.js are trusted. */
   readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string } | undefined;
 }
 
 export function accessOf(settings: Settings): Access {
   const [ca, cert, key] = (['tls-ca', 'tls-cert', 'tls-key'] as const).map((name) => pemFile(settings, name));
-  if ((cert === undefined) !== (key === undefined)) throw usage('--tls-cert and --tls-key go together');
+  if ((cert === undefined) !== (key === undefined)) throw usage('--tls-cert and --tls-key must be used together');
   const files = { ca: settings.text('tls-ca'), cert: settings.text('tls-cert'), key: settings.text('tls-key') };
   const problem = pemProblem(files, { ca, cert, key });
   if (problem !== undefined) throw usage(`--tls-${problem.part}: ${problem.text}`);

@@ -8,14 +8,14 @@ import { type Access, accessOf } from './access.ts';
 import { askNode, NodeConnection } from './node-connection.ts';
 
 const ANSWER_TIMEOUT_MS = 1200;
-/** A node logs no more characters of a reason than this. */
+/** A node truncates longer reasons. */
 const MAX_REASON_LENGTH = 200;
 const TOO_OLD =
-  'the leader, or the node that was asked, runs an earlier version, which cannot do this: upgrade all nodes first';
+  'the leader or the contacted node runs an earlier version that does not support this command: upgrade all nodes first';
 
 /**
- * Asks one node after the other until one answers. Every node can reach the leader. Rejects with a {@link
- * CommandFailure}.
+ * Sends an admin request to one node after another until one responds. Any node forwards it to the leader. Rejects with
+ * a {@link CommandFailure}.
  */
 export async function askCluster(
   settings: Settings,
@@ -44,21 +44,21 @@ export async function askCluster(
     }
     if (answer?.ok === true) return answer;
     if (answer?.reason === 'unknown-operation') return { ...answer, message: TOO_OLD };
-    // This node takes no part, or is alone. Another one may know a leader.
+    // On `no-leader`, this node is not serving or is isolated, and another one may know a leader.
     if (answer !== undefined && answer.reason !== 'no-leader') return answer;
     noLeader = answer ?? noLeader;
     urls.push(...(connection?.memberUrls ?? []).filter(allowedBeside(given)).filter((other) => !urls.includes(other)));
   }
   if (noLeader?.ok === false) return { ...noLeader, message: `${noLeader.message}. ${QUORUM_LOSS_REMEDY}` };
   throw new CommandFailure(
-    `no node answers (${reasons.join('; ')}): check --endpoints and LOCKD_CREDENTIALS`,
+    `no node responds (${reasons.join('; ')}): check --endpoints and LOCKD_CREDENTIALS`,
     EXIT.unavailable,
   );
 }
 
 /**
- * Returns access that is limited to the one cluster of the endpoints. Rejects with a {@link CommandFailure} if they
- * belong to two. The request would otherwise go to the cluster whose node answers first.
+ * Returns `access` pinned to the cluster of the endpoints. Rejects with a {@link CommandFailure} if they belong to
+ * several clusters, because the request would go to whichever responds first.
  */
 export async function toOneCluster(endpoints: readonly string[], access: Access, clock: Clock): Promise<Access> {
   if (access.clusterId !== undefined || endpoints.length < 2) return access;
@@ -80,12 +80,12 @@ export function describeClusters(clusters: ReadonlyMap<string, readonly string[]
   const found = [...clusters]
     .map(([clusterId, addresses]) => `${addresses.map(withoutSecrets).join(', ')} to ${clusterId}`)
     .join('; ');
-  return `the endpoints belong to ${clusters.size} clusters: ${found}. Correct --endpoints, or say which cluster is meant with --cluster-id`;
+  return `the endpoints belong to ${clusters.size} clusters: ${found}. Correct --endpoints, or select a cluster with --cluster-id`;
 }
 
 /**
- * Who gives this command, and why, for the log of the nodes. This is a type and not an interface, so that it counts as
- * a map of strings.
+ * Who runs this command, and why, for the audit log. It is a type alias, so that it is assignable to a record of
+ * strings.
  */
 export type Statement = { readonly by: string; readonly reason?: string };
 
@@ -97,7 +97,7 @@ export function statementOf(settings: Settings): Statement {
   };
 }
 
-/** In containers, the user may be a number without a name. */
+/** In a container, the user id may have no name. */
 function userName(): string {
   try {
     return userInfo().username;

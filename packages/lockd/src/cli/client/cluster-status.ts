@@ -22,7 +22,7 @@ export interface StatusRow {
   readonly waiting: number | null;
   /** Version of lockd. This field and the next two are null if the node runs the first release. */
   readonly version: string | null;
-  /** The cluster level in force, and the highest that this node understands. */
+  /** The current cluster level, and the highest that this node supports. */
   readonly level: number | null;
   readonly latestLevel: number | null;
   /** Whether the node is ready, and the members that it is connected to. Both are null before 0.3.0. */
@@ -42,25 +42,25 @@ export interface ClusterStatus {
 /** A member, with the cluster of the node that named it. */
 type NamedMember = Member & { readonly clusterId: string | null };
 
-/** Time for all nodes together. `lockd status` ends within three seconds. */
+/** Timeout for all nodes together, so that `lockd status` finishes within three seconds. */
 const TIMEOUT_MS = 2400;
-/** A member that was named late still gets this long. */
+/** Minimum timeout for a member that is discovered late. */
 const MIN_TIMEOUT_MS = 400;
 
 /**
- * Returns all members, whether or not they answer and whether or not there is a leader. Never rejects. `areGuessed`
- * means that the user gave no endpoints. Then, if one endpoint answers, the others need not.
+ * Returns all members, reachable or not, with or without a leader. Never rejects. `areDefaults` means that the user
+ * gave no endpoints. Unreachable ones are then omitted if another one responds.
  */
 export async function clusterStatus(
   endpoints: readonly string[],
   access: Access,
   clock: Clock,
-  areGuessed = false,
+  areDefaults = false,
 ): Promise<ClusterStatus> {
   const answers = new Map<string, NodeAnswer>();
-  const endMs = clock.nowMs() + TIMEOUT_MS;
+  const deadlineMs = clock.nowMs() + TIMEOUT_MS;
   const ask = async (address: string): Promise<readonly NamedMember[]> => {
-    const timeoutMs = Math.max(MIN_TIMEOUT_MS, Math.round((endMs - clock.nowMs()) / 100) * 100);
+    const timeoutMs = Math.max(MIN_TIMEOUT_MS, Math.round((deadlineMs - clock.nowMs()) / 100) * 100);
     const answer = await askNode(address, access, timeoutMs, clock);
     answers.set(address, answer);
     if (!answer.isReachable) return [];
@@ -74,11 +74,11 @@ export async function clusterStatus(
     const named = members.flatMap((member) => (member.client === null ? [] : [normalUrl(member.client)]));
     const fresh = named.filter(allowedBeside([...given])).filter((address) => !asked.has(address));
     for (const address of fresh) asked.add(address);
-    // Do not wait for the other endpoints: one of them may stay silent until its time is over.
+    // Do not wait for the other endpoints, because one of them may time out.
     await Promise.all([...new Set(fresh)].map(ask));
     return members;
   };
-  const learnt = (await Promise.all([...given].map(membersNamedBy))).flat();
+  const discovered = (await Promise.all([...given].map(membersNamedBy))).flat();
 
   const clusterIds = [...answers.values()].flatMap((answer) =>
     answer.isReachable ? (answer.status.clusterId ?? []) : [],
@@ -98,18 +98,18 @@ export async function clusterStatus(
     const row = reachableRow(status, address);
     const other = rows.get(key);
     // A copy of a member's data directory has the member's name. Show both, so that neither hides the other.
-    if (other !== undefined && isShutOut(other) !== isShutOut(row)) copies.push(isShutOut(row) ? row : other);
-    if (other === undefined || !isShutOut(row)) rows.set(key, row);
+    if (other !== undefined && isNotServing(other) !== isNotServing(row)) copies.push(isNotServing(row) ? row : other);
+    if (other === undefined || !isNotServing(row)) rows.set(key, row);
     clusterId ??= status.clusterId;
     newestTerm = Math.max(newestTerm, status.term);
     if (status.role === 'leader' && status.term >= (leader?.term ?? -1)) leader = status;
   }
-  // A leader that cannot be reached from here may still lead. So believe the nodes with the newest term.
+  // A leader that is unreachable from here may still be the leader, so trust the nodes with the newest term.
   const informed = [...answers.values()].find(
     (answer) => answer.isReachable && answer.status.term === newestTerm && answer.status.leader !== null,
   );
   const leaderName = leader?.name ?? (informed?.isReachable === true ? informed.status.leader : null);
-  for (const member of learnt) {
+  for (const member of discovered) {
     const key = keyOf(member.name, member.clusterId);
     if (rows.has(key)) continue;
     const answer = member.client === null ? undefined : answers.get(normalUrl(member.client));
@@ -118,10 +118,10 @@ export async function clusterStatus(
     const reason = `${whyUnreachable(member.client, answer)}${isRunning ? '; other members are still connected to it' : ''}`;
     rows.set(key, unreachableRow(member.name, member.client, reason));
   }
-  // Only a given address can belong to a stranger. It may also be another address of a member that cannot be reached at
-  // its own.
+  // Only a given address can belong to a non-member. It may also be a second address of a member that is unreachable at
+  // its advertised one.
   const known = new Set([...rows.values()].map((row) => (row.client === null ? null : normalUrl(row.client))));
-  const strangers = [...given].flatMap((address) => {
+  const nonMembers = [...given].flatMap((address) => {
     const answer = answers.get(address);
     return answer?.isReachable === false && !known.has(address)
       ? [unreachableRow(address, address, answer.reason)]
@@ -130,8 +130,8 @@ export async function clusterStatus(
   const elsewhere = [...rows.values()].filter(
     (row) => !row.reachable && (row.client === null || !given.has(normalUrl(row.client))),
   );
-  const areMissed = !areGuessed || rows.size === 0;
-  if (areMissed && strangers.length > elsewhere.length) for (const row of strangers) rows.set(row.name, row);
+  const areMissed = !areDefaults || rows.size === 0;
+  if (areMissed && nonMembers.length > elsewhere.length) for (const row of nonMembers) rows.set(row.name, row);
   // A given endpoint may hold a password, and the output may go to others.
   const shown = (address: string): string => (given.has(address) ? withoutSecrets(address) : address);
   const nodes = [...rows.values(), ...copies]
@@ -140,18 +140,18 @@ export async function clusterStatus(
   return { leader: leaderName, term: newestTerm === -1 ? null : newestTerm, clusterId, nodes };
 }
 
-/** Whether the node takes no part, because it waits or has given up. */
-export function isShutOut({ role }: StatusRow): boolean {
+export function isNotServing({ role }: StatusRow): boolean {
   return role === 'joining' || role === 'damaged' || role === 'quarantined';
 }
 
-/** Says why a member is unreachable. `answer` came from the address that the member gives for itself. */
+/** Explains why a member is unreachable. `answer` came from the member's advertised address. */
 function whyUnreachable(client: string | null, answer: NodeAnswer | undefined): string {
   if (client === null) return 'its client address is not known yet';
-  if (answer === undefined) return 'not asked without TLS: start it with --advertise-client wss://…';
-  // All nodes that listen on a wildcard address give 127.0.0.1.
+  if (answer === undefined)
+    return 'not queried, because its address has no TLS: start it with --advertise-client wss://…';
+  // All nodes that listen on a wildcard address advertise 127.0.0.1.
   return answer.isReachable
-    ? `${answer.status.name} answers at that address: start it with --advertise-client, and its own`
+    ? `${answer.status.name} responds at that address: start this member with --advertise-client and its own address`
     : answer.reason;
 }
 

@@ -18,20 +18,20 @@ import { endpointsOf, type Settings, usage } from '../common/settings.ts';
 import { sourceFailure } from './source-failure.ts';
 
 const PROGRESS_MS = 1000;
-/** In place of a file, as for other commands. */
+/** The conventional file name for stdout. */
 const STDOUT = '-';
 const INTERRUPTIONS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
-/** Number of times that the command asks for a snapshot. Even that of the largest lock table is made by then. */
+/** Maximum number of requests for a snapshot. That is enough time for the largest lock table. */
 const SNAPSHOT_TRIES = 60;
 
 /** `lockd backup FILE`: writes what the cluster has now. With --inspect it describes a file, and checks that it can be recovered. */
 export async function backup(path: string | undefined, settings: Settings): Promise<number> {
-  if (path === undefined || path === '') throw usage('say where the backup goes, as in: lockd backup locks.backup');
+  if (path === undefined || path === '') throw usage('the file name is missing, as in: lockd backup locks.backup');
   if (settings.flag('inspect')) return inspectBackup(path, settings);
   if (path === STDOUT && (settings.isJson || process.stdout.isTTY))
-    throw usage(`the backup itself goes to stdout: ${settings.isJson ? 'leave out -o json' : 'lockd backup - > FILE'}`);
+    throw usage(`the backup itself goes to stdout: ${settings.isJson ? 'omit -o json' : 'lockd backup - > FILE'}`);
   const problem = newPathProblem(path, 'file');
-  // It may be meant, and a backup is worth more than its name.
+  // Only warn: a backup with an odd name is better than none.
   if (problem !== undefined) printError(`lockd: ${problem}`);
   const endpoints = endpointsOf(settings);
   const access = await toOneCluster(endpoints, accessOf(settings), realClock);
@@ -42,7 +42,7 @@ export async function backup(path: string | undefined, settings: Settings): Prom
       connection = await NodeConnection.open(url, access);
       const header = await download(connection, path, settings);
       const place = path === STDOUT ? 'the backup' : path;
-      const words = `${place} has everything up to entry ${header.index}: ${sizeOf(header.byteLength)}, from ${header.node}.`;
+      const words = `${place} contains the state up to entry ${header.index}: ${sizeOf(header.byteLength)}, from ${header.node}.`;
       if (settings.isJson) printJson({ ok: true, file: path, ...header });
       else if (path === STDOUT) printError(words);
       else print(words);
@@ -55,7 +55,7 @@ export async function backup(path: string | undefined, settings: Settings): Prom
     }
   }
   throw new CommandFailure(
-    `no node gives a backup (${reasons.join('; ')}). If a majority is lost, use the data directory of a node that is left: lockd recover --help`,
+    `no node returned a backup (${reasons.join('; ')}). If a majority is lost, use the data directory of a surviving node: lockd recover --help`,
     EXIT.unavailable,
   );
 }
@@ -67,7 +67,7 @@ async function download(connection: NodeConnection, path: string, settings: Sett
     if (!answer.ok) throw new Error(answer.message);
     return answer;
   };
-  // The leader knows what has been acknowledged; the node that is asked may be behind.
+  // The contacted node may be behind, so get the last index from the leader.
   const { lastIndex } = await asked('member-list', {});
   const opened = await openWhenReady(connection, { ...statementOf(settings), atLeast: lastIndex });
   const snapshot = headerIn(opened);
@@ -80,7 +80,7 @@ async function download(connection: NodeConnection, path: string, settings: Sett
     interruption = signal;
     connection.close();
   };
-  let saidMs = realClock.nowMs();
+  let printedMs = realClock.nowMs();
   let downloadedBytes = 0;
   async function* content(): AsyncGenerator<Uint8Array, void, void> {
     for (let offset = 0; offset < byteLength; ) {
@@ -90,8 +90,8 @@ async function download(connection: NodeConnection, path: string, settings: Sett
       yield chunk;
       offset += chunk.length;
       downloadedBytes += chunk.length;
-      if (realClock.nowMs() - saidMs < PROGRESS_MS) continue;
-      saidMs = realClock.nowMs();
+      if (realClock.nowMs() - printedMs < PROGRESS_MS) continue;
+      printedMs = realClock.nowMs();
       // The snapshot is downloaded twice.
       const bytes = Math.floor(downloadedBytes / 2);
       if (settings.isJson) printJson({ event: 'progress', bytes, byteLength });
@@ -103,16 +103,16 @@ async function download(connection: NodeConnection, path: string, settings: Sett
   });
   for (const signal of INTERRUPTIONS) process.once(signal, interrupt);
   const isStdout = path === STDOUT;
-  const remains = isStdout ? 'What was written is no whole backup' : 'What was there before is unchanged';
+  const outcome = isStdout ? 'The output is not a complete backup' : 'Any existing file is unchanged';
   try {
     await (isStdout ? writeToStdout(parts) : writeBackup(path, parts));
   } catch (error) {
-    if (interruption !== undefined) throw new CommandFailure(`interrupted. ${remains}`, exitCodeFor(interruption));
+    if (interruption !== undefined) throw new CommandFailure(`interrupted. ${outcome}`, exitCodeFor(interruption));
     const { code, message } = error as NodeJS.ErrnoException;
-    // Another node would begin anew, and stdout has the first part already.
+    // Another node would start over, and stdout already has the first part.
     if (code === undefined && !(error instanceof BackupFileError) && !isStdout) throw error;
     const reason = code === 'ENOSPC' ? 'the disk is full' : message;
-    throw new CommandFailure(`${isStdout ? 'the backup' : path} cannot be written: ${reason}. ${remains}`, EXIT.failed);
+    throw new CommandFailure(`${isStdout ? 'the backup' : path} cannot be written: ${reason}. ${outcome}`, EXIT.failed);
   } finally {
     for (const signal of INTERRUPTIONS) process.off(signal, interrupt);
   }
@@ -138,7 +138,7 @@ async function openWhenReady(
     const isUnknown = answer.reason === 'unknown-operation';
     if (answer.reason !== 'not-yet' || tries === SNAPSHOT_TRIES)
       throw new Error(
-        isUnknown ? 'this node is of an earlier version, and makes no backups: upgrade it' : answer.message,
+        isUnknown ? 'this node runs an earlier version that does not support backups: upgrade it' : answer.message,
       );
   }
 }
@@ -151,8 +151,7 @@ function headerIn(answer: AdminAnswer): BackupHeader {
 async function inspectBackup(path: string, settings: Settings): Promise<number> {
   const { header, table, clientAddresses } = await readSource(path).catch(sourceFailure);
   const { sessions, held, waiting, completions } = table.counters();
-  if (header === undefined)
-    throw usage(`${path} is a directory: lockd verify --data-dir ${shellWord(path)} says what is in it`);
+  if (header === undefined) throw usage(`${path} is a directory: lockd verify --data-dir ${shellWord(path)} checks it`);
   const reservations = recoverableReservations(path, table);
   const pauseMs = pauseAfter(table);
   if (settings.isJson) {
@@ -172,8 +171,8 @@ async function inspectBackup(path: string, settings: Settings): Promise<number> 
   print(
     `Whole: ${path}, ${sizeOf(header.byteLength)}, made at ${isoTime(header.madeMs)} by ${header.node} (lockd ${header.version}).`,
     `  cluster ${header.clusterId ?? '(not known)'} at level ${table.level}, up to entry ${header.index} of term ${header.term}`,
-    `  then ${sessions} sessions, ${held} locks held, ${waiting} requests waiting`,
-    `  ${completions} records of finished \`once\` work`,
+    `  ${sessions} sessions, ${held} locks held, ${waiting} requests waiting`,
+    `  ${completions} completions of \`once\``,
     `It can be recovered, with ${reservations} reservations and after a pause of ${durationText(pauseMs)}.`,
   );
   return EXIT.ok;
@@ -183,7 +182,7 @@ function recoverableReservations(path: string, table: LockTable): number {
   try {
     return rehearseRecovery(table).reservations;
   } catch (error) {
-    const message = `${path} is whole, but cannot be recovered: ${(error as Error).message}. Make a new backup`;
+    const message = `${path} is intact, but cannot be recovered: ${(error as Error).message}. Make a new backup`;
     throw new CommandFailure(message, EXIT.dataDirectory);
   }
 }

@@ -20,7 +20,7 @@ const READY_TIMEOUT_MS = 60_000;
 const KILL_AFTER_MS = 15_000;
 const MIN_BACKOFF_MS = 200;
 const MAX_BACKOFF_MS = 10_000;
-/** A node that has run for this long did not die because of its start. */
+/** A node that ran for this long did not crash at startup. */
 const STABLE_AFTER_MS = 10_000;
 
 interface ClusterNode {
@@ -41,7 +41,7 @@ export async function cluster(settings: Settings): Promise<number> {
 
 class ClusterRun {
   readonly #settings: Settings;
-  /** Returns a token that clients of this cluster may show. */
+  /** Returns an auth token that this cluster accepts. */
   readonly #credentials: () => string | undefined;
   readonly #isJson: boolean;
   readonly #restarts: boolean;
@@ -59,11 +59,11 @@ class ClusterRun {
     this.#isJson = settings.isJson;
     this.#restarts = settings.flag('restart');
     const count = settings.integer('nodes') ?? 3;
-    if (count < 1 || count > 9) throw usage(`--nodes ${count}: from 1 to 9`);
+    if (count < 1 || count > 9) throw usage(`--nodes ${count}: expected 1 to 9`);
     const clientPort = settings.integer('client-port') ?? DEFAULTS.clientPort;
     const peerPort = settings.integer('peer-port') ?? DEFAULTS.peerPort;
     if (Math.max(clientPort, peerPort) + count > 65_536 || Math.min(clientPort, peerPort) < 1) {
-      throw usage('--client-port and --peer-port: from 1 on, and all of the cluster below 65536');
+      throw usage('--client-port and --peer-port: the ports of all nodes must be from 1 to 65535');
     }
     if (Math.abs(clientPort - peerPort) < count) throw usage('the ports of --client-port and --peer-port overlap');
     this.#dataDir = resolve(dataDirectory(settings.text('data-dir') ?? DEFAULTS.dataDir));
@@ -89,10 +89,10 @@ class ClusterRun {
     await Promise.all(this.#nodes.map((node) => makeDataDirectory(node.dataDir))).catch((error: unknown) => {
       throw new CommandFailure(error instanceof Error ? error.message : String(error), EXIT.dataDirectory);
     });
-    let isImpatient = false;
+    let killsOnSignal = false;
     const onSignal = (signal: string): void => {
-      if (isImpatient) for (const { child } of this.#nodes) child?.kill('SIGKILL');
-      isImpatient = this.#isStopping;
+      if (killsOnSignal) for (const { child } of this.#nodes) child?.kill('SIGKILL');
+      killsOnSignal = this.#isStopping;
       this.#stop(signal);
     };
     for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => onSignal(signal));
@@ -106,7 +106,7 @@ class ClusterRun {
     });
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#isStopping) return EXIT.ok;
-    throw new CommandFailure('all nodes have ended', EXIT.failed);
+    throw new CommandFailure('all nodes have exited', EXIT.failed);
   }
 
   #spawn(node: ClusterNode): void {
@@ -137,7 +137,7 @@ class ClusterRun {
       {
         // Through this channel the node notices when this process is gone.
         stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
-        // Pass secrets in variables, because everybody can see flags in the process list.
+        // Pass secrets in environment variables, because arguments are visible in the process list.
         env: { ...withoutSettings(process.env), ...Object.fromEntries(secrets) },
       },
     );
@@ -151,7 +151,7 @@ class ClusterRun {
         if (this.#isAnnounced)
           this.#print(
             { event: 'node-started', name: node.name, pid: child.pid },
-            `${node.name} is back (pid ${child.pid}).`,
+            `${node.name} has restarted (pid ${child.pid}).`,
           );
       });
     }
@@ -164,23 +164,23 @@ class ClusterRun {
   }
 
   #onExit(node: ClusterNode, child: ChildProcess, code: number | null, signal: NodeJS.Signals | null): void {
-    const isHopeless = !this.#isAnnounced && signal === null && code !== 0;
+    const isStartFailure = !this.#isAnnounced && signal === null && code !== 0;
     if (!this.#isStopping) {
-      const how = signal === null ? `ended with exit code ${code}` : `was killed by ${signal}`;
-      const next = isHopeless
+      const how = signal === null ? `exited with code ${code}` : `was killed by ${signal}`;
+      const next = isStartFailure
         ? ''
         : this.#restarts
-          ? ' It is started again.'
-          : ' It is not started again (--restart does).';
+          ? ' Restarting it.'
+          : ' Use --restart to restart nodes automatically.';
       this.#print(
         { event: 'node-exited', name: node.name, pid: child.pid, code, signal },
         `${node.name} (pid ${child.pid}) ${how}.${next}`,
       );
     }
-    this.#onGone(node, isHopeless ? (code ?? EXIT.failed) : undefined);
+    this.#onGone(node, isStartFailure ? (code ?? EXIT.failed) : undefined);
   }
 
-  /** A node has no process any more. `failure` is an exit code if it makes no sense to start the node again. */
+  /** Handles the end of a node's process. `failure` is an exit code if a restart would be pointless. */
   #onGone(node: ClusterNode, failure: number | undefined): void {
     node.child = undefined;
     node.isReady = false;
@@ -212,14 +212,14 @@ class ClusterRun {
     this.#onChange();
   }
 
-  /** Prints what runs and what to try, when a leader serves. */
+  /** Prints the nodes and some example commands, once a leader is serving. */
   async #announce(): Promise<void> {
-    const endMs = realClock.nowMs() + READY_TIMEOUT_MS;
+    const deadlineMs = realClock.nowMs() + READY_TIMEOUT_MS;
     let leader: string | undefined;
     while (!this.#isStopping && leader === undefined) {
       await pause(30);
       leader = await this.#servingLeader();
-      if (leader === undefined && realClock.nowMs() > endMs)
+      if (leader === undefined && realClock.nowMs() > deadlineMs)
         this.#fail('no leader', `no leader within ${READY_TIMEOUT_MS / 1000} s`, EXIT.unavailable);
     }
     if (leader === undefined || this.#isStopping) return;
@@ -249,19 +249,19 @@ class ClusterRun {
   /** Checks the members, because the data may belong to a cluster with more or fewer nodes than are started now. */
   #checkMembers({ leader, members }: NodeStatus, isLeader: boolean): void {
     const names = this.#nodes.map((node) => node.name);
-    const whose = `the data in ${this.#dataDir} is of a cluster of ${members.map((member) => member.name).join(', ')}`;
+    const whose = `the data in ${this.#dataDir} belongs to a cluster of ${members.map((member) => member.name).join(', ')}`;
     const voters = members.filter((member) => member.role === 'voter');
     if (leader === null && voters.filter((voter) => names.includes(voter.name)).length * 2 <= voters.length) {
       this.#fail(
         'no majority',
-        `${whose}: run as many nodes (--nodes), or choose another --data-dir`,
+        `${whose}: start the same number of nodes (--nodes), or choose another --data-dir`,
         EXIT.unavailable,
       );
     }
-    const strangers = names.filter((other) => !members.some((member) => member.name === other));
-    if (isLeader && strangers.length > 0) {
+    const nonMembers = names.filter((other) => !members.some((member) => member.name === other));
+    if (isLeader && nonMembers.length > 0) {
       const whatToDo = 'add them with lockd member add, or choose another --data-dir';
-      printError(`lockd: ${strangers.join(', ')} take no part: ${whose}; ${whatToDo}`);
+      printError(`lockd: not in the cluster: ${nonMembers.join(', ')}; ${whose}; ${whatToDo}`);
     }
   }
 
@@ -276,17 +276,17 @@ class ClusterRun {
       (node) => `  ${node.name}  ${clientUrl(node)}  pid ${node.child?.pid}${node.name === leader ? '  (leader)' : ''}`,
     );
     return [
-      `lockd: ${this.#nodes.length} nodes run, ${leader} leads.`,
+      `lockd: ${this.#nodes.length} nodes are running, and ${leader} is the leader.`,
       ...lines,
       '',
-      `Try, in another terminal${hasToken ? ', with the token of clients in LOCKD_CREDENTIALS' : ''}:`,
+      `Try, in another terminal${hasToken ? ', with the auth token in LOCKD_CREDENTIALS' : ''}:`,
       `  ${command} status${flag}`,
-      `  ${command} run${flag} nightly -- sh -c 'echo "I hold $LOCKD_NAME, token $LOCKD_TOKEN"; sleep 10'`,
-      `  ${command} run${flag} -n nightly -- echo "not while somebody else does"`,
+      `  ${command} run${flag} nightly -- sh -c 'echo "I hold $LOCKD_NAME, fencing token $LOCKD_TOKEN"; sleep 10'`,
+      `  ${command} run${flag} -n nightly -- echo "runs only if the lock is free"`,
       '',
-      `Who holds what, in a browser: http://${HOST}:${first?.clientPort}`,
+      `Status page: http://${HOST}:${first?.clientPort}`,
       '',
-      `Data is in ${this.#dataDir}. Ctrl-C stops all of them.`,
+      `Data is in ${this.#dataDir}. Press Ctrl-C to stop all nodes.`,
     ];
   }
 
@@ -313,7 +313,7 @@ function checkPort(port: number, node: string): Promise<void> {
       const reason = error.code === 'EADDRINUSE' ? 'is in use' : `cannot be used (${error.message})`;
       reject(
         new CommandFailure(
-          `port ${port} for ${node} ${reason}: is a cluster running already? Choose others with --client-port and --peer-port`,
+          `port ${port} for ${node} ${reason}: is a cluster already running? Choose other ports with --client-port and --peer-port`,
           EXIT.listen,
         ),
       );
@@ -332,9 +332,8 @@ function howThisWasStarted(): string {
 }
 
 /**
- * The time before a node that died is started again. It is short at first, and doubles if the node dies soon after each
- * start. If a port is taken or a disk is broken, the node would otherwise die several times a second, each time with a
- * few lines in the log and a second of CPU time.
+ * Exponential backoff for restarting a node that exits soon after each start. With a port in use or a broken disk, it
+ * would otherwise crash several times a second.
  */
 export class RestartBackoff {
   #startedMs = 0;
@@ -344,7 +343,7 @@ export class RestartBackoff {
     this.#startedMs = nowMs;
   }
 
-  /** Returns the milliseconds until the node is to be started again. */
+  /** Returns the delay before the restart, in milliseconds. */
   afterExit(nowMs: number): number {
     const pauseMs = nowMs - this.#startedMs < STABLE_AFTER_MS ? this.#nextMs : MIN_BACKOFF_MS;
     this.#nextMs = Math.min(MAX_BACKOFF_MS, pauseMs * 2);

@@ -4,8 +4,8 @@ import { shellWord } from '../../support/shell-word.ts';
 import { printError } from '../common/output.ts';
 
 /**
- * Tells the user how to write a name that was copied from the output of a command, where it is escaped. Of `"a\nb"` a shell makes a name with a backslash, which is
- * free. `info` is what the cluster says about the name that was given.
+ * Prints how to quote a name that was copied from escaped output. A shell turns `"a\tb"` into a name with a backslash,
+ * which is a different lock. `info` describes the name as it was given.
  */
 export async function noteCopiedName(client: LockClient, info: NameInfo): Promise<void> {
   const original = unescaped(info.name);

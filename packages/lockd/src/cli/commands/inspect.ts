@@ -13,7 +13,7 @@ const PAGE_ROWS = 1000;
 const REASONS = {
   minHold: 'minHold',
   delay: 'lockDelay',
-  break: 'another name of this lock was stolen, and time to hear of it is given to the holder',
+  break: 'another name of this lock was stolen; grace period for the holder',
 } as const;
 
 /** `lockd inspect NAME`: shows who holds a name and who waits for it. */
@@ -41,12 +41,12 @@ export async function list(prefix: string | undefined, settings: Settings): Prom
       }
     } while (rows.length === PAGE_ROWS);
     if (rows.length === 0 && prefix?.endsWith('*') === true)
-      printError(`lockd: no name begins with ${printable(prefix, 'name')}: give the beginning without the star`);
+      printError(`lockd: no lock name starts with ${printable(prefix, 'name')}: give the prefix without the *`);
   });
   return EXIT.ok;
 }
 
-/** Says in a few words whether a name is free, reserved or held. */
+/** Summarizes whether a lock is free, reserved or held. */
 function stateOf({ holders, holderCount, reservations = [] }: NameInfo): string {
   if (holders.length === 0) {
     const [first] = reservations;
@@ -54,20 +54,20 @@ function stateOf({ holders, holderCount, reservations = [] }: NameInfo): string 
   }
   const tokens = holders.map((holder) => holder.token).join(', ');
   const rest = holderCount > holders.length ? ', …' : '';
-  return `${holderCount} held (token ${tokens}${rest})`;
+  return `${holderCount} held (fencing token ${tokens}${rest})`;
 }
 
 function describe(info: NameInfo): readonly string[] {
   const lines = [
-    `${printable(info.name, 'name')}: ${info.kind}${info.limit === null ? '' : ` with ${info.limit} slots`}`,
+    `${printable(info.name, 'name')}: ${info.kind}${info.limit === null ? '' : ` with ${info.limit} permits`}`,
   ];
   if (info.holders.length === 0) lines.push('  nobody holds it');
   for (const holder of info.holders) {
     const how = holder.permits === undefined ? holder.mode : `${holder.permits} permits`;
-    lines.push(`  held (${how}) by session ${holder.session}, token ${holder.token}${more(holder)}`);
+    lines.push(`  held (${how}) by session ${holder.session}, fencing token ${holder.token}${more(holder)}`);
   }
   for (const { why, token, restMs } of info.reservations ?? []) {
-    lines.push(`  reserved for ${durationText(restMs)}: ${REASONS[why]} of token ${token}`);
+    lines.push(`  reserved for ${durationText(restMs)}: ${REASONS[why]} of fencing token ${token}`);
   }
   for (const waiter of info.waiters)
     lines.push(`  ${waiter.position}. session ${waiter.session} waits (${waiter.mode})${more(waiter)}`);

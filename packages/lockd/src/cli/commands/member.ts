@@ -32,7 +32,7 @@ export async function listMembers(settings: Settings): Promise<number> {
     ['NODE', 'ROLE', 'STATE', 'LOG', 'PEERS', 'CLIENTS'],
     ...members.map((member) => [
       printable(member.name, 'name'),
-      member.isLeader ? 'voter, leads' : member.role,
+      member.isLeader ? 'voter, leader' : member.role,
       member.isStalled === true ? 'stalled' : member.reachable ? 'connected' : 'not connected',
       describeLog(member),
       shownAddress(member.peer),
@@ -40,7 +40,7 @@ export async function listMembers(settings: Settings): Promise<number> {
     ]),
   ];
   print(...table(rows));
-  if (answer['isChanging'] === true) print('', 'A change of the members is under way.');
+  if (answer['isChanging'] === true) print('', 'A membership change is in progress.');
   return EXIT.ok;
 }
 
@@ -57,8 +57,8 @@ export async function addMember(name: string, settings: Settings): Promise<numbe
     settings,
     answer,
     answer['role'] === 'voter'
-      ? `${name} was a voter already. The other nodes reach it at ${String(answer['peer'])} from now on.`
-      : `${name} is a ${String(answer['role'])}. If it does not run yet, start it with --join; then: lockd member promote ${name} --wait`,
+      ? `${name} is already a voter. Its peer address is now ${String(answer['peer'])}.`
+      : `${name} is a ${String(answer['role'])}. If it is not running yet, start it with --join. Then run: lockd member promote ${name} --wait`,
   );
 }
 
@@ -66,18 +66,18 @@ export async function addMember(name: string, settings: Settings): Promise<numbe
 export async function promoteMember(name: string, settings: Settings): Promise<number> {
   // A number is meant for `lockd run`, which uses the same variable and file.
   const answer = await promote(name, settings, settings.text('wait') === 'true');
-  return conclude(settings, answer, `${name} has a vote.`);
+  return conclude(settings, answer, `${name} is a voter.`);
 }
 
 /** `lockd member remove NAME` */
 export async function removeMember(name: string, settings: Settings): Promise<number> {
   const answer = await askCluster(settings, 'member-remove', { name, force: settings.flag('force') });
   const { voters } = answer;
-  const isWithoutReserve = Array.isArray(voters) && voters.length === 2;
+  const toleratesNoFailure = Array.isArray(voters) && voters.length === 2;
   return conclude(
     settings,
     answer,
-    `${name} is no member any more. It says so itself (lockd status), and can be stopped.${isWithoutReserve ? ` Nothing is granted from now on unless both ${voters.join(' and ')} run.` : ''}`,
+    `${name} is no longer a member, and can be stopped.${toleratesNoFailure ? ` The cluster is now available only while both ${voters.join(' and ')} are running.` : ''}`,
   );
 }
 
@@ -89,12 +89,11 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
   if (!before.ok) return conclude(settings, before, '');
   const member = membersOf(before).find((candidate) => candidate.name === name);
   const peer = settings.text('peer') ?? member?.peer ?? undefined;
-  if (peer === undefined)
-    throw usage(`${name} is no member, and nothing says where it is reached: give --peer HOST:PORT`);
+  if (peer === undefined) throw usage(`${name} is not a member, so its address is unknown: set --peer HOST:PORT`);
   // Check this before the removal. If the cluster refused the addition afterwards, the member would be missing.
   const addresses = addressesOf(settings, peer);
   const other = membersOf(before).find((candidate) => candidate.name !== name && candidate.peer === peer);
-  if (other !== undefined) throw usage(`${peer} is the address of ${other.name}: each node needs one of its own`);
+  if (other !== undefined) throw usage(`${peer} is the address of ${other.name}: each node needs its own address`);
   if (member !== undefined) {
     const removed = await askCluster(settings, 'member-remove', { name, force: settings.flag('force') });
     if (!removed.ok) return conclude(settings, removed, '');
@@ -104,41 +103,38 @@ export async function replaceMember(name: string, settings: Settings): Promise<n
   if (!added.ok) return conclude(settings, added, '');
   progress(settings, { step: 'added', name });
   if (settings.flag('learner'))
-    return conclude(settings, added, `${name} is a learner. Give it a vote with: lockd member promote ${name} --wait`);
+    return conclude(settings, added, `${name} is a learner. To promote it, run: lockd member promote ${name} --wait`);
   const answer = await promote(name, settings, true);
-  return conclude(settings, answer, `${name} is a voter again, with a data directory of its own.`);
+  return conclude(settings, answer, `${name} is a voter again, with a new data directory.`);
 }
 
 /** `lockd transfer-leader [NAME]` */
 export async function transferLeader(name: string | undefined, settings: Settings): Promise<number> {
   const answer = await askCluster(settings, 'transfer-leader', { name: name ?? null });
-  return conclude(settings, answer, `${String(answer['leader'])} leads.`);
+  return conclude(settings, answer, `${String(answer['leader'])} is the leader.`);
 }
 
-/**
- * `lockd finish-upgrade`: lets the cluster use the features of the new version. After that, no node can go back to the
- * earlier one.
- */
+/** `lockd finish-upgrade`: enables the features of the new version. After that, no node can be rolled back. */
 export async function finishUpgrade(settings: Settings): Promise<number> {
   const answer = await askCluster(settings, 'finish-upgrade');
   const level = String(answer['level']);
   const words =
     answer['already'] === true
-      ? `Nothing to do: the cluster is at level ${level}, the highest that all members know.`
+      ? `Nothing to do: the cluster is at level ${level}, the highest that all members support.`
       : `The upgrade is finished: the cluster is at level ${level}.`;
   return conclude(settings, answer, words);
 }
 
 async function promote(name: string, settings: Settings, waits: boolean): Promise<AdminAnswer> {
   const timeoutMs = settings.duration('timeout') ?? 600_000;
-  const endMs = realClock.nowMs() + timeoutMs;
+  const deadlineMs = realClock.nowMs() + timeoutMs;
   let shown = '';
   for (;;) {
     const answer = await askCluster(settings, 'member-promote', { name });
     if (answer.ok || !waits) return answer;
     const { reason } = answer;
     const isWaiting = reason === 'not-caught-up' || reason === 'not-connected' || reason === 'change-pending';
-    if (!isWaiting || realClock.nowMs() >= endMs) return answer;
+    if (!isWaiting || realClock.nowMs() >= deadlineMs) return answer;
     const share = typeof answer['progress'] === 'number' ? answer['progress'] : 0;
     const words = `${reason} ${percent(share)}`;
     if (words !== shown)
@@ -174,7 +170,7 @@ function progress(settings: Settings, event: Readonly<Record<string, unknown>>):
   const what =
     step === 'catching-up'
       ? reason === 'not-connected'
-        ? `waiting for ${String(name)} to connect: is it started? The notes in lockd status say what it needs`
+        ? `waiting for ${String(name)} to connect: is it running? See the NOTE column of lockd status`
         : `${String(name)} has ${percent(event['progress'] as number)} of the log`
       : `${String(name)}: ${String(step)}`;
   printError(what);
@@ -192,7 +188,7 @@ function conclude(settings: Settings, answer: AdminAnswer, words: string): numbe
 
 function membersOf(answer: AdminAnswer): readonly Member[] {
   const members: unknown = answer['members'];
-  // A server that is no node may send any answer.
+  // A server that is not a node may send anything.
   const isMember = (value: unknown): value is Member =>
     typeof (value as Partial<Member> | null | undefined)?.name === 'string';
   return Array.isArray(members) ? members.filter(isMember) : [];

@@ -9,7 +9,7 @@ import { pauseAfter, pauseAssumptions, pauseCoverage } from '../../backup/pause.
 import { type RecoverySource, readSource } from '../../backup/recovery-source.ts';
 import { dataDirectory, parseInitialCluster } from '../../config/config.ts';
 import { dialPeer, speaksTls } from '../../peers/dial.ts';
-import { closeNewFiles, isInUse } from '../../storage/data-directory.ts';
+import { isInUse, restrictUmask } from '../../storage/data-directory.ts';
 import { ownerOf } from '../../storage/directory-owner.ts';
 import { isoTime, pause, realClock } from '../../support/clock.ts';
 import { type Access, accessOf } from '../client/access.ts';
@@ -36,13 +36,13 @@ interface OldAddresses {
   readonly peers: readonly NamedAddress[];
 }
 
-/** `lockd recover SOURCE`: makes the data directory with which a new cluster begins. */
+/** `lockd recover SOURCE`: creates the first data directory of a new cluster. */
 export async function recover(path: string, settings: Settings): Promise<number> {
   if (path === '') throw usage('the source is empty: give a backup, or the data directory of a stopped node');
   const target = targetOf(settings);
   const above = indexSetting(settings, 'above');
   const givenPauseMs = settings.duration('pause');
-  closeNewFiles();
+  restrictUmask();
   await refuseUsed(target.dataDir);
   const source = await readSource(resolve(path)).catch(sourceFailure);
   const begin = (): number => {
@@ -54,16 +54,16 @@ export async function recover(path: string, settings: Settings): Promise<number>
   begin();
   const isSuccessor = settings.flag('successor');
   if (isSuccessor && source.family === undefined)
-    throw usage(`--successor: ${path} does not say which cluster it is from, so no application can follow`);
+    throw usage(`--successor: ${path} does not identify its cluster, so clients cannot switch to the new one`);
   const access = accessOf(settings);
   const isForced = settings.flag('force');
   const addresses = oldAddresses(source, target, settings);
-  if (!isForced) await refuseLiving(addresses, access);
+  if (!isForced) await refuseIfRunning(addresses, access);
 
   const pauseMs = givenPauseMs ?? pauseAfter(source.table);
-  sayLosses(path, source, pauseMs, settings);
+  printLosses(path, source, pauseMs, settings);
   await countDown(pauseMs, settings);
-  if (!isForced && pauseMs > 0) await refuseLiving(addresses, access);
+  if (!isForced && pauseMs > 0) await refuseIfRunning(addresses, access);
 
   const index = begin();
   const clusterId = randomUUID();
@@ -72,7 +72,10 @@ export async function recover(path: string, settings: Settings): Promise<number>
   await makeNewCluster(dataDir, cluster, realClock, await ownerOf(path)).catch((error: unknown) => {
     if (!(error instanceof StorageError)) throw error;
     const reason = error.code === 'STORAGE_FULL' ? 'the disk is full' : error.message;
-    throw new CommandFailure(`no cluster was made in ${dataDir}: ${reason}. Nothing was changed`, EXIT.dataDirectory);
+    throw new CommandFailure(
+      `no cluster was created in ${dataDir}: ${reason}. Nothing was changed`,
+      EXIT.dataDirectory,
+    );
   });
   if (settings.isJson) printJson({ event: 'recovered', clusterId, dataDir, name, others, firstIndex: index });
   else print(...nextSteps(clusterId, index, target, isSuccessor));
@@ -84,17 +87,17 @@ function targetOf(settings: Settings): Target {
   const dataDir = resolve(dataDirectory(settings.required('data-dir', `./data/${name}`)));
   const list = settings.required('initial-cluster', `${name}=HOST:PORT,…`);
   const members = parseInitialCluster(list);
-  if (!members.has(name)) throw usage(`--initial-cluster does not name ${name}, which is to begin the cluster`);
+  if (!members.has(name)) throw usage(`--initial-cluster does not include ${name}, the first node of the new cluster`);
   return { name, dataDir, members, others: [...members.keys()].filter((member) => member !== name) };
 }
 
-/** Returns a setting that is a token. `Settings.integer` takes only up to 15 digits, and tokens have 16. */
+/** Reads a fencing token. `Settings.integer` accepts only 15 digits, and fencing tokens have 16. */
 function indexSetting(settings: Settings, name: string): number | undefined {
   const text = settings.text(name);
   if (text === undefined) return undefined;
   const value = Number(text);
   if (!/^\d+$/.test(text) || !Number.isSafeInteger(value))
-    throw usage(`--${name} ${text}: give a token, a whole number`);
+    throw usage(`--${name} ${text}: expected a fencing token, which is a whole number`);
   return value;
 }
 
@@ -107,7 +110,7 @@ async function refuseUsed(dataDir: string): Promise<void> {
   }
   if (isUsed)
     throw new CommandFailure(
-      `${dataDir} holds the data of a node: stop that node and move the directory away, or give another --data-dir`,
+      `${dataDir} contains the data of a node: stop that node and move the directory away, or choose another --data-dir`,
       EXIT.dataDirectory,
     );
 }
@@ -123,7 +126,7 @@ function oldAddresses(source: RecoverySource, { members }: Target, settings: Set
 }
 
 /** Fails if a node with data still runs, because two clusters would grant the same locks. */
-async function refuseLiving({ clients, peers }: OldAddresses, access: Access): Promise<void> {
+async function refuseIfRunning({ clients, peers }: OldAddresses, access: Access): Promise<void> {
   const ask = async (url: string): Promise<readonly [string, NodeAnswer]> => {
     const answer = await askNode(url, { ...access, clusterId: undefined }, ANSWER_TIMEOUT_MS, realClock);
     if (answer.isReachable || answer.reason !== tlsProblem('socket hang up', url)) return [withoutSecrets(url), answer];
@@ -155,12 +158,12 @@ async function refuseLiving({ clients, peers }: OldAddresses, access: Access): P
     if (!found.has(name) && (isCertain || !empty.has(name))) living.push(`${name} at ${address}`);
   if (living.length === 0) return;
   throw new CommandFailure(
-    `the old cluster may be alive: ${living.join(', ')} ${living.length === 1 ? 'answers' : 'answer'}. Two clusters would grant the same locks. Stop its nodes first, or say --force if no application uses both clusters, as in a drill`,
+    `the old cluster may still be running: ${living.join(', ')} ${living.length === 1 ? 'responds' : 'respond'}. Two clusters would grant the same locks. Stop its nodes first, or use --force if no application uses both clusters, as in a drill`,
     EXIT.failed,
   );
 }
 
-function sayLosses(path: string, source: RecoverySource, pauseMs: number, settings: Settings): void {
+function printLosses(path: string, source: RecoverySource, pauseMs: number, settings: Settings): void {
   const { header, index, table } = source;
   const { sessions, held, waiting, completions } = table.counters();
   const coverage = pauseCoverage(table, pauseMs);
@@ -171,21 +174,21 @@ function sayLosses(path: string, source: RecoverySource, pauseMs: number, settin
   }
   const when = header === undefined ? '' : `, made at ${isoTime(header.madeMs)}`;
   print(
-    `A new cluster begins with what ${path} knows: entry ${index} of cluster ${source.clusterId ?? '(not known)'}${when}.`,
+    `Recovering a new cluster from ${path}: entry ${index} of cluster ${source.clusterId ?? '(not known)'}${when}.`,
     `Lost: all sessions (${sessions} are known), all locks (${held} held) and all waiting requests (${waiting}).`,
-    `Kept: ${completions} records of finished \`once\` work, and names that are reserved.`,
+    `Kept: ${completions} completions of \`once\`, and all reservations.`,
     ...(header === undefined ? [] : ['Work of `once` that was finished after the backup will run again.']),
     ...pauseAssumptions(coverage),
   );
   if (pauseMs > 0)
     print(
-      `Clients may still believe in locks of the old cluster, so nothing is written for ${Math.ceil(pauseMs / 1000)} s. Ctrl-C stops it.`,
+      `Waiting ${Math.ceil(pauseMs / 1000)} s for the locks of the old cluster to expire before writing anything. Press Ctrl-C to cancel.`,
     );
 }
 
 async function countDown(pauseMs: number, settings: Settings): Promise<void> {
-  const endMs = realClock.nowMs() + pauseMs;
-  for (let leftMs = pauseMs; leftMs > 0; leftMs = endMs - realClock.nowMs()) {
+  const deadlineMs = realClock.nowMs() + pauseMs;
+  for (let leftMs = pauseMs; leftMs > 0; leftMs = deadlineMs - realClock.nowMs()) {
     if (settings.isJson) printJson({ event: 'progress', step: 'pause', leftMs });
     else printError(`${Math.ceil(leftMs / 1000)} s left`);
     await pause(Math.min(leftMs, COUNTDOWN_MS));
@@ -199,18 +202,18 @@ function nextSteps(
   isSuccessor: boolean,
 ): readonly string[] {
   return [
-    `${dataDir} begins the new cluster ${clusterId}. Its tokens are larger than ${index}.`,
-    ...(others.length === 0 ? [] : ['Run lockd recover on this machine only: each run begins a cluster of its own.']),
+    `${dataDir} is the first data directory of the new cluster ${clusterId}. Its fencing tokens are larger than ${index}.`,
+    ...(others.length === 0 ? [] : ['Run lockd recover on this machine only: each run creates a separate cluster.']),
     'Next:',
     `  1. Start ${name} with this data directory.`,
     ...(others.length === 0
       ? []
       : [
           `  2. Start ${others.join(' and ')} with empty data directories.`,
-          `  3. Give them votes: ${others.map((other) => `lockd member promote ${other} --wait`).join('; ')}`,
+          `  3. Promote them: ${others.map((other) => `lockd member promote ${other} --wait`).join('; ')}`,
         ]),
     isSuccessor
-      ? 'Applications of the old cluster go over by themselves. Restart those with an SDK of version 0.1.'
+      ? 'Clients of the old cluster switch to the new one automatically. Restart those with an SDK of version 0.1.'
       : 'Applications that ran with the old cluster refuse the new one until they are restarted.',
   ];
 }

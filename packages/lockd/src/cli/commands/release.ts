@@ -8,10 +8,10 @@ import { print, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
 
-/** A holder that cannot be told notices the loss by itself within this time, if it uses the default session TTL. */
+/** An unreachable holder with the default session TTL detects the loss within this time. */
 const DEFAULT_BREAK_MS = 15_000;
 
-/** Metadata that tells the break of a forced release from an application's `minHold`. */
+/** Metadata that distinguishes the break of a forced release from an application's `minHold`. */
 const BREAK_MARK = { command: 'lockd release' } as const;
 
 /** Describes the break of a forced release that keeps the name reserved. Returns undefined if there is none. */
@@ -28,9 +28,9 @@ export function describeBreak({ reservations = [] }: NameInfo): string | undefin
  */
 export async function release(name: string, settings: Settings): Promise<number> {
   if (!settings.flag('force'))
-    throw usage(`a lock is its holder's to release: --force takes it away (lockd inspect NAME shows from whom)`);
+    throw usage(`--force is required to take a lock from its holder (lockd inspect NAME shows the holder)`);
   const breakMs = settings.duration('break') ?? DEFAULT_BREAK_MS;
-  // A holder that cannot be told counts its session by its own clock, which may run slower than the leader's.
+  // An unreachable holder measures its session by its own clock, which may run slower than the leader's.
   const minHold = Math.max(breakMs, Math.min(withGrace(breakMs), LIMITS.maxDurationMs));
   const conclude = (words: string, from: readonly HolderInfo[] = [], freeInMs = 0): number => {
     const taken = from.map(({ session, token }) => ({ session, token }));
@@ -50,7 +50,7 @@ export async function release(name: string, settings: Settings): Promise<number>
     }
     if (kind === 'semaphore')
       throw new CommandFailure(
-        `${printable(name, 'name')} is a semaphore: a permit is free again when its holder's session has ended`,
+        `${printable(name, 'name')} is a semaphore: its permits cannot be released by force, and become free when their sessions close or expire`,
         EXIT.failed,
       );
     if (holders.length === 0) return conclude(`nobody holds ${printable(name, 'name')}`);
@@ -60,7 +60,7 @@ export async function release(name: string, settings: Settings): Promise<number>
       metadata: { ...statementOf(settings), ...BREAK_MARK },
     });
     await lock.release();
-    const from = holders.map(({ session, token }) => `session ${session} (token ${token})`).join(', ');
+    const from = holders.map(({ session, token }) => `session ${session} (fencing token ${token})`).join(', ');
     return conclude(`taken from ${from}; ${printable(name, 'name')} is free in ${minHold / 1000} s`, holders, minHold);
   });
 }

@@ -1,7 +1,7 @@
 import { withoutSecrets } from '@lockd/client/protocol';
 import { readConfiguration } from '../../config/settings.ts';
 import { LockNode } from '../../node/lock-node.ts';
-import { closeNewFiles } from '../../storage/data-directory.ts';
+import { restrictUmask } from '../../storage/data-directory.ts';
 import { NodeStartError, type StartErrorCode } from '../../storage/node-error.ts';
 import { realClock } from '../../support/clock.ts';
 import { createLogger, LOG_LEVELS } from '../../support/log.ts';
@@ -26,23 +26,23 @@ export async function start(settings: Settings): Promise<number> {
     name: configuration.name,
   });
   for (const { variable, meant } of settings.misspelt)
-    log.warn('a variable has no effect, because no setting has this name', { variable, meant });
+    log.warn('ignoring an environment variable that matches no setting', { variable, meant });
   let stop: (reason: string, exitCode: number) => void = () => {};
   const stopped = new Promise<{ readonly reason: string; readonly exitCode: number }>((resolve) => {
     stop = (reason, exitCode) => resolve({ reason, exitCode });
   });
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => stop(signal, EXIT.ok));
-  // `lockd cluster` holds the other end of this channel. If it is gone, nobody is left to stop this node.
-  const onOrphaned = (): void => stop('the process that started this node is gone', EXIT.ok);
+  // `lockd cluster` holds the other end of this channel. If it exits, nothing else would stop this node.
+  const onOrphaned = (): void => stop('the parent process has exited', EXIT.ok);
   process.on('disconnect', onOrphaned);
   // The channel may have closed before the listener was added, and there is no second event.
   if (process.send !== undefined && !process.connected) onOrphaned();
 
-  closeNewFiles();
+  restrictUmask();
   const node = await LockNode.start(configuration, {
     log,
     onFatal: (reason) => {
-      log.error('the node cannot go on', { reason });
+      log.error('fatal error: the node is stopping', { reason });
       stop(reason, EXIT.storage);
     },
   }).catch((error: unknown) => {
@@ -53,7 +53,7 @@ export async function start(settings: Settings): Promise<number> {
     printJson({ event: 'ready', name, client: clientUrl, peer: peerAddress, pid: process.pid });
   } else {
     const address = withoutSecrets(clientUrl);
-    print(`${name} listens for clients on ${address} and for peers on ${peerAddress}. Ctrl-C stops it.`);
+    print(`${name} is listening for clients on ${address} and for peers on ${peerAddress}. Press Ctrl-C to stop.`);
   }
   // When every socket is closed, nothing else keeps the process alive.
   const { reason, exitCode } = await stopped;

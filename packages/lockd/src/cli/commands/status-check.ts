@@ -37,7 +37,7 @@ export async function statusCheck(
 ): Promise<{ readonly check: Check; readonly exitCode: number }> {
   try {
     if (statusExitCode(status) !== EXIT.ok || status.leader === null)
-      throw new CommandFailure('the endpoints do not lead to one cluster with a leader', EXIT.unavailable);
+      throw new CommandFailure('the endpoints do not belong to a single cluster with a leader', EXIT.unavailable);
     const check = judge(await testWrite(settings), status.nodes);
     return { check, exitCode: check.ok ? EXIT.ok : EXIT.failed };
   } catch (error) {
@@ -53,9 +53,9 @@ export async function statusCheck(
 async function testWrite(settings: Settings): Promise<Voter[]> {
   await withClient(settings, () => Promise.resolve());
   let target: number | undefined;
-  const endMs = realClock.nowMs() + STORE_TIMEOUT_MS;
+  const deadlineMs = realClock.nowMs() + STORE_TIMEOUT_MS;
   for (;;) {
-    const isLast = realClock.nowMs() >= endMs;
+    const isLast = realClock.nowMs() >= deadlineMs;
     const answer = await askCluster(settings, 'member-list');
     if (!answer.ok) throw new CommandFailure(answer.message, EXIT.unavailable);
     if (answer['isChanging'] === true) throw new CommandFailure('a membership change is in progress', EXIT.failed);

@@ -9,7 +9,7 @@ import {
   type ClusterStatus,
   clusterStatus,
   clustersIn,
-  isShutOut,
+  isNotServing,
   type StatusRow,
   statusExitCode,
 } from '../client/cluster-status.ts';
@@ -49,12 +49,12 @@ export function describeStatus(status: ClusterStatus): string {
     clusters.size > 1
       ? `Error: ${describeClusters(clusters)}.`
       : status.leader !== null
-        ? `${status.leader} leads in term ${status.term}.`
+        ? `${status.leader} is the leader in term ${status.term}.`
         : reachable === 0
-          ? 'No node says how it is: the notes tell why. --endpoints gives other addresses, LOCKD_CREDENTIALS the token of clients.'
+          ? 'No node returned its status; see the NOTE column. Check --endpoints, and the auth token in LOCKD_CREDENTIALS.'
           : reachable * 2 > status.nodes.length
-            ? 'No leader: nothing is granted or renewed now.'
-            : 'No leader is known to those that answer. The others may have one: this cannot be told from here.';
+            ? 'No leader: locks cannot be granted or renewed.'
+            : 'The reachable nodes know of no leader. The unreachable nodes may have one.';
   const sentences = [
     verdict,
     describeQuorumLoss(status),
@@ -65,12 +65,15 @@ export function describeStatus(status: ClusterStatus): string {
   return `${[...table([header, ...lines]), '', ...sentences.map((sentence) => printable(sentence))].join('\n')}\n`;
 }
 
-/** Names the way out if at least half of the nodes are missing or without usable data. Replacing a member needs a leader. */
+/**
+ * Returns the remedy if at least half of the nodes are unreachable or have no usable data. Replacing a member needs a
+ * leader.
+ */
 function describeQuorumLoss({ leader, clusterId, nodes }: ClusterStatus): string | undefined {
-  const lost = nodes.filter((node) => !node.reachable || isShutOut(node));
-  const wasFounded = clusterId !== null || nodes.some(({ role }) => role === 'damaged');
-  return leader === null && wasFounded && lost.length * 2 >= nodes.length
-    ? `Bring the missing nodes back with their data; lockd member replace needs a leader. ${QUORUM_LOSS_REMEDY}`
+  const lost = nodes.filter((node) => !node.reachable || isNotServing(node));
+  const wasBootstrapped = clusterId !== null || nodes.some(({ role }) => role === 'damaged');
+  return leader === null && wasBootstrapped && lost.length * 2 >= nodes.length
+    ? `Restart the missing nodes with their data; lockd member replace needs a leader. ${QUORUM_LOSS_REMEDY}`
     : undefined;
 }
 
@@ -80,37 +83,37 @@ export function describeLearners(nodes: readonly StatusRow[]): string | undefine
   const [first] = learners;
   if (first === undefined) return undefined;
   const others = nodes.filter(({ name }) => !learners.includes(name));
-  const dependence = others.length === 1 ? `, so nothing is granted without ${others[0]?.name}` : '';
-  return `${learners.join(', ')} ${learners.length === 1 ? 'has' : 'have'} no vote${dependence}. Give one with: lockd member promote ${first} --wait`;
+  const dependence = others.length === 1 ? `, so the cluster is unavailable without ${others[0]?.name}` : '';
+  return `${learners.join(', ')} ${learners.length === 1 ? 'has' : 'have'} no vote${dependence}. To promote a learner, run: lockd member promote ${first} --wait`;
 }
 
-/** Says how far an upgrade is and what to do next. Returns undefined if none is under way. */
+/** Describes the progress of an upgrade and its next step. Returns undefined if none is in progress. */
 export function describeUpgrade(nodes: readonly StatusRow[], leader: string | null = null): string | undefined {
   // A node that waits for its first cluster has no level yet.
   const reachable = nodes.filter((node) => node.reachable && node.clusterId !== null);
-  const held = reachable.filter(isHeld);
+  const pinned = reachable.filter(isPinned);
   const latest = Math.max(
-    held.length > 0 ? LATEST_LEVEL : FIRST_LEVEL,
+    pinned.length > 0 ? LATEST_LEVEL : FIRST_LEVEL,
     ...reachable.map((node) => node.latestLevel ?? FIRST_LEVEL),
   );
-  const inForce = Math.max(FIRST_LEVEL, ...reachable.map((node) => node.level ?? FIRST_LEVEL));
-  if (latest <= inForce) return undefined;
-  const earlier = reachable.filter((node) => !held.includes(node) && (node.latestLevel ?? FIRST_LEVEL) < latest);
+  const current = Math.max(FIRST_LEVEL, ...reachable.map((node) => node.level ?? FIRST_LEVEL));
+  if (latest <= current) return undefined;
+  const earlier = reachable.filter((node) => !pinned.includes(node) && (node.latestLevel ?? FIRST_LEVEL) < latest);
   if (earlier.length > 0)
-    return `An upgrade is under way: ${listOf(earlier)} ${earlier.length === 1 ? 'runs' : 'run'} an earlier version, or a setting holds the cluster level there.`;
-  if (held.length > 0)
-    return `An upgrade is not finished, because --cluster-level holds ${listOf(held)} at level ${inForce}. When nobody wants to go back any more, start ${held.length === 1 ? 'it' : 'them'} without that flag, or without LOCKD_CLUSTER_LEVEL.`;
+    return `An upgrade is in progress: ${listOf(earlier)} ${earlier.length === 1 ? 'runs' : 'run'} an earlier version, or a setting pins the cluster level.`;
+  if (pinned.length > 0)
+    return `An upgrade is not finished, because --cluster-level pins ${listOf(pinned)} at level ${current}. When you no longer need to roll back, restart ${pinned.length === 1 ? 'it' : 'them'} without that flag, or without LOCKD_CLUSTER_LEVEL.`;
   const missing = nodes.filter((node) => !node.reachable);
   const running = missing.filter(({ name }) => name === leader || nodes.some(({ peers }) => peers?.includes(name)));
   if (running.length > 0)
     return `An upgrade is not finished. The version of ${listOf(running)} is not known: try again.`;
   if (missing.length > 0)
-    return `An upgrade is not finished, because ${listOf(missing)} cannot be reached. Start it. Only if it is gone for good, remove it with lockd member remove.`;
-  return 'All members are upgraded. You can go back to the earlier version until a day after the last upgrade, or until you run lockd finish-upgrade.';
+    return `An upgrade is not finished, because ${listOf(missing)} cannot be reached. Start it. If it is permanently lost, remove it with lockd member remove.`;
+  return 'All members are upgraded. You can roll back to the earlier version until a day after the last upgrade, or until you run lockd finish-upgrade.';
 }
 
-/** Whether the node runs this very version, and a setting keeps it at an earlier level. */
-function isHeld({ version, latestLevel }: StatusRow): boolean {
+/** Whether the node runs this version, with its level pinned by a setting. */
+function isPinned({ version, latestLevel }: StatusRow): boolean {
   return version === VERSION && latestLevel !== null && latestLevel < LATEST_LEVEL;
 }
 

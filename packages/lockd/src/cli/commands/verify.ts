@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { verifyDirectory } from '@lockd/raft/node';
 import { LATEST_LEVEL } from '../../lock-table/commands/levels.ts';
 import { damageRemedy } from '../../node/remedies.ts';
-import { closeNewFiles, directoriesNear, logDirectory } from '../../storage/data-directory.ts';
+import { directoriesNear, logDirectory, restrictUmask } from '../../storage/data-directory.ts';
 import { asOwnerOf } from '../../storage/directory-owner.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { EXIT } from '../common/exit-codes.ts';
@@ -13,14 +13,14 @@ import { type Settings, usage } from '../common/settings.ts';
 /** `lockd verify --data-dir DIR`: checks the data of a stopped node, as its next start would. */
 export async function verify(settings: Settings): Promise<number> {
   const dataDir = resolve(settings.required('data-dir', './data/n1'));
-  closeNewFiles();
+  restrictUmask();
   const found = await stat(dataDir).catch(() => undefined);
-  if (found?.isDirectory() === false) throw usage(`--data-dir ${dataDir} is no directory`);
+  if (found?.isDirectory() === false) throw usage(`--data-dir ${dataDir} is not a directory`);
   const directory = logDirectory(dataDir);
   const verdict = await asOwnerOf(directory, () => verifyDirectory(directory, LATEST_LEVEL));
   const near = verdict.type === 'empty' ? await directoriesNear(dataDir) : [];
   if (near.length > 0)
-    throw usage(`${dataDir} is no data directory of a node. Give --data-dir ${near.map(shellWord).join(' or ')}`);
+    throw usage(`${dataDir} is not the data directory of a node. Use --data-dir ${near.map(shellWord).join(' or ')}`);
   if (settings.isJson) {
     const { type, ...rest } = verdict;
     printJson({ verdict: type, dataDir, ...rest });
@@ -41,20 +41,22 @@ export async function verify(settings: Settings): Promise<number> {
 function describe(dataDir: string, verdict: Awaited<ReturnType<typeof verifyDirectory>>): readonly string[] {
   switch (verdict.type) {
     case 'empty':
-      return [`Empty: no node has kept anything in ${dataDir}.`];
+      return [`Empty: no node has stored data in ${dataDir}.`];
     case 'whole':
       return [
-        `Whole: ${dataDir} holds everything that it has acknowledged.`,
+        `Whole: ${dataDir} is intact, and contains everything that the node has acknowledged.`,
         `  instance ${verdict.instanceId} of cluster ${verdict.clusterId ?? '(not known yet)'}, started ${verdict.starts} times`,
         `  term ${verdict.term}, log to index ${verdict.lastIndex}, snapshot at ${verdict.snapshotIndex}, ${verdict.entries} entries after it`,
         `  ${verdict.files} files, ${(verdict.byteLength / 1_048_576).toFixed(1)} MiB`,
         ...verdict.leftovers.map((name) => `  left over, removed at the next start: ${name}`),
-        ...(verdict.quarantine === undefined ? [] : [`Quarantined, so no node serves with it: ${verdict.quarantine}.`]),
-        'A directory rolled back to an older copy looks whole too: at its next start the leader brings it up to date.',
+        ...(verdict.quarantine === undefined
+          ? []
+          : [`Quarantined, so a node cannot serve with it: ${verdict.quarantine}.`]),
+        'This check cannot detect an outdated copy. At the next start, the leader brings such a node up to date.',
       ];
     case 'damaged':
-      return [`Damaged: ${verdict.reason}.`, `No node will take part with it. ${damageRemedy('NAME', dataDir)}`];
+      return [`Damaged: ${verdict.reason}.`, `A node cannot serve with it. ${damageRemedy('NAME', dataDir)}`];
     case 'unknown':
-      return [`Cannot be judged now: ${verdict.reason}`];
+      return [`Cannot be verified now: ${verdict.reason}`];
   }
 }

@@ -10,10 +10,10 @@ import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
 import { describeBreak } from './release.ts';
 
-/** Number of names after which a chain of holders that wait for one another is not followed any further. */
+/** Maximum number of locks to follow in a chain of waiting holders. */
 const LINKS_MAX = 20;
 
-/** `lockd why NAME`: says in sentences why a name cannot be acquired now. */
+/** `lockd why NAME`: explains what blocks a lock. */
 export async function why(name: string, settings: Settings): Promise<number> {
   const names = await withClient(settings, (client) => follow(client, name));
   const sentences = explain(names, realClock.wallMs());
@@ -46,7 +46,7 @@ function isCycle(names: readonly NameInfo[]): boolean {
   return names.some((info) => info.name === next);
 }
 
-/** Says who holds each name of the chain and what that holder waits for, in sentences. */
+/** Describes who holds each lock of the chain, and what that holder is waiting for. */
 export function explain(names: readonly NameInfo[], nowMs: number): string[] {
   const since = (time: number | undefined): string =>
     time === undefined ? '' : durationText(Math.max(0, nowMs - time));
@@ -56,19 +56,19 @@ export function explain(names: readonly NameInfo[], nowMs: number): string[] {
     const [first] = info.waiters;
     if (first !== undefined) {
       const waited = since(first.since);
-      const they = info.waiterCount === 1 ? '1 request waits' : `${info.waiterCount} requests wait`;
-      sentences.push(`${they}; first comes ${ownerOf(first)}${waited === '' ? '' : `, for ${waited} now`}.`);
+      const they = info.waiterCount === 1 ? '1 request is waiting' : `${info.waiterCount} requests are waiting`;
+      sentences.push(`${they}; the first is ${ownerOf(first)}${waited === '' ? '' : `, which has waited ${waited}`}.`);
     }
     for (const holder of info.holders.slice(0, 3)) {
       const [wait] = holder.waitsFor ?? [];
       if (wait === undefined) continue;
-      const perhaps = wait.isCertain ? '' : ', perhaps for other work';
-      sentences.push(`Session ${holder.session} waits for ${printable(wait.name, 'name')} itself${perhaps}.`);
+      const perhaps = wait.isCertain ? '' : ', possibly in an unrelated task';
+      sentences.push(`Session ${holder.session} is itself waiting for ${printable(wait.name, 'name')}${perhaps}.`);
     }
   }
   if (isCycle(names))
     sentences.push(
-      'They wait for each other: unless one of them gives up, none goes on. Take such locks in one order, or with acquireAll.',
+      'This is a deadlock: the sessions are waiting for each other. Acquire these locks in a consistent order, or with acquireAll.',
     );
   return sentences;
 }
@@ -80,10 +80,10 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
     const held = since(holder.since);
     const permits = holder.permits === undefined ? '' : ` with ${holder.permits} permits`;
     const others = info.holderCount > 1 ? `, and by ${info.holderCount - 1} more` : '';
-    const limit = info.limit === null ? '' : ` It is a semaphore, and ${info.limit} can hold it.`;
+    const limit = info.limit === null ? '' : ` It is a semaphore with ${info.limit} permits.`;
     const gone =
       holder.isDisconnected === true
-        ? ' Its client is not connected: if that stays so, the lock is free when the session ends.'
+        ? ' Its client is disconnected. Unless it reconnects, the lock is released when the session expires.'
         : '';
     return `${name} is held by ${ownerOf(holder)}${permits}${held === '' ? '' : ` for ${held}`}${others}.${limit}${gone}`;
   }
@@ -91,15 +91,17 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
   if (forced !== undefined)
     return `Nobody holds ${name}. It is in ${forced}. Wait for it to end: the former holder may still be working.`;
   const { reservations = [] } = info;
-  // These protect against a holder that does not know yet of its loss, so they matter more than a minHold.
+  // Other reservations protect against a holder that has not detected its loss, so they matter more than a minHold.
   const reservation = reservations.find(({ why }) => why !== 'minHold') ?? reservations[0];
   if (reservation !== undefined) {
-    const option = { minHold: 'minHold', delay: 'lockDelay', break: 'the theft of another name' }[reservation.why];
+    const option = { minHold: 'minHold', delay: 'lockDelay', break: 'a steal of another name of the same lock' }[
+      reservation.why
+    ];
     const words = metadataWords(reservation.metadata);
     const cause = words.length === 0 ? option : `${option} (${words.join(', ')})`;
     const operand = `${info.name.startsWith('-') ? '-- ' : ''}${shellWord(info.name)}`;
-    // Always caution: below level 3, the break of a forced release looks like any other minHold.
-    return `Nobody holds ${name}. It stays reserved for ${durationText(reservation.restMs)} because of ${cause}; lockd release --force ${operand} ends that. Do that only if the former holder has stopped working.`;
+    // Always warn: below level 3, the break of a forced release looks like any other minHold.
+    return `Nobody holds ${name}. It stays reserved for ${durationText(reservation.restMs)} because of ${cause}; lockd release --force ${operand} removes the reservation. Do that only if the former holder has stopped working.`;
   }
   return info.waiterCount > 0 ? `Nobody holds ${name}.` : `${name} is free.`;
 }

@@ -5,9 +5,11 @@ export const EXIT = {
   ok: 0,
   /** `run`: the lock could not be acquired (-E changes this code). Other commands: the request failed. */
   failed: 1,
-  /** Flags are wrong or missing, or the configuration cannot be right. */
+  /** Invalid usage or configuration. */
   usage: 64,
-  /** No node of the cluster answers, none leads, or the endpoints belong to two clusters. */
+  /**
+   * No node responds, there is no leader, the credentials are refused, or the endpoints belong to different clusters.
+   */
   unavailable: 69,
   /** A bug in lockd: please report it with the log. */
   internal: 70,
@@ -34,20 +36,20 @@ export function exitCodeFor(signal: NodeJS.Signals): number {
 
 export const EXIT_CODES_HELP = `
 Exit codes:
-    0  done
-    1  failed; for "run": the lock is held by someone else (-E changes it)
-   64  wrong usage or configuration
-   69  no node of the cluster answers, there is no leader, or the endpoints
-       belong to two clusters
+    0  success
+    1  failure; for "run": the lock is busy (-E changes this code)
+   64  invalid usage or configuration
+   69  no node responds, there is no leader, the credentials are missing or
+       not accepted, or the endpoints belong to different clusters
    70  a bug in lockd: please report it with the log
-   71  a port is in use
+   71  a port is in use, or cannot be bound
    73  the data directory is in use by another process, or cannot be used
-   74  the storage failed while the node ran; start it again to recover
-   75  run: the lock was lost while the command ran; the command was killed
+   74  the storage failed while the node was running; restart it to recover
+   75  run: the command was stopped, because the lock was lost or no node responded
   126  run: the command cannot be executed (127: it is not found)
-  "run" otherwise ends with the command's own status, 128 + N where signal N ended it.`;
+  Otherwise "run" exits with the command's exit code, or 128 + N if signal N killed it.`;
 
-/** Ends the command with a message for the user and an exit code. */
+/** Makes the command print a message and exit with the given code. */
 export class CommandFailure extends Error {
   override readonly name = 'CommandFailure';
   readonly exitCode: number;

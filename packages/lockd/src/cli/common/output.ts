@@ -1,7 +1,7 @@
-/** Output of the commands. All of it is escaped, because names, addresses and reasons may come from anybody. */
+/** Output of the commands. All of it is escaped, because names, addresses and reasons are untrusted. */
 import { printable, printableJson } from '@lockd/client/protocol';
 
-/** Writes each text as one line to stdout. */
+/** Writes each string as one line to stdout. */
 export function print(...lines: readonly string[]): void {
   for (const line of lines) process.stdout.write(`${printable(line)}\n`);
 }
@@ -11,7 +11,7 @@ export function printJson(value: unknown): void {
   process.stdout.write(`${printableJson(value)}\n`);
 }
 
-/** Writes one line to stderr: progress, or what went wrong. */
+/** Writes one line to stderr: an error, a warning or progress. */
 export function printError(line: string): void {
   process.stderr.write(`${printable(line)}\n`);
 }

@@ -21,7 +21,10 @@ export const DEFAULT_ENDPOINTS: readonly string[] = [0, 1, 2].map(
 /** The formats that `--output` accepts. */
 export const OUTPUTS = ['text', 'json'] as const;
 
-/** Finds a setting. The flag comes first, then the variable `LOCKD_…`, then the file of --config. */
+/**
+ * Reads settings from the flags, the `LOCKD_…` environment variables and the file of --config, in this order of
+ * precedence.
+ */
 export class Settings implements FlagReader {
   /** Whether the output is for programs. */
   readonly isJson: boolean;
@@ -32,8 +35,8 @@ export class Settings implements FlagReader {
   readonly #file: Readonly<Record<string, unknown>>;
 
   /**
-   * `flags` has the names of the command line, without the dashes in front. `known` has the names that a file may
-   * contain. If it is undefined, all are allowed. `own` has the names that this command uses.
+   * `flags` has the values from the command line, by long name without dashes. `known` has the keys that the file may
+   * contain; undefined allows all. `declared` has this command's flags, which restrict the sources.
    */
   constructor(
     flags: Readonly<Record<string, unknown>>,
@@ -81,13 +84,15 @@ export class Settings implements FlagReader {
     if (typeof given === 'string') return given;
     if (typeof given === 'number' || typeof given === 'boolean') return String(given);
     if (Array.isArray(given) && given.every((part) => typeof part === 'string')) return given.join(',');
-    throw usage(`${name}: give a text, a number, true or false, or a list of texts`);
+    throw usage(`${name}: expected a string, a number, a boolean or an array of strings`);
   }
 
-  /** Throws if the setting is empty. A variable that was never filled would otherwise let everybody in. */
+  /**
+   * Throws if the setting is empty, because an unfilled environment variable would otherwise disable authentication.
+   */
   secret(name: string): string | undefined {
     if (this.#given(name) === '')
-      throw usage(`--${name} (or ${variableName(name)}) is empty: fill it, or do not give it`);
+      throw usage(`--${name} (or ${variableName(name)}) is empty: set a value, or remove the setting`);
     return this.text(name);
   }
 
@@ -102,7 +107,7 @@ export class Settings implements FlagReader {
   integer(name: string): number | undefined {
     const value = this.text(name)?.trim();
     if (value === undefined) return undefined;
-    if (!/^\d{1,15}$/.test(value)) throw usage(`--${name} ${value}: give a whole number`);
+    if (!/^\d{1,15}$/.test(value)) throw usage(`--${name} ${value}: expected a whole number`);
     return Number(value);
   }
 
@@ -119,14 +124,14 @@ export class Settings implements FlagReader {
     const value = this.text(name)?.trim().toLowerCase();
     if (value === undefined || value === 'false' || value === '0') return false;
     if (value === 'true' || value === '1') return true;
-    throw usage(`${name}: give true or false, not ${value}`);
+    throw usage(`${name}: expected true or false, not ${value}`);
   }
 
   oneOf<Choice extends string>(name: string, choices: readonly Choice[]): Choice | undefined {
     const value = this.text(name);
     if (value === undefined) return undefined;
     const choice = choices.find((candidate) => candidate === value.trim().toLowerCase());
-    if (choice === undefined) throw usage(`--${name} ${value}: give ${choices.join(' or ')}`);
+    if (choice === undefined) throw usage(`--${name} ${value}: expected ${choices.join(' or ')}`);
     return choice;
   }
 
@@ -138,10 +143,7 @@ export class Settings implements FlagReader {
   }
 }
 
-/**
- * Returns the tokens that a node accepts from clients. Throws if one is empty, because a client without a token would
- * then be let in.
- */
+/** Returns the auth tokens that a node accepts. Throws if one is empty. */
 export function tokenSettings(settings: Settings): TokenSettings {
   const { clientToken, clientTokens, clientTokenFiles } = NODE_SETTINGS;
   return {
@@ -151,14 +153,14 @@ export function tokenSettings(settings: Settings): TokenSettings {
   };
 }
 
-/** Returns the endpoints that a command asks, as WebSocket URLs. On the command line, `HOST:PORT` is enough. */
+/** Returns the endpoints as WebSocket URLs. The user may give `HOST:PORT`. */
 export function endpointsOf(settings: Settings): readonly string[] {
   const given = settings.text('endpoints');
   const isTls = settings.text('tls-ca') !== undefined;
   if (given === undefined)
     return isTls ? DEFAULT_ENDPOINTS.map((endpoint) => endpoint.replace('ws:', 'wss:')) : DEFAULT_ENDPOINTS;
   const { urls, problem, isUsable } = readEndpoints(given, isTls ? 'wss' : 'ws');
-  if (!isUsable) throw usage(`--endpoints ${problem ?? 'names nobody: give ws://HOST:PORT,…'}`);
+  if (!isUsable) throw usage(`--endpoints ${problem ?? 'is empty: expected ws://HOST:PORT,…'}`);
   return urls;
 }
 
@@ -181,17 +183,17 @@ interface MisspeltVariable {
 }
 
 /**
- * Finds variables that have no effect, and differ from those of `settings` only in capitals, underlines or an ending such as `S`, `MS` or `FILE`. Others that begin
- * with LOCKD_ may be the user's own, or come from Kubernetes.
+ * Finds environment variables that differ from those of `settings` only in case, underscores or a suffix such as `S`,
+ * `MS` or `FILE`. Other `LOCKD_` variables may be the user's own, or come from Kubernetes.
  */
 export function misspeltVariables(environment: NodeJS.ProcessEnv, settings: readonly string[]): MisspeltVariable[] {
-  // The longest first: LOCKD_CLIENT_TOKEN_FILES means the files, and not the token.
+  // Longest first: LOCKD_CLIENT_TOKEN_FILES is meant as LOCKD_CLIENT_TOKEN_FILE, not LOCKD_CLIENT_TOKEN.
   const known = settings.map(variableName).toSorted((one, other) => other.length - one.length);
   return Object.keys(environment).flatMap((variable) => {
     if (!/^lockd/i.test(variable) || known.includes(variable)) return [];
     const near = known.filter((name) => stemOf(name) === stemOf(variable));
     const meant = near.find((name) => lettersOf(variable).startsWith(lettersOf(name))) ?? near[0];
-    // Whoever has both knows the right one, and the other may be for something else.
+    // If the correct variable is set too, the other one probably has another purpose.
     return meant === undefined || environment[meant] !== undefined ? [] : [{ variable, meant }];
   });
 }

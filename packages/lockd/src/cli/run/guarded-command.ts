@@ -11,18 +11,18 @@ import { Watchdog } from './watchdog.ts';
 /** Signals that `lockd run` passes on to the command. */
 export const FORWARDED = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 
-/** If processes that the command leaves in the background end this soon, nothing is said about them. */
+/** Background processes that exit within this time are not reported. */
 const BACKGROUND_SILENCE_MS = 1000;
-/** Time that background processes have to end after SIGTERM. */
+/** Time for background processes to exit after SIGTERM. */
 const BACKGROUND_GRACE_MS = 5000;
 /**
  * Time before background processes get SIGTERM, if somebody has asked the command to stop. Shells let background
  * processes ignore Ctrl-C.
  */
 const INTERRUPTED_GRACE_MS = 200;
-/** Time that processes have to end after SIGKILL. */
+/** Time for processes to exit after SIGKILL. */
 const KILL_GRACE_MS = 1000;
-const LOOK_EVERY_MS = 100;
+const POLL_MS = 100;
 
 export interface GuardOptions {
   /** Whether to ignore processes that the command leaves in the background. */
@@ -43,22 +43,22 @@ export async function runGuarded(
     // Some failures cause no event, for example a path that leads through a file, or arguments that are too long.
     return notStarted(command[0] as string, error as NodeJS.ErrnoException);
   }
-  return await guarded.ended(options);
+  return await guarded.exited(options);
 }
 
 function notStarted(program: string, { code, message }: NodeJS.ErrnoException): number {
-  // The system says the same of a script whose first line names a program that is not there.
+  // The kernel also returns ENOENT for a script whose interpreter is missing.
   const isScript = program.includes('/') && existsSync(program);
   const notFound = isScript
-    ? 'the program in its first line is not found. Has the script line ends of Windows?'
+    ? 'the interpreter in its first line was not found. Does the script have Windows line endings?'
     : 'not found';
   warn(`${program}: ${code === 'ENOENT' ? notFound : message}`);
   return code === 'ENOENT' ? EXIT.notFound : EXIT.notExecutable;
 }
 
 /**
- * The command that runs while the lock is held. It is asked to stop when the lock is in doubt, and killed when the lock
- * is lost.
+ * The command that runs while the lock is held. It gets SIGTERM when the session becomes suspect, and SIGKILL when the
+ * lock is lost.
  */
 class GuardedCommand {
   readonly #client: LockClient;
@@ -67,9 +67,9 @@ class GuardedCommand {
   readonly #watchdog: Watchdog;
   /** Process group of the command. Undefined if the command could not be started. */
   readonly #group: ProcessGroup | undefined;
-  #isDoubted = false;
+  #isSuspect = false;
   #isInterrupted = false;
-  /** Set when the lock is lost. Resolves when the user has been told. */
+  /** Set when the lock is lost. Resolves when the message has been printed. */
   #killing: Promise<void> | undefined;
 
   constructor(client: LockClient, lock: HeldLock, [program, ...args]: readonly string[]) {
@@ -80,7 +80,7 @@ class GuardedCommand {
     this.#watchdog = new Watchdog(lock);
     this.#child = spawn(program as string, args, {
       stdio: 'inherit',
-      // Give the command a process group of its own, so that everything it starts can be ended with it.
+      // Give the command its own process group, so that its children can be signaled with it.
       detached: true,
       env: { ...process.env, LOCKD_NAME: lock.name, LOCKD_TOKEN: String(lock.token) },
     });
@@ -91,7 +91,7 @@ class GuardedCommand {
   }
 
   /** Resolves to the exit code. */
-  async ended({ close }: GuardOptions): Promise<number> {
+  async exited({ close }: GuardOptions): Promise<number> {
     const { pid, spawnfile } = this.#child;
     const group = this.#group;
     if (pid === undefined || group === undefined) {
@@ -104,11 +104,11 @@ class GuardedCommand {
         this.#isInterrupted ||= !signal.startsWith('SIGUSR');
         void this.#pass(signal, group);
       });
-    // The service does not give the lock to anybody else yet, so the command has time to end by itself.
+    // The lock is still held, so the command has time to exit gracefully.
     const stopListening = this.#client.on('suspect', ({ remainingMs }) => {
-      this.#isDoubted = true;
+      this.#isSuspect = true;
       const seconds = Math.max(0, Math.round(remainingMs / 100) / 10);
-      warn(`no node has answered for a while; the lock is safe for another ${seconds} s. Asking the command to stop.`);
+      warn(`no node is responding; the lock is safe for another ${seconds} s. Asking the command to stop.`);
       void this.#pass('SIGTERM', group);
     });
     const onLost = (): void => this.#kill(group);
@@ -118,27 +118,27 @@ class GuardedCommand {
     const [code, signal] = (await once(this.#child, 'exit')) as [number | null, NodeJS.Signals | null];
     // If this process was frozen, the watchdog has killed the command in time.
     if (signal === 'SIGKILL' && !this.#lock.held) this.#kill(group);
-    const isStoppedInDoubt = this.#isDoubted && signal === 'SIGTERM';
+    const isStoppedAsSuspect = this.#isSuspect && signal === 'SIGTERM';
     if (!close) await this.#awaitBackground(group);
     this.#lock.signal.removeEventListener('abort', onLost);
     stopListening();
     this.#watchdog.dismiss();
     await this.#killing;
-    if (this.#killing !== undefined || isStoppedInDoubt) return EXIT.lockLost;
+    if (this.#killing !== undefined || isStoppedAsSuspect) return EXIT.lockLost;
     return signal === null ? (code ?? EXIT.failed) : exitCodeFor(signal);
   }
 
   /** Kills the command, because the lock is lost. */
   #kill(group: ProcessGroup): void {
-    this.#killing ??= this.#killAndTell(group);
+    this.#killing ??= this.#killAndReport(group);
   }
 
-  async #killAndTell(group: ProcessGroup): Promise<void> {
+  async #killAndReport(group: ProcessGroup): Promise<void> {
     const { reason } = this.#lock.signal;
     const cause = reason instanceof Error ? reason.message : 'the lock is lost';
     group.signal('SIGKILL');
-    const strangers = await group.strangers();
-    warn(`${cause}. ${strangers.length === 0 ? 'Killing the command.' : unstoppable(strangers)}`);
+    const foreign = await group.foreignMembers();
+    warn(`${cause}. ${foreign.length === 0 ? 'Killing the command.' : unstoppable(foreign)}`);
   }
 
   /**
@@ -147,23 +147,23 @@ class GuardedCommand {
    */
   async #pass(signal: NodeJS.Signals, group: ProcessGroup): Promise<boolean> {
     group.signal(signal);
-    const strangers = await group.strangers();
-    if (strangers.length === 0) return true;
+    const foreign = await group.foreignMembers();
+    if (foreign.length === 0) return true;
     warn(
-      `${signal} does not reach processes of another user, which go on: ${named(strangers)}. ${adviceFor(strangers)}`,
+      `${signal} does not reach processes of another user, which keep running: ${named(foreign)}. ${adviceFor(foreign)}`,
     );
     return false;
   }
 
   /**
-   * Waits for background processes after the command has ended. Processes that it has left in its group keep the lock,
+   * Waits for background processes after the command has exited. Processes that it has left in its group keep the lock,
    * as with flock(1). They are stopped if somebody has asked the command to stop.
    */
   async #awaitBackground(group: ProcessGroup): Promise<void> {
     let left = await this.#remaining(group, this.#isInterrupted ? INTERRUPTED_GRACE_MS : BACKGROUND_SILENCE_MS);
     if (left.length > 0 && this.#killing === undefined && !this.#isInterrupted) {
       warn(
-        `the command has ended, and what it has left in the background keeps the lock: ${named(left)}. (-o lets it go on without the lock.)`,
+        `the command has exited, but its background processes keep the lock: ${named(left)}. (With -o, the lock is released instead.)`,
       );
       left = await this.#remaining(group, Number.POSITIVE_INFINITY);
     }
@@ -178,7 +178,7 @@ class GuardedCommand {
   }
 
   /**
-   * Waits until the group has ended, `withinMs` is over, the lock is lost, or a signal asks to stop. Returns the
+   * Waits until the group has exited, `withinMs` is over, the lock is lost, or a signal asks to stop. Returns the
    * members that are left.
    */
   async #remaining(group: ProcessGroup, withinMs: number): Promise<readonly GroupMember[]> {
@@ -190,7 +190,7 @@ class GuardedCommand {
       const isOver =
         realClock.nowMs() >= untilMs || this.#killing !== killing || this.#isInterrupted !== wasInterrupted;
       if (members.length === 0 || isOver) return members;
-      await pause(LOOK_EVERY_MS);
+      await pause(POLL_MS);
     }
   }
 
@@ -211,13 +211,13 @@ class GuardedCommand {
   }
 }
 
-function unstoppable(strangers: readonly GroupMember[]): string {
-  return `WARNING: these cannot be killed, and go on WITHOUT the lock, which others can take now: ${named(strangers)}. ${adviceFor(strangers)}`;
+function unstoppable(foreign: readonly GroupMember[]): string {
+  return `WARNING: these processes cannot be killed, and keep running WITHOUT the lock, which others can now acquire: ${named(foreign)}. ${adviceFor(foreign)}`;
 }
 
-function adviceFor(strangers: readonly GroupMember[]): string {
-  const pids = strangers.map(({ pid }) => pid).join(' ');
-  return `To end them: sudo kill ${pids}. For a command that needs another user, put sudo in front of lockd: sudo lockd run … -- COMMAND`;
+function adviceFor(foreign: readonly GroupMember[]): string {
+  const pids = foreign.map(({ pid }) => pid).join(' ');
+  return `To kill them: sudo kill ${pids}. For a command that needs another user, put sudo in front of lockd: sudo lockd run … -- COMMAND`;
 }
 
 function warn(text: string): void {

@@ -36,7 +36,7 @@ export class ProcessGroup {
   }
 
   /** Returns the members that this user may not signal, for example processes started by `sudo`. */
-  async strangers(): Promise<readonly GroupMember[]> {
+  async foreignMembers(): Promise<readonly GroupMember[]> {
     return (await this.members()).filter(({ pid }) => signalOutcome(pid, 0) === 'denied');
   }
 }
@@ -58,10 +58,7 @@ function signalOutcome(target: number, signal: NodeJS.Signals | 0): 'sent' | 'de
   }
 }
 
-/**
- * Whether a process has ended. It stays in the list until its parent has asked for its exit code, which in a container
- * may never happen.
- */
+/** Whether a process is a zombie. In a container without an init process, it may never be reaped. */
 function isDead(state: string): boolean {
   return state.startsWith('Z') || state.startsWith('X');
 }

@@ -3,22 +3,19 @@ import { printable } from '@lockd/client/protocol';
 import { pause, realClock } from '../../support/clock.ts';
 import { printError } from '../common/output.ts';
 
-/** Users who wait no longer than this are not told for whom. */
+/** Shorter waits print nothing. */
 const SILENCE_MS = 1000;
 /** If the answer takes longer than this, the message is left out. */
 const ANSWER_MS = 1000;
 
-/**
- * After a second, tells the user on stderr for whom the command waits. Call the returned function when the wait is
- * over.
- */
-export function tellWhileWaiting(client: LockClient, name: string): () => void {
+/** After a second, prints the lock's holders to stderr. Call the returned function when the wait is over. */
+export function printWhileWaiting(client: LockClient, name: string): () => void {
   let isWaiting = true;
-  const tell = async (): Promise<void> => {
+  const print = async (): Promise<void> => {
     const queue = await describeQueue(client, name);
     if (isWaiting && queue !== undefined) printError(`lockd: waiting for ${JSON.stringify(name)}: ${queue}`);
   };
-  const cancel = realClock.after(SILENCE_MS, () => void tell());
+  const cancel = realClock.after(SILENCE_MS, () => void print());
   return () => {
     isWaiting = false;
     cancel();
@@ -26,7 +23,7 @@ export function tellWhileWaiting(client: LockClient, name: string): () => void {
 }
 
 /**
- * Returns a text such as `held by HOST, pid 123 (COMMAND), 2 before you`. Returns undefined if nobody holds the lock,
+ * Returns a text such as `held by HOST, pid 123 (COMMAND), 2 ahead of you`. Returns undefined if nobody holds the lock,
  * or no node answers in time.
  */
 export async function describeQueue(client: LockClient, name: string): Promise<string | undefined> {
@@ -39,7 +36,7 @@ export async function describeQueue(client: LockClient, name: string): Promise<s
   return [
     `held by ${[first, ...others].join(' and by ')}`,
     more > 0 ? ` and ${more} more` : '',
-    before > 0 ? `, ${before} before you` : '',
+    before > 0 ? `, ${before} ahead of you` : '',
   ].join('');
 }
 

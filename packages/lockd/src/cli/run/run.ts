@@ -9,11 +9,10 @@ import { CommandFailure, EXIT, exitCodeFor } from '../common/exit-codes.ts';
 import { printError } from '../common/output.ts';
 import { endpointsOf, type Settings, usage } from '../common/settings.ts';
 import { FORWARDED, runGuarded } from './guarded-command.ts';
-import { describeQueue, tellWhileWaiting } from './queue-notice.ts';
+import { describeQueue, printWhileWaiting } from './queue-notice.ts';
 
-/** Nodes are asked only after this time. A healthy cluster has opened a session by then. */
-const PATIENCE_MS = 500;
-/** A node that takes longer than this counts as not answering. */
+/** Nodes are probed only after this delay. A healthy cluster has opened a session by then. */
+const PROBE_DELAY_MS = 500;
 const ANSWER_TIMEOUT_MS = 2000;
 /** Bounds of the time to find a node. Even with a short -w there must be time for an election. */
 const SHORTEST_CONNECT_MS = 2000;
@@ -23,14 +22,14 @@ const LONGEST_CONNECT_MS = 10_000;
 export async function run(name: string, command: readonly string[], settings: Settings): Promise<number> {
   const precedenceOf = (flag: string): number => (settings.flag(flag) ? settings.precedence(flag) : 0);
   const [shared, exclusive] = [precedenceOf('shared'), precedenceOf('exclusive')];
-  if (shared > 0 && shared === exclusive) throw usage('-s and -x exclude each other');
+  if (shared > 0 && shared === exclusive) throw usage('-s and -x are mutually exclusive');
   const isShared = shared > exclusive;
   const wait = settings.text('wait');
   const [nonblock, waits] = [precedenceOf('nonblock'), wait === undefined ? 0 : settings.precedence('wait')];
-  if (nonblock > 0 && nonblock === waits) throw usage('-n and -w exclude each other');
+  if (nonblock > 0 && nonblock === waits) throw usage('-n and -w are mutually exclusive');
   const waitMs = nonblock > waits ? 0 : Math.min(settings.duration('wait') ?? Infinity, LIMITS.maxDurationMs);
   const conflictCode = settings.integer('conflict-exit-code') ?? EXIT.failed;
-  if (conflictCode > 255) throw usage(`-E ${conflictCode}: an exit code is from 0 to 255`);
+  if (conflictCode > 255) throw usage(`-E ${conflictCode}: expected an exit code from 0 to 255`);
   const [program] = command;
   if (program === undefined || program === '') throw usage(`no command: lockd run NAME -- COMMAND ARGUMENTS…`);
 
@@ -53,7 +52,7 @@ export async function run(name: string, command: readonly string[], settings: Se
     const client = await Promise.race([
       connecting,
       interruption,
-      ...(waitMs === 0 ? [refusalWithoutNodes(settings)] : []),
+      ...(waitMs === 0 ? [rejectIfUnreachable(settings)] : []),
     ]);
     // The command was interrupted before the client held anything.
     if (client === undefined) return exitCodeFor(interrupted.signal.reason as NodeJS.Signals);
@@ -82,21 +81,21 @@ async function acquire(
     readonly interrupted: AbortSignal;
   },
 ): Promise<HeldLock | number> {
-  const giveUpAtMs = realClock.nowMs() + options.waitMs;
-  const stopTelling = process.stderr.isTTY ? tellWhileWaiting(client, name) : undefined;
+  const deadlineMs = realClock.nowMs() + options.waitMs;
+  const stopPrinting = process.stderr.isTTY ? printWhileWaiting(client, name) : undefined;
   try {
-    for (let waitMs = options.waitMs; ; waitMs = Math.max(0, Math.ceil(giveUpAtMs - realClock.nowMs()))) {
+    for (let waitMs = options.waitMs; ; waitMs = Math.max(0, Math.ceil(deadlineMs - realClock.nowMs()))) {
       const result = await acquireOnce(client, name, waitMs, options);
       if (result !== undefined) return result;
     }
   } finally {
-    stopTelling?.();
+    stopPrinting?.();
   }
 }
 
 /**
- * Returns undefined if the request lost its place in the queue and there is time left. This happens if the cluster was
- * away for so long that the session ended.
+ * Returns undefined if the request lost its place in the queue and there is time left. This happens if the session
+ * expired during an outage.
  */
 async function acquireOnce(
   client: LockClient,
@@ -129,8 +128,8 @@ async function acquireOnce(
  *
  * For commands that do not want to wait. The SDK itself keeps trying, because a node may be started.
  */
-async function refusalWithoutNodes(settings: Settings): Promise<never> {
-  await pause(PATIENCE_MS);
+async function rejectIfUnreachable(settings: Settings): Promise<never> {
+  await pause(PROBE_DELAY_MS);
   const access = accessOf(settings);
   const answers = await Promise.all(
     endpointsOf(settings).map(async (endpoint) => {
@@ -140,7 +139,7 @@ async function refusalWithoutNodes(settings: Settings): Promise<never> {
   );
   if (!answers.includes(undefined))
     throw new CommandFailure(
-      `no node answers at ${answers.join(', ')}: start the cluster, or give other addresses with --endpoints`,
+      `no node responds at ${answers.join(', ')}: start the cluster, or correct --endpoints`,
       EXIT.unavailable,
     );
   return new Promise(() => {});

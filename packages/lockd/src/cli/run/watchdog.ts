@@ -3,9 +3,9 @@ import type { HeldLock } from '@lockd/client';
 import { realClock } from '../../support/clock.ts';
 
 /**
- * Script of the watchdog. The first line of its input is the process group. Each further line says for how many seconds the lock is safe. If that time passes
- * without another line, `lockd run` is frozen: the group is killed. If the input ends, `lockd run` is dead: the group is asked to stop, and killed after 5 s.
- * `done` ends the watch.
+ * The first line of input is the process group. Each further line gives the seconds for which the lock is safe. If that
+ * time passes without another line, `lockd run` is paused, and the group gets SIGKILL. At the end of input, `lockd run`
+ * is dead: the group gets SIGTERM, and SIGKILL after 5 s. `done` stops the watchdog.
  */
 const SCRIPT = `
 timer=
@@ -42,7 +42,7 @@ const SHORTEST_PAUSE_MS = 250;
 export class Watchdog {
   readonly #shell: ChildProcess;
   readonly #lock: HeldLock;
-  #stopTelling = (): void => {};
+  #stopUpdates = (): void => {};
 
   /**
    * Create the watchdog before the command starts. Then it is there even if `lockd run` is frozen right after `guard`.
@@ -53,7 +53,7 @@ export class Watchdog {
     this.#shell = spawn('/bin/sh', ['-c', SCRIPT, 'lockd-watchdog'], {
       stdio: ['pipe', 'ignore', 'ignore'],
       detached: true,
-      // In some languages, `sleep` takes a decimal comma and no point.
+      // In some locales, `sleep` expects a decimal comma.
       env: { PATH: process.env['PATH'], LC_ALL: 'C' },
     });
     this.#shell.on('error', () => {});
@@ -63,20 +63,20 @@ export class Watchdog {
   /** Begins the watch. `group` is the process group of the command, which has just started. */
   guard(group: number): void {
     this.#shell.stdin?.write(`${group}\n`);
-    this.#tell();
+    this.#sendRemaining();
   }
 
   /** Ends the watch, and leaves the group alone. */
   dismiss(): void {
-    this.#stopTelling();
+    this.#stopUpdates();
     this.#shell.stdin?.end('done\n');
   }
 
-  #tell(): void {
+  #sendRemaining(): void {
     const { remaining } = this.#lock;
     // When the lock is lost, `lockd run` kills the command itself.
     if (remaining <= 0) return;
     this.#shell.stdin?.write(`${(remaining / 1000).toFixed(3)}\n`);
-    this.#stopTelling = realClock.after(Math.max(SHORTEST_PAUSE_MS, remaining / 4), () => this.#tell());
+    this.#stopUpdates = realClock.after(Math.max(SHORTEST_PAUSE_MS, remaining / 4), () => this.#sendRemaining());
   }
 }
