@@ -107,7 +107,7 @@ export function replicationOf(cluster: Cluster, node: NodeId): { readonly progre
 export const OPERATION_LIMITS = {
   /** Operators' requests that are under way on one node. */
   maxPending: 64,
-  /** When this time is over, the operator is told what is known by then. */
+  /** After this timeout, the operator gets an answer with the current state. */
   timeoutMs: 15_000,
   /** Time between two steps of an operation. */
   stepMs: 20,

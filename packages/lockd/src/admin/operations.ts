@@ -33,7 +33,7 @@ export interface OperationsDependencies {
 type Arguments = Readonly<Record<string, unknown>>;
 type KnownArguments = Omit<OperationArguments, 'isRepeated'>;
 
-/** Tells the node that asked: this node does not lead, so ask the next leader. */
+/** Answer to a forwarded request if this node is not the leader. The sender retries with the next leader. */
 interface AskAgain {
   readonly askLeader: true;
 }

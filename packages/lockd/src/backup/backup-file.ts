@@ -20,7 +20,7 @@ export interface BackupHeader {
   readonly contentHash: string;
 }
 
-/** Thrown if a file is no backup, or only a part of one. The message is for people. */
+/** Thrown if a file is no backup, or only a part of one. The message is meant for the operator. */
 export class BackupFileError extends Error {
   override readonly name = 'BackupFileError';
 }
@@ -40,7 +40,7 @@ function hashOf(text: string): string {
   return createHash('sha1').update(text).digest('hex');
 }
 
-/** Yields all of a backup. Throws a {@link BackupFileError} at the end if the chunks are not what `header` says. */
+/** Yields all of a backup. Throws a {@link BackupFileError} after the last chunk if the chunks do not match `header`. */
 export async function* backupOf(
   header: BackupHeader,
   chunks: AsyncIterable<Uint8Array>,

@@ -1,6 +1,6 @@
 import { FIRST_INDEX_MIN } from '../lock-table/commands/levels.ts';
 
-/** A clock is believed only between 1 January 2026 and 1 January 2076. */
+/** The wall clock is trusted only between 1 January 2026 and 1 January 2076. */
 const CLOCK_MIN_MS = FIRST_INDEX_MIN / 1000;
 const CLOCK_MAX_MS = 3_345_062_400_000;
 /** The clocks of two machines may differ by this much. */
@@ -8,8 +8,8 @@ const CLOCK_TOLERANCE_MS = 60_000;
 /** Highest index at which a log may begin. It leaves room below 2^53, where exact integers end. */
 const INDEX_MAX = 2 ** 52;
 /**
- * Distance from the highest token that the operator knows. The log goes on after the last token, and clients refuse a cluster that
- * begins below an entry that they have heard of. It is a second's worth of indexes, so the next recovery by the clock is above it.
+ * Distance from the highest token that the operator knows. The log continues after the last fencing token, and clients refuse a cluster that begins below an
+ * index that they have seen. It is a second's worth of indexes, so the next recovery by the clock is above it.
  */
 const ABOVE_MARGIN = 1_000_000;
 const YEAR_MS = 31_556_952_000;

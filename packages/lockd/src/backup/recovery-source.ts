@@ -24,7 +24,7 @@ export interface RecoverySource {
   readonly peerAddresses: ReadonlyMap<string, string>;
 }
 
-/** Thrown if a source cannot be used. The message is for people. */
+/** Thrown if a source cannot be used. The message is meant for the operator. */
 export class RecoverySourceError extends Error {
   override readonly name = 'RecoverySourceError';
 }

@@ -1,7 +1,7 @@
 import type { Member } from '@lockd/client/protocol';
 import { membersOf, type NodeId, type RaftStatus, votersOf } from '@lockd/raft';
 
-/** Name and address of the leader, as clients are told. */
+/** Name and address of the leader, as sent to clients. */
 export interface LeaderAddress {
   readonly name: string;
   /** Null if this node does not know the address yet. */
@@ -20,7 +20,7 @@ export interface ClusterViewDependencies {
   ): void;
 }
 
-/** What clients are told about the cluster. Remembers what they were told last. */
+/** The cluster as clients see it. Remembers what was last sent to them. */
 export class ClusterView {
   readonly #dependencies: ClusterViewDependencies;
   #status: RaftStatus;
@@ -34,14 +34,14 @@ export class ClusterView {
     this.#dependencies = dependencies;
   }
 
-  /** Tells every client what has changed. `leader` is where commands go, or undefined if there is no leader yet. */
+  /** Broadcasts every change to the clients. `leader` is where commands go, or undefined if there is no leader yet. */
   update(status: RaftStatus, leader: NodeId | undefined): void {
     this.#status = status;
     this.#leader = leader;
     this.#broadcastChanges();
   }
 
-  /** Called when the addresses or abilities that members tell about themselves may have changed. */
+  /** Called when the addresses or capabilities that members advertise may have changed. */
   peersChanged(): void {
     this.#broadcastChanges();
   }

@@ -76,7 +76,7 @@ export class Connection extends Responder {
     if (this.#defer.length === 0) this.#socket.resume?.();
   }
 
-  /** Tells the client what is wrong with the connection, and closes it. */
+  /** Sends the client an error, and closes the connection. */
   fail(code: ErrorCode, message: string, isRetryable = false): void {
     if (this.state === 'closed') return;
     this.sendError(0, 0, code, message, 'not-applied', isRetryable);

@@ -141,7 +141,7 @@ export function ownCredentials({
         .slice(0, 1)
         .map(({ text }) => text);
     } catch {
-      // The node's log says what is wrong with the file.
+      // The node logs the problem with the file.
       return [];
     }
   };

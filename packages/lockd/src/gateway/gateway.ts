@@ -37,7 +37,7 @@ import { Connection, type ConnectionEvents } from './connection.ts';
 import type { ClientTokens } from './credentials.ts';
 import { RefusalLog } from './refusal-log.ts';
 
-/** Number of messages between two looks at the clock. */
+/** Number of messages between two readings of the clock. */
 const MESSAGES_PER_CLOCK_CHECK = 16;
 
 /** Name that the page gives in its hello. */
@@ -208,11 +208,11 @@ export class Gateway {
   // From the listener and the node -----------------------------------------------------------------------------------
 
   accept(socket: FrameSocket, codec: Codec, { refusal, isVisitor: isOverflow = false, ...origin }: Arrival = {}): void {
-    // Visitors have a bound of their own, in the listener.
+    // Overflow connections have their own limit, in the listener.
     const isFull = !isOverflow && this.#connections.size >= GATEWAY_LIMITS.maxConnections;
     if (this.#isStopping || isFull) {
-      // The client may send anything until it hears of the closing. An 'error' event without a listener would end the
-      // process.
+      // The client may keep sending until it receives the close frame. An 'error' event without a listener would end
+      // the process.
       socket.on('error', () => {});
       socket.close(1013, this.#isStopping ? 'stopping' : 'too many connections');
       return;
@@ -341,7 +341,7 @@ export class Gateway {
     this.disconnectAll(reason);
   }
 
-  /** Tells all clients to go to another node, and disconnects them. Their sessions go on, and attach there. */
+  /** Redirects all clients to another node, and disconnects them. Their sessions stay alive, and attach there. */
   disconnectAll(reason: string): void {
     for (const connection of [...this.#connections]) {
       if (connection.state === 'open') connection.send(['goodbye', reason]);
@@ -407,7 +407,7 @@ export class Gateway {
     }
     connection.caller = { ...connection.caller, client: hello.client, token };
     if (connection.isOverflow) {
-      // A client sets `onlyLeader` when it looks for a node for its sessions. Operators get in even at the bound.
+      // A client sets `onlyLeader` when it selects a node for its sessions. Operators get in even at the bound.
       if (hello.onlyLeader === true && hello.client !== COMMAND_CLIENT) {
         connection.reject(TOO_MANY);
         return;
@@ -476,11 +476,11 @@ export class Gateway {
 
 /** What the listener knows about a new connection. */
 export interface Arrival extends Pick<Caller, 'address' | 'certificate'> {
-  /** Why the connection is refused. The client is told. Undefined if it is not refused. */
+  /** Why the connection is refused. It is sent to the client. Undefined if it is not refused. */
   readonly refusal?: string | undefined;
   /**
-   * Whether the connection came beyond the bound. A visitor may only ask questions, and open no session. Default:
-   * false.
+   * Whether the connection came beyond the bound. Such an overflow connection may only send queries, and cannot open a
+   * session. Default: false.
    */
   readonly isVisitor?: boolean | undefined;
 }

@@ -6,7 +6,7 @@ import { PAGE, PAGE_POLICY } from '../page/page.ts';
 export interface HttpViews {
   /** Why this process should be restarted, or undefined. */
   whyNotLive(): string | undefined;
-  /** Why this node cannot take part until an operator acts, or undefined. A restart does not help. */
+  /** Why this node cannot serve until an operator acts, or undefined. A restart does not help. */
   whyOut(): string | undefined;
   /** Why this node does not serve requests, or undefined if it does. */
   whyNotReady(): string | undefined;
@@ -39,8 +39,8 @@ export function handleHttp(views: HttpViews, request: IncomingMessage, response:
   }
   switch ((request.url ?? '/').split('?', 1)[0]) {
     case '/livez':
-      // Report `whyOut` only as a note. A supervisor restarts a process that fails here, and only this process tells
-      // the operator what to do.
+      // Report `whyOut` only as a note. A supervisor restarts a process that fails here, and only this process can show
+      // the operator the remedy.
       health(response, views.whyNotLive(), views.whyOut());
       break;
     case '/readyz':

@@ -35,16 +35,16 @@ export interface ListenerOptions {
   /** Name of the port in error messages: `clients` or `peers`. */
   readonly what: string;
   readonly maxPayloadBytes: number;
-  /** Further connections become visitors, or are closed if there may be none. Default: no bound. */
+  /** Further connections are overflow connections, or are closed if none are allowed. Default: no bound. */
   readonly maxConnections?: number;
   /**
-   * Number of visitors: connections beyond `maxConnections` that may only ask questions. A new one replaces the oldest.
-   * Default: none.
+   * Maximum number of overflow connections: connections beyond `maxConnections` that may only send queries. A new one
+   * replaces the oldest. Default: none.
    */
   readonly maxOverflow?: number;
   /**
-   * A connection becomes a visitor if its file handle has this number or a higher one, because the process can open
-   * only few more. Default: no bound.
+   * A connection is an overflow connection if its file descriptor is this number or higher, because the process can
+   * open only a few more. Default: no bound.
    */
   readonly scarceFromHandle?: number;
   /** Called when a connection came beyond the bound. */
@@ -113,7 +113,8 @@ export class Listener {
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_AFTER_MS };
     const streams = new Streams({ maxConnections, maxOverflow, scarceFromHandle, onTurnedAway });
     const server = serverFor({ ...timeouts, ...keepAlive }, options, streams);
-    // With visitors, `streams` keeps the bound. The server's own count includes connections that were just closed.
+    // With overflow connections, `streams` enforces the limit. The server's own count includes connections that were
+    // just closed.
     if (maxOverflow === 0) server.maxConnections = maxConnections;
     server.on('drop', onTurnedAway);
     server.on('connection', (stream: Socket) => streams.add(stream));
@@ -219,19 +220,19 @@ function serverFor(
 
 interface StreamBounds {
   readonly maxConnections: number;
-  /** Highest number of visitors. 0 means that there are none. */
+  /** Maximum number of overflow connections. 0 allows none. */
   readonly maxOverflow: number;
   readonly scarceFromHandle: number;
   readonly onTurnedAway: () => void;
 }
 
-/** The TCP connections of a listener. Those beyond its bound are visitors, which may only ask questions. */
+/** The TCP connections of a listener. Those beyond its limit are overflow connections, which may only send queries. */
 class Streams {
   readonly #bounds: StreamBounds;
   readonly #ordinary = new Set<Socket>();
   /**
-   * Visitors, the oldest first. The key is the remote address, because a TLS socket and the TCP socket under it have
-   * the same one.
+   * Overflow connections, the oldest first. The key is the remote address, because a TLS socket and the TCP socket
+   * under it have the same one.
    */
   readonly #overflow = new Map<string, Socket>();
 

@@ -14,7 +14,7 @@ export interface LeaseDriverDependencies {
   readonly turns: Pick<TurnSchedule, 'wake'>;
   readonly driver: Proposer;
   readonly metrics: MetricsRegistry;
-  /** `flushAll` proposes the clients' commands that this node has read and still holds back (see gathering.ts). */
+  /** `flushAll` proposes the client commands that this node has read and still holds back (see ../requests/group-commit.ts). */
   readonly route: { flushAll(): void };
 }
 
@@ -25,15 +25,15 @@ const RETRY_MS = 50;
 const LONGEST_TIMER_MS = 24 * 3600 * 1000;
 
 /**
- * Tells the lease manager the time and whether this node leads. Proposes the ends that it returns, at once and only to
- * this node's own Raft. They must not be kept or forwarded.
+ * Passes the time and the leadership status to the lease manager. Proposes the expiries that it returns, at once and
+ * only to this node's own Raft. They must not be kept or forwarded.
  */
 export class LeaseDriver {
   readonly #dependencies: LeaseDriverDependencies;
   #timer: { readonly dueMs: number; readonly cancel: () => void } | undefined;
   readonly #delayedMs: Counter;
   #notBeforeMs = 0;
-  /** When the timer fired whose deadlines `proposeExpiries` has not looked at yet. */
+  /** When the timer fired whose deadlines `proposeExpiries` has not checked yet. */
   #firedAtMs: number | undefined;
   #readyTerm: number | undefined;
 
@@ -90,8 +90,8 @@ export class LeaseDriver {
   }
 
   /**
-   * Called at the beginning of each turn. Proposes the ends that were due when the timer fired. Renewals that arrived
-   * later may still wait in a socket, however long this turn has taken.
+   * Called at the beginning of each turn. Proposes the expiries that were due when the timer fired. Renewals that
+   * arrived later may still wait in a socket, however long this turn has taken.
    */
   proposeExpiries(): void {
     const firedAtMs = this.#firedAtMs;
@@ -100,7 +100,7 @@ export class LeaseDriver {
     const { leases, clock, driver, route } = this.#dependencies;
     const { appliedIndex, commitIndex } = driver.status();
     if (appliedIndex !== commitIndex) {
-      // The client may have opened its session again, and another node that is ahead may have told it so.
+      // The client may have opened its session again, and another node that is ahead may have confirmed that.
       this.#notBeforeMs = clock.nowMs() + RETRY_MS;
       this.arm();
       return;
@@ -109,7 +109,7 @@ export class LeaseDriver {
     if (proposals.length > 0) {
       this.#delayedMs.add(clock.nowMs() - firedAtMs);
       // Commands that arrived in time and were read only now go first, such as an extension or an attach. The table
-      // then refuses the end.
+      // then refuses the expiry.
       route.flushAll();
       const entries = proposals.map((proposal) => encodeCommand(proposal.command));
       const bytes = new Uint8Array(entries.reduce((sum, entry) => sum + entry.length + 1, 0));

@@ -22,16 +22,15 @@ export interface LeaseOptions {
 
 export const DEFAULT_LEASE_OPTIONS: LeaseOptions = { maxProposals: 1000, maxWaitingRenewals: 1_000_000 };
 
-/** Kinds of deadlines that go on under a new leader, instead of starting again at their full length. */
+/** Kinds of deadlines that continue under a new leader, instead of restarting at their full length. */
 const AGING = ['lease', 'max-hold', 'reserve', 'steal'] as const;
 
 /** Number of deadlines that are started, and number that are checked, in one call. This takes a few milliseconds. */
 const DEADLINES_AT_ONCE = 5000;
 
 /**
- * The leader's deadlines, on its monotonic clock. Time is an argument, in whole milliseconds, and no method waits. If a
- * client relies on a deadline, it comes one sixth later than its length says (see `withGrace`). This holds for
- * sessions, leases of single locks and `maxHold`, but not for waits and reservations.
+ * The leader's deadlines, on its monotonic clock. Time is an argument, in whole milliseconds, and no method waits. If a client relies on a deadline, it is one
+ * sixth later than its nominal length (see `withGrace`). This holds for sessions, leases of single locks and `maxHold`, but not for waits and reservations.
  *
  * Deadlines are started, renewals acknowledged and ends proposed only between `becameReady` and `lostLeadership`.
  * Before each call of `due`, the node must have read everything that arrived before `nowMs`, because renewals that
@@ -54,8 +53,7 @@ export class LeaseManager {
   #unvisited: Iterator<void> | undefined;
   #visitedAtMs = 0;
   /**
-   * One heap for each kind of deadline. Nearly all waits end early, and cleaning them up must not look at every session
-   * or record of `once`.
+   * One heap for each kind of deadline. Nearly all waits end early, and cleaning them up must not visit every session or record of `once`.
    */
   readonly #heaps: Readonly<Record<Deadline['kind'], DeadlineHeap<Deadline>>> = {
     session: new DeadlineHeap(),
@@ -270,7 +268,7 @@ export class LeaseManager {
 
   /**
    * A quorum has confirmed this leader in `round`, and this node has applied everything up to that round's read index.
-   * Returns the renewals to acknowledge. If the end of a session was proposed, its renewals wait for the outcome.
+   * Returns the renewals to acknowledge. If the expiry of a session was proposed, its renewals wait for the outcome.
    */
   confirmed(round: number): RenewalAck[] {
     if (this.#term === undefined || this.#isTransferring) return [];
@@ -293,7 +291,7 @@ export class LeaseManager {
     if (this.#freed.length === 0 || this.#isTransferring) return [];
     const acks = this.#freed;
     this.#freed = [];
-    // After a renewal was freed, the end of its session may have been proposed again.
+    // After a renewal was freed, the expiry of its session may have been proposed again.
     const sent = acks.filter((ack) => {
       const lease = this.#sessions.get(ack.session);
       if (lease === undefined) return false;

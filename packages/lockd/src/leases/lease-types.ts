@@ -33,7 +33,7 @@ export interface LeaseTable {
 
 export interface SessionLease {
   readonly session: number;
-  /** Time from a sign of life to the end of the session. Milliseconds. */
+  /** Time from a sign of life to the expiry of the session. Milliseconds. */
   readonly keptMs: number;
   /** When the session ends unless it is renewed. */
   expiresMs: number;

@@ -4,7 +4,7 @@ import type { RenewalAck } from './lease-types.ts';
 export class RenewalQueue {
   /** In order of arrival. */
   #waiting: RenewalAck[] = [];
-  /** The first `#assigned` renewals have a round. `#rounds` says where the renewals of each round end. */
+  /** The first `#assigned` renewals have a round. `#rounds` has the end position of each round's renewals. */
   #assigned = 0;
   #rounds: { readonly round: number; readonly end: number }[] = [];
 

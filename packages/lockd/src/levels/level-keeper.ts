@@ -19,7 +19,7 @@ export interface LevelKeeperDependencies {
   readonly clock: Clock;
   readonly log: Logger;
   readonly table: LockTable;
-  /** Logs of the first release have lower indexes, those of later versions do not. If undefined, a cluster counts as new until somebody uses it. */
+  /** Logs of the first release have lower indexes, those of later versions do not. If undefined, a cluster counts as new until a client uses it. */
   readonly firstIndexMin: number | undefined;
   readonly driver: Proposer & {
     isConfigurationConfirmed(): boolean;
@@ -106,7 +106,7 @@ export class LevelKeeper {
 
   /**
    * Proposes the next level. The caller must check `obstacle` first. Returns whether the proposal was accepted. The
-   * level has risen when the table says so.
+   * level has risen once the table has applied the change.
    */
   raise(): boolean {
     const { driver, log, table } = this.#dependencies;

@@ -93,7 +93,7 @@ export class StateComparison {
     else if (voters.every((voter) => round.hashes.has(voter))) this.#raiseAlarm(round);
   }
 
-  /** The leader says that the majority has another state than this node. */
+  /** The leader reports that this node's state differs from that of the majority. */
   onDiffers(index: number): void {
     if (index === this.#ownIndex) this.#end(index);
   }

@@ -6,8 +6,8 @@ const FILE = 'upgraded.json';
 /**
  * Returns since when programs of this cluster level use a data directory. Wall clock, milliseconds since 1970.
  *
- * The time is in a file beside the log, where earlier versions do not look. `start` counts the starts of the directory.
- * If the last start is not in the file, an earlier version ran in between, and the time begins again.
+ * The time is in a file beside the log, which earlier versions ignore. `start` counts the starts of the directory. If
+ * the last start is not in the file, an earlier version ran in between, and the time begins again.
  */
 export async function upgradedSince(dataDir: string, level: number, start: number, wallMs: number): Promise<number> {
   const path = join(dataDir, FILE);

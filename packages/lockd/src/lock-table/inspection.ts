@@ -12,24 +12,24 @@ const SHOWN = 1000;
 const SHOWN_IN_LIST = 20;
 /** Most reservations that are shown of one name. */
 const RESERVATIONS_SHOWN = 20;
-/** Names that a list looks at in one step. That takes 2 ms, and a few more if many of them have to be sorted. */
+/** Names that a list visits in one step. That takes 2 ms, and a few more if many of them have to be sorted. */
 const NAMES_PER_STEP = 20_000;
 /** Most names of an acquire-all whose queues `requestState` reads. */
 const QUEUES_READ = 64;
 /** Most metadata in one answer: keys and values, in UTF-16 code units. Further holders and waiters are shown without theirs. */
 export const SHOWN_METADATA_LENGTH = 262_144;
 
-/** Most holders for which `inspect` says what they wait for themselves. */
+/** Maximum number of holders whose own waits `inspect` reports. */
 const WAITS_SHOWN = 20;
 
 interface Room {
   /** Code units that are left for metadata in this answer. */
   metadata: number;
-  /** Number of further holders for which the answer says what they wait for. */
+  /** Number of further holders whose own waits the answer may report. */
   waits: number;
-  /** A list says less about each name. Otherwise it would outgrow a frame. */
+  /** A list has less detail on each name. Otherwise it would outgrow a frame. */
   readonly isList: boolean;
-  /** Time now, or undefined if the answer need not say since when a lock is held. */
+  /** Current time, or undefined if the answer need not include since when a lock is held. */
   readonly wallMs: number | undefined;
 }
 
@@ -46,8 +46,8 @@ export function firstHolderOf(state: TableState, name: string): HolderInfo | und
 }
 
 /**
- * Returns the first `limit` names after `after` that begin with `prefix`, ordered by UTF-16 code units, as they are at the last step. Each step looks at a
- * part of all names. A sorted structure would avoid that, but it would cost every acquire and release.
+ * Returns the first `limit` names after `after` that begin with `prefix`, ordered by UTF-16 code units, as they are at the last step. Each step visits a part
+ * of all names. A sorted structure would avoid that, but it would cost every acquire and release.
  */
 export function* listNames(
   state: TableState,
@@ -214,13 +214,13 @@ function estimatedPosition(request: LockRequest): number {
   return position;
 }
 
-/** Most requests of a session that are looked at, and most waits that are shown. */
+/** Maximum number of a session's requests that are visited, and of waits that are shown. */
 const MAX_REQUESTS_VISITED = 10_000;
 const MAX_WAITS_PER_HOLDER = 10;
 
 /**
- * What the session of a holder waits for. `isCertain` means that the waiting caller said it holds this lock. Otherwise the lock and the wait may belong to
- * different work of one program.
+ * What the session of a holder waits for. `isCertain` means that the waiting caller declared that it holds this lock. Otherwise the lock and the wait may
+ * belong to different work of one program.
  */
 function waitsOf(holder: LockRequest): readonly BlockedBy[] {
   const { session } = holder;

@@ -308,7 +308,7 @@ export class LockTable {
     return liveSession(this.#state, session)?.attachment;
   }
 
-  /** Number of the connection that speaks for the session, or undefined if the session is not alive. */
+  /** Number of the connection to which the session is attached, or undefined if the session is not alive. */
   epochOf(session: number): number | undefined {
     return liveSession(this.#state, session)?.epoch;
   }
@@ -337,8 +337,8 @@ export class LockTable {
   }
 
   /**
-   * Returns a name's first 1,000 holders and waiters, or undefined if it has none. `wallMs` is the time now. It stands in for the start of requests that are
-   * too new to have a noted time.
+   * Returns a name's first 1,000 holders and waiters, or undefined if it has none. `wallMs` is the time now. It is used as the start of requests that are too
+   * new to have a recorded time.
    */
   inspect(name: string, wallMs?: number): NameInfo | undefined {
     return inspectName(this.#state, name, wallMs);
@@ -401,7 +401,7 @@ export class LockTable {
     if (this.#state.copyOnWrite === undefined) this.#sum = new StateSum(this.#state);
   }
 
-  /** Begins a snapshot of the state as it is now. Read it in slices while `apply` goes on. Only one can run at a time. */
+  /** Begins a snapshot of the state as it is now. Read it in slices while `apply` continues. Only one can run at a time. */
   beginSnapshot(sliceRecords?: number): TableSnapshotReader {
     this.dropSum();
     return new TableSnapshotReader(this.#state, sliceRecords);

@@ -14,8 +14,8 @@ const ADDRESS_LENGTH_MAX = 1024;
 const STARTS_MAX = 64;
 
 /**
- * The first frame of a link in each direction. It is JSON text, so that nodes of any two versions can tell each other
- * why they refuse the link.
+ * The first frame of a link in each direction. It is JSON, so that nodes of any two versions can exchange their reasons
+ * for refusing the link.
  */
 export interface PeerHello {
   readonly version: number;
@@ -43,8 +43,8 @@ export interface PeerHello {
   /** Version of the program that the sender runs. */
   readonly software: NodeVersion;
   /**
-   * Whether the sender may run with a copy of the member's data directory. It takes no part until another node looks
-   * for the member at its address.
+   * Whether the sender may run with a copy of the member's data directory. It does not serve until another node dials
+   * the member at its address.
    */
   readonly isApart?: boolean | undefined;
   /** Undefined from an empty node, and from versions before 0.3.0. */
@@ -274,7 +274,7 @@ export function refusalOf(
       ? { code: 'removed', reason: `${theirs.name} was removed from the cluster` }
       : {
           code: 'unknown-node',
-          // Operators copy this command: it must not hold whatever text a stranger gives as its name.
+          // Operators copy this command, so it must not contain arbitrary text that an unknown node sends as its name.
           reason: `${printable(theirs.name, 'name')} is not a member of the cluster that ${own.name} knows: ${
             isNodeName(theirs.name)
               ? `add it with lockd member add ${theirs.name} --peer HOST:PORT, or check --initial-cluster`

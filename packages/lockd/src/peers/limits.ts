@@ -22,7 +22,7 @@ export const PEER_LIMITS = {
   refusedRedialDelayMs: 2000,
   /** If the peer has to dial and does not, this node asks it for the reason, once in this time. */
   askAfterMs: 2000,
-  /** After so many answers without a link, the peer probably looks for this node at a wrong address. */
+  /** After this many answers without a link, the peer probably dials this node at a wrong address. */
   answersWithoutLink: 3,
   /**
    * If a peer cannot be reached, the log gives the reason after this time. It gives a new reason too, but not more

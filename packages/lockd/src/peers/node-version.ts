@@ -1,7 +1,7 @@
 import { FIRST_LEVEL } from '../lock-table/commands/levels.ts';
 import { isCount } from '../lock-table/commands/shape.ts';
 
-/** What a node tells the others about its program. */
+/** What a node advertises about its software. */
 export interface NodeVersion {
   /** The version in package.json. */
   readonly software: string;
@@ -18,7 +18,7 @@ export interface NodeVersion {
   readonly tableBudgetBytes?: number | undefined;
 }
 
-/** The version that is assumed for nodes that say nothing about their program. */
+/** The version that is assumed for nodes that advertise none. */
 export const FIRST_RELEASE: NodeVersion = {
   software: '0.1.0',
   level: FIRST_LEVEL,

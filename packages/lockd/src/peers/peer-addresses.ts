@@ -15,11 +15,11 @@ const REPORTED_MAX = 64;
 
 /**
  * Where each node is reached, and to which nodes this one makes links: to the members, as far as their log is known here.
- * For the address, an operator's word comes first, then the settings of this node, and then what the member says itself.
+ * An address set by an operator has precedence, then the settings of this node, and then what the member advertises.
  */
 export class PeerAddresses {
   readonly #dependencies: PeerAddressesDependencies;
-  /** Members and addresses that peers have told, for a node that does not have the log yet. */
+  /** Members and addresses that peers have reported, for a node that does not have the log yet. */
   readonly #reported = new Map<string, string>();
   /**
    * Members that once gave the same address as this node's settings. So the settings lead to them directly, and not
@@ -86,7 +86,7 @@ export class PeerAddresses {
 
   onReported(members: Readonly<Record<string, string>>): void {
     for (const [name, address] of Object.entries(members)) {
-      // Move it to the end. At the bound, the member that was told longest ago is forgotten.
+      // Move it to the end. At the limit, the member that was reported longest ago is dropped.
       this.#reported.delete(name);
       this.#reported.set(name, address);
       if (this.#reported.size > REPORTED_MAX) this.#reported.delete(this.#reported.keys().next().value as string);

@@ -20,8 +20,8 @@ export interface ConnectionContext {
  * The link to one peer. Dials, and dials again, from the moment the peer is known until `stop`.
  *
  * If a link ends without a goodbye, both sides try at once to connect again. The side that dials makes a new link. The
- * other one only asks whether anybody is there. If nobody answers in time, the peer is probably down, and
- * `onLinkClosed` says so.
+ * other one only asks whether anybody is there. If there is no answer in time, the peer is probably down, and
+ * `onLinkClosed` reports that.
  */
 export class PeerConnection {
   readonly name: NodeId;
@@ -139,7 +139,7 @@ export class PeerConnection {
     this.answered();
   }
 
-  /** Somebody has answered at the address of the current attempt. */
+  /** A node has answered at the address of the current attempt. */
   answered(): void {
     this.#isAnswered = true;
     this.#concludeTrial(false);
@@ -166,8 +166,8 @@ export class PeerConnection {
   }
 
   /**
-   * A link or an attempt has ended. Returns true if it was the open link. Then the caller tells others and calls
-   * `reconnect`.
+   * A link or an attempt has ended. Returns true if it was the open link. Then the caller notifies the other parts and
+   * calls `reconnect`.
    */
   ended(link: PeerLink): boolean {
     if (this.#attempt === link) {

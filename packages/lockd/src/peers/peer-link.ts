@@ -26,9 +26,9 @@ export class PeerLink {
   state: 'handshake' | 'open' | 'ended' = 'handshake';
   /** Whether this side ended the link, or the peer did so with a message. */
   endedOnPurpose = false;
-  /** Why the link was never opened, in words: nobody answered, or the other end is no node. */
+  /** Why the link was never opened: there was no answer, or the other end is not a node. */
   failure: string | undefined;
-  /** Whether the log says that the link is open. If so, it will also say that it has ended. */
+  /** Whether the opening of the link was logged. If so, its end is logged too. */
   isAnnounced = false;
   lastReceivedMs: number;
   lastSentMs: number;
@@ -87,7 +87,7 @@ export class PeerLink {
     this.#socket.send(bytes, this.#onSent);
   }
 
-  /** Tells the peer why it is refused, and closes the link. */
+  /** Sends the peer the reason for the refusal, and closes the link. */
   refuse(code: string, reason: string): void {
     this.#close(encodeText({ type: 'refused', code, reason }));
   }

@@ -12,7 +12,7 @@ import type { PeerTransportOptions, TransportDependencies } from './transport-op
 
 /** The user of the links. */
 export interface LinkTraffic extends Pick<LinkEvents, 'onFrame' | 'onSent'> {
-  /** The link to this peer is open. Called before anybody else is told. */
+  /** The link to this peer is open. Called before any other listener. */
   onUp(peer: NodeId, link: PeerLink): void;
   /** The link to this peer has ended, or will end with the next message. */
   onDown(peer: NodeId): void;
@@ -32,7 +32,7 @@ export interface SeenCopy {
   readonly seenMs: number;
 }
 
-/** Time between two looks whether the connected peer has answered. Milliseconds. */
+/** Interval between two checks whether the connected peer has answered. Milliseconds. */
 const RIVAL_POLL_MS = 50;
 
 /**
@@ -95,7 +95,7 @@ export class PeerLinks {
     if (this.#isStopped || this.#dependencies === undefined) link.goodbye('not listening yet, or no more');
   }
 
-  /** Says goodbye on every link, and makes no new ones. */
+  /** Sends a goodbye on every link, and makes no new ones. */
   stop(reason: string): void {
     this.#isStopped = true;
     this.#cancelKeepAlive?.();
@@ -138,7 +138,7 @@ export class PeerLinks {
     return this.#peers.get(peer)?.link !== undefined;
   }
 
-  /** Returns a text for each peer that is not reached, with the reason. For people. */
+  /** Returns a text for each peer that is not reached, with the reason. For display. */
   failures(): string[] {
     return [...this.#peers.values()].flatMap(({ name, failure }) =>
       failure === undefined ? [] : [`${name}: ${failure}`],
@@ -228,7 +228,7 @@ export class PeerLinks {
       identity,
       bootstrapHash: this.#options.bootstrapHash,
       client: dependencies.clientAddress,
-      // A node that is apart must not attract others that look for the member.
+      // A node that is apart must not attract nodes that dial the member.
       peer: isApart ? undefined : dependencies.peerAddress,
       members: isApart ? undefined : dependencies.members(),
       leaseGrace: true,
@@ -302,8 +302,7 @@ export class PeerLinks {
       return;
     }
     if (link.isInbound && hello.to !== undefined && hello.to !== own.name) {
-      // The sender looks for another node, and will refuse this link when it hears this node's name. An existing link
-      // to it stays.
+      // The sender is dialling another node, and will refuse this link when it receives this node's name. An existing link to it stays.
       link.sendHello(this.#ownHello(false) as PeerHello);
       return;
     }
@@ -377,7 +376,7 @@ export class PeerLinks {
       } else if (clock.nowMs() - askedMs >= PEER_LIMITS.rivalTimeoutMs) this.#onHello(link, hello, true);
       else pollLater();
     };
-    // Timers run before the sockets are read, so look only at the end of the turn.
+    // Timers run before the sockets are read, so check only at the end of the turn.
     const pollLater = (): void => {
       clock.after(RIVAL_POLL_MS, () => clock.endOfTurn(poll));
     };

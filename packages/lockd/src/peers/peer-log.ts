@@ -1,8 +1,8 @@
 import type { Logger } from '../support/log.ts';
 
 /**
- * Number of messages that are remembered for each peer, and for all strangers together. Beyond this all are forgotten,
- * and may be logged once more.
+ * Number of messages that are remembered for each peer, and for all other names together. Beyond this all are
+ * forgotten, and may be logged once more.
  */
 const MESSAGES_MAX = 64;
 
@@ -26,7 +26,7 @@ export class PeerLog {
     this.#peers.set(peer, new Set());
   }
 
-  /** `peer` is a stranger from now on. */
+  /** `peer` is no longer a peer. */
   forget(peer: string): void {
     this.#peers.delete(peer);
   }

@@ -79,16 +79,16 @@ export class PeerTransport implements Transport, AppSender {
     this.#links.accept(socket);
   }
 
-  /** Sends what is queued, says goodbye on every link, and makes no new ones. */
+  /** Sends what is queued, sends a goodbye on every link, and makes no new ones. */
   stop(reason: string): void {
     this.flush();
     this.#links.stop(reason);
   }
 
   /**
-   * Sets the peers, with their addresses. Makes links to new peers and closes those to peers that are left out. Members
-   * that were removed are told so, to make them stop asking for votes. Addresses are tried in turn. If a peer has none,
-   * it has to dial.
+   * Sets the peers, with their addresses. Makes links to new peers and closes those to peers that are left out. Removed
+   * members are notified, so that they stop requesting votes. Addresses are tried in turn. If a peer has none, it has
+   * to dial.
    */
   setPeers(peers: ReadonlyMap<NodeId, readonly string[]>): void {
     this.#links.setPeers(peers);
@@ -98,7 +98,7 @@ export class PeerTransport implements Transport, AppSender {
     return this.#links.isConnected(peer);
   }
 
-  /** Returns a text for each peer that is not reached, with the reason. For people. */
+  /** Returns a text for each peer that is not reached, with the reason. For display. */
   failures(): string[] {
     return this.#links.failures();
   }
@@ -206,8 +206,8 @@ export class PeerTransport implements Transport, AppSender {
   }
 
   /**
-   * Tells Raft if the item cannot be sent. Other bulk items must not do so: that would begin a turn, and its end would
-   * try to send them again.
+   * Notifies Raft if the item cannot be sent. Other bulk items must not do so: that would begin a turn, and its end
+   * would try to send them again.
    */
   #queueRaftBulk(to: NodeId, item: Item, byteLength: number): void {
     if (!this.#queueBulk(to, item, byteLength)) this.#dependencies?.handler.onUnreachable(to);

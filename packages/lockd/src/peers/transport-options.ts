@@ -13,7 +13,7 @@ export interface PeerTransportOptions {
   /** The other members at the start, with their peer addresses (`host:port`). */
   readonly peers: ReadonlyMap<NodeId, string>;
   readonly bootstrapHash: string | undefined;
-  /** Names in `--initial-cluster`. Every peer is told. */
+  /** Names in `--initial-cluster`. Sent to every peer. */
   readonly initialCluster?: readonly string[];
   /**
    * Begins to connect to `host:port`. Throws only if the address is invalid. The socket reports all other errors by
@@ -44,19 +44,19 @@ export interface TransportDependencies {
   readonly identity: () => PeerIdentity | undefined;
   /** Whether this node must make no link that others could take for the member's (see `OpenDriver.isApart`). */
   readonly isApart: () => boolean;
-  /** Address at which clients reach this node. Every peer is told. */
+  /** Address at which clients reach this node. Sent to every peer. */
   readonly clientAddress: string | undefined;
-  /** Address at which peers reach this node. Every peer is told. */
+  /** Address at which peers reach this node. Sent to every peer. */
   readonly peerAddress: string | undefined;
-  /** The members and their peer addresses. Every peer is told. */
+  /** The members and their peer addresses. Sent to every peer. */
   readonly members: () => Readonly<Record<string, string>>;
   /** Whether this data directory belonged to a member that was removed. */
   readonly hasRemoved: (instanceId: string) => boolean;
-  /** Version of the program that this node runs. Every peer is told. */
+  /** Version of the program that this node runs. Sent to every peer. */
   readonly software: NodeVersion;
   /** The level of the cluster. Peers must understand it. */
   readonly requiredLevel: () => number;
-  /** Returns this node's evidence for the case that two clusters meet. Every peer is told. */
+  /** Returns this node's evidence for the case that two clusters meet. Sent to every peer. */
   readonly standing?: () => Standing | undefined;
   /** Called with each hello from a node of another cluster. No link to such a node is opened. */
   readonly onOtherCluster?: (clusterId: string, hello: PeerHello) => void;

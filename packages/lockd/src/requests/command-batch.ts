@@ -2,7 +2,7 @@ import { ENTRY_KIND } from '@lockd/raft';
 import { encodeCommand, WRITTEN_COMMAND_BYTES_MAX, writeCommand } from '../lock-table/commands/command.ts';
 import { type Command } from '../lock-table/commands/definitions.ts';
 
-/** The sender of commands. It is told if one of them does not get into the log. */
+/** The sender of commands. It is notified if one of them does not get into the log. */
 export interface CommandOwner {
   /** If true, its commands are not sent any more. The client sends them again after it has attached. */
   readonly isStale: boolean;

@@ -14,7 +14,7 @@ export interface RouteDependencies {
   readonly clock: Clock;
   /** How long commands wait for a leader. */
   readonly timeoutMs: number;
-  /** If false, no command waits for others (see gathering.ts). For tests whose time may stand still. Default true. */
+  /** If false, no command waits for others (see group-commit.ts). For tests whose clock may not advance. Default true. */
   readonly mayGather?: boolean | undefined;
   readonly turns: Pick<TurnSchedule, 'wake'>;
   readonly driver: {
@@ -109,7 +109,7 @@ export class CommandRoute {
     if (this.#batch.count > 0) this.#dispatch(this.#batch.take(), undefined, 0);
   }
 
-  /** Whether commands of this node's clients go on waiting for others. Only on the leader. */
+  /** Whether commands of this node's clients keep waiting for others. Only on the leader. */
   #isBatching(): boolean {
     if (this.#dependencies.mayGather === false) return false;
     if (!this.#isLeader || this.#batch.byteLength >= GATEWAY_LIMITS.maxBatchBytes) return false;
@@ -170,13 +170,13 @@ export class CommandRoute {
   }
 
   /**
-   * Handles a refusal of forwarded commands. Sessions that wait for an answer are told to attach again, and do so at
-   * once. If their commands were forwarded as quickly, they would be refused again, in a loop that ends only when this
-   * node misses its leader. So forwarding pauses. Returns true if a pause begins: commands that are added now are sent
-   * after it.
+   * Handles a refusal of forwarded commands. Sessions that wait for an answer are asked to reattach, and do so at once.
+   * If their commands were forwarded as quickly, they would be refused again, in a loop that ends only when this node
+   * misses its leader. So forwarding pauses. Returns true if a pause begins: commands that are added now are sent after
+   * it.
    */
   onForwardRefused(from: NodeId): boolean {
-    // The answer comes from an earlier leader. Sessions were told when that one ceased to lead.
+    // The answer comes from an earlier leader. Sessions were notified when that one lost leadership.
     if (from !== this.#leader) return false;
     this.#dependencies.onMayBeLost();
     if (this.#isRefused) return false;

@@ -70,7 +70,7 @@ export class Dispatcher {
   /** Returns why a session cannot be opened now, or undefined. */
   openRefusal(responder: Responder, command: CommandOf<'open'>): string | undefined {
     const { driver, route, sessions, table } = this.#dependencies;
-    // A leader whose disk is nearly full proposes nothing. Tell the client why, instead of letting it wait.
+    // A leader whose disk is nearly full proposes nothing. Send the client the reason, instead of letting it wait.
     if (driver.condition() === 'disk-full' && route.isHeldUp) return 'the leader has too little space on its disk';
     if (table.hasSessionWith(command[COMMAND.open.nonce])) return undefined;
     const problem = this.#memoryRefusal(responder, command, commandBytes(command) + sessions.openingBytes);

@@ -26,7 +26,7 @@ export const GATEWAY_LIMITS = {
    * refused.
    */
   maxRequestsPerConnection: 1024,
-  /** Rows shown in answers to reads in one turn. A `list` counts as this many, because it looks at every name. */
+  /** Rows shown in answers to reads in one turn. A `list` counts as this many, because it visits every name. */
   maxRowsPerTurn: 1000,
   /**
    * New acquires are refused while more entries than this are proposed and not committed, or more bytes than
@@ -41,9 +41,9 @@ export const GATEWAY_LIMITS = {
    * before.
    */
   refusedPauseMs: 50,
-  /** How long commands wait on the leader to be proposed with others (see gathering.ts). */
+  /** How long commands wait on the leader to be proposed with others (see group-commit.ts). */
   gatherMs: 4,
-  /** Bytes of commands that wait for a leader or for room. Beyond this, sessions are told to attach again. */
+  /** Bytes of commands that wait for a leader or for room. Beyond this, sessions are asked to reattach. */
   maxWaitingBytes: 67_108_864,
   /** Reads that wait on this node for a round or for a leader. */
   maxWaitingReads: 100_000,

@@ -10,13 +10,13 @@ export interface LocalSessionOwner {
   onAttachGivenUp(session: LocalSession): void;
   /** Whether the operation has been applied, so that a repetition would get its answer. */
   hasAnswer(session: number, seq: number): boolean;
-  /** Tells the client to attach again, and then to send again what has no answer. */
+  /** Asks the client to reattach, and then to resend every unanswered operation. */
   reattach(session: LocalSession): void;
 }
 
 /**
- * A session at one connection of this node, from the request to attach on. Knows which of the client's operations are
- * on their way, so that the client can be told if they may be lost.
+ * A session at one connection of this node, from the request to attach on. Tracks which of the client's operations are
+ * in flight, so that the client can be notified if they may be lost.
  */
 export class LocalSession implements CommandOwner {
   readonly session: number;
@@ -31,7 +31,7 @@ export class LocalSession implements CommandOwner {
   isAttached = false;
   /** Epochs of earlier attaches from this connection that have no answer. They may still be applied. */
   earlier: readonly number[] = [];
-  /** Whether the client was told to attach again. Nothing is accepted from this attachment any more. */
+  /** Whether the client was asked to reattach. Nothing is accepted from this attachment any more. */
   isStale = false;
   /** Highest seq that the client has sent, and highest that was answered, both since this attachment. */
   sentSeq = 0;
@@ -85,7 +85,7 @@ export class LocalSession implements CommandOwner {
       // An attach from the hello has no id of its own.
       refuse(this.responder, this.attachId === 0 ? this.session : 0, this.attachId, reason);
     } else if (!this.mayRefuse(tag)) {
-      // An earlier attachment sent the operation before, and it was applied. Do not say that nothing happened.
+      // An earlier attachment sent the operation before, and it was applied. Do not report that nothing happened.
       this.#owner.reattach(this);
     } else {
       this.noteAnswered(tag);
@@ -95,7 +95,7 @@ export class LocalSession implements CommandOwner {
 
   /**
    * Whether it is certain that the operation has had no effect and never will. When this attachment is applied, no
-   * command of an earlier one can be applied any more, so the table knows. Before that, nobody knows.
+   * command of an earlier one can be applied any more, so the table knows. Before that, the outcome is unknown.
    */
   mayRefuse(seq: number): boolean {
     return this.isAttached && !this.#owner.hasAnswer(this.session, seq);

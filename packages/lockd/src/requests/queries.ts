@@ -36,7 +36,7 @@ export interface QueryDependencies {
 }
 
 export interface StatusSource {
-  /** Returns the state of this node. `members` are those that the gateway tells its clients. */
+  /** Returns the state of this node. `members` are those that the gateway sends to its clients. */
   status(members: readonly Member[]): NodeStatus;
 }
 

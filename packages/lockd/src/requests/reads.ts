@@ -51,7 +51,7 @@ export class Reads {
     readonly id: number;
   }[] = [];
   readonly #asked = new Map<number, readonly Queued[]>();
-  /** Reads whose index the leader has told, and which is not applied here yet. */
+  /** Reads whose index the leader has returned, and which is not applied here yet. */
   #indexed: { readonly index: number; readonly reads: readonly Queued[] }[] = [];
   #nextId = 1;
   #count = 0;

@@ -21,7 +21,7 @@ export interface RenewalDependencies {
   readonly driver: Reader;
   readonly peers: AppSender;
   readonly sessions: {
-    /** Tells the client that its renewal is acknowledged. */
+    /** Sends the client the acknowledgement of its renewal. */
     renewed(session: number, stamp: number): void;
     /** The sessions attached here. Those with a `renewStamp` have a renewal without an acknowledgement. */
     attached(): Iterable<LocalSession>;
@@ -124,7 +124,7 @@ export class Renewals {
   }
 
   /**
-   * Called after entries were applied. If the table refused the end of a lease, the renewals that waited for the
+   * Called after entries were applied. If the table refused the expiry of a lease, the renewals that waited for the
    * outcome can be acknowledged.
    */
   onTurnEnd(): void {

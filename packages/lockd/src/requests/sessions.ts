@@ -33,7 +33,7 @@ export interface SessionsDependencies {
 
 /**
  * The sessions of clients that are connected to this node. Handles open and attach, passes on what the table reports,
- * and tells the log when a connection has closed.
+ * and proposes a detach when a connection has closed.
  *
  * The node that has the session's connection answers the client when it applies the entry itself (docs/decisions.md,
  * 3). So the table calls the methods from `TableSink` on every node, and a node without a connection for the session
@@ -187,7 +187,7 @@ export class Sessions {
     }
   }
 
-  /** The table was replaced by a snapshot, so nothing here was told what happened in between. */
+  /** The table was replaced by a snapshot, so the events in between were never reported. */
   stateReplaced(): void {
     const { table } = this.#dependencies;
     for (const nonce of [...this.#closedBeforeOpen.keys()]) this.#onOpenApplied(nonce);
@@ -201,8 +201,8 @@ export class Sessions {
   }
 
   /**
-   * Commands that were proposed or forwarded may never be applied. Tells sessions that wait for an answer to attach
-   * again and ask.
+   * Commands that were proposed or forwarded may never be applied. Asks sessions that wait for an answer to reattach
+   * and resend.
    */
   notifyPossibleLoss(): void {
     for (const local of this.#attached.values()) if (local.hasUnanswered) this.#pushReattach(local);
@@ -391,7 +391,7 @@ export class Sessions {
     this.#notifyClosed(closed);
   }
 
-  /** Tells the log that no client listens for this session under this epoch any more. */
+  /** Proposes that the session has no connection under this epoch any more. */
   #detach(session: number, epoch: number): void {
     this.#detaching.set(session, [...(this.#detaching.get(session) ?? []), epoch].slice(-EPOCHS_KEPT));
     this.#proposeDetach(session, epoch);
@@ -412,7 +412,7 @@ export class Sessions {
     this.#dependencies.route.add([OP.detach, session, epoch], undefined, 0);
   }
 
-  /** Called when the session has ended, or speaks through another connection, here or elsewhere. */
+  /** Called when the session has ended, or is attached to another connection, here or elsewhere. */
   #dropLocal(local: LocalSession): void {
     this.#attached.delete(local.session);
     if (local.responder.sessions.get(local.session) === local) local.responder.sessions.delete(local.session);

@@ -2,11 +2,11 @@ import { type LogIndex, logIndex, type Term } from './ids.ts';
 import { invariant } from './invariant.ts';
 
 /**
- * First byte of every entry. It says what the other bytes are.
+ * First byte of every entry. It determines the meaning of the other bytes.
  * - `termStart`: the leader's first entry in its term (§8), with `RaftOptions.termStartPayload`.
  * - `command`: the bytes given to `propose`.
  * - `configuration`: an encoded `Configuration` (see configuration.ts).
- * - `registration`: made by the driver. It says which data directory belongs to a member's name (see
+ * - `registration`: made by the driver. It records which data directory belongs to a member's name (see
  *   ../members/registry.ts).
  * - `format`: later entries need a program that knows this data format (see format-entry.ts).
  */

@@ -282,8 +282,8 @@ export class RaftLog {
 
   /**
    * Index of the last configuration entry but one, or of the base if there are fewer than two. This entry is certainly
-   * committed, even if this node was not told so. A leader appends a configuration only after it has applied the one
-   * before, and every log that has the later entry has the earlier one too.
+   * committed, even if this node has not learned that. A leader appends a configuration only after it has applied the
+   * one before, and every log that has the later entry has the earlier one too.
    */
   get supersededConfigurationIndex(): LogIndex {
     return this.#configurationIndexes.at(-2) ?? this.#baseIndex;

@@ -15,7 +15,7 @@ export interface VoteRequest extends Envelope {
   readonly preVote: boolean;
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
-  /** The leader asked for this campaign (thesis §3.10), so voters answer although they still hear that leader. */
+  /** The leader asked for this campaign (thesis §3.10), so voters answer although they are still in contact with that leader. */
   readonly transfer: boolean;
 }
 
@@ -50,7 +50,7 @@ export interface AppendResponse extends Envelope {
 }
 
 /**
- * Tells followers that the leader is alive, and carries the number of the round that confirms reads. Never waits behind
+ * Shows followers that the leader is alive, and carries the number of the round that confirms reads. Never waits behind
  * entries.
  */
 export interface Heartbeat extends Envelope {
@@ -65,7 +65,7 @@ export interface HeartbeatResponse extends Envelope {
   readonly round: ReadRound;
 }
 
-/** Tells the receiver to campaign at once (thesis §3.10). */
+/** Makes the receiver campaign at once (thesis §3.10). */
 export interface TimeoutNow extends Envelope {
   readonly type: 'timeout-now';
 }

@@ -89,8 +89,8 @@ export class NodeState {
     this.#appliedIndex = initial.snapshotIndex;
     this.#configuration = initial.configuration;
     this.#baseConfiguration = initial.configuration;
-    // A snapshot does not say whether its configuration is confirmed. But no leader has a term below 2, so before a snapshot of
-    // term 1 there was no other configuration.
+    // A snapshot does not record whether its configuration is confirmed. But no leader has a term below 2, so before a snapshot of term 1 there was no other
+    // configuration.
     this.#isBaseConfirmed = initial.snapshotTerm <= 1;
     this.trace({ type: 'start' });
     this.#takeEffect(initial.appliedIndex);
@@ -320,8 +320,7 @@ export class NodeState {
   }
 
   /**
-   * Whether this node has lost entries that it acknowledged. It then says nothing any more, because anything it says
-   * could be wrong.
+   * Whether this node has lost entries that it acknowledged. It then sends no more messages, because any of them could be wrong.
    */
   get isMute(): boolean {
     return this.#forgotten !== undefined;

@@ -6,8 +6,8 @@ import type { HardState } from './ready.ts';
 import type { TraceEvent } from './trace.ts';
 
 /**
- * Returns a whole number in [0, bound), uniformly distributed. `bound` is at most 2^32. The only source of chance in
- * the core, so tests can seed it.
+ * Returns a whole number in [0, bound), uniformly distributed. `bound` is at most 2^32. The only source of randomness
+ * in the core, so tests can seed it.
  */
 export type Random = (bound: number) => number;
 
@@ -70,7 +70,7 @@ export type Refusal =
 
 export type ProposeResult = { readonly type: 'accepted'; readonly firstIndex: LogIndex; readonly term: Term } | Refusal;
 
-/** State of the node, for people and tests. */
+/** State of the node, for monitoring and tests. */
 export interface RaftStatus extends NodeFacts {
   readonly id: NodeId;
   /**

@@ -24,12 +24,12 @@ export class Progress {
   next: LogIndex;
   /** In state `probe`: an append is out and not answered yet. */
   isPaused = false;
-  /** Whether an append is due even if there are no new entries, to probe or to tell the commit index. */
+  /** Whether an append is due even if there are no new entries, to probe or to send the commit index. */
   wantsEmptyAppend = true;
-  /** In state `replicate`: the commit index that the member was last told. */
+  /** In state `replicate`: the commit index that was last sent to the member. */
   sentCommit: LogIndex = 0 as LogIndex;
   /**
-   * A client of this member waits for the entry at this index. The leader tells the member at once when it is
+   * A client of this member waits for the entry at this index. The leader notifies the member at once when it is
    * committed.
    */
   awaitedIndex: LogIndex = 0 as LogIndex;
@@ -79,7 +79,7 @@ export class Progress {
     this.pendingSnapshot = index;
   }
 
-  /** Records an acknowledgement up to `index`. Returns false if it says nothing new. */
+  /** Records an acknowledgement up to `index`. Returns false if it has no new information. */
   acknowledge(index: LogIndex): boolean {
     const isNew = index > this.match;
     if (isNew) this.match = index;

@@ -21,8 +21,8 @@ const NO_SNAPSHOTS: Ready['sendSnapshots'] = [];
  * same inputs with the same options always give the same outputs.
  *
  * In each turn the driver calls `step`, `propose` and `requestRead` as often as needed, and then `takeReady` until it
- * returns undefined. Times are monotonic, in whole milliseconds. Time-outs take effect only in a `tick`, and
- * `nextDeadlineMs` says when the next one is due. Messages from peers never make this class throw. After an
+ * returns undefined. Times are monotonic, in whole milliseconds. Timeouts take effect only in a `tick`, and
+ * `nextDeadlineMs` returns when the next one is due. Messages from peers never make this class throw. After an
  * `InvariantViolation` the process must stop.
  */
 export class RaftNode {
@@ -46,7 +46,7 @@ export class RaftNode {
     this.#role = new Follower(this.#state, this.#transitions);
   }
 
-  /** Handles one input. If `nowMs` is earlier than before, the time stands still. */
+  /** Handles one input. If `nowMs` is earlier than before, the time does not advance. */
   step(input: Input, nowMs: number): void {
     const state = this.#state;
     this.#advanceTime(nowMs);
@@ -116,7 +116,7 @@ export class RaftNode {
    * must not change the buffers afterwards.
    *
    * `accepted` does not mean committed. If the entries commit in this term, they have the indexes from `firstIndex` on.
-   * If another leader replaces them, they are lost. `awaitedBy` names a member that is told of the commit at once,
+   * If another leader replaces them, they are lost. `awaitedBy` names a member that is notified of the commit at once,
    * instead of with the next entries.
    */
   propose(bytes: Uint8Array, start: number, ends: Uint32Array, nowMs: number, awaitedBy?: NodeId): ProposeResult {
@@ -285,8 +285,8 @@ export class RaftNode {
       return;
     }
     if (message.term > state.term) {
-      // A node that hears a leader supports no campaign, and does not take over the candidate's term either (§6, thesis
-      // §4.2.3). Otherwise a node that was cut off or removed could depose a working leader (row 6).
+      // A node that is in contact with a leader supports no campaign, and does not adopt the candidate's term either
+      // (§6, thesis §4.2.3). Otherwise a node that was cut off or removed could depose a working leader (row 6).
       if (message.type === 'vote-request' && !message.transfer && state.hasLiveLeader) {
         if (message.preVote) this.#unsupported = { request: message, atMs: state.nowMs };
         return;
@@ -341,8 +341,8 @@ export class RaftNode {
   }
 
   /**
-   * Votes even if this node believes that it is no voter. A configuration that makes it a voter may be committed, and
-   * this node may not know it yet (row 14).
+   * Votes even if this node is not a voter in its own configuration. A configuration that makes it a voter may be
+   * committed, and this node may not know it yet (row 14).
    */
   #answerVote(request: VoteRequest): void {
     const state = this.#state;
@@ -359,8 +359,8 @@ export class RaftNode {
     } else if (preVote) {
       // Answer with the term of the request, so that the sender does not take this for an old answer.
       state.send({ type: 'vote-response', from: id, to, term: request.term, preVote, granted: true });
-      // Two nodes that campaign at the same time split the votes. If they are far from each other, neither hears of the
-      // other in time. So the one with the later name lets the other one win.
+      // Two nodes that campaign at the same time split the votes. If they are far from each other, neither receives the
+      // other's request in time. So the one with the later name lets the other one win.
       if (state.role === 'pre-candidate' && to < id) {
         this.#becomeFollower(term, undefined);
         state.timer.granted(state.nowMs);

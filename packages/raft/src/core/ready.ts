@@ -45,7 +45,7 @@ export interface Ready {
   readonly install: SnapshotMetadata | undefined;
   /**
    * This node has lost entries that it acknowledged to its leader, or has a committed entry that differs from the
-   * leader's. It no longer votes, campaigns or answers. The process must stop and tell the operator. Reported once.
+   * leader's. It no longer votes, campaigns or answers. The process must stop and alert the operator. Reported once.
    */
   readonly forgotten: ForgottenLog | undefined;
 }

@@ -31,7 +31,7 @@ export function receiveAppend(state: NodeState, message: AppendRequest): void {
   const runs = after(message.runs, state.commitIndex);
   const conflict = log.findConflict(runs);
   if (conflict !== undefined) {
-    // Truncate only at a real conflict. An append that ends early says nothing about the entries after it (§5.3, row
+    // Truncate only at a real conflict. An append that ends early implies nothing about the entries after it (§5.3, row
     // 16).
     const added = after(runs, (conflict - 1) as LogIndex);
     if (!added.every(hasReadableConfigurations)) return;
@@ -96,7 +96,7 @@ export function receiveSnapshot(state: NodeState, message: SnapshotRequest): voi
   acknowledge(state, message.from, state.commitIndex);
 }
 
-/** Tells the leader that this log equals its own up to `matchIndex`, as soon as that is durable here. */
+/** Acknowledges that this log equals the leader's up to `matchIndex`, as soon as that is durable here. */
 function acknowledge(state: NodeState, leader: NodeId, matchIndex: LogIndex): void {
   state.sendWhenDurable({
     type: 'append-response',

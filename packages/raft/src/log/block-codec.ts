@@ -76,7 +76,7 @@ export function encodeBlock(runs: readonly EntryRun[], previousTerm: Term, previ
   return { record, digest: record.subarray(record.length - DIGEST_BYTES) };
 }
 
-/** Returns the block, or a text that says what is wrong with the record. The run shares the record's memory. */
+/** Returns the block, or a string that describes what is wrong with the record. The run shares the record's memory. */
 export function decodeBlock(record: Uint8Array, expectedFirst: number): Block | string {
   const bytes = Buffer.from(record.buffer, record.byteOffset, record.byteLength);
   if (bytes.length < HEADER_BYTES + 4 + DIGEST_BYTES) return 'is too short';

@@ -194,7 +194,7 @@ export class BlockReader {
   readonly #snapshotIndex: LogIndex;
   readonly #snapshotTerm: Term;
   readonly #list: BlockList;
-  /** The entries after the snapshot, without those of the last block. The next block says where that one ends. */
+  /** The entries after the snapshot, without those of the last block. The next block determines where that one ends. */
   readonly #runs = new RunJoiner(JOINED_RUN_BYTES);
   #last: Block | undefined;
   #leftovers: readonly DatabaseOperation[] = [];
@@ -205,7 +205,7 @@ export class BlockReader {
     this.#list = new BlockList(snapshotIndex, snapshotTerm);
   }
 
-  /** Reads the next record. Returns a text that says what is wrong with it, or undefined. */
+  /** Reads the next record. Returns a description of what is wrong with it, or undefined. */
   read(key: string, record: Uint8Array): string | undefined {
     const first = firstIndexOfKey(key);
     if (first === undefined) return `the log holds an unknown record ${JSON.stringify(key)}`;
@@ -238,7 +238,7 @@ export class BlockReader {
     return undefined;
   }
 
-  /** Returns the whole log, or a text that says what is wrong with it. Call this after the last record. */
+  /** Returns the whole log, or a string that describes what is wrong with it. Call this after the last record. */
   finish(): RecoveredBlocks | string {
     const list = this.#list;
     const last = this.#last?.run;

@@ -12,7 +12,7 @@ const HARD_RESERVE_SHARE = 0.25;
  */
 const ROOM_AGAIN_SHARE = 1.25;
 
-/** Measures what is left on the device, and says when it is too little and when there is room again. */
+/** Measures the free space on the device, and reports when it is too low and when it has recovered. */
 export class DiskSpace {
   readonly #storage: LogStorage;
   readonly #clock: Clock;
@@ -33,7 +33,7 @@ export class DiskSpace {
     /** Least free space that is enough, in bytes. If it is 0, nothing is measured. */
     readonly minFreeBytes: number;
     readonly intervalMs: number;
-    /** Called after a measurement. `lack` says why the free space is too little, or is undefined if there is enough. */
+    /** Called after a measurement. `lack` describes the shortage, or is undefined if there is enough space. */
     readonly onMeasured: (lack: string | undefined) => void;
     /** Called if the database whose space is measured is no longer in its directory. */
     readonly onDamaged: (error: StorageError) => void;
@@ -57,7 +57,7 @@ export class DiskSpace {
   /** Whether a snapshot of this many bytes can be written without using the space that is reserved for the log. */
   async hasRoomFor(bytes: number): Promise<boolean> {
     if (this.#minFreeBytes === 0) return true;
-    // Where that cannot be measured, the write will tell.
+    // If that cannot be measured, a full disk fails the write.
     const freeBytes = await this.#storage.freeBytes().catch(() => Number.POSITIVE_INFINITY);
     return freeBytes >= this.#reserveBytes + bytes;
   }
@@ -78,7 +78,7 @@ export class DiskSpace {
       },
       (error: unknown) => {
         // A failed measurement is no reason to stop, because a write will show the problem. But if the files were
-        // removed, writes go on without an error.
+        // removed, writes continue without an error.
         if (begun === this.#epoch.current && error instanceof StorageError && error.code === 'STORAGE_DAMAGED')
           this.#onDamaged(error);
       },

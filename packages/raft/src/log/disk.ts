@@ -13,8 +13,8 @@ export interface Disk {
   openDatabase(options: { readonly create: boolean }): Promise<LogDatabase>;
   hasDatabase(): Promise<boolean>;
   /**
-   * Lines in which the database itself has said, now or at earlier openings, that it dropped or distrusts what it
-   * read. The newest openings only: whoever finds one must remember it.
+   * Lines in which the database itself has logged, now or at earlier openings, that it dropped data or found corruption. The newest openings only: whoever
+   * finds one must remember it.
    */
   databaseComplaints(): Promise<readonly string[]>;
 
@@ -29,7 +29,7 @@ export interface Disk {
 
   /**
    * Returns a text of at most 60 characters that differs between this file and any copy of it, for as long as the file
-   * exists. Cannot tell a copy of the whole device. Returns undefined if the system does not know.
+   * exists. Cannot detect a copy of the whole device. Returns undefined if the system does not know.
    */
   identify?(name: string): Promise<string | undefined>;
   /** Opens a file made by `writeFile`, to write in place. */
@@ -40,8 +40,8 @@ export interface Disk {
   openStream(name: string): Promise<FileSource | undefined>;
 
   /**
-   * Space that this process could still use on the device, in bytes. Rejects with `STORAGE_DAMAGED` where the database that is
-   * open does not stand in the directory any more: what is written to it is lost, and no write says so.
+   * Space that this process could still use on the device, in bytes. Rejects with `STORAGE_DAMAGED` if the open database is no longer in the directory: writes
+   * to it are lost without an error.
    */
   freeBytes(): Promise<number>;
 }
@@ -58,7 +58,7 @@ export interface LogDatabase {
   largeBatch(operations: Iterable<DatabaseOperation>, pause: () => Promise<void>): Promise<void>;
   /** Visits every record in the order of keys, beginning at `from` if it is given. `visit` may keep the values. */
   scan(visit: (key: string, value: Uint8Array) => void, from?: string): Promise<void>;
-  /** Frees the space of deleted records between two keys. This takes its time; other calls go on meanwhile. */
+  /** Frees the space of deleted records between two keys. This is slow. Other calls continue meanwhile. */
   reclaim(from: string, to: string): Promise<void>;
   close(): Promise<void>;
 }

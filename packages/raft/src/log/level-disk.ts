@@ -118,9 +118,9 @@ export class LevelDisk implements Disk {
   }
 
   /**
-   * Cuts off what a crash has left of a write that was never acknowledged. Marker and blocks tell later whether more is missing.
-   * The files are listed before `#refuseIfInUse` and read again after it. A process that opens the database in between does no harm:
-   * LevelDB never appends to files of an earlier opening.
+   * Cuts off what a crash has left of a write that was never acknowledged. The marker and the blocks show later whether more is missing. The files are listed
+   * before `#refuseIfInUse` and read again after it. A process that opens the database in between does no harm: LevelDB never appends to files of an earlier
+   * opening.
    */
   async #dropUnfinished(isCreation: boolean): Promise<void> {
     const files = (await this.#namesIn(this.#databasePath))
@@ -131,7 +131,7 @@ export class LevelDisk implements Disk {
         try {
           return await unfinishedFrom(file);
         } catch (error) {
-          // Another process uses the database, and has just removed the file. Opening refuses it in words.
+          // Another process uses the database, and has just removed the file. Opening refuses it with a clear error.
           if (isMissing(error)) return undefined;
           throw error;
         }
@@ -198,7 +198,7 @@ export class LevelDisk implements Disk {
   }
 
   async hasDatabase(): Promise<boolean> {
-    // LevelDB leaves LOCK and LOG behind even where opening fails: only these say that there was a database.
+    // LevelDB leaves LOCK and LOG behind even if opening fails. Only these files prove that there was a database.
     for (const name of await this.#namesIn(this.#databasePath)) {
       if (name === 'CURRENT' || name.startsWith('MANIFEST-') || name.endsWith('.ldb') || name.endsWith('.log'))
         return true;

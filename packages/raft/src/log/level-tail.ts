@@ -71,7 +71,7 @@ class RecordScan {
   /** Whether the file is a write-ahead file. Otherwise it is a MANIFEST. */
   readonly #isWriteAhead: boolean;
   #lastSequence = -1;
-  /** Pieces of a record that goes on in the next block. */
+  /** Pieces of a record that continues in the next block. */
   #pieces: Buffer[] = [];
   /** Whether the last complete record was followed by zeros. */
   #isInRoom = false;

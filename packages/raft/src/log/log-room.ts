@@ -27,7 +27,7 @@ export class LogRoom {
   /** Runs a write of about so many bytes. If no room is left, makes some before. All writes must go through here. */
   async write(valueBytes: number, write: () => Promise<void>): Promise<void> {
     this.#leftBytes -= valueBytes + RECORD_OVERHEAD_BYTES;
-    // It only saves time, so a failure does not matter. If the disk is at fault, the write tells.
+    // It only saves time, so a failure does not matter. If the disk is at fault, the write fails.
     if (this.#leftBytes < 0 && this.#writing === 0) this.#extending ??= this.#extend().catch(() => undefined);
     if (this.#extending !== undefined) await this.#extending;
     this.#extending = undefined;

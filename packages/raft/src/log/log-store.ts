@@ -56,7 +56,7 @@ interface OpenStore {
   readonly list: BlockList;
   readonly incarnation: number;
   readonly instanceId: string;
-  /** The highest data format that the directory may contain, as its identity file says. */
+  /** The highest data format that the directory may contain, according to its identity file. */
   format: number;
   /** Identity of the marker file, which no copy of the file shares. Undefined if the system does not know it. */
   readonly place: string | undefined;
@@ -207,7 +207,7 @@ export class LogStore implements LogStorage {
     const database = this.#open?.database;
     if (database === undefined || this.#isReclaiming) return;
     this.#isReclaiming = true;
-    // The log is as it was, whatever comes of this; where the disk is at fault the next write tells.
+    // The log is unchanged, whatever the outcome. If the disk is at fault, the next write fails.
     await database.reclaim(blockKey(0), blockKey(upTo)).catch(() => undefined);
     this.#isReclaiming = false;
   }
@@ -322,7 +322,7 @@ export class LogStore implements LogStorage {
     if (previous !== undefined) await this.#disk.removeFile(previous.file).catch(() => undefined);
   }
 
-  /** The data format that a received snapshot needs: the registry at its head says so. */
+  /** The data format that a received snapshot needs, according to the registry at its head. */
   async #formatOf({ file }: NamedSnapshot): Promise<number> {
     const source = await this.#disk.openStream(file);
     if (source === undefined) throw new StorageError('STORAGE_DAMAGED', `the snapshot file ${file} is missing`);
@@ -349,8 +349,8 @@ export class LogStore implements LogStorage {
   }
 
   /**
-   * One change at a time. Where none is under way it begins before this returns, so that the disk works while the caller goes
-   * on: a follower applies the last entries while the next ones are written.
+   * One change at a time. If none is in progress it begins before this returns, so that the disk works while the caller continues: a follower applies the last
+   * entries while the next ones are written.
    */
   #change<Result>(what: string, action: (open: OpenStore) => Promise<Result>): Promise<Result> {
     const change =

@@ -15,7 +15,7 @@ export interface Marker {
   readonly lastTerm: Term;
   readonly hardState: HardState;
   /**
-   * Identifies the file that has this marker (`Disk.identify`), so that a copy can be told from it. `ELSEWHERE` if the
+   * Identifies the file that has this marker (`Disk.identify`), so that a copy can be detected. `ELSEWHERE` if the
    * directory is in doubt for another reason. Undefined in markers of the first versions.
    */
   readonly home?: string | undefined;
@@ -29,7 +29,7 @@ const SLOT_BYTES = 4096;
 const FORMAT = 2;
 /** Format of markers that do not name their starts. */
 const FIRST_FORMAT = 1;
-/** Number of starts that a marker names. They tell a directory from an older copy of it. */
+/** Number of starts that a marker names. They distinguish a directory from an older copy of it. */
 export const STARTS_KEPT = 16;
 
 /** Writes the marker into `slot`, which has `SLOT_BYTES`, and returns `slot`. */
@@ -172,8 +172,8 @@ export class MarkerWriter {
   }
 
   /**
-   * Changes what the marker says of the log, and of the hard state if it is given. The change is in memory at once, and
-   * on the disk after `lagMs`.
+   * Updates the marker's log position, and its hard state if one is given. The change is in memory at once, and on the
+   * disk after `lagMs`.
    */
   claim(lastIndex: LogIndex, lastTerm: Term, hardState: HardState = this.#current.hardState): void {
     this.#current.lastIndex = lastIndex;

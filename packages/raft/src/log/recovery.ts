@@ -43,12 +43,12 @@ export interface OpenDirectory {
   readonly snapshot: NamedSnapshot | undefined;
   readonly marker: Marker;
   readonly markerSequence: number;
-  /** Whether an earlier version called the directory damaged because a peer said so. */
+  /** Whether an earlier version marked the directory as damaged only because of a peer's report. */
   readonly isCalledDamaged: boolean;
 }
 
 /**
- * Texts that the first versions wrote as damage because one peer said so. The peer may have met a copy of the
+ * Reasons that the first versions recorded as damage because of one peer's report. The peer may have met a copy of the
  * directory, so this directory may be whole.
  */
 const PEER_REASONS =
@@ -91,7 +91,7 @@ export async function openDirectory(
     if (!(await disk.hasDatabase())) throw new Damaged("the log's database is missing", true);
     refuseCorruption(await disk.databaseComplaints(), true);
     database = await disk.openDatabase({ create: false });
-    // Opening has rewritten the files by now: what the database says in its own log is the only trace, so look at once.
+    // Opening has rewritten the files by now. The database's own log is the only trace, so check it at once.
     refuseCorruption(await disk.databaseComplaints(), false);
     // Read the marker only now: a process that was still ending has finished its writes.
     const markerBytes = await disk.readFile(FILES.marker);
@@ -112,7 +112,7 @@ export async function openDirectory(
   }
 }
 
-/** Whether the marker was copied or moved since it was last used. Returns false if that cannot be told. */
+/** Whether the marker was copied or moved since it was last used. Returns false if that cannot be determined. */
 async function isElsewhere(disk: Disk): Promise<boolean> {
   try {
     const home = decodeMarkerFile((await disk.readFile(FILES.marker)) ?? new Uint8Array())?.marker.home;
@@ -122,7 +122,7 @@ async function isElsewhere(disk: Disk): Promise<boolean> {
   }
 }
 
-/** Marks the directory as damaged, so that every later start says so. Durable when resolved. */
+/** Marks the directory as damaged, so that every later start reports it. Durable when resolved. */
 export async function rememberDamage(disk: Disk, reason: string): Promise<void> {
   await disk.writeFile(FILES.damaged, Buffer.from(`${reason}\n`));
 }
@@ -185,7 +185,7 @@ async function readIdentity(
   return undefined;
 }
 
-/** Creates a directory. Each step is durable before the next. The identity comes last and says that all is there. */
+/** Creates a directory. Each step is durable before the next. The identity is written last, and marks the directory as complete. */
 async function createDirectory(disk: Disk, instanceId: string): Promise<OpenDirectory> {
   const database = await disk.openDatabase({ create: true });
   try {

@@ -34,7 +34,7 @@ const REMEDIES: Readonly<Record<StorageErrorCode, string>> = {
   STORAGE_CLOSED: 'Open the storage again.',
 };
 
-/** An operating error of a data directory. Branch on `code`; `remedy` is for people. */
+/** An operating error of a data directory. Branch on `code`. `remedy` is meant for the operator. */
 export class StorageError extends Error {
   override readonly name = 'StorageError';
   readonly code: StorageErrorCode;
@@ -47,7 +47,7 @@ export class StorageError extends Error {
   }
 }
 
-/** What the system has said, at any depth of an error's causes, and which of our codes that is. */
+/** Maps system error codes, at any depth of an error's causes, to storage error codes. */
 const SYSTEM_ERRORS: readonly (readonly [code: StorageErrorCode, system: readonly string[], text: RegExp])[] = [
   ['STORAGE_FULL', ['ENOSPC', 'EDQUOT'], /no space left on device|disk quota exceeded/i],
   ['STORAGE_READ_ONLY', ['EROFS'], /read-only file system/i],

@@ -6,7 +6,7 @@ import type { HardState, PersistDuty } from '../core/ready.ts';
 
 /** Why a data directory must not be used: the node neither votes nor acknowledges. */
 export interface Damage {
-  /** What is wrong, in words for the operator. */
+  /** Description of the problem, for the operator. */
   readonly reason: string;
 }
 
@@ -27,15 +27,15 @@ export interface Recovered {
   readonly instanceId: string;
   /** Number of this start of this directory: 1, 2, 3, … */
   readonly incarnation: number;
-  /** Random names of this start and of those before it, newest first: tell them from starts of an older copy of the directory. */
+  /** Random ids of this start and of earlier ones, newest first. They distinguish the directory from an older copy of it. */
   readonly starts: readonly string[];
   /** Whether log and state were empty, so that nothing was ever promised from this directory. */
   readonly isEmpty: boolean;
   /** The cluster id that `rememberClusterId` was last given. */
   readonly clusterId: string | undefined;
   /**
-   * The directory was copied or moved since it was last used, or `setDoubt` says so: it may hold less than was acknowledged in its
-   * name, or another node may run with it.
+   * The directory was copied or moved since it was last used, or was marked with `setDoubt`. It may lack acknowledged entries, or another node may be running
+   * with a copy.
    */
   readonly isInDoubt?: boolean | undefined;
   /** Set if `markQuarantined` was called on this directory. */
@@ -54,7 +54,7 @@ export interface LogStorage {
   readonly formatInUse: number;
   /** Bytes of the log's records, without what the database needs for itself. 0 while the storage is closed. */
   readonly logBytes?: number;
-  /** Checks and reads everything. A damaged directory is said to be damaged again at the next start. */
+  /** Checks and reads everything. A damaged directory is reported as damaged again at the next start. */
   recover(): Promise<Recovered | { readonly damage: Damage }>;
   /** First use: writes the bootstrap configuration as entry 1 of term 1. Durable when resolved. */
   bootstrap(configuration: Configuration): Promise<void>;

@@ -23,7 +23,7 @@ function isBehind(one: LogEnd, other: LogEnd): boolean {
   return one.term < other.term || (one.term === other.term && one.index < other.index);
 }
 
-/** What the doubting node knows of its cluster at that moment. */
+/** This node's current view of its log and its cluster. */
 export interface LocalProgress {
   readonly status: RaftStatus;
   /** Term of the last entry of this node's log. */
@@ -33,23 +33,24 @@ export interface LocalProgress {
 }
 
 /**
- * Doubt about this node's data directory. It may have less than was acknowledged in its name, or another node may run
- * with it. Reasons are that the directory was copied, moved or restored, or that a peer knows a later start of it.
- * While the doubt lasts, the node gives no vote and does not campaign. The doubt ends if
+ * Keeps a possible copy of a data directory from voting. Such a directory is "in doubt". It may have less than was
+ * acknowledged in its name, or another node may run with it. Reasons are that the directory was copied, moved or
+ * restored, or that a peer knows a later start of it. While it is in doubt, the node does not vote or campaign. The
+ * doubt ends if
  * - a leader admits this node, and it has everything that the leader had at that time; or
  * - all voters answer, nobody objects, and nobody has led for a while, because the whole cluster was moved. Two
  *   older copies could then outvote the member that has everything. So until this node has a log as up to date as the
  *   best that a voter reported, it does not campaign, and votes only for a candidate that has such a log.
  *
- * At first the node is `apart`: it makes no links that others would take for the member's. That ends when a peer looks
- * for the member at this node's address. So a copy that is started elsewhere stays apart, even while the original is
- * frozen or restarted.
+ * At first the node is `apart`: it makes no links that others would take for the member's. That ends when a peer dials
+ * the member at this node's address. So a copy that is started elsewhere stays apart, even while the original is frozen
+ * or restarted.
  */
 export class CopyDetector {
   readonly #id: NodeId;
   #why: string | undefined;
   #isApart = false;
-  /** Whether this node has heard a leader all the time since the doubt ended. */
+  /** Whether this node has had a leader without interruption since the doubt ended. */
   #isProven = false;
   #admission: { readonly by: NodeId; readonly lastIndex: LogIndex } | undefined;
   /** The last answer of each peer. Versions before 0.3.0 do not report the `end` of their log. */
@@ -113,7 +114,7 @@ export class CopyDetector {
     this.#best = undefined;
   }
 
-  /** A peer looks for this member where this node listens, so no other node can stand there. */
+  /** A peer dials this member at this node's address, so no other node can be running there. */
   onSought(): void {
     this.#isApart = false;
   }
@@ -124,18 +125,18 @@ export class CopyDetector {
     const end = term === undefined || index === undefined ? undefined : { term, index };
     this.#answers.set(from, { atMs: nowMs, end });
     if (probe.verdict !== 'admitted') return;
-    // The first versions do not say how far the leader's log goes.
+    // The first versions do not report the leader's last index.
     if (this.#admission?.by !== from) this.#admission = { by: from, lastIndex: (probe.lastIndex ?? 0) as LogIndex };
   }
 
-  /** A peer closes its link to this node, and says why. `isElsewhere`: the member runs at another place. */
+  /** A peer has closed its link to this node for this reason. `isElsewhere`: the member runs at another place. */
   onObjection(by: NodeId, reason: string, isElsewhere: boolean, nowMs: number): void {
     this.#answers.delete(by);
     this.#objection = { reason, atMs: nowMs };
     if (isElsewhere) this.#isApart = true;
   }
 
-  /** Returns what this node waits for, in words. Returns undefined once the doubt is over. */
+  /** Returns a description of what this node waits for. Returns undefined once the doubt is over. */
   check(standing: LocalProgress, nowMs: number): string | undefined {
     const { status, voters } = standing;
     const why = this.#why;

@@ -34,8 +34,7 @@ interface Answer {
   readonly verdict: JoinProbe['verdict'];
   readonly atMs: number;
   /**
-   * Whether this node would found a cluster with a majority of the initial members. True for the first versions, and if
-   * an operator said so.
+   * Whether this node would found a cluster with a majority of the initial members. True for the first versions, and if an operator forced the bootstrap.
    */
   readonly needsMajorityOnly: boolean;
   /** Whether this node can take a beginning from another one. False for the first versions. */
@@ -46,9 +45,9 @@ interface Answer {
 /**
  * Decides what an empty node may do. The node cannot know whether it never held anything or has lost everything. So it
  * neither votes nor acknowledges entries until
- * - all initial members say that they hold nothing either, or only the same bootstrap configuration; or
- * - a majority of them says so, after all had time to answer. This is enough only if an operator has told one of them
- *   so, or if one is of the first versions, which never wait for more; or
+ * - all initial members report that they have no data either, or only the same bootstrap configuration; or
+ * - a majority of them reports that, after all had time to answer. This is enough only if an operator has forced the bootstrap on one of them, or if one is of
+ *   the first versions, which never wait for more; or
  * - a leader has registered its data directory in the log.
  *
  * If all that answer can take a beginning, the one with the smallest name chooses it, and the others wait for it. Otherwise each
@@ -66,12 +65,11 @@ export class Joining {
   /** Undefined unless this node is joining. */
   #startedMs: number | undefined;
   readonly #answers = new Map<NodeId, Answer>();
-  /** What peers said about this node when they closed their links to it. */
+  /** The reasons for which peers closed their links to this node. */
   readonly #refusals = new Map<NodeId, { readonly reason: string; readonly atMs: number }>();
   /**
-   * Nodes that have said that they hold data, or have refused this node and so may hold data. This counts until they
-   * say otherwise, even if they are silent: they may be restarting, and founding another cluster in the meantime would
-   * throw their data away.
+   * Nodes that have reported that they have data, or have refused this node and so may have data. This counts until they report otherwise, even if they are
+   * silent: they may be restarting, and bootstrapping another cluster in the meantime would discard their data.
    */
   readonly #holders = new Set<NodeId>();
 
@@ -96,7 +94,7 @@ export class Joining {
     this.#holders.clear();
   }
 
-  /** Records what a peer says about itself, in a request or in an answer. */
+  /** Records what a peer reports about itself, in a request or in an answer. */
   heard(from: NodeId, probe: JoinProbe, nowMs: number): void {
     this.#refusals.delete(from);
     const beginning = this.#options.firstIndex !== undefined ? beginningIn(probe) : undefined;

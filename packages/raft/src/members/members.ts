@@ -16,7 +16,7 @@ export interface MembersOptions {
   readonly id: NodeId;
   readonly storage: LogStorage;
   readonly epoch: Epoch;
-  /** Doubt about this node's own data directory. */
+  /** Checks whether this node's own data directory is a copy. */
   readonly copyDetector: CopyDetector;
   readonly storageFailed: (error: Error) => void;
 }
@@ -24,7 +24,7 @@ export interface MembersOptions {
 /** The data directory with which a node came last. */
 interface Shown {
   readonly instanceId: string;
-  /** As the node said last. A link may be older than both clusters, so its handshake could not tell. */
+  /** As the node last reported it. A link may be older than both clusters, so its handshake could not detect this. */
   readonly clusterId: string | undefined;
   /** Whether the node was missed, and has not been heard since. It may have another directory by now. */
   readonly isMissed: boolean;
@@ -37,11 +37,12 @@ type RefusalCode = Extract<PeerVerdict, { readonly accept: false }>['code'];
 const DIRECTORIES_MAX = 1000;
 
 /**
- * Who the nodes of the cluster are, and which data directory each of them has. Compares what the log says (`registry`)
- * with what the nodes show, this node included. If this node leads, it writes into the log what is missing there.
+ * Who the nodes of the cluster are, and which data directory each of them has. Compares what the log records
+ * (`registry`) with what the nodes report, this node included. If this node leads, it writes into the log what is
+ * missing there.
  */
 export class Members {
-  /** What the log says, as far as it is applied here. */
+  /** What the log records, as far as it is applied here. */
   readonly registry: Registry = new Registry();
   readonly #options: MembersOptions;
   /** All nodes that have ever connected, except those that left the cluster, and this node. */
@@ -81,7 +82,7 @@ export class Members {
     this.#isPending = false;
   }
 
-  /** Returns what this node says about itself to peers. Returns undefined if nothing was recovered. */
+  /** Returns the identity that this node sends to peers. Returns undefined if nothing was recovered. */
   identity(): PeerIdentity | undefined {
     if (this.#own === undefined) return undefined;
     const { instanceId, incarnation, starts } = this.#own;
@@ -90,7 +91,7 @@ export class Members {
     return { instanceId, incarnation, start, earlierStarts, clusterId: this.#clusterId, isInDoubt };
   }
 
-  /** Begins anew with what was read from this node's directory. The caller restores the snapshot afterwards. */
+  /** Resets to what was read from this node's directory. The caller restores the snapshot afterwards. */
   wasRecovered(own: Recovered): void {
     // Do not keep the log here. The node has it, and drops parts of it later.
     this.#own = { ...own, runs: [] };
@@ -104,7 +105,7 @@ export class Members {
     this.#clusterId ??= this.registry.clusterId;
   }
 
-  /** This node begins to take part, so its directory does not count as empty any more. */
+  /** This node begins to serve, so its directory does not count as empty any more. */
   begins({ hardState, snapshot }: Recovered): void {
     // The first campaign stores a later term. So the end of the pending state is durable before anything is granted.
     this.#isPending =
@@ -199,7 +200,7 @@ export class Members {
     return shown !== undefined && this.registry.knowsAnother(node, shown.instanceId);
   }
 
-  /** Whether the peer has said that it belongs to another cluster. */
+  /** Whether the peer has reported that it belongs to another cluster. */
   isForeign(peer: NodeId): boolean {
     const clusterId = this.#shown.get(peer)?.clusterId;
     return clusterId !== undefined && this.#clusterId !== undefined && clusterId !== this.#clusterId;
@@ -231,7 +232,7 @@ export class Members {
     const leader = status?.leader;
     const configuration = status?.configuration ?? NO_MEMBERS;
     const registered = this.registry.instanceOf(peer);
-    // If this node hears no leader, or only this peer leads, it may be behind.
+    // If this node has no leader, or only this peer leads, it may be behind.
     const isLedByOthers = leader !== undefined && leader !== peer;
     // In that case the directory may have replaced the registered one in the meantime. It may even be the leader's own.
     // It has this cluster's log, so it was admitted once. It has not been removed, so that was not before the

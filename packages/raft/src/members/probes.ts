@@ -48,7 +48,7 @@ export class Probes {
     loop.wake();
   }
 
-  /** Tells the other founders how the log of the new cluster begins. Those that miss it hear it when they ask. */
+  /** Sends the other initial members the beginning of the new cluster's log. Those that miss it receive it with their next probe. */
   announceBeginning(): void {
     this.#send(this.#parts.options.initialCluster, 'join-answer');
   }

@@ -5,9 +5,9 @@ import type { LogIndex, NodeId } from '../core/ids.ts';
 import { membersOf } from '../core/membership.ts';
 import { seal, unseal } from '../log/digest.ts';
 
-/** What the first entry of a term says (`RaftOptions.termStartPayload`). */
+/** Content of the first entry of a term (`RaftOptions.termStartPayload`). */
 export interface TermStart {
-  /** The name the leader proposes for the cluster, or knows already. The first one in the log stands. */
+  /** The name the leader proposes for the cluster, or knows already. The first one in the log wins. */
   readonly clusterId: string;
 }
 
@@ -27,11 +27,11 @@ export interface MemberAddress {
   readonly peer: string | undefined;
   /** URL for clients. */
   readonly client: string | undefined;
-  /** Whether an operator has set this address. It then overrides what the member says, and any node's own settings. */
+  /** Whether an operator has set this address. It then overrides the address that the member advertises, and any node's own settings. */
   readonly isGiven: boolean;
 }
 
-/** Says that a cluster continues another one that was lost. */
+/** Records that a cluster replaces another one that was lost. */
 export interface Succession {
   /** Id of the first cluster of the line. All that were recovered from it, or from one another, share it. */
   readonly family: string;
@@ -52,7 +52,7 @@ export function registrationEntry(node: NodeId, instanceId: string): Uint8Array 
   return entryOf({ node, instanceId });
 }
 
-/** The whole entry that says where a member is reached. */
+/** Returns the entry that records a member's address. */
 export function addressEntry(node: NodeId, address: MemberAddress): Uint8Array {
   return entryOf({ node, peer: address.peer, client: address.client, given: address.isGiven });
 }
@@ -69,7 +69,7 @@ function entryOf(fields: object): Uint8Array {
 const LENGTH_BYTES = 4;
 const PREAMBLE_BYTES_MAX = 1024 * 1024;
 const ADDRESS_LENGTH_MAX = 1024;
-/** Number of removed data directories that are remembered. Older ones are strangers again. */
+/** Number of removed data directories that are remembered. Older ones are forgotten. */
 const REMOVED_MAX = 1000;
 
 /**
@@ -280,7 +280,7 @@ export class Registry {
     }
     const before = this.#addresses.get(node);
     const isGiven = given === true;
-    // What a member says of itself does not touch what an operator has said.
+    // An address that a member advertises never replaces one that an operator has set.
     if (before?.isGiven === true && !isGiven) return false;
     this.#addresses.set(node, {
       peer: addressIn(peer) ?? (isGiven ? undefined : before?.peer),

@@ -10,7 +10,7 @@ export class ApplyLoop {
   readonly #stateMachine: StateMachine;
   readonly #turnMs: number;
   readonly #queue: ApplyQueue;
-  /** Returns true if the node must not go on. */
+  /** Returns true if the node must stop. */
   readonly #onApplied: (run: EntryRun) => boolean;
   #index: LogIndex = ZERO_INDEX;
   #term: Term = ZERO_TERM;
@@ -19,11 +19,12 @@ export class ApplyLoop {
     readonly clock: Clock;
     readonly stateMachine: StateMachine;
     /**
-     * `turnMs` bounds the time spent in one turn. `sliceBytes` bounds the bytes applied between two looks at the clock.
+     * `turnMs` bounds the time spent in one turn. `sliceBytes` bounds the bytes applied between two readings of the
+     * clock.
      */
     readonly turnMs: number;
     readonly sliceBytes: number;
-    /** Called with each piece after the state machine has applied it. Returns true if the node must not go on. */
+    /** Called with each piece after the state machine has applied it. Returns true if the node must stop. */
     readonly onApplied: (run: EntryRun) => boolean;
   }) {
     this.#clock = options.clock;

@@ -15,7 +15,7 @@ export class Condition {
     return this.#current;
   }
 
-  /** Why the node is in its current condition, in words for people. */
+  /** Why the node is in its current condition, for the operator. */
   get reason(): string | undefined {
     return this.#reason;
   }

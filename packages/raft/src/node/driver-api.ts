@@ -5,7 +5,7 @@ import type { MemberAddress } from '../members/registry.ts';
 
 /**
  * The condition of a node, besides its role in Raft. Only in `serving`, `disk-full` and `removed` does it vote and
- * acknowledge entries. `removed` means that another member says so.
+ * acknowledge entries. `removed` means that another member has reported the removal.
  */
 export type NodeCondition = 'serving' | 'joining' | 'damaged' | 'disk-full' | 'removed' | 'quarantined' | 'stopped';
 
@@ -59,14 +59,14 @@ export interface SnapshotCounters {
 export interface RaftDriver {
   /**
    * Proposes entries for the log, each with its kind byte. The caller must not use the buffer afterwards. The answer
-   * comes at once, the commit later or never. `awaitedBy` names a member that is told of the commit at once.
+   * comes at once, the commit later or never. `awaitedBy` names a member that is notified of the commit at once.
    */
   propose(bytes: Uint8Array, start: number, ends: Uint32Array, awaitedBy?: NodeId): ProposeResult;
-  /** Requests a round that starts after this call. Reads go on after `onReadsConfirmed` with it or a later one. */
+  /** Requests a round that starts after this call. A read may proceed once `onReadsConfirmed` reports this round or a later one. */
   requestRead(): { readonly type: 'round'; readonly round: ReadRound } | Refusal;
   proposeConfiguration(changes: readonly ConfigurationChange[]): ProposeResult;
   transferLeadership(to: NodeId | undefined): void;
-  /** Proposes an entry that says where a member is reached. The address is forgotten when the member leaves. */
+  /** Proposes an entry that records a member's address. The address is forgotten when the member leaves. */
   proposeAddress(node: NodeId, address: MemberAddress): ProposeResult;
   addressOf(node: NodeId): MemberAddress | undefined;
   /** Returns the id of the data directory that is registered under the member's name. */
@@ -97,7 +97,7 @@ export interface RaftDriver {
   makeSnapshot(): void;
   status(): RaftStatus;
   condition(): NodeCondition;
-  /** Milliseconds of the last interval in which this node could not listen (stalled event loop), and when it ended. */
+  /** Length of the last stall of the event loop in milliseconds, and when it ended. */
   lastStall(): { readonly lengthMs: number; readonly endedAtMs: number } | undefined;
   /**
    * Hands leadership over if it leads (bounded), finishes the write in flight, closes the storage. A disk that does not

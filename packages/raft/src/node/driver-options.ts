@@ -16,25 +16,23 @@ export interface DriverOptions {
   /** Names of nodes that an empty node asks besides `initialCluster`. Default none. */
   readonly seeds?: readonly NodeId[];
   /**
-   * An operator says that the cluster is to be founded although some of `initialCluster` do not answer: a majority of them will do.
-   * Default: all have to be there, and hold nothing.
+   * Forces the bootstrap although some of `initialCluster` do not answer: a majority of them is enough. Default: all have to be there, and hold nothing.
    */
   readonly found?: boolean;
   /**
-   * An operator says that the data directory was moved here and is no copy: the node takes part at once, and not only when a leader
-   * has admitted it. Default false.
+   * Declares that the data directory was moved here and is not a copy. The node serves at once, without waiting for a leader to admit it. Default false.
    */
   readonly moved?: boolean;
   /** Overrides of Raft's defaults (see `RaftOptions`). */
   readonly raft?: Partial<Omit<RaftOptions, 'id' | 'random' | 'termStartPayload' | 'isReplaced'>>;
   /**
-   * Returns the index at which the log of a new cluster begins, or what is in the way, in words. It has to be above every index of
-   * every earlier cluster. Default: logs begin at entry 1.
+   * Returns the index at which the log of a new cluster begins, or a description of what prevents the bootstrap. It has to be above every index of every
+   * earlier cluster. Default: logs begin at entry 1.
    */
   readonly firstIndex?: (() => { readonly index: number } | { readonly problem: string }) | undefined;
   /** Returns a random id for a new cluster. Unless `firstIndex` is given, the id in the first leader's first entry is final. */
   readonly newClusterId: () => string;
-  /** Stop leading and say `disk-full` below this much free space, in bytes. Default 128 MiB. 0 switches it off. */
+  /** Step down and report `disk-full` below this much free space, in bytes. Default 128 MiB. 0 switches it off. */
   readonly minFreeBytes?: number;
   /** How often free space is measured, in milliseconds. Default 1,000. */
   readonly freeSpaceIntervalMs?: number;
@@ -50,7 +48,7 @@ export interface DriverOptions {
   readonly keepLogBytes?: number;
   /** Apply at most this long in one turn before others get theirs, in milliseconds. Default 5. */
   readonly applyTurnMs?: number;
-  /** Apply at most this many bytes between two looks at the clock. Default 64 KiB. */
+  /** Apply at most this many bytes between two readings of the clock. Default 64 KiB. */
   readonly applySliceBytes?: number;
   /** While a write takes longer, the node neither leads nor campaigns. Milliseconds; default `electionTimeoutMs`. */
   readonly diskStallMs?: number;
@@ -79,7 +77,7 @@ export interface ManualDriverDependencies extends CommonDependencies {
 /** What `openDriver` resolves to. Attach `handler` to the transport before it listens. */
 export interface OpenDriver extends RaftDriver {
   readonly handler: TransportHandler;
-  /** What this node says about itself in the handshake. Undefined if its storage was too damaged to know (`damaged`). */
+  /** The identity that this node sends in the handshake. Undefined if its storage was too damaged to know (`damaged`). */
   identity(): PeerIdentity | undefined;
   /**
    * Id of the cluster. Undefined until the first leader's first entry is applied. Also undefined while this node is
@@ -96,15 +94,15 @@ export interface OpenDriver extends RaftDriver {
   isFounding(): boolean;
   /** Whether others must not take this node for the member yet, because its directory may be a copy. */
   isApart(): boolean;
-  /** Why the node is in its `condition()`, in words. */
+  /** Why the node is in its `condition()`, for the operator. */
   conditionReason(): string | undefined;
-  /** Ends the node, because its state differs from the others'. It takes no part until an operator has looked at it. */
+  /** Ends the node, because its state differs from the others'. It does not serve until an operator has intervened. */
   endDiffering(reason: string): void;
   /** This node's evidence for the case that two clusters meet. Undefined while it is empty, and after it has ended. */
   standing(): Standing | undefined;
   /**
-   * Lets a pending node serve. The only voter of a recovered cluster (`LogBeginning.source`) is pending until its first
-   * campaign, so that the owner can first look for another cluster. Does nothing on any other node.
+   * Lets a pending node serve. The only voter of a recovered cluster (`LogBeginning.source`) is pending until its first campaign, so that the owner can first
+   * probe for another cluster. Does nothing on any other node.
    */
   activate(): void;
   /**

@@ -334,7 +334,7 @@ class Driver implements ManualDriver {
 
   // ------------------------------------------------------------------------------------------------ what happens
 
-  /** Handles entries that the state machine has applied. Returns true if the node must not go on. */
+  /** Handles entries that the state machine has applied. Returns true if the node must stop. */
   #onApplied(run: EntryRun): boolean {
     const { unreadable } = this.#dependencies.stateMachine;
     if (unreadable !== undefined) {

@@ -81,7 +81,7 @@ export class Lifecycle {
     await this.#stopping;
   }
 
-  /** A write failed: it may or may not be on the disk, so the node must not go on as if it knew. */
+  /** A write failed. It may or may not be on the disk, so the node must not continue. */
   storageFailed(failure: Error): void {
     const { dependencies, epoch, reporter, condition, snapshots, intake, installation, space, loop } = this.#parts;
     if (condition.isFinal) return;
@@ -112,21 +112,21 @@ export class Lifecycle {
     if (error instanceof InvariantViolation) this.#surface(error);
   }
 
-  /** The node has failed by a bug: it ends, and its process hears of the error. */
+  /** Stops the node after a bug, and raises the error in its process. */
   failFatally(thrown: unknown): void {
     const error = thrown instanceof Error ? thrown : new Error(String(thrown));
     this.storageFailed(error);
     if (!(error instanceof InvariantViolation)) this.#surface(error);
   }
 
-  /** Throws the error where nobody catches it, after the turn has told that the node ends. */
+  /** Throws the error as an uncaught exception, after the turn has reported that the node stops. */
   #surface(error: Error): void {
     this.#parts.dependencies.clock.endOfTurn(() => {
       throw error;
     });
   }
 
-  /** Puts the node in doubt, because a peer says that its directory is not the member's, or is an older copy. */
+  /** Puts the node in doubt, because a peer reports that its directory is not the member's, or is an older copy. */
   putInDoubt(why: string): void {
     const { condition, copyDetector } = this.#parts;
     copyDetector.begin(why, false);
@@ -218,8 +218,7 @@ export class Lifecycle {
   }
 
   /**
-   * Ends the node. Its next start is in doubt. The directory is not marked as damaged, because only another node says
-   * that it is.
+   * Ends the node. Its next start is in doubt. The directory is not marked as damaged, because the only evidence is another node's report.
    */
   #endInDoubt(outcome: 'damaged' | 'joining', reason: string): void {
     const { storage } = this.#parts.dependencies;
@@ -253,7 +252,7 @@ export class Lifecycle {
     return true;
   }
 
-  /** Decides what an empty node does, by what others have said. */
+  /** Decides what an empty node does, from the answers of the others. */
   decideToJoin(): void {
     const { options, dependencies, epoch, condition, members, joining } = this.#parts;
     const recovered = members.own;
@@ -379,10 +378,10 @@ export class Lifecycle {
   #founded(recovered: Recovered, voters: readonly NodeId[]): void {
     const { options, raftOptions, probes, stallMonitor } = this.#parts;
     this.#startNode(recovered);
-    // A node that is alone gets here before the watch was started.
+    // A single node gets here before the stall monitor was started.
     stallMonitor.start();
     if (recovered.snapshot !== undefined) probes.announceBeginning();
-    // Somebody has to be first: with random time-outs a new cluster would wait for up to two of them.
+    // One node campaigns at once: with random timeouts a new cluster would wait for up to two of them.
     if (voters[0] === options.id) this.#campaignFirst(voters.length === 1 ? 0 : raftOptions.heartbeatMs);
   }
 

@@ -95,14 +95,14 @@ export class PeerHandler implements TransportHandler {
     const { role, leader, configuration } = loop.status();
     if (code === 'removed') {
       // The peer may be behind: if a member was removed and added again, some nodes have heard only of the removal. It
-      // is behind if another node leads this one. Otherwise set only the condition, for people. This node continues to
-      // listen, and takes the condition back when a leader sends to it.
+      // is behind if another node leads this one. Otherwise set only the condition, for the operator. This node
+      // continues to receive messages, and clears the condition when a leader sends to it.
       if (loop.node !== undefined && (leader === undefined || leader === peer))
         condition.set('removed', `${peer} says: ${reason}`);
       return;
     }
     if (joining.isUnderWay && code === 'another-instance') joining.disowned(peer, nowMs);
-    // Strangers and those that have left have no say.
+    // Ignore refusals by nodes that are not voters.
     if (configuration.voters.length > 0 && !configuration.voters.includes(peer)) return;
     loop.wake();
     if (joining.isUnderWay) {
@@ -117,8 +117,8 @@ export class PeerHandler implements TransportHandler {
       : isOlder
         ? `${peer} knows a later start of this data directory: ${reason}`
         : `${peer} refuses this node: ${reason}`;
-    // A leader has a majority. And if this node hears a leader, most others take it for the member. Then the refusing
-    // peer has met a copy.
+    // A leader has a majority. And if this node is in contact with a leader, most others accept it as the member. Then
+    // the refusing peer has met a copy.
     const isCertain = role === 'leader' || (isElsewhere ? leader !== undefined : copyDetector.isProven);
     if ((isElsewhere || isOlder) && !copyDetector.isOpen && !isCertain) lifecycle.putInDoubt(objection);
     if (copyDetector.isOpen) {
@@ -129,7 +129,7 @@ export class PeerHandler implements TransportHandler {
     condition.set(condition.current, objection);
   };
 
-  /** A peer looks for this member where this node listens, so no other node can stand there. */
+  /** A peer dials this member at this node's address, so no other node can be running there. */
   readonly onSought = (): void => {
     this.#parts.copyDetector.onSought();
   };

@@ -1,9 +1,9 @@
 import type { Clock } from './clock.ts';
 import type { Epoch } from './epoch.ts';
 
-/** How often a node looks whether it could listen and whether the disk answers, in milliseconds. */
+/** Interval of the checks for a stalled event loop or disk, in milliseconds. */
 const TICK_INTERVAL_MS = 50;
-/** A gap between two looks from this length on is a stall. */
+/** A gap of at least this length between two ticks is a stall. */
 const STALL_MIN_MS = 100;
 
 /** Checks regularly what neither messages nor deadlines report, and notices when the event loop stood still. */
@@ -22,12 +22,12 @@ export class StallMonitor {
     this.#lastPollMs = clock.nowMs();
   }
 
-  /** The last interval in which this node could not listen, in milliseconds, and when it ended. */
+  /** The last stall of the event loop: its length in milliseconds, and when it ended. */
   get lastStall(): { readonly lengthMs: number; readonly endedAtMs: number } | undefined {
     return this.#lastStall;
   }
 
-  /** Looks now and from then on, until `stop` or the end of the epoch. */
+  /** Ticks now and periodically, until `stop` or the end of the epoch. */
   start(): void {
     this.#cancel?.();
     const begun = this.#epoch.current;

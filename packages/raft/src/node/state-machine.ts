@@ -7,11 +7,11 @@ import type { EntryRun } from '../core/entry-run.ts';
 export interface StateMachine {
   apply(run: EntryRun): void;
   /**
-   * Why the last `apply` stopped at an entry that only a later version can read, in words. The node then stops, and
-   * its data stays as it is. Undefined where everything was applied.
+   * Describes why the last `apply` stopped at an entry that only a later version can read. The node then stops, and its
+   * data stays as it is. Undefined where everything was applied.
    */
   readonly unreadable?: string | undefined;
-  /** Starts a snapshot of the state as it is now; `next` yields slices of bounded work while `apply` goes on. */
+  /** Starts a snapshot of the current state. `next` yields slices of bounded work while `apply` continues. */
   beginSnapshot(): SnapshotReader;
   /** Starts a replacement of the whole state by a snapshot's content, fed in order. */
   beginRestore(): SnapshotWriter;
@@ -25,7 +25,7 @@ export interface StateMachine {
 export interface SnapshotReader {
   /** The next chunk (at most about 256 KiB, at most a few milliseconds of work; better less), or undefined at the end. */
   next(): Uint8Array | undefined;
-  /** Ends the snapshot early. `next` is not called any more, so forget what was saved aside. */
+  /** Ends the snapshot early. `next` is not called any more, so discard any saved copies. */
   cancel(): void;
 }
 

@@ -11,7 +11,7 @@ import { Registry } from '../members/registry.ts';
 import { restoreSnapshot } from '../snapshots/snapshot-restore.ts';
 import type { StateMachine } from './state-machine.ts';
 
-/** What a snapshot and the entries after it say about their cluster. */
+/** What a snapshot and the entries after it record about their cluster. */
 export interface ReplayedLog {
   readonly registry: Registry;
   readonly index: LogIndex;

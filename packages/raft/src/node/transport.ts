@@ -14,7 +14,7 @@ export type SnapshotTransfer =
       readonly bytes: Uint8Array;
       /** CRC-32 of `bytes`. */
       readonly checksum: number;
-      /** Hash of the snapshot's whole content, hexadecimal. It also tells one transfer from another. */
+      /** Hash of the snapshot's whole content, hexadecimal. It also identifies the transfer. */
       readonly contentHash: string;
     }
   | {
@@ -56,7 +56,7 @@ export interface PeerIdentity {
 export type JoinPhase = 'empty' | 'fresh' | 'used';
 
 export interface JoinProbe {
-  /** A `join-request` is answered by a `join-answer`; both say who the sender is. */
+  /** A `join-request` is answered by a `join-answer`. Both identify the sender. */
   readonly type: 'join-request' | 'join-answer';
   readonly identity: PeerIdentity;
   readonly phase: JoinPhase;
@@ -71,7 +71,7 @@ export interface JoinProbe {
   readonly lastIndex?: number | undefined;
   /** Term of the sender's last entry. Undefined from an empty node, and from versions before 0.3.0. */
   readonly lastTerm?: number | undefined;
-  /** An operator has told the sender to found the cluster without waiting for every initial member. */
+  /** An operator has forced the sender to bootstrap the cluster without waiting for every initial member. */
   readonly isToldToFound?: boolean | undefined;
   /**
    * Index at which the sender's log begins, if it has only the beginning that a founder wrote. `phase` is then `used`, because the
@@ -80,7 +80,7 @@ export interface JoinProbe {
   readonly beginning?: number | undefined;
 }
 
-/** Everything one node says to another; what a transport carries. */
+/** Every kind of message that a transport carries. */
 export type PeerPayload =
   | { readonly kind: 'raft'; readonly message: Message }
   | { readonly kind: 'snapshot'; readonly transfer: SnapshotTransfer }
@@ -106,8 +106,8 @@ export type PeerVerdict =
   | { readonly accept: true }
   /**
    * `superseded` means that this node has seen a later start of the same directory. `removed` means that the directory
-   * belonged to a member that was removed. `rolled-back` is not sent any more: nodes of the first versions say it, and
-   * a node of these versions that receives it calls its directory damaged for good.
+   * belonged to a member that was removed. `rolled-back` is not sent any more: nodes of the first versions send it, and a node of these versions that receives
+   * it permanently marks its directory as damaged.
    */
   | {
       readonly accept: false;
@@ -123,7 +123,7 @@ export interface TransportHandler {
   onUnreachable(peer: NodeId): void;
   /** The peer's link closed without a goodbye, and dialling again failed at once. The peer is probably down. */
   onLinkClosed(peer: NodeId): void;
-  /** Called once per handshake. The transport closes a refused link after telling the peer code and reason. */
+  /** Called once per handshake. The transport closes a refused link after sending the peer the code and the reason. */
   onPeerIdentity(peer: NodeId, identity: PeerIdentity): PeerVerdict;
   /**
    * A peer has closed the link, with the refusal of its `onPeerIdentity`. `superseded` and `rolled-back` put this node
@@ -131,6 +131,6 @@ export interface TransportHandler {
    * same directory. `removed` changes the node's condition until a leader sends to it.
    */
   onRefused(peer: NodeId, code: string, reason: string): void;
-  /** A peer looks for this member where this node listens. Only transports with addresses can tell. */
+  /** A peer dials this member at this node's address. Only transports with addresses can detect that. */
   onSought?(): void;
 }

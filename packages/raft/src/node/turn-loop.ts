@@ -229,7 +229,7 @@ export class TurnLoop {
     if (this.#isNewlyElected(node)) return;
     this.#carryOut(node, nowMs);
     // A snapshot can begin only when everything applied is durable here. If the other disks are faster and the load
-    // goes on, that happens only if nothing more is applied for a while.
+    // continues, that happens only if nothing more is applied for a while.
     const isHeldUp = this.#installation.underWay !== undefined || this.#snapshots.isDue;
     // Applying may end the node.
     const hasApplied = this.#node === node && !isHeldUp && this.#applyLoop.run(node);
@@ -350,7 +350,7 @@ export class TurnLoop {
   }
 }
 
-/** Whether the input says that entries are durable, here or at another node. */
+/** Whether the input reports that entries are durable, here or at another node. */
 function isAcknowledgement(input: Input): boolean {
   return input.type === 'persisted' || (input.type === 'receive' && input.message.type === 'append-response');
 }

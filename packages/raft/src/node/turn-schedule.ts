@@ -1,6 +1,6 @@
 import type { Clock } from './clock.ts';
 
-/** Says when a node takes its next turn: at the end of each turn of the event loop in which something asked for one. */
+/** Schedules a node's turns: one at the end of each event loop iteration in which a turn was requested. */
 export class TurnSchedule {
   readonly #clock: Pick<Clock, 'endOfTurn'>;
   #take: (() => void) | undefined;

@@ -44,7 +44,7 @@ export class SnapshotIntake {
     });
   }
 
-  /** Why a snapshot that this node needs is not taken, in words. Undefined if nothing prevents it. */
+  /** Why a snapshot that this node needs is refused, for the operator. Undefined if nothing prevents it. */
   get lack(): string | undefined {
     return this.#receiver?.lack;
   }

@@ -38,7 +38,8 @@ export class SnapshotReceiver {
   readonly #waiting: { readonly from: NodeId; readonly chunk: Chunk }[] = [];
   #isWorking = false;
   /**
-   * Whether the node was told of a complete snapshot. It may install it, so no other one may replace it until `resume`.
+   * Whether the node was notified of a complete snapshot. It may install it, so no other one may replace it until
+   * `resume`.
    */
   #isOffered = false;
   #isStopped = false;
@@ -47,7 +48,7 @@ export class SnapshotReceiver {
     this.#options = options;
   }
 
-  /** Why the snapshot that was sent last is refused, in words. Undefined if nothing prevents it. */
+  /** Why the snapshot that was sent last is refused, for the operator. Undefined if nothing prevents it. */
   get lack(): string | undefined {
     if (this.#tooLarge === undefined) return undefined;
     return `the device has no room for the snapshot that the leader sends, ${Math.ceil(this.#tooLarge.byteLength / MIB)} MiB`;

@@ -5,7 +5,7 @@ import type { SnapshotCounters } from '../node/driver-api.ts';
 import type { StateMachine } from '../node/state-machine.ts';
 import { SNAPSHOT_CHUNK_BYTES } from './snapshot-sender.ts';
 
-/** Number of bytes that the state machine gets between two looks at the clock. */
+/** Number of bytes that the state machine gets between two readings of the clock. */
 const RESTORE_PIECE_BYTES = 8 * 1024;
 
 /** Puts registry and state machine into the state of the stored snapshot. Resolves to its size, 0 without one. */
@@ -23,7 +23,7 @@ export async function restoreSnapshot(parts: {
   const source = await storage.openSnapshot();
   if (source === undefined) return 0;
   let turnStartedMs = nowMs();
-  // A follower that installs one goes on hearing its leader meanwhile.
+  // A follower that installs one keeps receiving its leader's heartbeats meanwhile.
   const inTurn = async <Result>(piece: () => Result): Promise<Result> => {
     if (nowMs() - turnStartedMs >= turnMs) {
       await nextTurn();

@@ -16,7 +16,7 @@ interface Sending {
   readonly source: SnapshotSource;
   readonly configuration: Uint8Array;
   readonly term: Term;
-  /** Everything before this offset has arrived. Undefined until the peer has said where it wants to start. */
+  /** Everything before this offset has arrived. Undefined until the peer has reported the offset at which to start. */
   acknowledged: number | undefined;
   sent: number;
   /** The largest offset the peer has ever asked for. */

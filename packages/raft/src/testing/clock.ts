@@ -7,8 +7,8 @@ interface Timer {
 }
 
 /**
- * A clock that moves when told to. Timers run in the order of their time, then of their making; after each, and
- * after each turn's end, everything that promises have to do is done first.
+ * A clock that the test advances. Timers run in the order of their time, then of their making; after each, and after
+ * each turn's end, everything that promises have to do is done first.
  */
 export class ManualClock implements Clock {
   #nowMs = 0;

@@ -21,7 +21,7 @@ export interface CoreClusterOptions {
   readonly disks?: Readonly<Record<string, DurableState>>;
 }
 
-/** The defaults of the product, but for the id and chance. */
+/** The defaults of the product, except for the id and the source of randomness. */
 export const DEFAULT_RAFT_OPTIONS: Omit<RaftOptions, 'id' | 'random'> = {
   ...RAFT_DEFAULTS,
   termStartPayload: () => new Uint8Array(0),
@@ -174,7 +174,7 @@ export class CoreCluster {
     this.run();
   }
 
-  /** Gives a message to its receiver, if that is up, whatever stands between them. */
+  /** Delivers a message to its receiver, if that is up, even across a partition. */
   deliver(message: Message): void {
     const member = this.#members.get(message.to);
     if (member === undefined || !member.isUp) return;

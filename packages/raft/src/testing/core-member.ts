@@ -35,7 +35,7 @@ export function bootstrappedDisk(configuration: Configuration): DurableState {
   return { ...emptyDisk(configuration), entries: [{ term: term(1), bytes: configurationEntry(configuration) }] };
 }
 
-/** An empty disk: of a member that joins, or of a cluster whose configuration stands before its log. */
+/** An empty disk: of a member that joins, or of a cluster whose configuration precedes its log. */
 export function emptyDisk(configuration: Configuration): DurableState {
   return {
     hardState: { term: ZERO_TERM, votedFor: undefined, commitIndex: ZERO_INDEX },
@@ -58,8 +58,8 @@ export function textOf(entry: Uint8Array): string {
 }
 
 /**
- * One node of the core with a simulated disk and state machine, and every duty in the test's hands: nothing is sent,
- * written or applied until the test says so. A driver in miniature.
+ * One node of the core with a simulated disk and state machine. The test triggers every send, write and apply. A driver
+ * in miniature.
  */
 export class CoreMember {
   readonly id: NodeId;
@@ -142,7 +142,7 @@ export class CoreMember {
     return isAny;
   }
 
-  /** The write that is out becomes durable, and the node hears of it. */
+  /** Makes the write in flight durable, and notifies the node. */
   completeWrite(nowMs: number): boolean {
     const { write } = this;
     if (write === undefined) return false;

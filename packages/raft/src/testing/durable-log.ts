@@ -7,7 +7,7 @@ import type { SimulatedDisk } from './simulated-disk.ts';
 
 /**
  * The log that would be found on a simulated disk after a loss of power: follows every batch as it becomes durable.
- * For judging what is durable without believing the code that says so.
+ * Use it to check what is durable without trusting the code under test.
  */
 export class DurableLog {
   readonly #disk: SimulatedDisk;
@@ -95,7 +95,7 @@ export class DurableLog {
     }
   }
 
-  /** Drops what stands from `index` on: the log ends where its last block does. */
+  /** Drops all entries from `index` on: the log ends where its last block does. */
   #cut(index: number): void {
     while ((this.#firsts.at(-1) ?? -1) >= index) this.#firsts.pop();
     if (this.#terms.length > index) this.#terms.length = index;

@@ -64,7 +64,7 @@ export function diskOf(process: SimulatedProcess, disk: Disk, world: World): Dis
   };
 }
 
-/** An empty disk in this world's time. `syncUs` says how long each sync takes, in microseconds. */
+/** An empty disk in this world's time. `syncUs` returns how long each sync takes, in microseconds. */
 export function newDisk(world: World, chance: Chance, syncUs: () => number, identity?: string): SimulatedDisk {
   return new SimulatedDisk({
     ...(identity === undefined ? {} : { identity }),

@@ -14,9 +14,9 @@ interface Committed extends StoredEntry {
 }
 
 /**
- * Watches a whole cluster for what must never happen (figure 3): two leaders in a term, logs that share a point and
- * differ before it, a leader without a committed entry, different entries applied at an index, a commit that no
- * quorum has on disk, a vote or an acknowledged term taken back.
+ * Checks a whole cluster for safety violations (figure 3): two leaders in a term, logs that share a point and differ
+ * before it, a leader without a committed entry, different entries applied at an index, a commit that no quorum has on
+ * disk, a vote or an acknowledged term taken back.
  */
 export class SafetyChecker {
   readonly #memberOf: (id: string) => CoreMember | undefined;
@@ -37,11 +37,11 @@ export class SafetyChecker {
     return this.#committed.length;
   }
 
-  /** Give it every trace event. It looks at logs at once, and throws `SafetyViolation`. */
+  /** Give it every trace event. It checks logs at once, and throws `SafetyViolation`. */
   observe(event: TraceEvent): void {
     const { state } = event;
     const member = this.#memberOf(state.node);
-    // While a member is being constructed it cannot be looked at yet.
+    // A member cannot be checked while it is being constructed.
     if (member === undefined || event.type === 'start' || !member.isUp) return;
     if (event.type === 'role' && state.role === 'leader') this.#becameLeader(member, state.term);
     else if (event.type === 'append') this.#appended(member, event.from, state.lastIndex);
@@ -58,7 +58,7 @@ export class SafetyChecker {
     }
   }
 
-  /** Looks at what was committed and applied since the last call. */
+  /** Checks what was committed and applied since the last call. */
   check(): void {
     for (const event of this.#pending.splice(0)) {
       const member = this.#memberOf(event.state.node);

@@ -13,17 +13,17 @@ export interface SimulatedDiskOptions {
   /** How long a sync takes, in milliseconds; asked once for each. Default 0. */
   readonly syncDelayMs?: () => number;
   /**
-   * Whether the database begins a new file with this synced batch, as LevelDB does now and then: what was not synced by then stands at
-   * the end of the old one, which no sync covers any more. Default: never.
+   * Whether the database begins a new file with this synced batch, as LevelDB does now and then. Unsynced data then remains at the end of the old file, which
+   * no sync covers any more. Default: never.
    */
   readonly changesFile?: () => boolean;
-  /** Tells its files from those of other disks that hold a copy of them (`Disk.identify`). Default: '1'. */
+  /** Distinguishes its files from copies on other disks (`Disk.identify`). Default: '1'. */
   readonly identity?: string;
 }
 
 /** Bugs that a test may switch on, to show that it would notice them. */
 export interface DiskSabotage {
-  /** Says that a batch is durable before it is. */
+  /** Acknowledges a batch before it is durable. */
   readonly acknowledgesBeforeSync: boolean;
 }
 
@@ -99,7 +99,7 @@ export class SimulatedDisk {
     this.#forgetPending();
   }
 
-  /** Makes the next operation of this kind fail. Nobody can tell whether it was carried out. */
+  /** Makes the next operation of this kind fail. Its outcome is unknown. */
   failNext(
     operation: DiskOperation,
     error: StorageError = new StorageError('STORAGE_IO', 'simulated: input/output error'),

@@ -30,7 +30,7 @@ export class SimulatedProcess {
   #ranUs = { truly: 0, shown: 0 };
   #isAlive = true;
   #stalledUntilUs = 0;
-  /** The last time for which the host was suspended. The monotonic clock stands still then. */
+  /** The last time for which the host was suspended. The monotonic clock does not advance then. */
   #sleep = { fromUs: 0, toUs: 0 };
   #sleptBeforeUs = 0;
   #planned: Scheduled | undefined;
@@ -93,7 +93,7 @@ export class SimulatedProcess {
     this.#stalledUntilUs = Math.max(this.#stalledUntilUs, this.#world.nowUs + durationUs);
   }
 
-  /** Suspends the host for so long: the event loop and the monotonic clock stand still. */
+  /** Suspends the host for this long: the event loop and the monotonic clock both stop. */
   suspend(durationUs: number): void {
     const { nowUs } = this.#world;
     this.#sleptBeforeUs = this.#sleptUs();

@@ -57,7 +57,7 @@ export class World {
     return next !== undefined && next.atUs <= this.#nowUs;
   }
 
-  /** Says that promises may have been woken: they get to run before anything else happens. */
+  /** Notes that promises may have been resolved, so that they run before anything else happens. */
   touch(): void {
     this.#isTouched = true;
   }

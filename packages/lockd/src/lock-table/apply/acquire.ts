@@ -173,7 +173,7 @@ export function acquireAll(
   state.sink.waiting(session.id, seq, positionOf(main));
 }
 
-/** Asks those who hold the name now to let go. Later holders are not asked, and the request takes nothing from them. */
+/** Asks the current holders of the name to release it. Later holders are not asked, and the request takes nothing from them. */
 function askHolders(state: TableState, request: LockRequest, stealAfterMs: number): void {
   const { session, handle, name, record } = request;
   const extra = request.extra as RequestExtra;
@@ -211,7 +211,7 @@ export function positionOf(request: LockRequest): number {
   return position;
 }
 
-/** Answers a repeated acquire: tells whether the request is granted or waits. */
+/** Answers a repeated acquire with the state of its request: granted or waiting. */
 export function reportRequest(state: TableState, request: LockRequest): void {
   const session = request.session.id;
   if (request.isGranted) state.sink.granted(session, request.handle, request.hold.token, grantDetail(request));
@@ -278,7 +278,7 @@ function grantsOn(holds: ReadonlySet<LockRequest>, record: NameRecord): LockRequ
 }
 
 /**
- * Whether a request that has to wait for `record` would wait for its own caller, which has `holds`. A shared request can too: it stands behind a waiter that
+ * Whether a request that has to wait for `record` would wait for its own caller, which has `holds`. A shared request can too: it is queued behind a waiter that
  * waits for the caller's shared hold to end. Two permits do not block each other: another one may come free.
  */
 function holdsItself(holds: ReadonlySet<LockRequest>, record: NameRecord, mode: number): boolean {
@@ -428,7 +428,7 @@ function refuseTaken(state: TableState, session: Session, seq: number, { name }:
   state.refuse(session, seq, 'LOCKD_BUSY', `${JSON.stringify(name)} is taken`, why);
 }
 
-/** Tells a request that does not want to wait what blocks it: a waiter, a holder or a reservation. */
+/** Describes what blocks a request that does not wait: a waiter, a holder or a reservation. */
 function describeBlocker(
   state: TableState,
   record: NameRecord,

@@ -5,7 +5,7 @@ import type { TableState } from '../state/state.ts';
 import { restMs, restOfLeaseMs } from '../state/steps.ts';
 import { endHold, endPending, endWaiting, RESERVE, reserveGeneration } from './grants.ts';
 
-/** Whether to ignore an end that a leader decided when a deadline had passed. It is void in another term, as the next leader counts anew. */
+/** Whether to ignore an expiry that a leader proposed. It is void in another term, because the next leader restarts the count. */
 function isVoid(state: TableState, term: number, isCurrent: boolean): boolean {
   if (term === state.term && isCurrent) return false;
   state.refusedEnds++;
@@ -72,7 +72,7 @@ export function expireCompletion(state: TableState, key: string, generation: num
   dropCompletion(state, completion);
 }
 
-/** Whether a deadline that was started with this `generation` still stands. */
+/** Whether a deadline that was started with this `generation` is still current. */
 export function deadlineStands(
   state: TableState,
   kind: DeadlineKind,
@@ -111,14 +111,13 @@ export type DeadlineVisitor = (
 ) => void;
 
 /**
- * Visits every deadline that stands, so that a new leader can arm it. Waits come with their full length, the others with what is left of them as far as the
- * log knows. There may be a million, so each step visits one request, and entries may be applied between steps. Deadlines that begin meanwhile may be visited
- * too.
+ * Visits every current deadline, so that a new leader can arm it. Waits come with their full length, the others with what is left of them as far as the log
+ * knows. There may be a million, so each step visits one request, and entries may be applied between steps. Deadlines that begin meanwhile may be visited too.
  */
 export function* standingDeadlines(state: TableState, visit: DeadlineVisitor): Generator<void, void, void> {
   for (const session of state.sessions.values()) {
     yield;
-    // Most sessions hold only plain locks, without deadlines. There may be a million locks, and a new leader has no time to look at each.
+    // Most sessions hold only plain locks, without deadlines. There may be a million locks, and a new leader has no time to visit each.
     if (session.isDead || (session.waitingCount === 0 && session.requests.timedCount === 0)) continue;
     for (const request of session.requests.values()) {
       yield;

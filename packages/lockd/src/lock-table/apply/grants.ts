@@ -273,7 +273,7 @@ function isReallyShared(state: TableState, record: NameRecord): boolean {
   return false;
 }
 
-/** Whether a waiting request has asked this holder to let go, and will take the name from it. */
+/** Whether a waiting request has asked this holder to release the name, and will steal it. */
 function isWanted(holder: LockRequest): boolean {
   if (holder.isAlone) return false;
   return partsOf(holder).some((part) => {
@@ -325,8 +325,8 @@ export function leaveQueue(state: TableState, request: LockRequest): void {
 }
 
 /**
- * Ends a waiting request. With the reason `cancelled` the sink is not told: the operation that cancelled it is answered instead.
- * `done` means that the work of its `onceKey` is recorded as done, or that its latch has opened.
+ * Ends a waiting request. With the reason `cancelled` the sink is not notified: the cancelling operation is answered instead. `done` means that the work of its
+ * `onceKey` is recorded as done, or that its latch has opened.
  */
 export function endWaiting(state: TableState, request: LockRequest, reason: EndReason | 'done'): void {
   const { session, handle } = request;
@@ -433,8 +433,8 @@ export function addOrphan(state: TableState, request: LockRequest): void {
  * `isUnclean` means that the owner may still act as if it held the lock, so a lock-delay begins. The name `stolen` gets none: whoever steals it wants it now. A
  * grant that its owner never confirmed leaves no reservation.
  *
- * From level 2 on, an owner that loses one of several names gets time to hear of it. The other names stay reserved until its client has let go, or for the TTL
- * of its session and a grace. From level 3 on each name waits for every handle that holds it, re-entries included.
+ * From level 2 on, an owner that loses one of several names gets time to learn of it. The other names stay reserved until its client has acknowledged the loss,
+ * or for the TTL of its session and a grace period. From level 3 on each name waits for every handle that holds it, re-entries included.
  */
 export function endHold(
   state: TableState,
@@ -541,7 +541,7 @@ function becomeReservation(
   }
 }
 
-/** Registers a reservation that ends as soon as the client of its former holder has let go of the grant. */
+/** Registers a reservation that ends as soon as the client of its former holder has acknowledged the revocation. */
 export function addRevoked(state: TableState, part: LockRequest): void {
   const session = state.sessions.get(part.extra?.revokedFrom ?? 0);
   if (session === undefined) return;
@@ -570,7 +570,7 @@ export function acknowledgeRevocation(state: TableState, session: Session, handl
   }
 }
 
-/** Ends one reservation of `request`, which is a grant or what is left of one. `flag` says which: `minHoldPending` or `delayPending`. */
+/** Ends one reservation of `request`, which is a grant or what is left of one. `flag` selects it: `minHoldPending` or `delayPending`. */
 export function endPending(state: TableState, request: LockRequest, flag: number): void {
   state.touchRequest(request);
   request.flags &= ~flag;

@@ -46,8 +46,8 @@ export function confirm(state: TableState, session: Session, seq: number, handle
 }
 
 /**
- * Ends the request of `handle`, whether it waits, holds or has yet to arrive. Succeeds for every earlier handle. From level 2 on, a cancel says that the owner
- * never had the lock, so nothing stays reserved.
+ * Ends the request of `handle`, whether it waits, holds or has yet to arrive. Succeeds for every earlier handle. From level 2 on, a cancel means that the owner
+ * never used the lock, so nothing stays reserved.
  */
 export function cancel(state: TableState, session: Session, seq: number, handle: number): void {
   if (handle >= seq) {

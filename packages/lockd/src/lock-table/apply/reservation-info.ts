@@ -3,7 +3,7 @@ import { FLAG, type LockRequest, modeName } from '../state/lock-request.ts';
 import type { TableState } from '../state/state.ts';
 import { restMs } from '../state/steps.ts';
 
-/** Says, for people, why a grant keeps its name reserved after it has ended, and for how long. */
+/** Describes why a grant keeps its name reserved after it has ended, and for how long. */
 export function reservationInfo(state: TableState, reservation: LockRequest): ReservationInfo {
   const { extra, flags } = reservation;
   const isDelayed = (flags & FLAG.delayPending) !== 0;

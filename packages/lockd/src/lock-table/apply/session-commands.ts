@@ -103,7 +103,7 @@ export function detach(state: TableState, id: number, epoch: number): void {
   revisit(state, session);
 }
 
-/** A live connection speaks for the session again. An expiry decided before is void, and the session's waiters get what is free. */
+/** The session has a live connection again. An expiry decided before is void, and the session's waiters get what is free. */
 function resumeSession(state: TableState, session: Session): void {
   state.touchSession(session);
   session.attachment = state.index;

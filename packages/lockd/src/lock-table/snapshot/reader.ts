@@ -3,11 +3,11 @@ import type { TableState } from '../state/state.ts';
 import { encodeBlock, SNAPSHOT_NAME, TRAILER, weightOf } from './format.ts';
 import { FrozenState } from './frozen-state.ts';
 
-/** A slice ends after about so many bytes, or after so many records looked at. That takes some 2 ms. */
+/** A slice ends after about this many bytes, or after this many visited records. That takes some 2 ms. */
 const SLICE_BYTES = 64 * 1024;
 const SLICE_RECORDS = 2000;
 
-/** Encodes the state as it was when the reader was made, in slices, while the table goes on. Has the methods of `SnapshotReader` in @lockd/raft. */
+/** Encodes the state as it was when the reader was created, in slices, while the table keeps changing. Has the methods of `SnapshotReader` in @lockd/raft. */
 export class TableSnapshotReader {
   readonly #frozen: FrozenState;
   readonly #sliceRecords: number;

@@ -44,7 +44,7 @@ export class Restoration {
   /** Holds that re-entries share, by number of their grant. `#reentries` has those re-entries. */
   readonly #roots: Map<number, LockRequest> = new Map();
   readonly #reentries: { readonly request: LockRequest; readonly root: number }[] = [];
-  /** Reservations that wait for their former holder to let go. */
+  /** Reservations that wait for their former holder to acknowledge the revocation. */
   readonly #revoked: LockRequest[] = [];
   readonly #nonces: { readonly nonce: string; readonly endedAt: number }[] = [];
   readonly #work: RecordOf<'work'>[] = [];

@@ -5,7 +5,7 @@ import { walk } from './walk.ts';
 const EVERYTHING = { take: (): boolean => true, takeNonce: (): boolean => true };
 
 /**
- * All of the replicated state as sorted lines, one for each record. Two tables are equal exactly if their lines are. For comparing replicas and for people.
+ * All of the replicated state as sorted lines, one for each record. Two tables are equal exactly if their lines are. For comparing replicas and for debugging.
  * Takes time in proportion to the state.
  */
 export function stateLines(state: TableState): string[] {
@@ -51,7 +51,7 @@ function mixed(hash: number, value: unknown): number {
     return result;
   }
   if (Array.isArray(value)) return value.reduce<number>(mixed, mixedInteger(hash, -value.length));
-  // A snapshot does not tell null from undefined.
+  // A snapshot does not distinguish null from undefined.
   return value === null || value === undefined ? mixedInteger(hash, -1) : mixed(hash, JSON.stringify(value));
 }
 
@@ -68,8 +68,8 @@ function hex(value: number): string {
 const SLICE_LENGTH = 262_144;
 
 /**
- * Computes a hash of the state as it was when this object was made, in slices, while the table goes on. Equal replicas get equal hashes: the hashes of the
- * records are added up, because each replica reads the records in its own order.
+ * Computes a hash of the state as it was when this object was created, in slices, while the table keeps changing. Equal replicas get equal hashes: the hashes
+ * of the records are added up, because each replica reads the records in its own order.
  */
 export class StateSum {
   /** The hash describes the state after this entry. */
@@ -83,7 +83,7 @@ export class StateSum {
     this.#frozen = new FrozenState(state);
   }
 
-  /** Looks at up to `count` records. Returns the hash once all are added up. */
+  /** Visits up to `count` records. Returns the hash once all are added up. */
   advance(count: number): string | undefined {
     let length = 0;
     for (let visited = 0; visited < count && length < SLICE_LENGTH; visited++) {

@@ -2,8 +2,8 @@ import type { EndReason, ErrorCode, ErrorDetail } from '@lockd/client/protocol';
 import { BYTES, type Footprint, textBytes, textsBytes } from './footprint.ts';
 
 /**
- * Result of a session's operation. It is kept until the client has acknowledged it, so that a repeated operation gets the same answer. `live` stands for an
- * acquire whose request still waits or holds. Its answer is the state of the request when the client asks.
+ * Result of a session's operation. It is kept until the client has acknowledged it, so that a repeated operation gets the same answer. `live` means an acquire
+ * whose request still waits or holds. Its answer is the state of the request when the client asks.
  */
 export type Answer =
   | { readonly type: 'live' }

@@ -1,6 +1,6 @@
 /**
- * Nonces of ended sessions, so that a late duplicate of an `open` never revives a session. Only the newest are kept, and `watermark` covers the rest. An
- * `open` says which index its sender had seen before (`openedAfter`), and its session can only have ended after that. So an `open` whose sender had seen the
+ * Nonces of ended sessions, so that a late duplicate of an `open` never revives a session. Only the newest are kept, and `watermark` covers the rest. An `open`
+ * carries the index that its sender had seen before (`openedAfter`), and its session can only have ended after that. So an `open` whose sender had seen the
  * watermark cannot be a duplicate from a forgotten session.
  */
 export class EndedNonces {

@@ -3,7 +3,7 @@ const SMALLEST = 4;
 const SPREAD = 0x9e3779b1;
 
 /**
- * Requests by handle: a hash table with linear probing. A Map needs up to three times the memory. V8 also allocates a Map anew whenever its last entry is deleted,
+ * Requests by handle: a hash table with linear probing. A Map needs up to three times the memory. V8 also reallocates a Map whenever its last entry is deleted,
  * and most sessions hold one lock at a time.
  */
 export class HandleTable<Entry extends { readonly handle: number }> {

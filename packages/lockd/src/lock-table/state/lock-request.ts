@@ -21,7 +21,7 @@ export const FLAG = {
   delayPending: 512,
   /** The owner has yet to confirm that it knows of the grant. A grant that ends before then leaves no reservation. */
   unconfirmed: 1024,
-  /** Waits in front, and has asked the holders to let go. Becomes a `steal` after `extra.stealAfterMs`. */
+  /** Waits in front, and has asked the holders to release. Becomes a `steal` after `extra.stealAfterMs`. */
   asks: 2048,
   /** A shared grant that bypassed the queue, because its caller already shared the name. From cluster level 3 on. */
   bypassed: 4096,
@@ -33,7 +33,7 @@ const NO_SLOTS: readonly number[] = [];
 export class RequestExtra {
   /** Own lease in milliseconds. 0 means that the lock lasts as long as the session. */
   leaseMs = 0;
-  /** Identifies the own lease. An end that was decided for an earlier one is void. */
+  /** Identifies the own lease. An expiry that was proposed for an earlier one is void. */
   generation = 0;
   /** Highest seq of this session in the log at the grant. An own lease and `maxHoldMs` count from when that operation was sent. */
   after = 0;
@@ -43,7 +43,7 @@ export class RequestExtra {
   /** The longest `minHold` of a re-entry, and the step in which it began. */
   innerMinHoldMs = 0;
   innerStep = 0;
-  /** For a reservation: the session that may still believe in the grant. The reservation ends when that session has let go. */
+  /** For a reservation: the session whose grant was revoked, and whose client may still rely on it. The reservation ends when that client has acknowledged the revocation. */
   revokedFrom = 0;
   maxHoldMs = 0;
   minHoldMs = 0;
@@ -54,7 +54,7 @@ export class RequestExtra {
   /** A permit's own limit, and the index of the entry that asked for it: see `limitOf`. From cluster level 2 on. */
   limit = 0;
   askedAt = 0;
-  /** For a `steal` that asks first: how long the holders have to let go, and the number of the last grant that it may take. 0 means any. */
+  /** For a `steal` that gives notice: how long the holders have to release, and the number of the last grant that it may take. 0 means any. */
   stealAfterMs = 0;
   takesUpTo = 0;
   /** Number of permits that it has or asks for, and their slots other than `slot`. */
@@ -62,7 +62,7 @@ export class RequestExtra {
   moreSlots: readonly number[] = NO_SLOTS;
   onceKey = '';
   metadata: readonly string[] = [];
-  /** Handles that the caller says it holds. Deadlock detection follows them. For a reservation: the handles that `believer` has yet to let go. */
+  /** Handles that the caller declares it holds. Deadlock detection follows them. For a reservation: the handles whose revocation `revokedFrom` has yet to acknowledge. */
   holding: readonly number[] = [];
   /** For an acquire-all: one request for each name, in the order asked. The session knows the first one. */
   parts: readonly LockRequest[] | undefined = undefined;
@@ -176,7 +176,7 @@ export class LockRequest {
   }
 }
 
-/** How many permits may be out at once, according to this request: the limit it asked for, or what `setLimit` has said since. */
+/** How many permits may be held at once, according to this request: the limit it asked for, or the one that `setLimit` has set since. */
 export function limitOf({ extra, record }: LockRequest): number {
   const { sharing } = record;
   if (extra === undefined || (sharing !== undefined && extra.askedAt <= sharing.limitSetAt)) return sharing?.limit ?? 0;

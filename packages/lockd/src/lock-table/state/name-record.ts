@@ -13,7 +13,7 @@ export class WaitQueue {
   count = 0;
   /** Waiters whose callers hold something. Only these can overtake. */
   nestedCount = 0;
-  /** No waiter before this one listens. Undefined if none listens at all. So thousands of closed connections are skipped once, not at each release. */
+  /** No waiter before this one is eligible. Undefined if none is eligible. So thousands of closed connections are skipped once, not at each release. */
   candidate: LockRequest | undefined = undefined;
   /** `TableState.returnCount` when `candidate` was last searched from the head. */
   searchedAt = 0;
@@ -57,7 +57,7 @@ export class NameRecord {
   holder: LockRequest | undefined;
   queue: WaitQueue | undefined = undefined;
   sharing: SharingState | undefined = undefined;
-  /** The queue will be looked at in this entry, or in the work that is left. */
+  /** The queue will be visited in this entry, or in the deferred work. */
   isDue = false;
 
   constructor(name: string, holder?: LockRequest) {
@@ -80,8 +80,8 @@ export class NameRecord {
   }
 
   /**
-   * The first waiter that can be granted anything. Waiters whose connection is closed are skipped, but keep their places. If some skipped waiters listen again and
-   * may not have been visited yet, pass `TableState.returnCount`: the queue is then searched from its head, once for each count.
+   * The first waiter that can be granted anything. Waiters whose connection is closed are skipped, but keep their places. If some skipped waiters are eligible
+   * again and may not have been visited yet, pass `TableState.returnCount`: the queue is then searched from its head, once for each count.
    */
   firstEligible(returnCount: number | undefined): LockRequest | undefined {
     const queue = this.queue;
@@ -96,7 +96,7 @@ export class NameRecord {
     return waiter;
   }
 
-  /** Call this for a skipped waiter when its session listens again. */
+  /** Call this for a skipped waiter when its session becomes eligible again. */
   becameEligible(waiter: LockRequest): void {
     const queue = this.queue as WaitQueue;
     if (queue.candidate === undefined || waiter.order < queue.candidate.order) queue.candidate = waiter;
@@ -165,11 +165,11 @@ export class NameRecord {
     request.next = undefined;
     sharing.count--;
     if (request.isReservation) sharing.reservationCount--;
-    // A lock that nobody shares any more needs no `Crowd`.
+    // A lock that is no longer shared needs no `SharingState`.
     if (sharing.count === 0 && sharing.limit === 0) this.sharing = undefined;
   }
 
-  /** Adds `request` where its `order` says: last, or first for `steal`. */
+  /** Adds `request` according to its `order`: last, or first for `steal`. */
   addWaiter(request: LockRequest): void {
     this.queue ??= new WaitQueue();
     const queue = this.queue;

@@ -246,12 +246,12 @@ function parsed(record: StateRecord, json: string): unknown {
   }
 }
 
-/** Record of a whole request, of an orphaned hold, or of a ghost (what remains of a released grant). For an acquire-all, pass the main part. */
+/** Record of a whole request, of an orphaned hold, or of a reservation. For an acquire-all, pass the main part. */
 export function requestRecord(request: LockRequest): StateRecord {
   const extra = request.extra;
   const head = [RECORD.request, request.session.id, request.handle, request.name, request.flags];
   if (extra === undefined) return [...head, request.token, request.order, request.waitMs];
-  // A ghost has a record of its own, even if it remains of one name of an acquire-all.
+  // A reservation has its own record, even if it is for one name of an acquire-all.
   const parts = request.isReservation ? [request] : partsOf(request);
   const fields: readonly unknown[] = [
     extra.leaseMs,

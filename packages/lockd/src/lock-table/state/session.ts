@@ -12,9 +12,9 @@ export class Session {
   readonly ttlMs: number;
   /** Bits of OPEN_FLAG. */
   readonly flags: number;
-  /** For people: key, value, key, value. */
+  /** For display only: key, value, key, value. */
   readonly metadata: readonly string[];
-  /** Number of the connection that speaks for the session. */
+  /** Number of the connection to which the session is attached. */
   epoch = 1;
   /** Index of the entry that opened or last attached the session. An expiry decided before that entry is void. */
   attachment: number;
@@ -30,7 +30,7 @@ export class Session {
   waitingCount = 0;
   /** The session's own part of `TableState.orphans`, by handle. */
   orphans: Map<number, LockRequest> | undefined = undefined;
-  /** Reservations that end when the client has let go of a grant that was taken from it, by handle of that grant. */
+  /** Reservations that end when the client acknowledges that a grant was revoked, by handle of that grant. */
   revoked: Map<number, Set<LockRequest>> | undefined = undefined;
   /** Id of the last snapshot that needs no copy of this record: it has the record already, or the record is newer. */
   stamp = 0;

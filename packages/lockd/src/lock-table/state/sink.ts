@@ -6,13 +6,13 @@ import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/clie
  * nothing. Implementations must not call back into the table.
  */
 export interface TableSink {
-  /** `nonce` tells which connection asked. If a live session is opened again, this is called again with the same id. */
+  /** `nonce` identifies the connection that asked. If a live session is opened again, this is called again with the same id. */
   sessionOpened(session: number, nonce: string, ttlMs: number): void;
   openRefused(nonce: string, code: ErrorCode, message: string): void;
   sessionAttached(session: number, epoch: number, ttlMs: number): void;
   attachRefused(session: number, epoch: number, code: ErrorCode, message: string): void;
   sessionDetached(session: number): void;
-  /** The log shows that the session's client is there. An end that was decided before this entry is void. */
+  /** The log shows that the session's client is there. An expiry that was proposed before this entry is void. */
   sessionHeard(session: number): void;
   sessionEnded(session: number, reason: string): void;
 
@@ -29,7 +29,7 @@ export interface TableSink {
   /** Another request asks the holder to release the lock, and will take it away later. */
   wanted(session: number, handle: number): void;
 
-  /** A deadline that the leader keeps was started, or started again with another length. {@link DeadlineKind} says what names it. */
+  /** A deadline that the leader tracks was started, or restarted with another length. {@link DeadlineKind} describes what identifies it. */
   deadlineStarted(
     kind: DeadlineKind,
     session: number,
@@ -46,6 +46,6 @@ export interface TableSink {
 /**
  * - `wait`: how long a request waits. `lease`, `max-hold`: how long a grant lasts. They are named by session and handle.
  * - `steal`: how long a waiter asks the holders before it takes the lock. It is named like `wait`.
- * - `reserve`: `minHold`, lock-delay or a break period on the name `key`, told apart by `generation`. `once`: the completion record `key`.
+ * - `reserve`: `minHold`, lock-delay or a break period on the name `key`, distinguished by `generation`. `once`: the completion record `key`.
  */
 export type DeadlineKind = 'wait' | 'steal' | 'lease' | 'max-hold' | 'reserve' | 'once';

@@ -24,7 +24,7 @@ import { TimeNotes } from './time-notes.ts';
 export interface Completion {
   readonly key: string;
   readonly keepMs: number;
-  /** Index of the entry that completed it. An end that was decided for an earlier completion is void. */
+  /** Index of the entry that completed it. An expiry that was proposed for an earlier completion is void. */
   readonly generation: number;
   /** `TableState.minutes` at that entry. */
   readonly minute: number;
@@ -51,7 +51,7 @@ export type WorkItem =
   /** Answers the waiters for the completion `key`. From cluster level 3 on. */
   | { readonly type: 'answer'; readonly key: string };
 
-/** A snapshot or state hash that is being made while the table goes on. It needs a copy of each record before that record changes. */
+/** A snapshot or state hash that is in progress while the table keeps changing. It needs a copy of each record before that record changes. */
 export interface CopyOnWrite {
   /** A record with this stamp needs no copy: it was read or copied already, or it is newer than the snapshot. */
   readonly id: number;
@@ -106,7 +106,7 @@ export class TableState {
   readonly completions: ShardedMap<string, Completion> = new ShardedMap();
   readonly work: WorkQueue = new WorkQueue();
   /**
-   * Sessions that listen again, but whose waiters have not all been visited since. While there is one, queues are searched from the front, because
+   * Sessions that are eligible again, but whose waiters have not all been visited since. While there is one, queues are searched from the front, because
    * `WaitQueue.candidate` may be behind such a waiter.
    */
   readonly returning: Set<Session> = new Set();
@@ -115,7 +115,7 @@ export class TableState {
   readonly footprint: Footprint = { bytes: 0 };
   /** Grants made so far. Each grant is numbered with it. */
   grantCount = 0;
-  /** Minutes that leaders have counted while there were completions. They tell the next leader how old each completion is at least. */
+  /** Minutes that leaders have counted while there were completions. They give the next leader the minimum age of each completion. */
   minutes = 0;
   /** Steps of STEP_MS that leaders have counted while a lease or a reservation was running. From cluster level 2 on. */
   steps = 0;
@@ -128,7 +128,7 @@ export class TableState {
   heldCount = 0;
   waitingCount = 0;
 
-  /** Statistics of this replica only, for people: operations that came again or too late, ends that were void, entries that nobody could read. */
+  /** Statistics of this replica only: repeated or late operations, void expiries, and unreadable entries. */
   staleOperations = 0;
   refusedEnds = 0;
   unreadableCommands = 0;
@@ -144,7 +144,7 @@ export class TableState {
   budget = 0;
   /** How many more steps this entry may spend on overtaking.ts. From cluster level 3 on. */
   overtakingBudget = 0;
-  /** Names whose queues must be looked at before this entry is done. */
+  /** Names whose queues must be visited before this entry is done. */
   readonly due: NameRecord[] = [];
 
   /** The running snapshot or state hash, and how many were started. */
@@ -260,7 +260,7 @@ export class TableState {
       : record.firstEligible(this.returning.size === 0 ? undefined : this.returnCount);
   }
 
-  /** Has the queue of `record` looked at before this entry is done. */
+  /** Schedules a visit to the queue of `record` before this entry is done. */
   markDue(record: NameRecord): void {
     if (record.isDue) return;
     record.isDue = true;

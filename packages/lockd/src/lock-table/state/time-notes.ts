@@ -4,8 +4,8 @@ import { FIRST_INDEX_MIN } from '../commands/levels.ts';
 const NOTES_MAX = 300;
 
 /**
- * Tells when entries of the log were new, by the clocks of leaders. This is for people, never for a decision. A lock's token is the index of its entry, so
- * these few notes tell since when each lock is held.
+ * Maps log indexes to wall-clock times, by the clocks of leaders. This is for display, never for a decision. A lock's fencing token is the index of its entry,
+ * so these few notes show since when each lock is held.
  */
 export class TimeNotes {
   readonly #indexes: number[];
@@ -27,8 +27,8 @@ export class TimeNotes {
   }
 
   /**
-   * Whether nothing tells the age of the entry, because it is from before the upgrade to the level that has notes. A cluster that began with that level has
-   * its first note within seconds.
+   * Whether the age of the entry is unknown, because it is from before the upgrade to the level that has notes. A cluster that began with that level has its
+   * first note within seconds.
    */
   isTooOld(index: number): boolean {
     return index < FIRST_INDEX_MIN && index < (this.#indexes[0] ?? 0);

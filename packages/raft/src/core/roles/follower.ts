@@ -9,7 +9,7 @@ import type { RoleBehaviour, Transitions } from './role.ts';
 /** Nodes apply about so many entries in a millisecond, or fewer. */
 const APPLIED_PER_MS = 1000;
 
-/** Takes the log from a leader, and campaigns if it hears none (§5.2). Learners are followers that may not campaign. */
+/** Replicates a leader's log, and campaigns after an election timeout without one (§5.2). Learners are followers that may not campaign. */
 export class Follower implements RoleBehaviour {
   readonly #state: NodeState;
   readonly #transitions: Transitions;

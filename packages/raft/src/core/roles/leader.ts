@@ -13,7 +13,7 @@ import { Transfer } from './transfer.ts';
 
 /**
  * Followers learn the commit index with the next append, or after this time if there is none. Members with a client
- * that waits for the commit are told at once.
+ * that waits for the commit are notified at once.
  */
 const COMMIT_NOTICE_MS = 5;
 
@@ -115,8 +115,8 @@ export class Leader implements RoleBehaviour {
     if (nowMs >= this.#commitNoticeDueMs) this.#replication.sendCommit();
     if (nowMs < this.#heartbeatDueMs) return;
     // CheckQuorum (thesis §6.2): a leader without a quorum must step down. Otherwise its clients would wait for it, and
-    // followers that still hear it would elect no other leader (rows 9, 11). Members that answer but take no entries do
-    // not count for this quorum.
+    // followers that still receive its heartbeats would elect no other leader (rows 9, 11). Members that answer but
+    // take no entries do not count for this quorum.
     if (nowMs - this.#replication.quorumHeardMs() >= options.electionTimeoutMs) {
       this.#transitions.becomeFollower(this.#state.term, undefined);
       return;

@@ -4,8 +4,8 @@ import type { NodeState } from '../node-state.ts';
 import type { Replication } from '../replication.ts';
 
 /**
- * Hands leadership over (thesis §3.10). The leader refuses proposals until the target has the whole log, and then tells
- * it to campaign at once. If that has not succeeded after an election time-out, the leader gives the transfer up and
+ * Hands leadership over (thesis §3.10). The leader refuses proposals until the target has the whole log, and then makes
+ * it campaign at once. If that has not succeeded after an election time-out, the leader gives the transfer up and
  * continues (row 38).
  */
 export class Transfer {
@@ -40,7 +40,7 @@ export class Transfer {
     this.advance();
   }
 
-  /** Tells the target to campaign as soon as it has the whole log. Does so once. */
+  /** Sends `timeout-now` to the target as soon as it has the whole log. Does so once. */
   advance(): void {
     if (this.#target === undefined || this.#isTimeoutNowSent) return;
     const { id, term, log } = this.#state;
