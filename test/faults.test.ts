@@ -63,7 +63,10 @@ const FAULTS: readonly Fault[] = [
   {
     row: 34,
     what: 'a leader that was paused ends live leases',
-    shownBy: [LEASES, 'a deposed leader that goes on proposes nothing, acknowledges nothing, and forgets its rounds'],
+    shownBy: [
+      LEASES,
+      'a deposed leader that keeps running proposes nothing, acknowledges nothing, and forgets its rounds',
+    ],
   },
   {
     row: 35,

@@ -8,7 +8,7 @@ const README = readFileSync(`${PACKAGE}/README.md`, 'utf8');
 const EXAMPLES = [...README.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code as string);
 
 // As an outside program has them: plain JavaScript, the built package, and nothing but what it exports.
-test.each(EXAMPLES)('an example in the README prints what it says', (code) => {
+test.each(EXAMPLES)('an example in the README prints its documented output', (code) => {
   const promised = [...code.matchAll(/console\.log\(.*\) \/\/ (.*)/g)].map(([, words]) => words);
   const printed = execFileSync(process.execPath, ['--input-type=module', '--eval', code], {
     cwd: PACKAGE,

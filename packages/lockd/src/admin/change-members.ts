@@ -47,7 +47,7 @@ abstract class MemberChange implements Operation {
     } else if (result.reason === 'not-leader') {
       return ASK_LEADER;
     } else if (result.reason === 'invalid') {
-      return refused('invalid', `this change leads to no valid configuration`);
+      return refused('invalid', `this change would result in an invalid configuration`);
     } else {
       this.#whyNot = result.reason;
     }
@@ -58,14 +58,14 @@ abstract class MemberChange implements Operation {
     if (this.isProposed) {
       return refused(
         'unknown',
-        `the change is in the log but was not committed within ${OPERATION_LIMITS.timeoutMs / 1000} s: look again with lockd member list`,
+        `the change is in the log but was not committed within ${OPERATION_LIMITS.timeoutMs / 1000} s: check with lockd member list`,
       );
     }
     return refused(
       this.#whyNot ?? 'busy',
       this.#whyNot === 'change-pending'
-        ? 'another change of the members is under way: try again when it is done (lockd member list)'
-        : `the leader could not take the change (${this.#whyNot ?? 'busy'}): try again`,
+        ? 'another membership change is in progress: try again when it is done (lockd member list)'
+        : `the leader did not accept the change (${this.#whyNot ?? 'busy'}): try again`,
     );
   }
 
@@ -98,7 +98,7 @@ export class AddMember extends MemberChange {
       return undefined;
     }
     if (args.peer === undefined) {
-      return refused('no-address', `say where the other nodes reach ${node}: --peer HOST:PORT`);
+      return refused('no-address', `the peer address of ${node} is missing: pass --peer HOST:PORT`);
     }
     return undefined;
   }
@@ -195,7 +195,7 @@ export class RemoveMember extends MemberChange {
     if (role === 'learner') return undefined;
     const remaining = status.configuration.voters.filter((voter) => voter !== node);
     if (remaining.length === 0) {
-      return refused('last-voter', `${node} is the only voter: a cluster without one cannot decide anything`);
+      return refused('last-voter', `${node} is the only voter: a cluster needs at least one`);
     }
     const reachable = remaining.filter((voter) => isReachable(cluster, voter) && !isStalled(cluster, voter));
     const isAtRisk = reachable.length * 2 <= remaining.length && !args.force;
@@ -209,7 +209,7 @@ export class RemoveMember extends MemberChange {
       const missing = remaining.filter((voter) => !reachable.includes(voter));
       return refused(
         'quorum-at-risk',
-        `without ${node} only ${reachable.length} of ${remaining.length} voters would be there (${missing.join(', ')} unreachable or stalled), which is no majority: bring them back or remove them first (lockd member remove ${missing[0]}), or say --force`,
+        `without ${node} only ${reachable.length} of ${remaining.length} voters would be available (${missing.join(', ')} unreachable or stalled), which is not a quorum: bring them back or remove them first (lockd member remove ${missing[0]}), or pass --force`,
         { missing },
       );
     }

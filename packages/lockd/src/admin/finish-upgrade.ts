@@ -25,6 +25,6 @@ export class FinishUpgrade implements Operation {
   }
 
   timeoutAnswer(): AdminAnswer {
-    return refused('unknown', 'the level has not risen yet: look again with lockd status');
+    return refused('unknown', 'the cluster level has not risen yet: check with lockd status');
   }
 }

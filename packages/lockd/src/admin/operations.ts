@@ -117,18 +117,20 @@ export class Operations {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
     for (const pending of [...this.#pending])
-      this.#finish(pending, refused('stopping', 'this node is stopping: ask another one'));
+      this.#finish(pending, refused('stopping', 'this node is shutting down: try another node'));
   }
 
   #add(op: string, given: Arguments, answer: (answer: AdminAnswer | AskAgain) => void, isOwn: boolean): void {
     if (this.#pending.length >= OPERATION_LIMITS.maxPending) {
-      answer(refused('busy', `${OPERATION_LIMITS.maxPending} operations are under way on this node: try again`));
+      answer(
+        refused('busy', `${OPERATION_LIMITS.maxPending} admin operations are in progress on this node: try again`),
+      );
       return;
     }
     const { clock, cluster } = this.#dependencies;
     const condition = cluster.driver.condition();
     if (condition !== 'serving' && condition !== 'disk-full') {
-      answer(refused('no-leader', `${cluster.self} does not take part (see lockd status): ask another node`));
+      answer(refused('no-leader', `${cluster.self} is not serving (see lockd status): try another node`));
       return;
     }
     if (op === 'make-snapshot') {
@@ -176,8 +178,8 @@ export class Operations {
       pending,
       pending.operation?.timeoutAnswer() ??
         (leader === undefined
-          ? refused('no-leader', 'nobody leads: see lockd status')
-          : refused('unknown', `${leader} did not answer in time: look with lockd member list what came of it`)),
+          ? refused('no-leader', 'the cluster has no leader: see lockd status')
+          : refused('unknown', `${leader} did not answer in time: check the outcome with lockd member list`)),
     );
   }
 
@@ -234,8 +236,9 @@ function begin(cluster: Cluster, op: string, args: OperationArguments): Operatio
   if (op === 'finish-upgrade') return new FinishUpgrade(cluster);
   if (op === 'transfer-leader') return new TransferLeader(cluster, name as NodeId | undefined);
   const Change = CHANGES.get(op);
-  if (Change === undefined) return refused('unknown-operation', `this node knows no operation ${JSON.stringify(op)}`);
-  if (name === undefined) return refused('invalid', 'say which member');
+  if (Change === undefined)
+    return refused('unknown-operation', `this node does not support the operation ${JSON.stringify(op)}`);
+  if (name === undefined) return refused('invalid', 'the name of the member is missing');
   return new Change(cluster, name as NodeId, args);
 }
 

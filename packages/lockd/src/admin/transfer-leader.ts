@@ -39,14 +39,14 @@ export class TransferLeader implements Operation {
     if (transferringTo === undefined && cluster.clock.nowMs() - this.#startedMs > cluster.electionTimeoutMs) {
       return refused(
         'transfer-failed',
-        `${this.#to ?? 'nobody'} did not take over in time: ${cluster.self} goes on leading`,
+        `${this.#to ?? 'another voter'} did not take over in time: ${cluster.self} remains the leader`,
       );
     }
     return undefined;
   }
 
   timeoutAnswer(): AdminAnswer {
-    return refused('unknown', 'nobody is known to lead yet: look again with lockd status');
+    return refused('unknown', 'no leader is known yet: check with lockd status');
   }
 
   #check(): AdminAnswer | undefined {
@@ -63,7 +63,7 @@ export class TransferLeader implements Operation {
       if (!isReachable(cluster, to)) return refused('not-connected', `${to} is not connected to the leader`);
       if (isStalled(cluster, to)) return refused('not-caught-up', `${to} stores no entries: see lockd status`);
     } else if (!status.configuration.voters.some((voter) => voter !== cluster.self && isReachable(cluster, voter))) {
-      return refused('nobody-else', 'no other voter is there to lead');
+      return refused('nobody-else', 'no other voter is available to lead');
     }
     return undefined;
   }

@@ -60,7 +60,8 @@ export async function* verified(
     hash.update(chunk);
     yield chunk;
   }
-  if (hash.value() !== header.contentHash) throw new BackupFileError('what the node sent is not what it has');
+  if (hash.value() !== header.contentHash)
+    throw new BackupFileError('the download does not match the checksum of the snapshot');
 }
 
 /**
@@ -123,7 +124,7 @@ export async function openBackup(
     const { size } = await file.stat();
     const { index, term, byteLength, contentHash } = header;
     if (size !== start + byteLength)
-      throw new BackupFileError(`${path} is not whole: it has ${size} bytes, and should have ${start + byteLength}`);
+      throw new BackupFileError(`${path} is incomplete: it has ${size} bytes, and should have ${start + byteLength}`);
     const read = async (offset: number, length: number): Promise<Uint8Array> => {
       const buffer = Buffer.alloc(Math.max(0, Math.min(length, byteLength - offset)));
       const { bytesRead } = await file.read(buffer, 0, buffer.length, start + offset);
@@ -132,7 +133,7 @@ export async function openBackup(
     const hash = new ContentHash();
     for (let offset = 0; offset < byteLength; ) {
       const chunk = await read(offset, READ_BYTES);
-      if (chunk.length === 0) throw new BackupFileError(`${path} was cut short while it was read`);
+      if (chunk.length === 0) throw new BackupFileError(`${path} was truncated while it was being read`);
       hash.update(chunk);
       offset += chunk.length;
     }
@@ -157,7 +158,7 @@ async function readHeader(
   if (format === undefined) {
     const isOurs = head.toString('latin1').startsWith('lockd backup ');
     throw new BackupFileError(
-      isOurs ? `${path} is damaged: its first line has changed` : `${path} is no backup of lockd`,
+      isOurs ? `${path} is damaged: its first line has changed` : `${path} is not a lockd backup`,
     );
   }
   if (Number(format) > FORMAT)

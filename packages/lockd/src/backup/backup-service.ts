@@ -81,7 +81,7 @@ export class BackupService {
     while (!this.#isStopped && clock.nowMs() < endMs) {
       const condition = driver.condition();
       if (condition !== 'serving' && condition !== 'disk-full')
-        return refused('no-leader', `${self} does not take part (see lockd status): ask another node`);
+        return refused('no-leader', `${self} is not serving (see lockd status): try another node`);
       if (this.#open.size >= MAX_OPEN)
         return refused('busy', `${MAX_OPEN} backups are being read from ${self}: try again when they are done`);
       const source = await storage.openSnapshot();
@@ -112,8 +112,7 @@ export class BackupService {
 
   async #read(id: number, offset: number): Promise<AdminAnswer> {
     const open = this.#open.get(id);
-    if (open === undefined)
-      return refused('closed', 'this backup is closed, because nothing was read from it for long');
+    if (open === undefined) return refused('closed', 'this backup was closed after an idle timeout: start it again');
     this.#closeLater(id);
     const chunk = await open.source.read(offset, CHUNK_BYTES);
     return { ok: true, content: Buffer.from(chunk).toString('base64') };

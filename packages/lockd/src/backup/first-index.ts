@@ -21,7 +21,7 @@ export interface KnownIndexes {
   readonly sourceIndex: number;
   /** When the source was written, milliseconds since 1970. Undefined if that is not known. */
   readonly writtenMs: number | undefined;
-  /** Highest token that the operator knows of. Undefined if the operator gave none. */
+  /** Highest fencing token that the operator knows of. Undefined if the operator gave none. */
   readonly above: number | undefined;
 }
 
@@ -31,7 +31,7 @@ export function firstIndexAt(wallMs: number): ReturnType<typeof firstIndex> {
 }
 
 /**
- * Returns the index at which the log of a recovered cluster begins. It must be above every index, and so every token, of all earlier
+ * Returns the index at which the log of a recovered cluster begins. It must be above every index, and so every fencing token, of all earlier
  * clusters. The time in microseconds is, because no cluster writes a million entries a second.
  *
  * A clock that is behind the source is refused. A margin would not help, because the next recovery from the same source would begin
@@ -39,7 +39,7 @@ export function firstIndexAt(wallMs: number): ReturnType<typeof firstIndex> {
  */
 export function firstIndex(known: KnownIndexes): { readonly index: number } | { readonly problem: string } {
   const { wallMs, sourceIndex, writtenMs, above } = known;
-  const setClock = 'The first token comes from the clock, so correct it';
+  const setClock = 'The first fencing token is derived from the clock, so correct it';
   if (wallMs < CLOCK_MIN_MS || wallMs > CLOCK_MAX_MS)
     return { problem: `the clock of this machine is in the year ${Math.floor(1970 + wallMs / YEAR_MS)}. ${setClock}` };
   if (writtenMs !== undefined && wallMs < writtenMs - CLOCK_TOLERANCE_MS)
@@ -47,7 +47,7 @@ export function firstIndex(known: KnownIndexes): { readonly index: number } | { 
   const index = Math.max(Math.floor(wallMs) * 1000, above === undefined ? 0 : above + ABOVE_MARGIN);
   if (index <= sourceIndex)
     return {
-      problem: `the old cluster has issued tokens up to ${sourceIndex}, and the new one would begin at ${index}. Say --above N, where N is larger than every token of every earlier cluster`,
+      problem: `the old cluster has issued fencing tokens up to ${sourceIndex}, and the new one would begin at ${index}. Pass --above N, where N is larger than every fencing token of every earlier cluster`,
     };
   if (index > INDEX_MAX) return { problem: `--above ${above}: give at most ${INDEX_MAX - ABOVE_MARGIN}` };
   return { index };

@@ -53,7 +53,7 @@ async function readDataDirectory(path: string): Promise<RecoverySource> {
   if (log === undefined) {
     const near = await directoriesNear(path);
     const meant = near.length === 0 ? '' : `. Give a data directory: ${near.join(' or ')}`;
-    throw new RecoverySourceError(`${path} holds no data of a node${meant}`);
+    throw new RecoverySourceError(`${path} contains no node data${meant}`);
   }
   return { header: undefined, ...describeLog(log, table) };
 }

@@ -29,7 +29,7 @@ export function originProblem(origin: string, { host, members, allowed }: KnownO
   const isOwnPage = hostname !== undefined && new URL(origin).host === host;
   const byAddress = isOwnPage ? `open the page by the node's IP address, ` : '';
   const remedy = hostname === undefined ? '' : `${byAddress}start the nodes with --allow-origin ${shown}, or `;
-  return `this node does not know the web site ${shown}: ${remedy}have clients show a token (--client-token)`;
+  return `this node does not allow the origin ${shown}: ${remedy}require an auth token (--client-token)`;
 }
 
 /**

@@ -147,7 +147,7 @@ export class Connection extends Responder {
     let messages: RawMessage[];
     try {
       if (data.length > maxBytes)
-        throw new ProtocolError(`a frame of ${data.length} bytes, where ${maxBytes} are allowed`);
+        throw new ProtocolError(`a frame of ${data.length} bytes exceeds the limit of ${maxBytes}`);
       messages = this.#codec.decode(isBinary ? data : data.toString(), maxBytes, GATEWAY_LIMITS.maxKeysPerFrame);
     } catch (error) {
       this.#failFor(error);

@@ -7,13 +7,13 @@ import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 
 const POLL_INTERVAL_MS = 60_000;
-/** After an unknown token the node reads the files again at once, but not more often than this. */
+/** After an unknown auth token the node reads the files again at once, but not more often than this. */
 const MIN_POLL_INTERVAL_MS = 1000;
 /** A shorter word before a `#` may be the beginning of a passphrase, and would be easy to guess alone. */
 const MIN_COMMENTED_LENGTH = 8;
 
 /**
- * The tokens that a node accepts from clients. A client needs one of them. Files are read again while the node runs.
+ * The auth tokens that a node accepts from clients. A client needs one of them. Files are read again while the node runs.
  */
 export class ClientTokens {
   readonly #given: readonly Token[];
@@ -24,8 +24,8 @@ export class ClientTokens {
   #polledMs: number;
 
   /**
-   * Returns undefined if clients need no token. Throws a {@link ConfigurationError} if a file cannot be read or is
-   * empty, or if there is no token at all.
+   * Returns undefined if clients need no auth token. Throws a {@link ConfigurationError} if a file cannot be read or is
+   * empty, or if there is no auth token at all.
    */
   static of(settings: TokenSettings, clock: Clock, log: Logger): ClientTokens | undefined {
     return asksForToken(settings) ? new ClientTokens(settings, clock, log) : undefined;
@@ -45,24 +45,24 @@ export class ClientTokens {
     checkCount(this.#files);
     if (this.#all().length === 0)
       throw new ConfigurationError(
-        `--client-token-file ${clientTokenFiles.join(', ')}: every line is a comment. Add a token, and put it in double quotes if it begins with #`,
+        `--client-token-file ${clientTokenFiles.join(', ')}: every line is a comment. Add an auth token, and put it in double quotes if it begins with #`,
       );
     for (const file of this.#files) this.#warn(file);
     this.#polledMs = clock.nowMs();
     for (const token of [clientToken, ...clientTokens])
       if (token?.startsWith('/') === true && existsSync(bareToken(token)))
         log.warn(
-          'a client token is the path of a file, which is easy to guess: --client-token-file takes what is in it',
+          'an auth token is the path of a file, which is easy to guess: use --client-token-file to read the file',
         );
   }
 
   /**
-   * Returns the name of the token that a client shows (its setting or its file), or undefined if the token is not
-   * accepted. Takes the same time for every wrong token, whatever its length and however much of it is right.
+   * Returns the name of the auth token that a client shows (its setting or its file), or undefined if the token is not
+   * accepted. Takes the same time for every wrong auth token, whatever its length and however much of it is right.
    */
   nameOf(given: string): string | undefined {
     const name = this.#find(given);
-    // The token may be new in the files.
+    // The auth token may be new in the files.
     const mayBeNew = this.#files.length > 0 && this.#clock.nowMs() - this.#polledMs >= MIN_POLL_INTERVAL_MS;
     if (name !== undefined || !mayBeNew) return name;
     this.#poll();
@@ -102,7 +102,8 @@ export class ClientTokens {
         file.problem = undefined;
       } catch (error) {
         const reason = (error as Error).message;
-        if (reason !== file.problem) this.#log.error('goes on with the old client tokens of one file', { reason });
+        if (reason !== file.problem)
+          this.#log.error('keeping the previous auth tokens of a file that could not be reloaded', { reason });
         file.problem = reason;
       }
     }
@@ -115,7 +116,7 @@ export class ClientTokens {
     file.warnings = read.warnings;
     if (allOf(read.tokens).equals(allOf(file.tokens))) return;
     file.tokens = read.tokens;
-    this.#log.info('uses the new client tokens', { file: file.path, tokens: this.#all().length });
+    this.#log.info('reloaded the auth tokens', { file: file.path, tokens: this.#all().length });
   }
 
   #warn({ path, warnings }: TokenFile): void {
@@ -124,7 +125,7 @@ export class ClientTokens {
 }
 
 /**
- * Returns a function that gives the token for clients in the node's own process. A token from a file is read again each
+ * Returns a function that gives the auth token for clients in the node's own process. An auth token from a file is read again each
  * time.
  */
 export function ownCredentials({
@@ -146,15 +147,15 @@ export function ownCredentials({
     }
   };
   return () => {
-    // If no file can be read now, the last token may still be right.
+    // If no file can be read now, the last auth token may still be right.
     token = clientTokenFiles?.flatMap(firstIn)[0] ?? token;
     return token;
   };
 }
 
-/** A token as a node keeps it. */
+/** An auth token as a node keeps it. */
 interface Token {
-  /** Name of the token in the log: its setting or its file. */
+  /** Name of the auth token in the log: its setting or its file. */
   readonly name: string;
   readonly digest: Buffer;
 }
@@ -188,15 +189,15 @@ function readTokenFile(path: string): Pick<TokenFile, 'tokens' | 'warnings'> {
 const LINE_WARNINGS: readonly (readonly [(line: TokenLine) => boolean, string])[] = [
   [
     ({ kind }) => kind === 'secret',
-    'begins with # and is accepted as a token, because it looks random. To revoke it, delete it or add a space after the #. To keep it, put it in double quotes',
+    'begins with # and is accepted as an auth token, because it looks random. To revoke it, delete it or add a space after the #. To keep it, put it in double quotes',
   ],
   [
     ({ kind }) => kind === 'label',
-    'is ignored as a comment. If it is a token, put it in double quotes. Otherwise add a space after the #',
+    'is ignored as a comment. If it is an auth token, put it in double quotes. Otherwise add a space after the #',
   ],
   [
     ({ kind, text }) => kind === 'token' && /\s#/.test(withoutComment(text).trim()),
-    'the # and the text after it are part of the token. Put a comment on a line of its own',
+    'the # and the text after it are part of the auth token. Put a comment on a line of its own',
   ],
 ];
 
@@ -215,7 +216,7 @@ function checkCount(files: readonly TokenFile[]): void {
   const { maxClientTokens } = GATEWAY_LIMITS;
   if (count > maxClientTokens)
     throw new ConfigurationError(
-      `--client-token-file: ${files.map(({ path }) => path).join(', ')} hold ${count} tokens, and a node takes at most ${maxClientTokens}`,
+      `--client-token-file: ${files.map(({ path }) => path).join(', ')} contain ${count} auth tokens, and a node accepts at most ${maxClientTokens}`,
     );
 }
 

@@ -42,11 +42,10 @@ const MESSAGES_PER_CLOCK_CHECK = 16;
 
 /** Name that the page gives in its hello. */
 const PAGE_CLIENT = 'lockd-page';
-const TOO_MANY = 'this node has as many connections as it can: go to another one';
+const TOO_MANY = 'this node has reached its connection limit: connect to another node';
 const NO_CREDENTIALS =
-  'this cluster asks for a token, and none was given (`credentials`; for commands LOCKD_CREDENTIALS or LOCKD_CREDENTIALS_FILE)';
-const WRONG_CREDENTIALS =
-  'the token that was given (`credentials`, LOCKD_CREDENTIALS) is not one that this node accepts';
+  'this cluster requires an auth token, and none was given (`credentials`; for commands LOCKD_CREDENTIALS or LOCKD_CREDENTIALS_FILE)';
+const WRONG_CREDENTIALS = 'this node does not accept the given auth token (`credentials`, LOCKD_CREDENTIALS)';
 
 /** What the gateway needs from its node. */
 export interface GatewayDependencies {
@@ -377,7 +376,7 @@ export class Gateway {
       if (message === undefined) throw new ProtocolError(`unknown message ${JSON.stringify(raw[TYPE].slice(0, 40))}`);
       const type = message[TYPE];
       if (connection.state !== 'open') {
-        if (message[TYPE] !== 'hello') throw new ProtocolError('the first message of a connection is hello');
+        if (message[TYPE] !== 'hello') throw new ProtocolError('the first message of a connection must be hello');
         this.#onHello(connection, message[REQUEST.hello.hello]);
       } else if (connection.isOverflow && entryOf(message).kind !== 'query') {
         connection.reject(TOO_MANY);
@@ -399,9 +398,9 @@ export class Gateway {
     const credentials = hello.credentials ?? '';
     const token = clientTokens?.nameOf(credentials);
     if (clientTokens !== undefined && token === undefined) {
-      // The page connects without a token to learn whether it must show its login form. That is no reason for an alert.
+      // The page connects without an auth token to learn whether it must show its login form. That is no reason for an alert.
       if (credentials === '' && hello.client === PAGE_CLIENT)
-        connection.fail('LOCKD_UNAUTHORIZED', 'Enter a client token.');
+        connection.fail('LOCKD_UNAUTHORIZED', 'Enter an auth token.');
       else this.#refuse(connection, credentials === '' ? NO_CREDENTIALS : WRONG_CREDENTIALS);
       return;
     }

@@ -14,10 +14,10 @@ export interface HttpViews {
 }
 
 const HELP = `lockd: clients connect with WebSocket (subprotocol lockd.v1.json or lockd.v1.msgpack).
-/         in a browser: who leads, who holds what, who waits
-/livez    is this process all right, so that a restart would not help?
-/readyz   does it serve requests?
-/metrics  counters for Prometheus
+/         status page: leader, holders and waiters
+/livez    liveness probe: fails only if a restart would help
+/readyz   readiness probe: succeeds while the node serves requests
+/metrics  Prometheus metrics
 `;
 
 /**

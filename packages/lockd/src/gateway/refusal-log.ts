@@ -29,7 +29,7 @@ export class RefusalLog {
     }
     if (this.#logged.has(address) || this.#logged.size >= LINES_PER_MINUTE) return;
     this.#logged.add(address);
-    this.#log.warn('refused a client: wrong or missing token or certificate, or a page of an unknown web site', {
+    this.#log.warn('refused a client: wrong or missing auth token or certificate, or an origin that is not allowed', {
       address,
     });
   }

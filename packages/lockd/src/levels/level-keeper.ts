@@ -101,7 +101,7 @@ export class LevelKeeper {
         };
     }
     if (driver.isConfigurationConfirmed()) return undefined;
-    return { reason: 'change-pending', message: 'a change of the members is under way: try again when it is done' };
+    return { reason: 'change-pending', message: 'a membership change is in progress: try again when it is done' };
   }
 
   /**
@@ -114,7 +114,7 @@ export class LevelKeeper {
     const entry = formatEntry(level);
     const result = driver.propose(entry, 0, Uint32Array.of(entry.length));
     if (result.type !== 'accepted') return false;
-    log.info('the cluster level rises: earlier versions cannot take part any more', { from: table.level, to: level });
+    log.info('raising the cluster level: earlier versions can no longer join', { from: table.level, to: level });
     return true;
   }
 

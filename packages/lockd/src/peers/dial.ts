@@ -59,7 +59,7 @@ export function speaksTls(address: string): Promise<boolean> {
  */
 function explainTlsError(error: NodeJS.ErrnoException): void {
   if (/wrong version number|packet length too long/i.test(error.message))
-    error.message = 'that node speaks no TLS with other nodes: start all nodes with --peer-tls-cert, or none';
+    error.message = 'that node does not use TLS for peers: start all nodes with --peer-tls-cert, or none';
   if (error.code === 'ECONNRESET' || error.code === 'EPIPE')
     error.message += ' (perhaps that node does not accept the certificate of this one)';
 }
@@ -67,5 +67,5 @@ function explainTlsError(error: NodeJS.ErrnoException): void {
 /** A port that speaks TLS closes the connection without an answer. */
 function explainMissingTls(error: NodeJS.ErrnoException): void {
   if (error.message === 'socket hang up')
-    error.message += ' (perhaps that node speaks TLS with other nodes: start all nodes with --peer-tls-cert, or none)';
+    error.message += ' (perhaps that node uses TLS for peers: start all nodes with --peer-tls-cert, or none)';
 }

@@ -63,7 +63,7 @@ export class PeerLink {
       this.failure = error.message;
     });
     socket.on('close', () => {
-      if (this.state === 'handshake') this.failure ??= 'closed without a word: is that its port for peers?';
+      if (this.state === 'handshake') this.failure ??= 'closed before the handshake: is that its peer port?';
       this.#end();
     });
   }
@@ -108,7 +108,7 @@ export class PeerLink {
     this.lastReceivedMs = this.#clock.nowMs();
     if (isBinary) {
       if (this.state === 'open') this.#events.onFrame(this, data);
-      else this.refuse('malformed', 'the first frame of a link is a hello');
+      else this.refuse('malformed', 'the first frame of a link must be a hello');
       return;
     }
     const text = decodeText(Buffer.from(data.buffer, data.byteOffset, Math.min(data.byteLength, 65_536)).toString());

@@ -92,7 +92,7 @@ export class PeerLinks {
   /** Takes a WebSocket that has arrived on the peer listener. */
   accept(socket: FrameSocket): void {
     const link = this.#newLink(socket, undefined);
-    if (this.#isStopped || this.#dependencies === undefined) link.goodbye('not listening yet, or no more');
+    if (this.#isStopped || this.#dependencies === undefined) link.goodbye('not accepting peer connections');
   }
 
   /** Sends a goodbye on every link, and makes no new ones. */
@@ -262,7 +262,7 @@ export class PeerLinks {
     const dependencies = this.#dependencies;
     const identity = dependencies?.identity();
     if (dependencies === undefined || identity === undefined) {
-      link.goodbye('this node does not take part');
+      link.goodbye('this node is not serving');
       return;
     }
     const { name, bootstrapHash } = this.#options;
@@ -315,7 +315,7 @@ export class PeerLinks {
     if (hello.isApart === true) this.#sawCopy(peer, hello);
     if (link.isInbound && hello.to === own.name) dependencies.handler.onSought?.();
     if (this.#isApart && link.isInbound) {
-      link.goodbye('this node waits until somebody looks for it here');
+      link.goodbye('this node waits until a peer dials it at this address');
       return;
     }
     if (!link.isInbound && (!peer.dials || this.#isApart)) {

@@ -127,7 +127,7 @@ export class SplitBrainGuard {
     const { clock, log } = this.#dependencies;
     const nowMs = clock.nowMs();
     const where = peer === undefined ? '' : ` at ${peer}`;
-    const alarm = `${printable(name, 'name')}${where} belongs to another cluster (${printable(clusterId, 'name')}), and a lock in one cluster excludes nobody in the other. Stop the node that does not belong here, or correct its peer addresses`;
+    const alarm = `${printable(name, 'name')}${where} belongs to another cluster (${printable(clusterId, 'name')}), and locks in one cluster do not exclude holders in the other. Stop the node that does not belong here, or correct its peer addresses`;
     if (nowMs - (this.#contacts.get(clusterId)?.atMs ?? Number.NEGATIVE_INFINITY) > PEER_LIMITS.alarmMs)
       log.error('contact with another cluster', { reason: alarm });
     this.#contacts.delete(clusterId);

@@ -14,11 +14,11 @@ const MAX_TEXT_LENGTH = 200;
 /** Requests of operators that change the cluster or copy all of it, and their texts for the log. */
 const CHANGES: ReadonlyMap<string, string> = new Map([
   ['member-add', 'an operator added a member, or changed its address'],
-  ['member-promote', 'an operator gave a member a vote'],
+  ['member-promote', 'an operator promoted a member to voter'],
   ['member-remove', 'an operator removed a member'],
-  ['transfer-leader', 'an operator chose another leader'],
+  ['transfer-leader', 'an operator transferred leadership'],
   ['finish-upgrade', 'an operator finished the upgrade'],
-  ['backup-open', 'an operator takes a backup'],
+  ['backup-open', 'an operator started a backup'],
 ]);
 /** After one of these refusals the change may still happen. */
 const INDETERMINATE_REASONS: ReadonlySet<unknown> = new Set(['unknown', 'stopping']);
@@ -50,7 +50,7 @@ export class Audit {
     caller: Caller,
     statement: Statement,
   ): void {
-    this.#record(forcedBy(caller), 'a client takes a lock from its holder', caller, statement, {
+    this.#record(forcedBy(caller), 'a client steals a lock from its holder', caller, statement, {
       lock: originalName(lock),
       fromSession: holder.session,
       fromToken: holder.token,
@@ -61,7 +61,7 @@ export class Audit {
   unreserved(lock: string, caller: Caller): void {
     this.#record(
       forcedBy(caller),
-      'a client ends what keeps a lock reserved',
+      'a client ends the reservations of a lock',
       caller,
       {},
       { lock: originalName(lock) },
@@ -82,7 +82,8 @@ export class Audit {
     let budget = this.#budgets.get(kind);
     if (budget === undefined || nowMs - budget.sinceMs >= MINUTE_MS) {
       const notLogged = (budget?.lines ?? 0) - LINES_A_MINUTE;
-      if (notLogged > 0) this.#log.info('more was done by force than is logged', { notLogged, kind });
+      if (notLogged > 0)
+        this.#log.info('audit log rate limit reached: further forced operations are not logged', { notLogged, kind });
       budget = { sinceMs: nowMs, lines: 0 };
       this.#budgets.set(kind, budget);
     }

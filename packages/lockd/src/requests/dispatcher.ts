@@ -64,7 +64,7 @@ export class Dispatcher {
     const isBehind =
       lastIndex - commitIndex > GATEWAY_LIMITS.maxUncommittedEntries ||
       route.waitingBytes > GATEWAY_LIMITS.overloadedBytes;
-    this.#overload = isBehind ? `${self} has too many requests on their way` : undefined;
+    this.#overload = isBehind ? `${self} has too many requests in flight` : undefined;
   }
 
   /** Returns why a session cannot be opened now, or undefined. */

@@ -97,7 +97,7 @@ export class MemoryGuard {
     const message = `the lock table has no room: it uses ${usedMib} of the ${budgetMib} MiB that ${member} has for it, not counting requests in flight. Release locks, or raise --max-old-space-size in NODE_OPTIONS of ${member}`;
     if (clock.nowMs() - this.#warnedMs >= WARN_EVERY_MS) {
       this.#warnedMs = clock.nowMs();
-      log.warn('refuses new locks and sessions', { reason: message });
+      log.warn('refusing new locks and sessions', { reason: message });
     }
     return message;
   }

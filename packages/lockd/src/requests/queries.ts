@@ -80,7 +80,7 @@ export class Queries {
       fail: (reason) => {
         responder.requestCount--;
         if (reason === 'no-leader') responder.sendError(0, id, 'LOCKD_NO_QUORUM', NO_LEADER, 'not-applied', true);
-        else responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many reads wait', 'not-applied', true);
+        else responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many reads are pending', 'not-applied', true);
       },
     });
   }

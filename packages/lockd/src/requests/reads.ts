@@ -9,7 +9,7 @@ import { GATEWAY_LIMITS } from './limits.ts';
 export interface PendingRead {
   /** Called once, when this node's state is new enough. */
   answer(): void;
-  /** Called instead of `answer` if no leader confirmed the read in time, or too many reads wait. */
+  /** Called instead of `answer` if no leader confirmed the read in time, or too many reads are pending. */
   fail(reason: 'no-leader' | 'overloaded'): void;
 }
 

@@ -163,9 +163,9 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
       const at = REQUEST['acquire-all'];
       const names = namesOf(message[at.names], level);
       const options = optionsOf(message[at.options] ?? null, seq, level);
-      if (options[OPTION.mode] !== MODE.exclusive) throw new Invalid('acquire-all takes names exclusively');
+      if (options[OPTION.mode] !== MODE.exclusive) throw new Invalid('acquire-all supports only the exclusive mode');
       if (options[OPTION.steal] !== 0 || options[OPTION.onceKey] !== '' || options[OPTION.reenter].length > 0) {
-        throw new Invalid('acquire-all knows neither steal nor onceKey nor reenter');
+        throw new Invalid('acquire-all does not support steal, onceKey or reenter');
       }
       const waitMs = duration(message[at.waitMs], 'wait');
       return [OP.acquireAll, session, epoch, seq, acked, names, waitMs, lease(message[at.leaseMs] ?? null), options];
@@ -289,7 +289,7 @@ export function toCommand(
 ): Command | RequestProblem {
   try {
     if (!isOperation(message))
-      throw new Invalid('an operation begins with session, seq and acked, and acked is below seq');
+      throw new Invalid('an operation must begin with session, seq and acked, and acked must be below seq');
     if (level < entry.level)
       throw new Invalid(
         `there is no operation ${JSON.stringify(message[TYPE])} at cluster level ${level}`,

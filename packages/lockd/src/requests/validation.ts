@@ -59,7 +59,7 @@ export function openCommand(message: RequestOf<'open'>, lowestTtlMs: number): Co
   try {
     const ttlMs = Math.max(count(message[at.ttlMs], 'ttl'), lowestTtlMs);
     if (ttlMs < LIMITS.minTtlMs || ttlMs > LIMITS.maxTtlMs) {
-      throw new Invalid(`a session's ttl is from ${LIMITS.minTtlMs} to ${LIMITS.maxTtlMs} ms, not ${ttlMs}`);
+      throw new Invalid(`a session's ttl must be from ${LIMITS.minTtlMs} to ${LIMITS.maxTtlMs} ms, not ${ttlMs}`);
     }
     const options = objectOf(message[at.options] ?? null, 'options') as OpenOptions;
     let flags = 0;
@@ -93,27 +93,28 @@ export function isOperation(message: readonly unknown[]): boolean {
 }
 
 function count(value: unknown, what: string): number {
-  if (!isCount(value)) throw new Invalid(`${what} is not a number from 0 below 2^53`);
+  if (!isCount(value)) throw new Invalid(`${what} must be a non-negative integer below 2^53`);
   return value;
 }
 
 function atLeastOne(value: unknown, what: string): number {
-  if (count(value, what) === 0) throw new Invalid(`${what} is at least 1`);
+  if (count(value, what) === 0) throw new Invalid(`${what} must be at least 1`);
   return value as number;
 }
 
 function epochOf(value: unknown): number {
-  if (atLeastOne(value, 'epoch') > LIMITS.maxCounter) throw new Invalid(`epoch is at most ${LIMITS.maxCounter}`);
+  if (atLeastOne(value, 'epoch') > LIMITS.maxCounter) throw new Invalid(`epoch must be at most ${LIMITS.maxCounter}`);
   return value as number;
 }
 
 export function duration(value: unknown, what: string): number {
-  if (count(value, what) > LIMITS.maxDurationMs) throw new Invalid(`${what} is at most ${LIMITS.maxDurationMs} ms`);
+  if (count(value, what) > LIMITS.maxDurationMs)
+    throw new Invalid(`${what} must be at most ${LIMITS.maxDurationMs} ms`);
   return value as number;
 }
 
 export function positive(value: unknown, what: string): number {
-  if (duration(value, what) === 0) throw new Invalid(`${what} is at least 1 ms`);
+  if (duration(value, what) === 0) throw new Invalid(`${what} must be at least 1 ms`);
   return value as number;
 }
 
@@ -128,12 +129,12 @@ export function permits(value: unknown): number {
 }
 
 export function handleOf(value: unknown, seq: number): number {
-  if (atLeastOne(value, 'handle') >= seq) throw new Invalid('a handle is the seq of an earlier operation');
+  if (atLeastOne(value, 'handle') >= seq) throw new Invalid('a handle must be the seq of an earlier operation');
   return value as number;
 }
 
 export function nameOf(value: unknown): string {
-  if (typeof value !== 'string') throw new Invalid('a name is a string');
+  if (typeof value !== 'string') throw new Invalid('a name must be a string');
   // Escaping is slow for a long name and never makes it shorter. So one that is too long is refused as it is.
   const name = value.length > LIMITS.maxNameBytes ? value : escapeLoneSurrogates(value);
   const problem = nameProblem(name);
@@ -148,20 +149,20 @@ export function namesOf(value: unknown, level: number): readonly string[] {
     throw new Invalid(`acquire-all takes 1 to ${most} names`);
   }
   const names = value.map(nameOf);
-  if (new Set(names).size !== names.length) throw new Invalid('acquire-all takes different names');
+  if (new Set(names).size !== names.length) throw new Invalid('the names of an acquire-all must be distinct');
   return names;
 }
 
 function nonce(value: unknown): string {
   if (typeof value !== 'string' || value.length === 0 || value.length > MAX_NONCE_LENGTH) {
-    throw new Invalid(`a nonce is a string of 1 to ${MAX_NONCE_LENGTH} characters`);
+    throw new Invalid(`a nonce must be a string of 1 to ${MAX_NONCE_LENGTH} characters`);
   }
   return escapeLoneSurrogates(value);
 }
 
 export function onceKeyOf(value: unknown): string {
   if (typeof value !== 'string' || value.length === 0 || value.length > MAX_ONCE_KEY_LENGTH) {
-    throw new Invalid(`a key of once is a string of 1 to ${MAX_ONCE_KEY_LENGTH} characters`);
+    throw new Invalid(`a key of once must be a string of 1 to ${MAX_ONCE_KEY_LENGTH} characters`);
   }
   return escapeLoneSurrogates(value);
 }
@@ -175,20 +176,20 @@ export function keepTime(value: unknown): number {
 
 function flag(value: unknown, what: string): boolean {
   if (value === undefined || value === null) return false;
-  if (typeof value !== 'boolean') throw new Invalid(`${what} is true or false`);
+  if (typeof value !== 'boolean') throw new Invalid(`${what} must be true or false`);
   return value;
 }
 
 function objectOf(value: unknown, what: string): object {
   if (value === null) return {};
-  if (typeof value !== 'object' || Array.isArray(value)) throw new Invalid(`${what} is an object`);
+  if (typeof value !== 'object' || Array.isArray(value)) throw new Invalid(`${what} must be an object`);
   return value;
 }
 
 export function optionsOf(value: unknown, seq: number, level: number): Options {
   const options = objectOf(value, 'options') as AcquireOptions;
   const mode = options.mode ?? 'exclusive';
-  if (mode !== 'exclusive' && mode !== 'shared') throw new Invalid('mode is exclusive or shared');
+  if (mode !== 'exclusive' && mode !== 'shared') throw new Invalid('mode must be exclusive or shared');
   const limit = (options.permits ?? null) === null ? 0 : permits(options.permits);
   if (limit > 0 && mode === 'shared') throw new Invalid('a permit is neither shared nor exclusive: leave out mode');
   const steal = flag(options.steal, 'steal');
@@ -221,8 +222,8 @@ export function optionsOf(value: unknown, seq: number, level: number): Options {
   }
   const stealAfterMs = optionalDuration(options.stealAfterMs, 'stealAfterMs');
   if (stealAfterMs > 0) {
-    if (!steal) throw new Invalid('stealAfterMs goes with steal');
-    requireLevel(level, 'a steal that asks first needs');
+    if (!steal) throw new Invalid('stealAfterMs requires steal');
+    requireLevel(level, 'stealAfterMs needs');
   }
   const isLater = isConfirmed || count > 1 || stealAfterMs > 0;
   return isLater ? [...first, isConfirmed ? 1 : 0, count, stealAfterMs] : first;
@@ -240,7 +241,7 @@ function optionalDuration(value: unknown, what: string): number {
 function handles(value: unknown, what: string, seq: number): readonly number[] {
   if (value === undefined || value === null) return [];
   if (!Array.isArray(value) || value.length > MAX_HANDLES)
-    throw new Invalid(`${what} is a list of at most ${MAX_HANDLES} handles`);
+    throw new Invalid(`${what} must be an array of at most ${MAX_HANDLES} handles`);
   return value.map((handle) => handleOf(handle, seq));
 }
 
@@ -250,13 +251,13 @@ function metadataOf(value: unknown): readonly string[] {
   const flat: string[] = [];
   let length = 0;
   for (const [key, text] of Object.entries(objectOf(value, 'metadata'))) {
-    if (typeof text !== 'string') throw new Invalid('metadata is strings');
+    if (typeof text !== 'string') throw new Invalid('metadata values must be strings');
     length += key.length + text.length;
     flat.push(escapeKey(key), escapeLoneSurrogates(text));
   }
   if (flat.length > 2 * LIMITS.maxMetadataKeys || length > LIMITS.maxMetadataLength) {
     const most = `${LIMITS.maxMetadataKeys} keys and ${LIMITS.maxMetadataLength} characters`;
-    throw new Invalid(`metadata is at most ${most}`, 'LOCKD_LIMIT');
+    throw new Invalid(`metadata must be at most ${most}`, 'LOCKD_LIMIT');
   }
   return flat;
 }

@@ -169,7 +169,7 @@ describe('on the leader', () => {
     expect(cluster.peerAddressOf(node('n2'))).toBe('elsewhere:7201');
   });
 
-  test('a member is told to clients at another address although its peers reach it where they did', () => {
+  test('clients get the new client address of a member although its peer address is unchanged', () => {
     cluster.addresses.set(node('n2'), { peer: 'n2:7201', client: 'ws://n2:7101', isGiven: true });
     const answer = ask('member-add', { name: 'n2', peer: 'n2:7201', client: 'ws://elsewhere:7101' });
     clock.advance(100);
@@ -270,7 +270,7 @@ describe('on the leader', () => {
     expect(request).toMatchObject({ op: 'member-remove', args: { name: 'n1', repeated: true } });
   });
 
-  test('while another change is under way it waits, and says so in the end', () => {
+  test('while another change is in progress it waits, and reports that at the timeout', () => {
     cluster.answers = 'change-pending';
     const answer = ask('member-add', { name: 'n4', peer: 'host4:7201' });
     clock.advance(14_000);
@@ -279,7 +279,7 @@ describe('on the leader', () => {
     expect(answer.value).toMatchObject({ ok: false, reason: 'change-pending' });
   });
 
-  test('a change that is in the log and not committed in time is said to be unknown', () => {
+  test('a change that is in the log and not committed in time is reported as unknown', () => {
     cluster.holdsBack = true;
     const answer = ask('member-remove', { name: 'n3' });
     clock.advance(16_000);
@@ -298,7 +298,7 @@ describe('on the leader', () => {
     expect(answer.value).toMatchObject({ ok: true, leader: 'n2', from: 'n1' });
   });
 
-  test('a transfer that does not come about is said to have failed', () => {
+  test('a transfer that does not complete is reported as failed', () => {
     const answer = ask('transfer-leader', { name: 'n2' });
     clock.advance(1000);
     expect(answer.value).toMatchObject({ ok: false, reason: 'transfer-failed' });
@@ -311,7 +311,7 @@ describe('on the leader', () => {
     },
   );
 
-  test('the list says how far each member is', () => {
+  test('the list shows the progress of each member', () => {
     cluster.learners = [node('n4')];
     cluster.heard('n4', 2500, 'snapshot');
     const { value } = ask('member-list');
@@ -387,7 +387,7 @@ describe('elsewhere', () => {
     expect(sent).toEqual([{ to: 'n3', payload: { type: 'admin-answer', id: 7, json: '{"askLeader":true}' } }]);
   });
 
-  test('without a leader the operator hears so when time is up; from a node that takes no part, at once', () => {
+  test('without a leader the operator gets an error at the timeout; from a node that is not serving, at once', () => {
     cluster.leader = undefined;
     const answer = ask('member-list');
     clock.advance(16_000);

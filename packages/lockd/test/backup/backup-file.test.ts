@@ -54,7 +54,7 @@ test('a backup is read as it was written, and only its owner may read it', async
 test('content that ends early or is another one leaves the earlier backup as it was', async () => {
   writeFileSync(file, 'the last one');
   for (const content of [CONTENT.subarray(5), Buffer.concat([CONTENT, CONTENT])])
-    await expect(write(file, headerOf(CONTENT), inPieces(content))).rejects.toThrow('not what it has');
+    await expect(write(file, headerOf(CONTENT), inPieces(content))).rejects.toThrow('does not match the checksum');
   expect(readFileSync(file, 'utf8')).toBe('the last one');
   expect(readdirSync(directory)).toEqual(['backup']);
 });
@@ -104,7 +104,7 @@ test.skipIf(process.platform === 'win32')('a directory, or what is no file, stay
   server.close();
 });
 
-test('every changed byte, every cut and every foreign file is refused in words', async () => {
+test('every changed byte, every truncation and every foreign file is refused with a clear error', async () => {
   const small = Buffer.from('small');
   await write(file, headerOf(small), inPieces(small));
   const whole = readFileSync(file);
@@ -112,10 +112,10 @@ test('every changed byte, every cut and every foreign file is refused in words',
     const changed = Buffer.from(whole);
     changed[at] = (changed[at] as number) ^ 1;
     writeFileSync(file, changed);
-    await expect(openBackup(file), `byte ${at} changed`).rejects.toThrow(/damaged|no backup of lockd|later version/);
+    await expect(openBackup(file), `byte ${at} changed`).rejects.toThrow(/damaged|not a lockd backup|later version/);
     writeFileSync(file, whole.subarray(0, at));
-    await expect(openBackup(file), `cut at ${at}`).rejects.toThrow(/damaged|not whole|no backup of lockd/);
+    await expect(openBackup(file), `cut at ${at}`).rejects.toThrow(/damaged|incomplete|not a lockd backup/);
   }
   writeFileSync(file, Buffer.concat([whole, whole]));
-  await expect(openBackup(file)).rejects.toThrow('not whole');
+  await expect(openBackup(file)).rejects.toThrow('incomplete');
 });

@@ -6,7 +6,7 @@ const TODAY_MS = 1_800_000_000_000;
 const MARGIN = 1_000_000;
 const known: KnownIndexes = { wallMs: TODAY_MS, sourceIndex: 5000, writtenMs: undefined, above: undefined };
 
-test('a log begins at the time in microseconds, above what it is told of', () => {
+test('a log begins at the time in microseconds, above every known index', () => {
   expect(firstIndex(known)).toEqual({ index: TODAY_MS * 1000 });
   expect(firstIndex({ ...known, above: 5000 })).toEqual({ index: TODAY_MS * 1000 });
   const above = TODAY_MS * 1000 + 5;
@@ -22,12 +22,12 @@ test.each([
   ['of 1970', { wallMs: 5000 }, 'in the year 1970'],
   ['of 2100', { wallMs: 4_102_444_800_001 }, 'in the year 2100'],
   ['earlier than the backup', { writtenMs: TODAY_MS + 3_600_000 }, 'made in the future'],
-  ['behind the tokens of the source', { sourceIndex: TODAY_MS * 1000 }, 'Say --above N'],
+  ['behind the tokens of the source', { sourceIndex: TODAY_MS * 1000 }, 'Pass --above N'],
 ] as const)('a clock %s is refused', (_, wrong, problem) => {
   expect(firstIndex({ ...known, ...wrong })).toEqual({ problem: expect.stringContaining(problem) });
 });
 
-test('where the clock is behind the source, the operator says where tokens begin', () => {
+test('if the clock is behind the source, the operator sets where fencing tokens begin', () => {
   const sourceIndex = TODAY_MS * 1000 + 10;
   expect(firstIndex({ ...known, sourceIndex, above: sourceIndex + 10 })).toEqual({ index: sourceIndex + 10 + MARGIN });
   expect(firstIndex({ ...known, sourceIndex, above: sourceIndex - MARGIN })).toEqual({ problem: expect.any(String) });

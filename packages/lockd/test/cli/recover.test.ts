@@ -94,9 +94,9 @@ describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
     mkdirSync(at('empty'));
     const cases: readonly (readonly [source: string, words: string, code: number, ...more: string[]])[] = [
       ['absent', 'does not exist', 73],
-      ['cut', 'is not whole', 73],
-      ['foreign', 'is no backup of lockd', 73],
-      ['empty', 'holds no data of a node', 73],
+      ['cut', 'is incomplete', 73],
+      ['foreign', 'is not a lockd backup', 73],
+      ['empty', 'contains no node data', 73],
       ['n1', 'is in use: stop the node that runs with it first', 73],
       ['backup', 'n1 at ws://127.0.0.1:', 1, '--asking'],
       ['backup', '--above 5x: expected a fencing token', 64, '--above', '5x'],

@@ -23,7 +23,7 @@ function isDetached(bench: GatewayBench, nonce: string): boolean {
 }
 
 describe('which connection speaks for a session', () => {
-  test('one that opened it again, and is then said to be closed by the node that had it first, is asked to attach', () => {
+  test('one that opened it again, and is then reported as closed by the node that had it first, is asked to attach', () => {
     const bench = new GatewayBench();
     const first = bench.connect('n1');
     const session = open(bench, first, 'secret');
@@ -48,7 +48,7 @@ describe('which connection speaks for a session', () => {
     expect(other.all('granted')).toHaveLength(1);
   });
 
-  test('one that opens again before a leader is found is told, though its first attempt was given up meanwhile', () => {
+  test('one that opens again before a leader is found gets an answer, though its first attempt was given up meanwhile', () => {
     const bench = new GatewayBench();
     const [first, second] = [bench.connect('n2'), bench.connect('n2')];
     const { clock } = bench.node('n2');
@@ -82,7 +82,7 @@ describe('which connection speaks for a session', () => {
     expect(isDetached(bench, 'secret')).toBe(true);
   });
 
-  test('one that closes during an attach that comes to nothing is said to have closed as what it was, also to the next leader', () => {
+  test('one that closes during a failed attach is reported as closed under its earlier epoch, also to the next leader', () => {
     const bench = new GatewayBench();
     const client = bench.connect('n2');
     const session = open(bench, client, 'secret');
@@ -98,7 +98,7 @@ describe('which connection speaks for a session', () => {
     expect(isDetached(bench, 'secret')).toBe(true);
   });
 
-  test('one that was told to attach again and closes is detached from the attachment that was carried out after all', () => {
+  test('one that was asked to reattach and closes is detached from the attachment that was applied after all', () => {
     const bench = new GatewayBench();
     const session = open(bench, bench.connect('n1'), 'secret');
     const client = bench.connect('n2');
@@ -145,7 +145,7 @@ describe('which connection speaks for a session', () => {
     return { bench, client, leader: bench.node('n1'), follower: bench.node('n2'), session };
   }
 
-  test('that it has closed is said again where the link to the leader closes meanwhile', () => {
+  test('its close is reported again if the link to the leader closes meanwhile', () => {
     const { bench, client, leader, follower, session } = bound();
     const lost = vi.spyOn(leader.gateway, 'onPayload').mockImplementation(() => {});
     client.break();
@@ -157,7 +157,7 @@ describe('which connection speaks for a session', () => {
     expect(leader.table.isAlive(session)).toBe(false);
   });
 
-  test('and where the leader refuses to hear of it, because it hands over, and goes on leading after all', () => {
+  test('and if the leader refuses the report during a transfer, and keeps leading after all', () => {
     const { bench, client, leader, follower, session } = bound();
     const propose = bench.propose.bind(bench);
     bench.propose = () => ({ type: 'refused', reason: 'transferring', leader: undefined });
@@ -169,7 +169,7 @@ describe('which connection speaks for a session', () => {
     expect(leader.table.isAlive(session)).toBe(false);
   });
 
-  test('what was refused and is sent again under its number may be lost like anything else: its session is told', () => {
+  test('a refused operation that is resent under its number may be lost like any other: its session is notified', () => {
     const bench = new GatewayBench();
     const connection = bench.connect('n2');
     const session = open(bench, connection, 'secret');
@@ -271,7 +271,7 @@ test('what was applied before is answered, not refused, by a node that refuses w
   expect(after.all('error').map((message) => message.slice(2, 4))).toEqual([[2, 'LOCKD_OVERLOADED']]);
 });
 
-test('a leader that writes nothing any more for want of space says so to who opens a session', () => {
+test('a leader that has stopped writing for lack of space reports that to a client that opens a session', () => {
   const bench = new GatewayBench();
   const client = bench.connect('n1');
   bench.condition = 'disk-full';
@@ -356,7 +356,7 @@ test.each(['before', 'after'])(
   },
 );
 
-test('what a leader took in and lost is told to the next: that a client is gone, and its locks with it', () => {
+test('a detach that a leader accepted and lost is proposed to the next, and the locks are released', () => {
   const bench = new GatewayBench();
   const client = bench.connect('n1');
   const session = open(bench, client, 'secret', { releaseOnDisconnect: true });
@@ -400,7 +400,7 @@ describe('who does not know the nonce of a session', () => {
     expect(holders()).toBe(1);
   });
 
-  test('nor does it by leaving: a session that ends with its connection goes on', () => {
+  test('nor does it by leaving: a session that ends with its connection stays alive', () => {
     const { bench, session, thief, holders } = held({ releaseOnDisconnect: true });
     thief.say(['attach', 2, session, 'guessed', 1]);
     thief.break();

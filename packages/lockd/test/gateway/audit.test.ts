@@ -30,7 +30,7 @@ describe('who takes a lock from its holder', () => {
     // Sent again, as after a lost connection.
     operator.say(take(2, 'payroll'));
     bench.turn();
-    expect(lines).toEqual([expect.stringContaining('a client takes a lock from its holder lock=payroll')]);
+    expect(lines).toEqual([expect.stringContaining('a client steals a lock from its holder lock=payroll')]);
     for (const part of [
       `fromSession=${victim}`,
       'by=ann@ops1 address=10.0.0.9 client=lockd-cli certificate="CN=ops"',
@@ -88,15 +88,15 @@ describe('who takes a lock from its holder', () => {
     operator.say(['admin', 2, 'finish-upgrade', { by: 'ann@ops1' }]);
     bench.turn();
     expect(lines.splice(100)).toEqual([
-      expect.stringMatching(/takes a lock .* client=lockd-cli/),
+      expect.stringMatching(/steals a lock .* client=lockd-cli/),
       expect.stringMatching(/finished the upgrade by=ann@ops1/),
     ]);
     clock.advance(60_000);
     takeInTurn(101, 101);
     expect(lines.slice(100)).toEqual([
-      expect.stringMatching(/more was done by force than is logged notLogged=99/),
-      expect.stringMatching(/takes a lock/),
-      expect.stringMatching(/takes a lock/),
+      expect.stringMatching(/audit log rate limit reached: further forced operations are not logged notLogged=99/),
+      expect.stringMatching(/steals a lock/),
+      expect.stringMatching(/steals a lock/),
     ]);
   });
 });
@@ -105,7 +105,7 @@ describe('what operators change', () => {
   test.each([
     ['member-remove', { ok: true }, /an operator removed a member member=n3 by=ann@ops1 address=10.0.0.9 client=test/],
     ['member-remove', { ok: false, reason: 'unknown', message: '' }, /removed a member member=n3 outcome="not known"/],
-    ['transfer-leader', { ok: true, leader: 'n3' }, /chose another leader member=n3/],
+    ['transfer-leader', { ok: true, leader: 'n3' }, /transferred leadership member=n3/],
     ['member-promote', { ok: false, reason: 'not-caught-up', message: '' }, undefined],
     ['member-list', { ok: true }, undefined],
   ] as const)('%s, answered with %o', (op, answer, line) => {

@@ -52,7 +52,7 @@ describe('where no token is asked for', () => {
     expect(mayUse('http://rebound.example:7101', 'rebound.example:7101')).toBe(false);
   });
 
-  test("only the node's own page is told to be opened by the number", () => {
+  test('only the status page of the node gets the hint to use the IP address', () => {
     const problem = (origin: string): string | undefined =>
       originProblem(origin, { host: 'lockd.example:7101', members, allowed: [] });
     expect(problem('http://lockd.example:7101')).toContain("open the page by the node's IP address");
@@ -75,7 +75,7 @@ describe('a node', () => {
     return await until('an answer', () => page.received[0]);
   }
 
-  test('tells a page of another web site why it is refused, and what to do', async () => {
+  test('gives a page of another web site the reason for its refusal, and the remedy', async () => {
     const [kind, , , code, message] = await answerTo('https://evil.example', {});
     expect([kind, code]).toEqual(['error', 'LOCKD_UNAUTHORIZED']);
     expect(message).toContain('--allow-origin https://evil.example');

@@ -8,7 +8,7 @@ function statusOf(...voters: string[]): RaftStatus {
   return { role: 'follower', configuration } as unknown as RaftStatus;
 }
 
-test('clients are told that leases have grace while every member is known to give it', () => {
+test('clients learn that leases have grace while every member is known to give it', () => {
   const giving = new Set(['n1', 'n2']);
   const broadcasts: boolean[] = [];
   const view = new ClusterView(statusOf(), {

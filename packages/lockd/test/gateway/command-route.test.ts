@@ -170,7 +170,7 @@ describe('the way of commands into the log', () => {
     expect(bench.proposed).toEqual([]);
   });
 
-  test('where more of them wait than may, those who sent the rest are told that it may be lost', () => {
+  test('if more of them wait than may, the senders of the rest are notified of the possible loss', () => {
     const bench = new Bench();
     bench.status('follower', undefined);
     const bytes = 1024 * 1024;
@@ -182,7 +182,7 @@ describe('the way of commands into the log', () => {
     expect(bench.refused).toEqual([]);
   });
 
-  test('nothing is sent to a second leader: what went to the first may be lost, and that is told', () => {
+  test('nothing is sent to a second leader: what went to the first may be lost, and that is reported', () => {
     const bench = new Bench();
     bench.status('follower', OTHER);
     bench.route.add(command(1), bench.owner(), 1);
@@ -196,14 +196,14 @@ describe('the way of commands into the log', () => {
     expect(bench.forwarded()).toEqual([1]);
   });
 
-  test('a leader that is leader no more tells that what it proposed may be lost', () => {
+  test('a deposed leader reports that what it proposed may be lost', () => {
     const bench = new Bench();
     bench.status('leader', SELF);
     bench.status('follower', OTHER, 2);
     expect(bench.lossesTold).toBe(1);
   });
 
-  test('the end of the link to the leader tells it too, and only that link', () => {
+  test('the end of the link to the leader reports it too, and only that link', () => {
     const bench = new Bench();
     bench.status('follower', OTHER);
     bench.route.onPeerDown('n3' as NodeId);
@@ -212,7 +212,7 @@ describe('the way of commands into the log', () => {
     expect(bench.lossesTold).toBe(1);
   });
 
-  test('of a session that was told to attach again, nothing that still waits is sent', () => {
+  test('nothing that still waits is sent for a session that was asked to reattach', () => {
     const bench = new Bench();
     bench.status('follower', undefined);
     const [told, other] = [bench.owner(), bench.owner()];

@@ -55,7 +55,7 @@ describe.each([SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK])('a client that speaks %s'
   });
 });
 
-describe('what a client must not say', () => {
+describe('invalid messages of a client', () => {
   const hello = ['hello', { version: 1, client: 'test' }] as const;
 
   test.each([
@@ -99,7 +99,7 @@ describe('what a client must not say', () => {
     await expectServing();
   });
 
-  test('a name of 600 bytes: LOCKD_INVALID for that operation, and the connection goes on', async () => {
+  test('a name of 600 bytes: LOCKD_INVALID for that operation, and the connection stays open', async () => {
     const client = await RawClient.connect(url);
     const session = await client.open('long names');
     client.send(
@@ -166,7 +166,7 @@ describe('sessions and their connections', () => {
     stranger.close();
   });
 
-  test('a session resumed by hello goes on, and the old connection speaks for it no more', async () => {
+  test('a session resumed by hello continues, and the old connection can no longer use it', async () => {
     const old = await RawClient.connect(url);
     const session = await old.open('resumed');
     old.send(['acquire', session, 1, 0, 'kept', 0, null, null]);
@@ -182,7 +182,7 @@ describe('sessions and their connections', () => {
     next.close();
   });
 
-  test('a refused resumption by hello is told under the session', async () => {
+  test('a refused resumption by hello is reported under the session', async () => {
     const client = await RawClient.connect(url, { sessions: [[999_999_999, 'never', 2]] });
     expect((await client.next('error')).slice(1, 4)).toEqual([999_999_999, 0, 'LOCKD_SESSION_EXPIRED']);
     client.close();
@@ -262,7 +262,7 @@ describe('who may connect', () => {
     }
   });
 
-  test('nothing listens beyond loopback without authentication, unless told to in so many words', async () => {
+  test('nothing listens beyond loopback without authentication, unless that is explicitly allowed', async () => {
     const attempt = createNode({
       name: 'n1',
       dataDir: '/nonexistent',

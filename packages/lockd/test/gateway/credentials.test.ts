@@ -39,7 +39,7 @@ function accepts(tokens: ClientTokens, given: string): boolean {
 }
 
 describe('the tokens of a node', () => {
-  test('have names, which the log may tell', () => {
+  test('have names, which may be logged', () => {
     const file = write('tokens', 'fourth\n\nfifth\n');
     const { tokens } = tokensOf({
       clientToken: 'first',
@@ -126,7 +126,7 @@ describe('the tokens of a node', () => {
     const { tokens, lines } = tokensOf({ clientTokenFiles: [file] });
     const shown = ['long-enough', 'long-enough # until March', 'my # passphrase', 'my', '# until March'];
     expect(shown.map((token) => accepts(tokens, token))).toEqual([true, true, true, false, false]);
-    expect(lines).toEqual([expect.stringMatching(/line 3: the # and the text after it are part of the token/)]);
+    expect(lines).toEqual([expect.stringMatching(/line 3: the # and the text after it are part of the auth token/)]);
   });
 
   test('an emptied file keeps its tokens, and the other files are still reloaded', () => {
@@ -144,7 +144,7 @@ describe('the tokens of a node', () => {
 
   test('that are the path of a file cause a warning', () => {
     const clientToken = write('secret', 'hunter2');
-    expect(tokensOf({ clientToken }).lines).toEqual([expect.stringMatching(/WARN .*--client-token-file takes/)]);
+    expect(tokensOf({ clientToken }).lines).toEqual([expect.stringMatching(/WARN .*use --client-token-file/)]);
     expect(tokensOf({ clientToken: `${clientToken}x` }).lines).toEqual([]);
   });
 
@@ -159,7 +159,10 @@ describe('the tokens of a node', () => {
     expect(accepts(tokens, 'old')).toBe(true);
     clock.advance(60_000);
     expect([accepts(tokens, 'new'), accepts(tokens, 'old')]).toEqual([true, false]);
-    expect(lines).toEqual([expect.stringMatching(/new client tokens/), expect.stringMatching(/new client tokens/)]);
+    expect(lines).toEqual([
+      expect.stringMatching(/reloaded the auth tokens/),
+      expect.stringMatching(/reloaded the auth tokens/),
+    ]);
     end();
     write('token', 'newest');
     clock.advance(600_000);
@@ -243,9 +246,9 @@ test('who is refused hears whether a token is missing or wrong', async () => {
       code: 'LOCKD_UNAUTHORIZED',
       message: expect.stringMatching(message) as string,
     });
-    await expect(connect({ endpoints })).rejects.toMatchObject(refused(/asks for a token, and none was given/));
+    await expect(connect({ endpoints })).rejects.toMatchObject(refused(/requires an auth token, and none was given/));
     await expect(connect({ endpoints, credentials: 'wrong' })).rejects.toMatchObject(
-      refused(/not one that this node accepts/),
+      refused(/does not accept the given auth token/),
     );
   } finally {
     await cluster.stop();

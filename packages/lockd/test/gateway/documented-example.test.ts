@@ -18,7 +18,7 @@ beforeAll(async () => {
 }, 30_000);
 afterAll(() => nodes.stop(), 30_000);
 
-test('a node answers the example in docs/protocol.md as it says there', async () => {
+test('a node answers the example in docs/protocol.md as documented', async () => {
   const url = (await nodes.leader()).clientUrl;
   const other = await RawClient.connect(url);
   const others = await other.open('somebody else');

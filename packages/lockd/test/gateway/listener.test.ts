@@ -56,7 +56,7 @@ describe('connections that are not even HTTP', () => {
     await until('the connection to end', () => socket.closed);
   });
 
-  test('are closed at once beyond the bound, which the log tells, and those within it stay', async () => {
+  test('are closed at once beyond the limit, which is logged, and those within it stay', async () => {
     const lines: string[] = [];
     const log = createLogger({ level: 'warn', format: 'human', write: (line) => lines.push(line) });
     await listen({ maxConnections: 2, onTurnedAway: rejectionLog(log, realClock, 2) });
@@ -93,7 +93,7 @@ describe('where there are as many connections as there may be', () => {
     expect([client.closed, second.closed]).toEqual([false, false]);
   });
 
-  test('WebSockets are visitors too, which the gateway is told', async () => {
+  test('WebSockets can be overflow connections too, which is reported to the gateway', async () => {
     const visits: boolean[] = [];
     await listen({ maxConnections: 1, maxOverflow: 2, onSocket: (_socket, { isOverflow }) => visits.push(isOverflow) });
     const { port } = (listener as Listener).address;

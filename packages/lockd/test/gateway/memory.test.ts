@@ -72,7 +72,7 @@ describe('when the table is at the budget of the smallest member', () => {
     expect(greedy.call('acquire-all', ['a', 'b'], 0)).toBe('LOCKD_OVERLOADED');
     expect(greedy.call('count-down', 'latch', 'key', 1000)).toBe('LOCKD_OVERLOADED');
     expect(new Caller(bench, 'newcomer').connection.all('error')).toMatchObject([{ 3: 'LOCKD_OVERLOADED', 6: true }]);
-    expect(lines.filter((line) => line.includes('refuses new locks'))).toHaveLength(1);
+    expect(lines.filter((line) => line.includes('refusing new locks'))).toHaveLength(1);
   });
 
   test('holders go on, and releases make room again', () => {

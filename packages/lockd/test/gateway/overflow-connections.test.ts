@@ -9,12 +9,12 @@ const open = ['open', 1, 'secret', 15_000, 0, null] as const;
 test('a full node sends clients elsewhere, with the reason', () => {
   const client = new GatewayBench().connect('n1', OVERFLOW, SDK);
   expect(client.received).toEqual([
-    ['error', 0, 0, 'LOCKD_OVERLOADED', expect.stringMatching(/many connections/), 'not-applied', true, null],
+    ['error', 0, 0, 'LOCKD_OVERLOADED', expect.stringMatching(/connection limit/), 'not-applied', true, null],
   ]);
   expect(client.isCut).toBe(true);
 });
 
-test('a full node tells everybody how it is, and opens no session for them', () => {
+test('a full node answers status queries on overflow connections, and opens no session for them', () => {
   const bench = new GatewayBench();
   const page = bench.connect('n1', OVERFLOW);
   page.say(['status', 1]);

@@ -81,7 +81,7 @@ describe('reads', () => {
     expect(failed).toEqual(['overloaded']);
   });
 
-  test('a name on which nothing stands has a whole row too', () => {
+  test('an unused name has a complete row too', () => {
     const bench = new GatewayBench();
     const client = bench.connect('n1');
     client.say(['inspect', 1, 'free']);

@@ -35,7 +35,7 @@ function leaseDriver({
   return driver;
 }
 
-test('a leader that stands still between its timer and the end of the turn ends nobody whose renewal waits in a socket', () => {
+test('a leader that stalls between its timer and the end of the turn expires no session whose renewal waits in a socket', () => {
   const clock = new FakeClock();
   const table = new LockTable();
   const leases = new LeaseManager();

@@ -218,7 +218,7 @@ describe('executions that broke others', () => {
     expect(next.renew(session, 1)).toEqual([1]);
   });
 
-  test('a deposed leader that goes on proposes nothing, acknowledges nothing, and forgets its rounds', () => {
+  test('a deposed leader that keeps running proposes nothing, acknowledges nothing, and forgets its rounds', () => {
     const { bench, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
     const round = bench.nextRound();
@@ -493,7 +493,7 @@ describe('many', () => {
     expect(ended).toBe(100_000 - 49_998);
   });
 
-  test('a new leader gives 20,000 sessions their deadlines in pieces, and looks in pieces at which of them are over', () => {
+  test('a new leader arms the deadlines of 20,000 sessions in slices, and checks them for expiry in slices', () => {
     const bench = new LeaseBench();
     for (let i = 0; i < 20_000; i++) bench.open(1, `n${i}`);
     const leader = bench.node();

@@ -25,7 +25,7 @@ describe('the cluster level', () => {
     await until('the latest level', () => levels(nodes).every((level) => level === LATEST_LEVEL) || undefined);
   });
 
-  test('stays where one member holds it, rises when an operator says so, and keeps out who does not understand it', async () => {
+  test('stays while one member holds it, rises on request of an operator, and keeps out nodes that do not support it', async () => {
     cluster = await TestNodes.start(3, { clusterLevel: FIRST_LEVEL });
     const nodes = cluster;
     const client = await RawClient.connect((await nodes.leader()).clientUrl);

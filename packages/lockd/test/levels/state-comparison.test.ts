@@ -100,7 +100,7 @@ describe('replicas', () => {
     expect(replicas.leaderMetrics.render()).toMatch(/^lockd_states_equal_total [1-9]/m);
   });
 
-  test('one that differs is told, and the majority goes on', () => {
+  test('one that differs is notified, and the majority keeps serving', () => {
     const replicas = new Replicas();
     replicas.apply(open('everywhere'));
     replicas.apply(open('not at n3'), ['n1', 'n2'] as NodeId[]);

@@ -4,7 +4,7 @@ import { type Command, OP, type Options } from '../../src/lock-table/commands/de
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { type Call, recordingSink } from './recording-sink.ts';
 
-describe('what a grant with a deadline says of its making', () => {
+describe('the details of a grant with a deadline', () => {
   for (const [what, leaseMs, maxHoldMs] of [
     ['an own lease', 5000, 0],
     ['maxHold', 0, 5000],
@@ -21,7 +21,7 @@ describe('what a grant with a deadline says of its making', () => {
     });
   }
 
-  test('and says it again to who asks later', () => {
+  test('and repeats them for a later request', () => {
     const { table: locks, apply, open } = table();
     const session = open('s');
     apply([OP.acquire, session, 1, 1, 0, 'x', 0, 0, options(5000)]);

@@ -138,14 +138,14 @@ describe('requests from the wire', () => {
   test.each<[string, readonly unknown[], string]>([
     ['no name', ['acquire', 1, 1, 0, '', 0], 'LOCKD_INVALID: a name must not be empty'],
     ['a name too long', ['acquire', 1, 1, 0, 'é'.repeat(300), 0], 'LOCKD_INVALID: a name takes at most 512'],
-    ['a name that is no string', ['acquire', 1, 1, 0, 5, 0], 'LOCKD_INVALID: a name is a string'],
+    ['a name that is no string', ['acquire', 1, 1, 0, 5, 0], 'LOCKD_INVALID: a name must be a string'],
     ['a negative wait', ['acquire', 1, 1, 0, 'a', -1], 'LOCKD_INVALID: wait'],
-    ['a wait too long', ['acquire', 1, 1, 0, 'a', 1e12], 'LOCKD_INVALID: wait is at most'],
-    ['a lease of nothing', ['acquire', 1, 1, 0, 'a', 0, 0], 'LOCKD_INVALID: lease is at least 1 ms'],
-    ['seq 0', ['acquire', 1, 0, 0, 'a', 0], 'LOCKD_INVALID: an operation begins'],
-    ['acked not below seq', ['release', 1, 3, 3, 1], 'LOCKD_INVALID: an operation begins'],
-    ['a handle from the future', ['cancel', 1, 3, 0, 3], 'LOCKD_INVALID: a handle is the seq of an earlier'],
-    ['a fraction', ['acquire', 1.5, 1, 0, 'a', 0], 'LOCKD_INVALID: an operation begins'],
+    ['a wait too long', ['acquire', 1, 1, 0, 'a', 1e12], 'LOCKD_INVALID: wait must be at most'],
+    ['a lease of nothing', ['acquire', 1, 1, 0, 'a', 0, 0], 'LOCKD_INVALID: lease must be at least 1 ms'],
+    ['seq 0', ['acquire', 1, 0, 0, 'a', 0], 'LOCKD_INVALID: an operation must begin'],
+    ['acked not below seq', ['release', 1, 3, 3, 1], 'LOCKD_INVALID: an operation must begin'],
+    ['a handle from the future', ['cancel', 1, 3, 0, 3], 'LOCKD_INVALID: a handle must be the seq of an earlier'],
+    ['a fraction', ['acquire', 1.5, 1, 0, 'a', 0], 'LOCKD_INVALID: an operation must begin'],
     ['an unknown mode', ['acquire', 1, 1, 0, 'a', 0, null, { mode: 'x' }], 'LOCKD_INVALID: mode'],
     ['shared permits', ['acquire', 1, 1, 0, 'a', 0, null, { mode: 'shared', permits: 2 }], 'LOCKD_INVALID: a permit'],
     ['too many slots', ['acquire', 1, 1, 0, 'a', 0, null, { permits: 1e6 }], 'LOCKD_INVALID: a semaphore has at most'],
@@ -162,9 +162,13 @@ describe('requests from the wire', () => {
     [
       'metadata of numbers',
       ['acquire', 1, 1, 0, 'a', 0, null, { metadata: { a: 5 } }],
-      'LOCKD_INVALID: metadata is strings',
+      'LOCKD_INVALID: metadata values must be strings',
     ],
-    ['the same name twice', ['acquire-all', 1, 1, 0, ['a', 'a'], 0], 'LOCKD_INVALID: acquire-all takes different'],
+    [
+      'the same name twice',
+      ['acquire-all', 1, 1, 0, ['a', 'a'], 0],
+      'LOCKD_INVALID: the names of an acquire-all must be distinct',
+    ],
     [
       'too many names',
       ['acquire-all', 1, 1, 0, Array.from({ length: 65 }, (_, i) => `n${i}`), 0],
@@ -175,9 +179,13 @@ describe('requests from the wire', () => {
     [
       'too many handles',
       ['acquire', 1, 2000, 0, 'a', 0, null, { holding: Array.from({ length: 1025 }, () => 1) }],
-      'LOCKD_INVALID: holding is a list of at most 1024',
+      'LOCKD_INVALID: holding must be an array of at most 1024',
     ],
-    ['a hold too long', ['acquire', 1, 1, 0, 'a', 0, null, { maxHoldMs: 1e12 }], 'LOCKD_INVALID: maxHoldMs is at most'],
+    [
+      'a hold too long',
+      ['acquire', 1, 1, 0, 'a', 0, null, { maxHoldMs: 1e12 }],
+      'LOCKD_INVALID: maxHoldMs must be at most',
+    ],
     ['a ttl too short', ['open', 1, 'n', 10, 0, null], "LOCKD_INVALID: a session's ttl"],
     [
       'a latch at level 1',

@@ -155,7 +155,7 @@ describe.each(LEVELS)('the table at level %i against a naive model', (level) => 
     );
   });
 
-  test('a waiter that was passed over is told of its grant when its acquire is repeated', () => {
+  test('a waiter that was passed over learns of its grant when its acquire is repeated', () => {
     const acquire = { do: 'acquire', name: 0, waits: true, lease: false, options: null } as const;
     run(level, [
       { do: 'open', nonce: 0, flags: 0 },

@@ -28,14 +28,14 @@ describe('promise 1: one exclusive grant, or only shared ones, or at most the li
     expect(a.acquire('x')).toMatchObject({ waiting: 1 });
   });
 
-  test('who does not wait is told BUSY, by whom, and why', () => {
+  test('a request that does not wait gets BUSY, with the holder and the reason', () => {
     const { a, b } = three();
     const { granted } = a.acquire('x', 0, { metadata: ['host', 'h1'] });
     const holder = { session: a.id, handle: 1, token: granted, mode: 'exclusive', metadata: { host: 'h1' } };
     expect(b.acquire('x', 0)).toMatchObject({ refused: 'LOCKD_BUSY', refusal: { because: 'holder', holder } });
   });
 
-  test('a shared request that could share with the holders but not overtake a waiter is told so', () => {
+  test('a shared request that could share with the holders but not overtake a waiter gets that reason', () => {
     const { a, b, c } = three();
     a.acquire('x', 0, shared);
     b.acquire('x');
@@ -55,7 +55,7 @@ describe('promise 5: first in the log, first served', () => {
     expect(bench.holders('x')).toEqual([`${c.id}/1`]);
   });
 
-  test('who waits behind very many is told that, and the last one its place', () => {
+  test('a waiter behind very many others learns that, and the last one gets its position', () => {
     const { a, b } = three();
     a.acquire('x');
     for (let place = 1; place <= 3000; place++) {
@@ -118,7 +118,7 @@ describe('promise 5: first in the log, first served', () => {
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('of many waiters whose connections come back none is looked for past all that are still away', () => {
+  test('when the connections of many waiters come back, no search passes all that are still detached', () => {
     const { bench, a } = three();
     a.acquire('x');
     const away = Array.from({ length: 1000 }, (_, place) => bench.open(`away ${place}`));
@@ -166,7 +166,7 @@ describe('promise 5: first in the log, first served', () => {
     expect(bench.holders('x')).toHaveLength(3);
   });
 
-  test('steal goes first and tells the holders', () => {
+  test('steal goes first and notifies the holders', () => {
     const { bench, a, b, c } = three();
     a.acquire('x');
     b.acquire('x');
@@ -357,7 +357,7 @@ describe('re-entry', () => {
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('without it, one who says that it holds the name is told of the deadlock', () => {
+  test('without it, a caller that declares that it holds the name gets a deadlock error', () => {
     const { a } = three();
     a.acquire('x');
     expect(a.acquire('x', 1000, { holding: [1] })).toMatchObject({ refused: 'LOCKD_SELF_DEADLOCK' });
@@ -378,7 +378,7 @@ describe('time on grants', () => {
   const started = (bench: Bench, kind: string) =>
     bench.calls.filter((call) => call[0] === 'deadlineStarted' && call[1] === kind);
 
-  test('an own lease ends by its own number only: an end decided before an extension is void', () => {
+  test('an own lease expires by its own generation only: an expiry proposed before an extension is void', () => {
     const { bench, a } = three();
     expect(a.acquire('x', 0, undefined, 500).detail).toEqual({ leaseMs: 500, after: 1 });
     expect(a.extend(1, 800)).toMatchObject({ ok: { leaseMs: 800 } });
@@ -427,7 +427,7 @@ describe('time on grants', () => {
     expect(bench.said(a.id, 3).detail).toEqual({ slot: 1 });
   });
 
-  test('minHold on very many permits: who is refused costs no look at each of them', () => {
+  test('minHold on very many permits: a refusal does not visit each of them', () => {
     const { bench, a, b } = three();
     const rate = { permits: 1000, minHoldMs: 60_000 };
     for (let count = 0; count < 1000; count++) {
@@ -563,7 +563,7 @@ describe('inspection', () => {
     for (const info of shown) expect(info).toMatchObject({ holderCount: 1001, waiterCount: 1001 });
   });
 
-  test('shows what a session says of itself with all that it holds', () => {
+  test('shows the metadata of a session with all that it holds', () => {
     const bench = new Bench();
     bench.apply([OP.open, 'a', 15_000, 0, 0, ['host', 'web-1', 'job', 'any']]);
     const a = new Client(bench, bench.index, 'a');

@@ -23,7 +23,7 @@ describe('names', () => {
     expect([...names.values()]).toEqual([]);
   });
 
-  test('that stand there all the time are visited by who walks over them, whatever comes and goes meanwhile', () => {
+  test('that are present throughout are all visited by an iteration, whatever is added and removed meanwhile', () => {
     const names = new NameMap<{ readonly name: string }>();
     for (let number = 0; number < 100; number++) names.add(entry(number));
     const visited = new Set<string>();

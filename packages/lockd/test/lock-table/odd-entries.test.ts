@@ -38,7 +38,7 @@ test.each(['at', 'length', 'constructor', '__proto__', ''])('a command called "%
   expect(decodeCommand(Uint8Array.of(1, 0x91, 0xa0 | text.length, ...text))).toBeUndefined();
 });
 
-test('an entry cannot refer to parts of itself, by which a few bytes would stand for gigabytes', () => {
+test('an entry cannot refer to parts of itself, by which a few bytes would expand to gigabytes', () => {
   const [named, again] = [0x69, 0x70].map((type) => [0xd6, type, 0, 0, 0, 1]) as [number[], number[]];
   expect(decodeCommand(Uint8Array.of(1, 0x92, ...named, 0x91, 0, ...again))).toBeUndefined();
 });

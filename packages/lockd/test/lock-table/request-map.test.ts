@@ -47,7 +47,7 @@ describe('the requests of a session', () => {
     );
   });
 
-  test('are all visited that stand there all the time, also while others come and go and pages are made', () => {
+  test('are all visited if present throughout, also while others come and go and pages are made', () => {
     fc.assert(
       fc.property(pageHandles, fc.nat(30), fc.array(operation, { maxLength: 60 }), (handles, count, operations) => {
         const requests = new RequestMap({ bytes: 0 }, handles);
@@ -72,7 +72,7 @@ describe('the requests of a session', () => {
     );
   });
 
-  test('are not looked at for deadlines where a session has plain locks only', () => {
+  test('are not visited for deadlines if a session has plain locks only', () => {
     const table = new LockTable();
     let index = 0;
     const apply = (command: Parameters<typeof encodeCommand>[0]): void =>

@@ -124,7 +124,7 @@ describe('sessions', () => {
     expect(bench.table.counters().refusedEnds).toBe(2);
   });
 
-  test('after the end every operation is told so', () => {
+  test('after the end every operation is refused with that reason', () => {
     const { a } = two();
     a.acquire('x');
     a.expire();
@@ -156,7 +156,7 @@ describe('promise 4: at most once', () => {
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('a re-sent request after its grant ended is told why, and takes nothing', () => {
+  test('a re-sent request after its grant ended gets the reason, and takes nothing', () => {
     const { bench, a } = two();
     a.acquire('x', 0, undefined, 500);
     bench.apply([OP.endGrant, a.id, 1, bench.term, 0]);
@@ -164,7 +164,7 @@ describe('promise 4: at most once', () => {
     expect(bench.table.inspect('x')).toBeUndefined();
   });
 
-  test('a waiting request outlives its acknowledgement, and its repetition is told how it stands', () => {
+  test('a waiting request outlives its acknowledgement, and its repetition gets its current state', () => {
     const { bench, a, b } = two();
     a.acquire('x');
     b.acquire('x');
@@ -256,7 +256,7 @@ describe('bounded work', () => {
     expect(bench.table.counters()).toMatchObject({ held: 20_000, names: 20_000, waiting: 0 });
   });
 
-  test('the end of a session does not look at all the work that is left of others', () => {
+  test('the end of a session does not visit all the deferred work of others', () => {
     const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 1 });
     const clients = Array.from({ length: 1000 }, (_, place) => bench.open(`client ${place}`));
     // The others hold nothing.
@@ -277,7 +277,7 @@ describe('bounded work', () => {
     expect(bench.table.counters()).toMatchObject({ sessions: 0, held: 0, names: 0 });
   });
 
-  test('nobody gets past those who wait while a large crowd is let in', () => {
+  test('no request overtakes the waiters while many shared requests are granted', () => {
     const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
     const [a, b, c] = [bench.open('a'), bench.open('b'), bench.open('c')];
     a.acquire('x');
@@ -291,7 +291,7 @@ describe('bounded work', () => {
     expect(new Set(bench.table.inspect('x')!.holders.map((holder) => holder.token))).toEqual(new Set([token]));
   });
 
-  test('stealing from a large crowd takes further entries, and then is granted', () => {
+  test('stealing from many shared holders takes further entries, and then is granted', () => {
     const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
     const [a, b] = [bench.open('a'), bench.open('b')];
     for (let i = 0; i < 25; i++) a.acquire('x', 0, { mode: 'shared' });
@@ -300,7 +300,7 @@ describe('bounded work', () => {
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('two that steal from a large crowd get it one after the other, each with a token of its own', () => {
+  test('two that steal from many shared holders get it one after the other, each with its own fencing token', () => {
     const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
     const [a, b, c] = [bench.open('a'), bench.open('b'), bench.open('c')];
     for (let i = 0; i < 35; i++) a.acquire('x', 0, { mode: 'shared' });

@@ -10,7 +10,7 @@ function asked() {
   return { bench, a, b, c };
 }
 
-test('a thief that asks first tells the holders, and takes the lock from them later', () => {
+test('a steal with notice notifies the holders, and takes the lock from them later', () => {
   const { bench, a, b } = asked();
   expect(bench.calls.filter(([name]) => name === 'wanted')).toEqual([['wanted', a.id, 1]]);
   // Whoever has not heard of it is told with the next answer.
@@ -20,7 +20,7 @@ test('a thief that asks first tells the holders, and takes the lock from them la
   expect(a.state(1)).toEqual([1, 'ended', 'stolen']);
 });
 
-test('one that has let go in time loses nothing', () => {
+test('a holder that has released in time loses nothing', () => {
   const { bench, a, b, c } = asked();
   c.acquire('x');
   a.release(1);
@@ -29,7 +29,7 @@ test('one that has let go in time loses nothing', () => {
   expect(bench.holders('x')).toEqual([`${b.id}/1`]);
 });
 
-test('nothing is taken once the thief has given up, or from who came after it had asked', () => {
+test('nothing is taken once the steal is cancelled, or from a holder that came after the notice', () => {
   const { bench, a, b, c } = asked();
   b.detach();
   a.release(1);
@@ -50,7 +50,7 @@ test('a short notice ends on time although a request with a longer one came late
   expect(bench.holders('x')).toEqual([`${b.id}/1`]);
 });
 
-test('a shared grant that bypasses the waiting thief is asked and stolen like the one around it', () => {
+test('a shared grant that bypasses the waiting steal gets notice and is stolen like the one around it', () => {
   const { bench, a, b } = asked();
   expect(a.acquire('x', 1000, { mode: 'shared', holding: [1] })).toMatchObject({ detail: { wanted: true } });
   bench.apply([OP.endAsking, b.id, 1, bench.term]);

@@ -236,8 +236,8 @@ describe.skipIf(!canSign)('a TLS port at its connection limit', () => {
 test.skipIf(!canSign)('nodes with and without peer TLS both report the mismatch', async () => {
   const pem = new Certificates(authority.sign('n1'), '--peer-tls').current;
   for (const [own, others, message] of [
-    [pem, undefined, /^that node speaks no TLS with other nodes/],
-    [undefined, pem, /^socket hang up \(perhaps that node speaks TLS/],
+    [pem, undefined, /^that node does not use TLS for peers/],
+    [undefined, pem, /^socket hang up \(perhaps that node uses TLS/],
   ] as const) {
     const listener = await Listener.open({
       ...{ address: { host: '127.0.0.1', port: 0 }, what: 'peers', maxPayloadBytes: 1024 },

@@ -134,7 +134,7 @@ describe('the page at the client port', () => {
     async (clientToken) => {
       cluster = await TestNodes.start(1, { clientToken });
       const { element } = (page = open((await cluster.leader()).clientUrl));
-      await until('the question', () => element('summary').textContent === 'Enter a client token.');
+      await until('the question', () => element('summary').textContent === 'Enter an auth token.');
       // A field takes no line feed.
       element('credentials').value =
         clientToken === 'planted-secret' ? 'planted-secret ' : clientToken.replace('\n', '');

@@ -20,7 +20,7 @@ describe('a hello', () => {
     expect(decodeText(encodeText({ type: 'hello', hello }))).toEqual({ type: 'hello', hello });
   });
 
-  test('of a node that tells nothing of earlier starts is understood', () => {
+  test('of a node that reports no earlier starts is understood', () => {
     const { earlierStarts: _, ...fields } = JSON.parse(encodeText({ type: 'hello', hello })) as Record<string, unknown>;
     const decoded = decodeText(JSON.stringify(fields));
     const { earlierStarts: __, ...identity } = hello.identity;
@@ -44,7 +44,7 @@ describe('the version in a hello', () => {
     return (decodeText(JSON.stringify(fields)) as { hello: PeerHello }).hello.software;
   };
 
-  test('is the first release where it says none, or nothing that can be read', () => {
+  test('is the first release if it is missing or unreadable', () => {
     for (const software of [
       undefined,
       null,
@@ -70,8 +70,8 @@ describe('the version in a hello', () => {
   });
 });
 
-describe('a hello of a stranger, or of an older node', () => {
-  test('with addresses that lead nowhere tells of none', () => {
+describe('a hello of an unknown node, or of an older node', () => {
+  test('with invalid addresses reports none', () => {
     const odd = {
       ...hello,
       client: 'no url at all',
@@ -99,7 +99,7 @@ describe('a hello of a stranger, or of an older node', () => {
   });
 });
 
-test('a node that was given its own address for another member is told that, and not to change its name', () => {
+test('a node that was given its own address for another member gets that error, not the advice to change its name', () => {
   const reasonFor = (theirs: PeerHello): string | undefined =>
     refusalOf(
       own,

@@ -202,7 +202,7 @@ const append = (previousIndex: number, runs: AppendRequest['runs']): Message => 
 });
 
 describe('a link between two nodes', () => {
-  test('is made once, tells each side the other’s client address, and carries messages both ways', async () => {
+  test('is made once, gives each side the other’s client address, and carries messages both ways', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     expect(a.transport.clientAddressOf('b' as NodeId)).toBe('ws://client-of-b');
@@ -277,7 +277,7 @@ describe('a link between two nodes', () => {
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
   });
 
-  test('is missed by a node that gives a wrong address for itself: it says so', async () => {
+  test('is missed by a node that advertises a wrong address, which logs that', async () => {
     const [portA, portB, oldPortB] = (await freePorts(3)) as [number, number, number];
     const [a, b] = [new End('a', { b: oldPortB }), new End('b', { a: portA })];
     await a.start(portA);
@@ -297,7 +297,7 @@ describe('a link between two nodes', () => {
     expect(a.heard).toContain('unreachable b');
   });
 
-  test('stays while the end that dials looks for somebody else at the same address', async () => {
+  test('stays while the dialling end tries another member at the same address', async () => {
     const [portA, portC] = (await freePorts(2)) as [number, number];
     const [a, c] = [new End('a', { b: portC, c: portC }), new End('c', { a: portA, b: portA })];
     await a.start(portA);
@@ -337,7 +337,7 @@ describe('a link between two nodes', () => {
     expect(a.heard).toEqual(before);
   });
 
-  test('is ended by a frame that cannot be read, with the reason told, and made again', async () => {
+  test('is ended by a frame that cannot be read, with the reason logged, and made again', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     a.transport.send({
@@ -354,7 +354,7 @@ describe('a link between two nodes', () => {
   });
 });
 
-describe('who cannot be reached is told to the operator, once, with the reason', () => {
+describe('an unreachable peer is logged once, with the reason', () => {
   const complaints = ({ logged }: End): string[] => logged.filter((line) => line.startsWith('cannot reach a peer'));
 
   test.each(['a', 'c'])('where nobody listens, for %s', async (name) => {
@@ -379,7 +379,7 @@ describe('who cannot be reached is told to the operator, once, with the reason',
     await a.start(own);
     stalledMs += PEER_LIMITS.warnAfterMs;
     await until('the word', () => complaints(a).length > 0);
-    expect(complaints(a)).toEqual([expect.stringContaining('port for peers')]);
+    expect(complaints(a)).toEqual([expect.stringContaining('peer port')]);
   });
 });
 
@@ -424,7 +424,7 @@ describe('another start of a member’s data directory', () => {
     expect(again.heard.filter((word) => word.startsWith('refused'))).toEqual([]);
   });
 
-  test('that waits apart makes no link before somebody looks for the member where it is', async () => {
+  test('that waits apart makes no link before a peer dials the member at its address', async () => {
     const [portPeer, portMember, portCopy] = (await freePorts(3)) as [number, number, number];
     const other = start('b', { a: portMember }, 'only');
     await other.start(portPeer);
@@ -453,7 +453,7 @@ describe('who is not let in', () => {
     expect(a.isUp('b')).toBe(false);
   });
 
-  test('what the driver refuses, such as another cluster: both sides say so, once', async () => {
+  test('what the driver refuses, such as another cluster: both sides log it, once', async () => {
     const { a, b } = await pair({
       b: (ports) => {
         const end = new End('b', ports);
@@ -482,7 +482,7 @@ describe('who is not let in', () => {
     await until('the word', () => b.heard.includes('refused by a: removed'));
   });
 
-  test('a stranger whose name has more bytes than a WebSocket takes as the reason for its end', async () => {
+  test('an unknown node whose name has more bytes than a WebSocket close reason allows', async () => {
     const { b, ports } = await pair();
     const socket = new WebSocket(`ws://127.0.0.1:${ports[1]}/`);
     socket.on('open', () => socket.send(JSON.stringify({ ...hello, name: 'ö'.repeat(200) })));

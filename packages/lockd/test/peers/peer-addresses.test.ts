@@ -62,7 +62,7 @@ function addressesFor(self: string, settings: Readonly<Record<string, string>>):
 const FOUNDING = { n1: 'own:1', n2: 'two:1', n3: 'three:1' };
 
 describe('where a member is reached', () => {
-  test("what an operator said stands above this node's list, and that above what the member says", () => {
+  test('an address set by an operator overrides the list of this node, which overrides the advertised address', () => {
     const addresses = addressesFor('n1', FOUNDING);
     inLog.set('n2', { peer: 'self-said:1', client: undefined, isGiven: false });
     expect(addresses.peerAddressOf(node('n2'))).toBe('two:1');
@@ -72,7 +72,7 @@ describe('where a member is reached', () => {
     expect(addresses.peerAddressOf(node('n4'))).toBe('four:1');
   });
 
-  test('who was where the list says, and says something else now, has moved; who never was is behind a proxy', () => {
+  test('a member that advertised its listed address and now another has moved; one that never did is behind a proxy', () => {
     const addresses = addressesFor('n1', FOUNDING);
     inLog.set('n2', { peer: 'two:1', client: undefined, isGiven: false });
     inLog.set('n3', { peer: 'behind:1', client: undefined, isGiven: false });
@@ -84,7 +84,7 @@ describe('where a member is reached', () => {
     expect([...peers.values()]).toEqual(['two:1,moved:1', 'three:1']);
   });
 
-  test('a client is told what the log says of a member that is not connected', () => {
+  test('a client gets the address in the log for a member that is not connected', () => {
     const addresses = addressesFor('n1', FOUNDING);
     inLog.set('n2', { peer: undefined, client: 'ws://log:2', isGiven: false });
     expect(addresses.clientAddressOf(node('n2'))).toBe('ws://log:2');
@@ -118,7 +118,7 @@ describe('who is a peer', () => {
     expect([...peers.keys()]).toEqual(['n2']);
   });
 
-  test('a node without a log asks whom it was told of, and whom those tell of', () => {
+  test('a node without a log asks the nodes in its settings, and those that they report', () => {
     voters = [];
     leader = undefined;
     const addresses = addressesFor('a1', { n1: 'one:1' });
@@ -131,7 +131,7 @@ describe('who is a peer', () => {
     ]);
   });
 
-  test('after very many members in a long life, those it is told of now', () => {
+  test('after very many members in a long life, those that are reported now', () => {
     voters = [];
     leader = undefined;
     const addresses = addressesFor('a1', {});
@@ -149,7 +149,7 @@ describe('who is a peer', () => {
 });
 
 describe('a leader', () => {
-  test('writes down where members say that they are, once, and not where an operator has spoken', () => {
+  test('records the addresses that members advertise, once, unless an operator has set one', () => {
     role = 'leader';
     leader = 'n1';
     said.set('n2', { peer: 'two:1', client: 'ws://two:2' });

@@ -49,7 +49,7 @@ test.each<[string, Side, Side, string | undefined]>([
   expect(quarantineAfter(own, other, true)?.cause).toBe(cause);
 });
 
-test('a bootstrapped node keeps serving if the other cluster looks for another name at its address', () => {
+test('a bootstrapped node keeps serving if the other cluster dials another name at its address', () => {
   expect(quarantineAfter(bootstrapped, side('n2', 3, true), false)).toBeUndefined();
 });
 

@@ -172,7 +172,7 @@ export class LevelDisk implements Disk {
       return `${dev} ${ino}`;
     } catch (error) {
       if (isMissing(error)) return undefined;
-      throw toStorageError(error, 'looking for the log');
+      throw toStorageError(error, 'checking for the log');
     }
   }
 
@@ -184,13 +184,10 @@ export class LevelDisk implements Disk {
     if ((await readIfThere(this.#pathOf(OPENING_FILE))) !== undefined) {
       const death = await openElsewhere(this.#databasePath);
       if (death !== undefined && !CRASH_SIGNALS.has(death.signal))
-        throw new StorageError(
-          'STORAGE_IO',
-          `the process that tries whether the log opens was ended by ${death.signal}`,
-        );
+        throw new StorageError('STORAGE_IO', `the process that test-opens the log was killed by ${death.signal}`);
       if (death !== undefined) {
         const { signal, stderrTail } = death;
-        const reason = `LevelDB cannot read the log, and ends its process: ${signal} ${stderrTail}`;
+        const reason = `LevelDB crashes when it reads the log: ${signal} ${stderrTail}`;
         throw new StorageError('STORAGE_DAMAGED', reason.slice(0, REASON_LENGTH_MAX));
       }
     }
@@ -246,7 +243,7 @@ export class LevelDisk implements Disk {
   }
 
   async identify(name: string): Promise<string | undefined> {
-    return attempt(`looking at ${name}`, async () => {
+    return attempt(`checking ${name}`, async () => {
       const { ino, birthtimeNs, ctimeNs } = await stat(this.#pathOf(name), { bigint: true });
       // A copy on another device may get the same inode number, so add the time of creation. If the system does not
       // know that time, it returns 0 or the time of the last change.

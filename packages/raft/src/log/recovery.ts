@@ -55,7 +55,7 @@ const PEER_REASONS =
   /^(\S+ says that this data directory was rolled back to an older copy: |the log ends at index \d+, but \S+ knows that \d+ was acknowledged$)/;
 
 /** Files that are copied one by one while a node writes to them do not fit together. */
-const TORN_COPY = 'this data directory was copied or moved here, and is not whole';
+const TORN_COPY = 'this data directory was copied or moved here, and is incomplete';
 
 /** Thrown if recovery finds that the directory is damaged. The message is the reason. */
 class Damaged extends Error {
@@ -242,7 +242,7 @@ async function readDatabase(
     return value;
   };
   const instanceInside = take(KEYS.instance, decodeText);
-  if (instanceInside === undefined) throw new Damaged('the log does not say whose it is');
+  if (instanceInside === undefined) throw new Damaged('the log has no instance id');
   if (instanceInside !== instanceId)
     throw new Damaged(`the log belongs to instance ${instanceInside}, the directory to ${instanceId}`);
   const clusterId = take(KEYS.clusterId, decodeText);

@@ -163,11 +163,11 @@ export class CopyDetector {
       return this.#whyBehind(standing);
     }
     if (objection !== undefined) return objection;
-    if (this.#isApart) return `${why}, and no other node looks for ${this.#id} here`;
+    if (this.#isApart) return `${why}, and no other node dials ${this.#id} at this address`;
     if (status.leader !== undefined) return `${why}: it is being brought up to date by ${status.leader}`;
     return silent.length > 0
       ? `${why}: waiting for a leader to admit it, or for ${silent.join(', ')} to answer`
-      : `${why}: waiting for a leader to admit it; all members answer, and if none leads for ${UNLED_MS / 1000} s they go on with the most up-to-date log`;
+      : `${why}: waiting for a leader to admit it; all members answer, and if none leads for ${UNLED_MS / 1000} s they continue with the most up-to-date log`;
   }
 
   #bestOf(voters: readonly NodeId[]): (LogEnd & { readonly of: NodeId }) | undefined {

@@ -218,7 +218,7 @@ export class Joining {
     if (isMajority && holder !== undefined) {
       return {
         type: 'wait',
-        reason: `waiting for ${holder}, which may hold the data: it was there, and does not answer now`,
+        reason: `waiting for ${holder}, which may hold the data: it answered earlier, and does not answer now`,
       };
     }
     const isSettled = silent.size === 0 || (needsMajorityOnly && hadTime);
@@ -228,8 +228,8 @@ export class Joining {
       type: 'wait',
       isFounding: true,
       reason: needsMajorityOnly
-        ? `waiting for ${missing}: a majority of the initial members has to say that it holds nothing either`
-        : `waiting for ${missing}: a new cluster begins when all its initial members are there and hold nothing`,
+        ? `waiting for ${missing}: a majority of the initial members must confirm that it has no data either`
+        : `waiting for ${missing}: a new cluster bootstraps when all its initial members are reachable and empty`,
     };
   }
 
@@ -247,7 +247,7 @@ export class Joining {
     const [first] = [id, ...others.keys()].sort();
     return first === id
       ? { type: 'begin' }
-      : { type: 'wait', reason: `waiting for ${first}, which begins the new cluster` };
+      : { type: 'wait', reason: `waiting for ${first}, which bootstraps the new cluster` };
   }
 }
 

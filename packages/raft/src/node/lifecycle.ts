@@ -237,7 +237,7 @@ export class Lifecycle {
       try {
         await mark();
       } catch (error) {
-        condition.set(outcome, `${reason} (and that could not be written down: ${String(error)})`);
+        condition.set(outcome, `${reason} (and that could not be recorded on disk: ${String(error)})`);
       }
       await Promise.allSettled([intake.stop(), snapshots.stop(), installing]);
       await storage.close().catch(() => undefined);

@@ -98,7 +98,7 @@ export class PeerHandler implements TransportHandler {
       // is behind if another node leads this one. Otherwise set only the condition, for the operator. This node
       // continues to receive messages, and clears the condition when a leader sends to it.
       if (loop.node !== undefined && (leader === undefined || leader === peer))
-        condition.set('removed', `${peer} says: ${reason}`);
+        condition.set('removed', `${peer} reports: ${reason}`);
       return;
     }
     if (joining.isUnderWay && code === 'another-instance') joining.disowned(peer, nowMs);

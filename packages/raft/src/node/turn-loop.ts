@@ -277,7 +277,7 @@ export class TurnLoop {
           );
         else
           this.#onDivergence(
-            `entry ${conflict.index}, which is committed here, is of term ${conflict.term}, and at the leader ${leader} it is of term ${conflict.leaderTerm}: a copy of a member's data directory must have taken part in the cluster`,
+            `entry ${conflict.index}, which is committed here, is of term ${conflict.term}, and at the leader ${leader} it is of term ${conflict.leaderTerm}: a copy of a member's data directory must have run in the cluster`,
           );
         return;
       }

@@ -234,7 +234,7 @@ test('a database that has kept its own LOG for months, until it was larger than 
 
 // Found by `npm run damage`: a flipped bit in the length of a key fails an assertion of LevelDB, which ends the process.
 describe('damage of which LevelDB dies', () => {
-  test('is said at the start after the one that died of it, and at every later one', async () => {
+  test('is reported at the start after the one that it crashed, and at every later one', async () => {
     const outcome = await outcomeAfter('closed', async (directory) => {
       await writeFile(path.join(directory, 'opening'), 'left behind by the start that died');
       for (const name of await readdir(path.join(directory, 'log'))) {
@@ -246,7 +246,10 @@ describe('damage of which LevelDB dies', () => {
         await writeFile(file, bytes);
       }
     });
-    expect(outcome).toMatchObject({ type: 'refused', reason: expect.stringContaining('LevelDB cannot read the log') });
+    expect(outcome).toMatchObject({
+      type: 'refused',
+      reason: expect.stringContaining('LevelDB crashes when it reads the log'),
+    });
   });
 
   test('is not suspected where a start was only killed', async () => {
@@ -274,7 +277,7 @@ test('a start that is stopped while another process reads the log first does not
   expect(await open(directory)).toEqual({ type: 'whole' });
 });
 
-describe('what the operator is told', () => {
+describe('messages for the operator', () => {
   const cases: readonly [string, (directory: string) => Promise<void>, RegExp][] = [
     ['a deleted marker', (directory) => rm(path.join(directory, 'marker')), /marker file is missing/],
     ['a deleted identity', (directory) => rm(path.join(directory, 'identity')), /identity file is missing beside data/],

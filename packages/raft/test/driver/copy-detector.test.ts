@@ -148,7 +148,7 @@ describe('two older copies beside the member that has everything', () => {
 });
 
 describe('a copy of a running directory that is not whole', () => {
-  test('says that it is a copy, at each start, and the original goes on', async () => {
+  test('reports at each start that it is a copy, and the original keeps serving', async () => {
     const { cluster, follower } = await founded();
     const { disk } = cluster.members.get(follower)!;
     const copy = new SimulatedDisk({ clock: cluster.clock, random: () => 0, identity: 'of the copy' });
@@ -161,7 +161,7 @@ describe('a copy of a running directory that is not whole', () => {
       expect(await opened).toEqual({
         damage: {
           reason:
-            'this data directory was copied or moved here, and is not whole: the record m/instance has a bad checksum',
+            'this data directory was copied or moved here, and is incomplete: the record m/instance has a bad checksum',
         },
       });
       copy.kill();
@@ -171,7 +171,7 @@ describe('a copy of a running directory that is not whole', () => {
 });
 
 describe('a directory that lacks what it acknowledged', () => {
-  test('begins again when its leader tells, and gets it back', async () => {
+  test('starts over when its leader reports the loss, and gets the entries back', async () => {
     const { cluster, follower } = await founded();
     const leader = leaderOf(cluster.nodes)!;
     const rollBack = cluster.diskOf(nodeOf(cluster, follower)).backUp();
@@ -209,7 +209,7 @@ describe('a directory that lacks what it acknowledged', () => {
 });
 
 describe('directories of the first versions', () => {
-  test('a marker that does not say where it stands is at home', async () => {
+  test('a marker without a file identity is not taken for a copy', async () => {
     const { cluster, follower } = await founded();
     const { disk } = cluster.members.get(follower)!;
     move(cluster, follower);

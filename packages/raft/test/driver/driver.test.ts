@@ -304,7 +304,7 @@ describe('the disk', () => {
     expect(leader.driver.condition()).toBe('serving');
   });
 
-  test('a snapshot for which there is no room gives back what it took, and the node goes on', async () => {
+  test('a snapshot for which there is no room frees its space, and the node keeps serving', async () => {
     const { clock, disk, storage, node } = await alone({ minFreeBytes: 1000, freeSpaceIntervalMs: 50 });
     const createSnapshot = storage.createSnapshot.bind(storage);
     let attempts = 0;
@@ -363,7 +363,7 @@ describe('the disk', () => {
     expect(node.driver.snapshotCounters.made).toBeGreaterThan(1);
   });
 
-  test('a follower that has no room for the snapshot it needs says so, keeps what it has, and takes it when there is', async () => {
+  test('a follower without room for the snapshot it needs reports that, keeps its data, and takes it once there is room', async () => {
     const cluster = new Cluster({ minFreeBytes: 1000, snapshotMinBytes: 1000, keepLogBytes: 0 });
     const leader = await cluster.startAll();
     propose(leader, 'before');
@@ -468,7 +468,7 @@ describe('the disk', () => {
     expect(leader.driver.condition()).toBe('serving');
   });
 
-  test('a damaged directory neither votes nor acknowledges, and says why', async () => {
+  test('a damaged directory neither votes nor acknowledges, and reports why', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     propose(leader, 'a');
@@ -534,11 +534,11 @@ describe('founding a cluster', () => {
     await cluster.clock.advance(10_000);
     expect(cluster.nodes[0]?.driver.condition()).toBe('joining');
     expect(cluster.nodes[0]?.driver.conditionReason()).toMatch(
-      /waiting for n2, n3: a new cluster begins when all its initial members/,
+      /waiting for n2, n3: a new cluster bootstraps when all its initial members/,
     );
   });
 
-  test('whoever is refused says so once, for as long as that lasts', async () => {
+  test('a refused node reports the refusal once, for as long as it lasts', async () => {
     const cluster = new Cluster();
     await cluster.start('n1');
     const { driver, record } = cluster.nodes[0]!;
@@ -590,7 +590,7 @@ describe('founding a cluster', () => {
       expect(cluster.members.get('n2')?.node?.driver.conditionReason()).toMatch(/^waiting for n1, which may hold/);
     });
 
-    test('nor where it is away from the beginning, unless an operator says so to one of them', async () => {
+    test('nor if it is away from the beginning, unless an operator forces the bootstrap on one of them', async () => {
       const cluster = await withLostMajority();
       cluster.end(survivor, 'kill');
       await cluster.clock.advance(60_000);
@@ -602,7 +602,7 @@ describe('founding a cluster', () => {
       expect(conditions(cluster)).toEqual(['serving', 'serving']);
     });
 
-    test('nor by a member that is told to, while the others hold data', async () => {
+    test('nor by a member that is forced to, while the others hold data', async () => {
       const cluster = await withLostMajority();
       cluster.end('n3', 'kill');
       cluster.network.heal();
@@ -668,7 +668,7 @@ describe('founding a cluster', () => {
     expect(node.record.turns).toBe(turns);
   });
 
-  test('a single node that founds its cluster watches itself: idle it has not stalled, and it says that its disk is full', async () => {
+  test('a single node that bootstraps its cluster monitors itself: it reports no stall when idle, and reports a full disk', async () => {
     const clock = new ManualClock();
     const disk = new SimulatedDisk({ clock, random: seededRandom(1), syncDelayMs: () => 1 });
     const storage = new LogStore(disk.mount(), clock, { newInstanceId: () => 'i' });
@@ -813,7 +813,7 @@ describe('founding a cluster', () => {
     expect(verdict).toMatchObject({ accept: false, code: 'another-instance' });
   });
 
-  test('a node that was removed while it was away is told so, says so, and disturbs nobody', async () => {
+  test('a node that was removed while it was down is notified, reports it, and disrupts no other node', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -836,7 +836,7 @@ describe('founding a cluster', () => {
     expect(leader.driver.status().term).toBe(termBefore);
   });
 
-  test('a member that is told by one that lags that it was removed is back as soon as a leader sends to it', async () => {
+  test('a member that a lagging peer reports as removed is back as soon as a leader sends to it', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -851,7 +851,7 @@ describe('founding a cluster', () => {
     expect(told.driver.condition()).toBe('serving');
   });
 
-  test('a member that is told that it was removed, and then elected, takes part again', async () => {
+  test('a member that is reported as removed, and then elected, serves again', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -867,7 +867,7 @@ describe('founding a cluster', () => {
     expect(next?.driver.condition()).toBe('serving');
   });
 
-  test('a node without a leader tells nobody that it was removed: it may be the one that is behind', async () => {
+  test('a node without a leader reports no removal to a peer, because it may be the one that is behind', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -937,7 +937,7 @@ describe('founding a cluster', () => {
   });
 
   // Found by the simulator: the leader registered the directory that it remembered under the name.
-  test('a name that was removed and added again stands for the directory that comes with it, not for the one that left', async () => {
+  test('a name that was removed and added again belongs to the new directory, not to the one that left', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -996,7 +996,7 @@ describe('a snapshot on its way to a follower', () => {
     expect(lost).toBeGreaterThan(0);
   });
 
-  test('goes on where it was when the link was cut for a while', async () => {
+  test('resumes at its offset after the link was cut for a while', async () => {
     const { cluster, leader, behind } = await withOneBehind();
     const offsets: number[] = [];
     let chunks = 0;

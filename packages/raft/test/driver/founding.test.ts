@@ -65,7 +65,7 @@ describe('a log that begins at the time', () => {
     expect(firstIndexes([leader])[0]).toBeGreaterThan(NOW);
   });
 
-  test('a founder whose clock is wrong says so, and goes on when it is right', async () => {
+  test('a founder whose clock is wrong reports that, and continues once it is right', async () => {
     const cluster: Cluster = new Cluster();
     const options = clocks(() => cluster);
     let problem: string | undefined = 'the clock is wrong';
@@ -76,8 +76,8 @@ describe('a log that begins at the time', () => {
     await cluster.clock.advance(10_000);
     expect(cluster.nodes.map(({ driver }) => driver.conditionReason())).toEqual([
       'the clock is wrong',
-      'waiting for n1, which begins the new cluster',
-      'waiting for n1, which begins the new cluster',
+      'waiting for n1, which bootstraps the new cluster',
+      'waiting for n1, which bootstraps the new cluster',
     ]);
     problem = undefined;
     expect((await cluster.leader()).driver.clusterId()).toBe('cluster-of-n1');
@@ -93,7 +93,7 @@ describe('a log that begins at the time', () => {
     expect(Math.max(...firstIndexes(cluster.nodes))).toBeLessThan(100);
   });
 
-  test('a founder that was ended after it began goes on from its disk', async () => {
+  test('a founder that was killed after the bootstrap continues from its disk', async () => {
     const cluster: Cluster = new Cluster();
     const options = clocks(() => cluster);
     let isCut = true;

@@ -116,7 +116,7 @@ test('a snapshot that waits for a slow write is installed, although the next lea
   expect(node.machine.texts).toEqual(['all up to 20']);
 });
 
-test('a snapshot that a peer only speaks of, or that is longer than it says, changes nothing', async () => {
+test('a snapshot that a peer only announces, or that is longer than announced, changes nothing', async () => {
   const { clock, node } = await openFollower();
   const { handler } = node.driver;
   handler.onMessage(entries(2, 1, 2));

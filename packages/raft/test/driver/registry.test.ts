@@ -24,8 +24,8 @@ async function registriesAfter(...entries: readonly Uint8Array[]): Promise<reado
   return [registry, restored];
 }
 
-describe('what the log says of the members', () => {
-  test("an address that an operator gave stands above the member's own word, before and after", async () => {
+describe('what the log records about the members', () => {
+  test('an address set by an operator overrides the advertised one, before and after', async () => {
     for (const registry of await registriesAfter(
       addressEntry(n1, said('a:1', 'ws://a:2')),
       addressEntry(n2, said('b:1')),
@@ -65,7 +65,7 @@ describe('what the log says of the members', () => {
       expect(registry.hasRemoved('same')).toBe(false);
   });
 
-  test('the first directory of a name stands', async () => {
+  test('the first directory registered for a name wins', async () => {
     for (const registry of await registriesAfter(registrationEntry(n3, 'first'), registrationEntry(n3, 'second')))
       expect(registry.instanceOf(n3)).toBe('first');
   });

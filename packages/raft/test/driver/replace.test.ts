@@ -209,7 +209,7 @@ test('an empty founding member founds nothing together with one that a leader ha
   ]);
 });
 
-describe('a member that begins again while the log still tells it of its predecessor', () => {
+describe('a member that starts over while the log still names its predecessor', () => {
   const COMMANDS = Array.from({ length: 200 }, (_, number) => `${number} ${'x'.repeat(50)}`);
   const SMALL_APPENDS = { raft: { maxAppendBytes: 100 } };
 
@@ -284,7 +284,7 @@ describe('a member that begins again while the log still tells it of its predece
   });
 });
 
-test('a member whose disk is full does not say that it is empty, although it was let in empty', async () => {
+test('a member whose disk is full does not report that it is empty, although it was admitted empty', async () => {
   const cluster = new Cluster({ minFreeBytes: 1000 });
   const { clock, network } = cluster;
   const survivor = await cluster.startAll();

@@ -74,7 +74,7 @@ describe('§5.2 leader election', () => {
     );
   });
 
-  test('a candidate with the votes of a majority leads, and says so to everybody', () => {
+  test('a candidate with the votes of a majority leads, and announces that to all members', () => {
     const subject = new Subject(['a', 'b', 'c', 'd', 'e']);
     const [toB, toC] = voteRequests(subject.becomeCandidate());
     subject.receive(grant(toB!));

@@ -86,7 +86,7 @@ describe('§5.3 log replication', () => {
     expect(appends(subject.receive(accepted('c', 1, 3)))).toEqual([]);
   });
 
-  test('entries that are due tell it to who waits, without an append of its own', () => {
+  test('entries that are due carry it to a waiting member, without an extra append', () => {
     const subject = leader();
     subject.member.propose(['x'], 0, nodeId('b'));
     subject.settle();
@@ -333,7 +333,7 @@ describe('progress of a follower', () => {
     ]);
   });
 
-  test('one that needs a compacted entry gets the snapshot, and goes on after it', () => {
+  test('one that needs a compacted entry gets the snapshot, and continues after it', () => {
     const subject = leader(['a', 'b', 'c', 'd']);
     subject.member.propose(['x', 'y'], 0);
     subject.settle();
@@ -510,7 +510,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     ]);
   });
 
-  test('a node that does not have what it acknowledged says so and falls silent (row 24)', () => {
+  test('a node that lacks what it acknowledged reports that and stops sending (row 24)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1);
     expect(subject.receive(heartbeat('b', 1, 5))).toEqual([]);
     expect(subject.member.forgotten).toEqual({ leader: 'b', acknowledgedIndex: 5, lastIndex: 1 });

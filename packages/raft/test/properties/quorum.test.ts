@@ -35,7 +35,7 @@ describe('quorum arithmetic', () => {
     );
   });
 
-  test('calls a vote won when some quorum said yes, and lost when none can any more', () => {
+  test('calls a vote won when some quorum granted it, and lost when none can any more', () => {
     const votes = fc.array(fc.constantFrom(true, false, undefined), { minLength: 7, maxLength: 7 });
     fc.assert(
       fc.property(configurations, votes, (configuration, cast) => {

@@ -290,7 +290,7 @@ describe('a closed link is evidence', () => {
     expect(cluster.member('b').node.status().leader).toBe('a');
   });
 
-  test('the link of somebody else says nothing about the leader', () => {
+  test('a closed link to another node implies nothing about the leader', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.member('b').step({ type: 'link-closed', peer: nodeId('c') }, cluster.nowMs);

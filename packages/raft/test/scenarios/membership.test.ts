@@ -258,7 +258,7 @@ describe('removal', () => {
     }
   });
 
-  test('a leader that cannot tell whether its configuration was confirmed confirms it, once', () => {
+  test('a leader that does not know whether its configuration was confirmed confirms it, once', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     change(cluster, remove('c'));
@@ -318,7 +318,7 @@ describe('removal', () => {
 });
 
 describe('nodes that know an old configuration', () => {
-  test('a node asked for its vote gives it although it believes to be a learner (row 14)', () => {
+  test('a node asked for its vote gives it although it is a learner in its own configuration (row 14)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c'], {
       configuration: configurationOf(['a', 'b'].map(nodeId), [nodeId('c')]),
     });

@@ -50,7 +50,7 @@ test('a restart is a second start of the same node, with what its disk had', () 
   ]);
 });
 
-test('a write that is done says which term and vote it made durable, whatever was decided meanwhile', () => {
+test('a finished write reports which term and vote it made durable, whatever was decided meanwhile', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.slowDisks.add('c');

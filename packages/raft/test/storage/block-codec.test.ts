@@ -121,7 +121,7 @@ test.each([
   expect(() => decodeMarkerFile(file)).toThrow(/^the data directory is from a later version: its marker has /);
 });
 
-test('an identity of a later format is told from a spoilt one by its first line alone', () => {
+test('an identity of a later format is distinguished from a corrupt one by its first line alone', () => {
   const ours = Buffer.from(encodeIdentity('some', 2)).toString();
   expect(decodeIdentity(Buffer.from(ours), 2)).toEqual({ type: 'known', instanceId: 'some', format: 2 });
   expect(decodeIdentity(Buffer.from(ours.replace('format 2', 'format 3')), 2)).toEqual({ type: 'bad' });
@@ -130,7 +130,7 @@ test('an identity of a later format is told from a spoilt one by its first line 
   expect(decodeIdentity(later, 2)).toEqual({ type: 'newer', format: 12 });
 });
 
-test('a marker file with any one byte changed still says what it said', () => {
+test('a marker file with any one byte changed still has the same content', () => {
   const marker = {
     incarnation: 7,
     starts: ['seventh', 'sixth'],

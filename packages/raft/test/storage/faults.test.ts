@@ -411,7 +411,7 @@ describe('damage', () => {
     expect(await reasonOf(made)).toMatch(/another entry at index 2 than was acknowledged/);
   });
 
-  test('a snapshot alone says that there was a node', async () => {
+  test('a snapshot alone proves that the directory was used', async () => {
     const made = await filled();
     const { keys } = made.disk.names();
     for (const key of keys) made.disk.remove({ key });
@@ -544,14 +544,17 @@ describe('errors of the device', () => {
     const fromLevel = new Error('IO error: log/LOCK: Permission denied');
     for (const error of [fromNode, new Error('Database failed to open', { cause: fromLevel })]) {
       const { code, remedy } = toStorageError(error, 'opening the log');
-      expect([code, remedy]).toEqual(['STORAGE_DENIED', expect.stringMatching(/to the user that runs the node/)]);
+      expect([code, remedy]).toEqual([
+        'STORAGE_DENIED',
+        expect.stringMatching(/the user that runs the node the owner/),
+      ]);
     }
   });
 
   test('a file system that is mounted read-only is named as such', () => {
     const error = Object.assign(new Error("EROFS: read-only file system, open 'opening.tmp'"), { code: 'EROFS' });
     const { code, remedy } = toStorageError(error, 'opening the log');
-    expect([code, remedy]).toEqual(['STORAGE_READ_ONLY', expect.stringMatching(/a copy of the directory will do/)]);
+    expect([code, remedy]).toEqual(['STORAGE_READ_ONLY', expect.stringMatching(/you can use a copy of the directory/)]);
   });
 
   test('a vote is not acknowledged when its marker cannot be written', async () => {
@@ -607,7 +610,7 @@ test('a snapshot that is replaced while it is being opened is no damage: the new
 });
 
 describe('the marker', () => {
-  test('is read when the process before has let go of the directory, not while it still writes', async () => {
+  test('is read after the previous process has released the directory, not while it still writes', async () => {
     const made = scene();
     const { store: first } = await made.open();
     const disk = made.disk.mount();

@@ -49,7 +49,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-test('a file is on the device before it gets its name, and its name before anybody is told', async () => {
+test('a file is on the device before it gets its name, and its name before the write is reported', async () => {
   await new LevelDisk(directory).writeFile('snapshot', Buffer.from('state'));
   expect(done).toEqual([
     'write snapshot.tmp',
@@ -69,7 +69,7 @@ test('a slot of the marker is on the device when it is written', async () => {
   await slots.close();
 });
 
-test('LevelDB is told to sync what the log wants synced: one record, several, and very many', async () => {
+test('LevelDB is asked to sync what the log wants synced: one record, several, and very many', async () => {
   const database = await new LevelDisk(directory).openDatabase({ create: true });
   const put = vi.spyOn(Level.prototype, 'put');
   const batch = vi.spyOn(Level.prototype, 'batch');

@@ -99,7 +99,7 @@ function acquireAlone(state: TableState, session: Session, seq: number, name: st
   grant(state, request);
 }
 
-/** Acquires all names in one entry, with one token. If one of them is taken, the request waits in the queues of all. */
+/** Acquires all names in one entry, with one fencing token. If one of them is taken, the request waits in the queues of all. */
 export function acquireAll(
   state: TableState,
   session: Session,
@@ -297,7 +297,7 @@ function sharesAlready(state: TableState, session: Session, holding: readonly nu
 }
 
 /**
- * Adds a handle to the hold of `held`, with the same token. The hold ends when its last handle is released. The client itself keeps to the `lease` and
+ * Adds a handle to the hold of `held`, with the same fencing token. The hold ends when its last handle is released. The client itself keeps to the `lease` and
  * `maxHold` of a re-entry. From level 2 on the longer `minHold` and `lockDelay` count.
  */
 function reenterHold(state: TableState, session: Session, seq: number, held: LockRequest, options: Options): void {

@@ -84,7 +84,7 @@ export function pump(state: TableState, record: NameRecord): void {
       waiter = overtaker(state, waiter);
       if (waiter === undefined) break;
     }
-    // The holder got its grant in this entry. A request that steals now would get the same token, so it steals in the next entry.
+    // The holder got its grant in this entry. A request that steals now would get the same fencing token, so it steals in the next entry.
     if (victim?.token === state.index) state.budget = 0;
     if (state.budget <= 0) {
       if (!record.isDue) {
@@ -246,7 +246,7 @@ function hold(state: TableState, part: LockRequest): void {
   const { record, mode } = part;
   if (mode === MODE.shared) {
     const sharing = record.sharingOf(0);
-    // Shared grants that overlap are one phase. They all have the token of the entry that opened it.
+    // Shared grants that overlap are one phase. They all have the fencing token of the entry that opened it.
     if (sharing.sharedCount++ === 0 || !isReallyShared(state, record)) sharing.phaseToken = state.index;
     part.token = sharing.phaseToken;
     if (state.level >= 2 && part.extra !== undefined) part.extra.grantedAt = state.index;

@@ -2,7 +2,7 @@ import { MODE } from '../commands/definitions.ts';
 import { FLAG, type LockRequest, partsOf } from '../state/lock-request.ts';
 import type { TableState } from '../state/state.ts';
 
-/** Makes an exclusive hold shared. It keeps its token, which all shared grants that join it get too. Shared requests at the head of the queue join. */
+/** Makes an exclusive hold shared. It keeps its fencing token, which all shared grants that join it get too. Shared requests at the head of the queue join. */
 export function makeShared(state: TableState, holder: LockRequest): void {
   state.touchRequest(holder);
   for (const part of partsOf(holder)) {

@@ -97,7 +97,7 @@ export function extend(state: TableState, session: Session, seq: number, handle:
   state.done(session, seq, { leaseMs });
 }
 
-/** Turns an exclusive hold into a shared one with the same token. From level 2 on this is refused if several handles share the hold. */
+/** Turns an exclusive hold into a shared one with the same fencing token. From level 2 on this is refused if several handles share the hold. */
 export function downgrade(state: TableState, session: Session, seq: number, handle: number): void {
   const request = heldBy(state, session, seq, handle);
   if (request === undefined) return;
@@ -115,7 +115,7 @@ export function downgrade(state: TableState, session: Session, seq: number, hand
   state.done(session, seq, { token: holder.token });
 }
 
-/** Makes a shared hold exclusive, with a new token, if nobody else shares the name. Never waits: two waiting upgrades would deadlock. */
+/** Makes a shared hold exclusive, with a new fencing token, if nobody else shares the name. Never waits: two waiting upgrades would deadlock. */
 export function upgrade(state: TableState, session: Session, seq: number, handle: number): void {
   const request = heldBy(state, session, seq, handle);
   if (request === undefined) return;

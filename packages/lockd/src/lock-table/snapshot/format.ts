@@ -31,7 +31,7 @@ export function decodeBlock(payload: Uint8Array, checksum: number): readonly Sta
   if (crc32(payload) !== checksum) throw new Error('a block of the snapshot has a wrong checksum');
   const records = readMsgpack(payload, STORED_RULES);
   if (!Array.isArray(records) || !records.every((record) => Array.isArray(record))) {
-    throw new Error('a block of the snapshot is no list of records');
+    throw new Error('a block of the snapshot is not an array of records');
   }
   return records;
 }

@@ -62,7 +62,7 @@ export class TableSnapshotWriter {
 
   #takeBlock(records: readonly StateRecord[]): void {
     for (const record of records) {
-      if (this.#hasTrailer) throw new Error('the snapshot goes on after its end');
+      if (this.#hasTrailer) throw new Error('the snapshot has records after its trailer');
       if (!this.#hasHeader) {
         this.#takeHeader(record);
       } else if (record[KIND] === TRAILER) {
@@ -78,8 +78,8 @@ export class TableSnapshotWriter {
   }
 
   #takeHeader([name, level]: StateRecord): void {
-    if (name !== SNAPSHOT_NAME) throw new Error('this is no snapshot of a lock table');
-    if (typeof level !== 'number' || level < FIRST_LEVEL) throw new Error('the snapshot does not say its level');
+    if (name !== SNAPSHOT_NAME) throw new Error('this is not a lock table snapshot');
+    if (typeof level !== 'number' || level < FIRST_LEVEL) throw new Error('the snapshot header has no cluster level');
     if (level > LATEST_LEVEL) throw new LaterLevel(level, 'a snapshot');
     this.#hasHeader = true;
   }

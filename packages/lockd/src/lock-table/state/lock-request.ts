@@ -49,7 +49,7 @@ export class RequestExtra {
   minHoldMs = 0;
   lockDelayMs = 0;
   slot = 0;
-  /** For a shared grant: index of the entry that granted it. Its token is that of its phase. From cluster level 2 on. */
+  /** For a shared grant: index of the entry that granted it. Its fencing token is that of its phase. From cluster level 2 on. */
   grantedAt = 0;
   /** A permit's own limit, and the index of the entry that asked for it: see `limitOf`. From cluster level 2 on. */
   limit = 0;
@@ -85,7 +85,7 @@ export class LockRequest {
   #place: NameRecord | string;
   flags: number;
   /**
-   * How far the token is above the id of the session, which is an index as well. A number above 2^31 takes 16 bytes more, and indexes are above it. Undefined
+   * How far the fencing token is above the id of the session, which is an index as well. A number above 2^31 takes 16 bytes more, and indexes are above it. Undefined
    * while waiting: a field that has only had numbers takes the 16 bytes for all requests as soon as one of them needs it.
    */
   #tokenAbove: number | undefined = undefined;
