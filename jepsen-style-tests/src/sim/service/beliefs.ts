@@ -126,7 +126,9 @@ export class Beliefs implements TruthEvents {
     if (askedUs === undefined || isOver) return;
     this.checked += 1;
     const name = thief.names.join(', ');
-    if (from.grantedAt > thief.index)
+    // Re-entries, and nested readers that bypass the queue, end with the older grant that let them in.
+    const isNested = from.hold !== from.handle || (from.holding.length > 0 && (from.isShared || from.isUpgraded));
+    if (from.grantedAt > thief.index && !isNested)
       throw new Violation(
         'asked before robbed',
         `${name} is taken from ${owner}, who got it after the thief had asked`,

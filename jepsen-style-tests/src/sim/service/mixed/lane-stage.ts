@@ -7,7 +7,7 @@ import type { LatchBook } from './latch-book.ts';
 import type { MixedLane } from './mixed-lane.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
-import type { Actor, Grant, Stage, Witness } from './scope.ts';
+import type { Actor, Grant, Scope, Stage, Witness } from './scope.ts';
 
 /** The calls that the simulator's model of the log (`truth.ts`) can judge. */
 const JUDGED: readonly (keyof typeof CALLS)[] = [
@@ -36,6 +36,7 @@ const JUDGED: readonly (keyof typeof CALLS)[] = [
 const STEPS_PER_SEED = 4;
 /** Most work is this much shorter than on a test cluster, so that many locks change hands during each fault. */
 const HASTE = 10;
+const DEFAULT_WAIT_MS = 6000;
 
 /** Runs generated steps in a client of the simulator, which compares the locks that they hold with the log. */
 export class LaneStage implements Stage, Witness {
@@ -61,9 +62,18 @@ export class LaneStage implements Stage, Witness {
       this.#steps = fc.sample(steps(seed, JUDGED), { seed, numRuns: STEPS_PER_SEED, unbiased: true });
     }
     const actor: Actor = { name, client, options: {}, isClosing: false };
-    await runSteps({ stage: this, actor, grants: [], jobs: [], run: runSteps }, this.#steps.splice(0, 1));
+    await this.#run({ stage: this, actor, grants: [], jobs: [], run: this.#run }, this.#steps.splice(0, 1));
     if (this.#failures.length > 0) throw this.#failures[0];
   }
+
+  /** At the end of a run the simulator gives a client the time for one short wait, and no more. */
+  readonly #run: Scope['run'] = async (scope, body = []) => {
+    for (const step of body) {
+      if (this.#lane.around.stop.aborted) return;
+      const waits = 'workMs' in step && step.call !== 'tryAcquire';
+      await runSteps(scope, [waits ? { ...step, options: { wait: DEFAULT_WAIT_MS, ...step.options } } : step]);
+    }
+  };
 
   nowMs(): number {
     return this.#lane.around.time.nowNs() / 1e6;

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { LockdError } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
 import { PROGRAMS, RING_PROGRAM } from './lane-programs.ts';
@@ -26,6 +27,8 @@ const GENERATED_AT_ONCE = 2;
  * their own.
  */
 export async function runLane(lane: MixedLane): Promise<void> {
+  // Every sleep of every nested step listens to it.
+  setMaxListeners(0, lane.around.stop);
   const generated = Array.from({ length: GENERATED_AT_ONCE }, () => runGenerated(lane));
   await Promise.all([runFixed(lane), ...generated]);
 }
