@@ -22,7 +22,7 @@ export {
 } from './connection/websocket-transport.ts';
 export { LockdError, LockLost, type LossReason } from './errors/errors.ts';
 export type { Duration, ErrorCode, HolderInfo, NameInfo, NodeStatus, Outcome } from './protocol/index.ts';
-export type { HeldMessage, LostMessage, WaitedMessage } from './requests/watching.ts';
+export type { HeldMessage, LostMessage, WaitedMessage } from './requests/diagnostics-channels.ts';
 export type { ClientEvents } from './session/events.ts';
 export type { Clock, Instant } from './time/clock.ts';
 export type { Random } from './time/random.ts';

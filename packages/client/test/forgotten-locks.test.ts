@@ -18,7 +18,7 @@ test('a client that wants a lock which it can no longer release is warned', asyn
   const acquire = async (name: string): Promise<HeldLock> => {
     const lock = await soon(world, client.acquire(name));
     const hold = HeldLock.holdOf(lock);
-    forgotten.watch(lock, hold);
+    forgotten.track(lock, hold);
     holds.push(hold);
     return lock;
   };

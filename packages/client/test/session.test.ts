@@ -1,6 +1,6 @@
 import { type ClientMessage, LIMITS } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
-import { Discard } from '../src/requests/give-back.ts';
+import { Discard } from '../src/requests/release-operations.ts';
 import { Session } from '../src/session/session.ts';
 
 test('giving back very many locks without a connection takes no time that grows with their square', () => {

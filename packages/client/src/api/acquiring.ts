@@ -6,6 +6,7 @@ import type { Answers } from '../requests/answers.ts';
 import type { Hold } from '../requests/hold.ts';
 import { firstWireName, type OwnHold, type RequestSpec } from '../requests/request-spec.ts';
 import { checkDuration, checkIsObject, checkSignal, shown } from './checks.ts';
+import type { CriticalSections } from './critical-sections.ts';
 import { askUntilAnswered } from './endless-wait.ts';
 import { HeldLock } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
@@ -22,7 +23,6 @@ import {
 import { LOCK } from './results.ts';
 import type { PermitOptions } from './semaphore.ts';
 import type { Shutdown } from './shutdown.ts';
-import type { Works } from './works.ts';
 
 type Extra = Pick<AcquireOptions, 'permits' | 'onceKey' | 'count' | 'latch'>;
 
@@ -38,7 +38,7 @@ export interface AcquiringParts {
   readonly core: ClientCore;
   readonly names: Names;
   readonly holding: HoldingContext;
-  readonly works: Works;
+  readonly sections: CriticalSections;
   readonly shutdown: Shutdown;
   readonly deadlockAfterMs: number;
 }
@@ -48,7 +48,7 @@ export class Acquiring {
   readonly #core: ClientCore;
   readonly #names: Names;
   readonly #holding: HoldingContext;
-  readonly #works: Works;
+  readonly #sections: CriticalSections;
   readonly #shutdown: Shutdown;
   readonly #deadlockAfterMs: number;
 
@@ -56,7 +56,7 @@ export class Acquiring {
     this.#core = parts.core;
     this.#names = parts.names;
     this.#holding = parts.holding;
-    this.#works = parts.works;
+    this.#sections = parts.sections;
     this.#shutdown = parts.shutdown;
     this.#deadlockAfterMs = parts.deadlockAfterMs;
   }
@@ -124,7 +124,7 @@ export class Acquiring {
     onWaiting?: () => void,
   ): Promise<Answer | undefined> {
     this.#shutdown.refuseFromOutside();
-    const isInside = this.#works.isInside;
+    const isInside = this.#sections.isInside;
     const isTry = answers.busy !== undefined;
     if (options === undefined && extra === undefined && this.#holding.isEmpty) {
       const waitMs = isTry ? 0 : DEFAULT_WAIT_MS;
@@ -224,7 +224,7 @@ export class Acquiring {
                   name: this.#names.own(names.find((each) => hold.isOn(each)) as string),
                   isShareable: typeof wireNames === 'string' && !isPermit && hold.root.slot === undefined,
                 })),
-                patienceMs: deadlockAfterMs,
+                timeoutMs: deadlockAfterMs,
               }
             : undefined,
       };

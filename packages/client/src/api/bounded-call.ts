@@ -1,7 +1,7 @@
 import { offAbort, onAbort } from '../errors/abort-relay.ts';
 import { Deferred, rejection } from '../errors/deferred.ts';
 import { LockdError } from '../errors/errors.ts';
-import { countAsHandled } from '../errors/told-errors.ts';
+import { countAsHandled } from '../errors/expected-errors.ts';
 import type { Duration, Outcome } from '../protocol/index.ts';
 import type { RequestHost } from '../requests/request-host.ts';
 import type { Alarm } from '../time/deadline-heap.ts';
@@ -27,7 +27,7 @@ export const CALL_OPTIONS: Kinds<CallOptions> = { timeout: 'any', signal: 'any' 
  * LOCKD_INVALID.
  */
 export function boundedCall<Value>(
-  { timetable, connector, isStrict }: Pick<RequestHost, 'timetable' | 'connector' | 'isStrict'>,
+  { timers, connector, isStrict }: Pick<RequestHost, 'timers' | 'connector' | 'isStrict'>,
   options: CallOptions | undefined,
   outcome: Outcome,
   ask: () => Promise<Value>,
@@ -49,20 +49,20 @@ export function boundedCall<Value>(
   }
   let alarm: Alarm | undefined;
   if (timeoutMs !== undefined) {
-    alarm = timetable.alarmIn(timeoutMs, timetable.now(), () => {
+    alarm = timers.alarmIn(timeoutMs, timers.now(), () => {
       const message = `no answer within ${timeoutMs} ms: ${connector.silence}`;
       end(() => answer.fail(new LockdError('LOCKD_NO_QUORUM', message, { retryable: true, outcome })));
     });
   }
   const target = {
     onAbort: () => {
-      timetable.enforceNow();
+      timers.enforceNow();
       end(abort);
     },
   };
   if (signal !== undefined) onAbort(signal, target);
   const end = (settle: () => void): void => {
-    if (alarm !== undefined) timetable.waits.remove(alarm);
+    if (alarm !== undefined) timers.waits.remove(alarm);
     offAbort(signal, target);
     settle();
   };
@@ -90,7 +90,7 @@ export function boundedOrRejected<Value>(...call: Parameters<typeof boundedCall<
  * `requestTimeout` if the caller says no other time: without a session it would wait for ever.
  */
 export function repeatableCall<Value>(
-  host: Pick<RequestHost, 'timetable' | 'connector' | 'isStrict'> & { readonly requestTimeoutMs: number },
+  host: Pick<RequestHost, 'timers' | 'connector' | 'isStrict'> & { readonly requestTimeoutMs: number },
   options: CallOptions | undefined,
   ask: () => Promise<Value>,
 ): Promise<Value> {

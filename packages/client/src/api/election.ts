@@ -2,7 +2,7 @@ import { closedError, invalid, LockdError } from '../errors/errors.ts';
 import { warnOnce } from '../errors/warnings.ts';
 import { type HolderInfo, LIMITS } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
-import type { Timetable } from '../time/timetable.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
 import type { CallOptions } from './bounded-call.ts';
 import type { LockBody } from './held-lock.ts';
 import type { AcquireLockOptions } from './options.ts';
@@ -16,7 +16,7 @@ export type CandidateOptions = Pick<AcquireLockOptions, 'signal' | 'metadata'>;
 
 /** What an election needs of its client. */
 export interface ElectionParts {
-  readonly timetable: Timetable;
+  readonly timers: TimerQueue;
   /** Runs the body under the lock, as a term of office. */
   lead<Value>(options: AcquireLockOptions, body: LockBody<Value>): Promise<Value>;
   isLeading(): boolean;
@@ -34,7 +34,7 @@ export class Election {
   readonly #parts: ElectionParts;
 
   static {
-    lossesFirst(Election, (election) => election.#parts.timetable);
+    lossesFirst(Election, (election) => election.#parts.timers);
   }
 
   /** @internal */

@@ -1,6 +1,6 @@
 import { LockdError } from '../errors/errors.ts';
 import type { Duration, ErrorCode } from '../protocol/index.ts';
-import type { Timetable } from '../time/timetable.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
 import { checkWait, DEFAULT_WAIT_MS } from './options.ts';
 
 /** If retryable, the request stood in the queue and does so no more, such as after the loss of the session. */
@@ -32,13 +32,13 @@ export async function askUntilAnswered<Result>(
  * Asks again for the rest of the time if the session is lost, for calls that lose no turn with it. `ask` is given how long to wait.
  */
 export async function withinWait(
-  timetable: Pick<Timetable, 'now'>,
+  timers: Pick<TimerQueue, 'now'>,
   options: { readonly wait?: Duration | undefined; readonly signal?: AbortSignal | undefined } | undefined,
   ask: (wait: Duration) => Promise<unknown>,
 ): Promise<void> {
   const wait = options?.wait ?? DEFAULT_WAIT_MS;
   const waitMs = checkWait(wait);
-  const untilMs = timetable.now().monotonicMs + waitMs;
+  const untilMs = timers.now().monotonicMs + waitMs;
   for (let restOfWait = wait; ; ) {
     try {
       await ask(restOfWait);
@@ -48,7 +48,7 @@ export async function withinWait(
       if (options?.signal?.aborted === true) throw error;
       if (!(error instanceof LockdError && error.code === 'LOCKD_SESSION_EXPIRED')) throw error;
     }
-    const restMs = Math.ceil(untilMs - timetable.now().monotonicMs);
+    const restMs = Math.ceil(untilMs - timers.now().monotonicMs);
     if (waitMs > 0 && wait !== Number.POSITIVE_INFINITY) restOfWait = Math.max(1, restMs);
   }
 }

@@ -35,7 +35,7 @@ export class HeldLock implements AsyncDisposable {
   readonly #hold: Hold;
 
   static {
-    lossesFirst(HeldLock, (lock) => lock.#hold.host.timetable);
+    lossesFirst(HeldLock, (lock) => lock.#hold.host.timers);
     // Without this `console.log(lock)` would print `HeldLock {}`.
     const inspected = Symbol.for('nodejs.util.inspect.custom');
     Object.defineProperty(HeldLock.prototype, inspected, {
@@ -47,7 +47,7 @@ export class HeldLock implements AsyncDisposable {
 
   #disposal: Promise<LockLost | undefined> | undefined;
   /** Whether the holder has been told of the loss, or will be by the release. */
-  #isTold = false;
+  #isLossReported = false;
 
   /** @internal */
   constructor(hold: Hold) {
@@ -109,7 +109,7 @@ export class HeldLock implements AsyncDisposable {
    * `suspect` means that half of the session TTL has passed without an acknowledged renewal. The lock is still held.
    */
   get state(): LockState {
-    const now = this.#hold.host.timetable.now();
+    const now = this.#hold.host.timers.now();
     if (this.#hold.isReleased) return 'released';
     if (!this.#hold.isHeld(now)) return 'lost';
     return this.#hold.session.state(now) === 'suspect' ? 'suspect' : 'held';
@@ -139,7 +139,7 @@ export class HeldLock implements AsyncDisposable {
   /** Throws unless the lock is held: `LockLost` with the reason, or LOCKD_NOT_HELD after a release. */
   assertHeld(): void {
     if (this.#hold.isHeld()) return;
-    this.#isTold = true;
+    this.#isLossReported = true;
     throw this.#hold.loss() ?? this.#hold.releasedError();
   }
 
@@ -150,7 +150,7 @@ export class HeldLock implements AsyncDisposable {
   release(options: CallOptions | undefined): Promise<void>;
   release(): Promise<void>;
   release(options?: CallOptions): Promise<void> {
-    this.#isTold = true;
+    this.#isLossReported = true;
     return this.#bounded(options, () => this.#hold.release());
   }
 
@@ -196,9 +196,9 @@ export class HeldLock implements AsyncDisposable {
    */
   async [Symbol.asyncDispose](): Promise<void> {
     const loss = await HeldLock.dispose(this);
-    if (loss === undefined || this.#isTold) return;
-    this.#isTold = true;
-    this.#hold.host.patience.report(loss);
+    if (loss === undefined || this.#isLossReported) return;
+    this.#isLossReported = true;
+    this.#hold.host.releaseTimeout.report(loss);
   }
 
   /**
@@ -220,9 +220,9 @@ export class HeldLock implements AsyncDisposable {
   }
 
   #whileHeld(options: CallOptions | undefined, call: (now: Instant) => Promise<void>): Promise<void> {
-    const now = this.#hold.host.timetable.now();
+    const now = this.#hold.host.timers.now();
     if (this.#hold.isHeld(now)) return this.#bounded(options, () => call(now));
-    this.#isTold = true;
+    this.#isLossReported = true;
     return rejection(this.#hold.loss('not-applied', now) ?? this.#hold.releasedError());
   }
 }

@@ -7,7 +7,7 @@ import type { HeldLock } from './held-lock.ts';
 interface Holding {
   readonly lock: HeldLock;
   /** Whether the cluster is told of this lock. It refuses requests that would wait for their own caller's lock. */
-  readonly isTold: boolean;
+  readonly isDeclared: boolean;
   readonly outer: Holding | undefined;
 }
 
@@ -63,7 +63,7 @@ export class HoldingContext {
    * Locks that the cluster is to be told of, innermost first. They may belong to any client; the caller picks its own.
    */
   locks(): readonly HeldLock[] {
-    return this.#holdings().flatMap(({ lock, isTold }) => (isTold ? [lock] : []));
+    return this.#holdings().flatMap(({ lock, isDeclared }) => (isDeclared ? [lock] : []));
   }
 
   /** Like `locks`, but includes the locks that the cluster is not told of. */
@@ -87,14 +87,14 @@ export class HoldingContext {
     return this.#storage?.getStore() === undefined;
   }
 
-  run<Value>(lock: HeldLock, action: () => Value, isTold = true): Value {
+  run<Value>(lock: HeldLock, action: () => Value, isDeclared = true): Value {
     const storage = this.#storage;
     if (storage === undefined) return action();
     // Keep only locks that are still held. If a task starts the next one from within its lock, the chain would
     // otherwise grow with each round.
     let outer: Holding | undefined;
     for (const enclosing of this.#holdings().toReversed()) if (enclosing.lock.held) outer = { ...enclosing, outer };
-    return storage.run({ lock, isTold, outer }, action);
+    return storage.run({ lock, isDeclared, outer }, action);
   }
 
   /** Keeps the present context, without the locks that are held there: what runs in it later is no part of their work. */

@@ -1,11 +1,11 @@
 import type { Duration } from '../protocol/index.ts';
-import type { Timetable } from '../time/timetable.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
 import type { CallOptions } from './bounded-call.ts';
 import { lossesFirst } from './public-calls.ts';
 
 /** What a latch needs of its client. */
 export interface LatchParts {
-  readonly timetable: Timetable;
+  readonly timers: TimerQueue;
   /** Returns how many keys are counted now. */
   count(key: string, options: CallOptions | undefined): Promise<number>;
   wait(options: LatchWaitOptions | undefined): Promise<void>;
@@ -25,7 +25,7 @@ export class Latch {
   readonly #parts: LatchParts;
 
   static {
-    lossesFirst(Latch, (latch) => latch.#parts.timetable);
+    lossesFirst(Latch, (latch) => latch.#parts.timers);
   }
 
   /** @internal */

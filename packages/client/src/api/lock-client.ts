@@ -5,6 +5,7 @@ import type { ClientEvents } from '../session/events.ts';
 import { Acquiring } from './acquiring.ts';
 import { boundedCall, type CallOptions, repeatableCall } from './bounded-call.ts';
 import { checkDuration, checkIsObject, checkName } from './checks.ts';
+import { CriticalSections } from './critical-sections.ts';
 import { type CronJobOptions, rememberedFor, warnOfKey } from './cron-job.ts';
 import { Election } from './election.ts';
 import { withinWait } from './endless-wait.ts';
@@ -19,7 +20,6 @@ import { LOCK, TRY, type TryResult } from './results.ts';
 import { checkLimit, Semaphore } from './semaphore.ts';
 import { type CloseOptions, Shutdown } from './shutdown.ts';
 import { WebLocks } from './web-locks.ts';
-import { Works } from './works.ts';
 
 export type OnceResult<Value> = { readonly ran: true; readonly value: Value } | { readonly ran: false };
 
@@ -44,37 +44,37 @@ export class LockClient implements AsyncDisposable {
 
   readonly #core: ClientCore;
   readonly #names: Names;
-  readonly #works: Works;
+  readonly #sections: CriticalSections;
   readonly #shutdown: Shutdown;
   readonly #acquiring: Acquiring;
 
   static {
-    lossesFirst(LockClient, (client) => client.#core.timetable);
+    lossesFirst(LockClient, (client) => client.#core.timers);
   }
 
   /** @internal */
   constructor(core: ClientCore, holding: HoldingContext, settings: LockClientSettings) {
     this.#core = core;
     this.#names = new Names(core.prefix);
-    this.#works = new Works(holding, core.patience);
-    core.onSignalRead = (hold) => this.#works.showToJobs(hold);
-    this.#shutdown = new Shutdown(core, this.#works, settings.releaseTimeoutMs);
+    this.#sections = new CriticalSections(holding, core.releaseTimeout);
+    core.onSignalRead = (hold) => this.#sections.addSignalToJobs(hold);
+    this.#shutdown = new Shutdown(core, this.#sections, settings.releaseTimeoutMs);
     this.#acquiring = new Acquiring({
       core,
       names: this.#names,
       holding,
-      works: this.#works,
+      sections: this.#sections,
       shutdown: this.#shutdown,
       deadlockAfterMs: settings.deadlockAfterMs,
     });
     this.locks = new WebLocks({
-      timetable: core.timetable,
+      timers: core.timers,
       acquire: (name, options, onWaiting) =>
         this.#acquiring.acquire(LOCK, name, options, undefined, onWaiting) as Promise<HeldLock>,
       tryAcquire: (name, options) => this.tryAcquire(name, options),
       list: (prefix, options) => this.list(prefix, options),
       inspect: (name) => this.inspect(name),
-      work: (lock, callback) => this.#works.work(lock, callback, false),
+      execute: (lock, callback) => this.#sections.execute(lock, callback, false),
       pause: (ms) => core.pause(ms),
     });
   }
@@ -120,7 +120,7 @@ export class LockClient implements AsyncDisposable {
   ): Promise<Value> {
     const [options, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
     if (typeof body !== 'function') throw invalid('withLock(name, options?, body) needs a function to run');
-    return this.#works.run(await this.acquire(name, options), body);
+    return this.#sections.run(await this.acquire(name, options), body);
   }
 
   /** Acquires all of the names at once, under one token, and holds none while it waits: alone it cannot deadlock. */
@@ -141,7 +141,7 @@ export class LockClient implements AsyncDisposable {
   ): Promise<Value> {
     const [options, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
     if (typeof body !== 'function') throw invalid('withAll(names, options?, body) needs a function to run');
-    return this.#works.run(await this.acquireAll(names, options), body);
+    return this.#sections.run(await this.acquireAll(names, options), body);
   }
 
   /**
@@ -156,12 +156,12 @@ export class LockClient implements AsyncDisposable {
     checkLimit(limit);
     const canonical = this.#names.wire(name);
     return new Semaphore(name, limit, {
-      timetable: this.#core.timetable,
+      timers: this.#core.timers,
       acquire: (permits, acquireOptions) =>
         this.#acquiring.permits(LOCK, name, permits, acquireOptions) as Promise<HeldLock>,
       tryAcquire: (permits, acquireOptions) =>
         this.#acquiring.permits(TRY, name, permits, acquireOptions) as Promise<TryResult>,
-      run: (lock, body) => this.#works.run(lock, body),
+      run: (lock, body) => this.#sections.run(lock, body),
       setLimit: async (newLimit, callOptions) => {
         this.#shutdown.refuseFromOutside();
         await boundedCall(this.#core, callOptions, 'unknown', () =>
@@ -184,7 +184,7 @@ export class LockClient implements AsyncDisposable {
     const canonical = this.#names.wire(name);
     const keepMs = checkKeep(options.keep);
     return new Latch(name, count, {
-      timetable: this.#core.timetable,
+      timers: this.#core.timers,
       count: async (given, options) => {
         const key = checkName(given, 'a key');
         this.#shutdown.refuseFromOutside();
@@ -198,7 +198,7 @@ export class LockClient implements AsyncDisposable {
         checkIsObject(options, "{ wait: '1h' }");
         checkOptions('latch.wait', options, true);
         this.#core.requireLevel(2, 'a latch');
-        await withinWait(this.#core.timetable, options, (wait) =>
+        await withinWait(this.#core.timers, options, (wait) =>
           this.#acquiring.acquire(LOCK, name, { wait, signal: options?.signal }, { latch: count }),
         );
       },
@@ -209,15 +209,15 @@ export class LockClient implements AsyncDisposable {
   election(name: string): Election {
     checkName(name);
     return new Election(name, {
-      timetable: this.#core.timetable,
+      timers: this.#core.timers,
       lead: (options, body) =>
         this.withLock(name, options, (term) => {
-          this.#works.lead(term);
+          this.#sections.lead(term);
           // Elected in the moment in which the client was closed.
           if (this.#shutdown.hasBegun) HeldLock.holdOf(term).askToStop();
           return body(term);
         }),
-      isLeading: () => this.#works.isLeading(name),
+      isLeading: () => this.#sections.isLeading(name),
       isClosing: () => this.#shutdown.hasBegun,
       holder: async (options) => (await this.inspect(name, options)).holders[0],
       pause: (ms) => this.#core.pause(ms),
@@ -243,8 +243,8 @@ export class LockClient implements AsyncDisposable {
     const lock = await this.#acquiring.acquire(LOCK, name, options, { onceKey: key });
     if (lock === undefined) return { ran: false };
     // When the service has recorded the work, it counts as done, even if the lock is lost right after that.
-    const value = await this.#works.within(lock, async () => {
-      const result = await this.#works.job(lock, body);
+    const value = await this.#sections.within(lock, async () => {
+      const result = await this.#sections.job(lock, body);
       try {
         await this.#core.operate((session, seq, acked) => ['complete', session, seq, acked, lock.handle, key, keepMs]);
       } catch (error) {

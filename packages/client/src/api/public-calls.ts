@@ -1,6 +1,6 @@
 import { settledAs } from '../errors/deferred.ts';
 import { invalid } from '../errors/errors.ts';
-import type { Timetable } from '../time/timetable.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
 
 const AsyncFunction = (async () => {}).constructor as new () => unknown;
 
@@ -11,7 +11,7 @@ const AsyncFunction = (async () => {}).constructor as new () => unknown;
  */
 export function lossesFirst<Instance extends object>(
   publicClass: { readonly prototype: Instance },
-  timetableOf: (instance: Instance) => Pick<Timetable, 'enforceNow'>,
+  timersOf: (instance: Instance) => Pick<TimerQueue, 'enforceNow'>,
 ): void {
   const { prototype } = publicClass;
   for (const key of Reflect.ownKeys(prototype)) {
@@ -19,9 +19,9 @@ export function lossesFirst<Instance extends object>(
     const method: unknown = descriptor.value;
     if (key === 'constructor' || typeof method !== 'function') continue;
     const call = function (this: Instance, ...args: readonly unknown[]): unknown {
-      let timetable: Pick<Timetable, 'enforceNow'>;
+      let timers: Pick<TimerQueue, 'enforceNow'>;
       try {
-        timetable = timetableOf(this);
+        timers = timersOf(this);
       } catch {
         // JavaScript would say that it cannot read a private member.
         const name = String(key);
@@ -29,7 +29,7 @@ export function lossesFirst<Instance extends object>(
           `\`${name}\` was called without its object: pass \`() => lock.${name}()\` and not \`lock.${name}\`, for example`,
         );
       }
-      timetable.enforceNow();
+      timers.enforceNow();
       const result: unknown = Reflect.apply(method, this, args);
       // Other methods return promises of ours, which see to it themselves.
       return method instanceof AsyncFunction ? settledAs(result as Promise<unknown>, args) : result;

@@ -7,7 +7,7 @@ export type TryResult = { readonly ok: true; readonly lock: HeldLock } | ({ read
 
 function lockOf(hold: Hold): HeldLock {
   const lock = new HeldLock(hold);
-  if (hold.host.isOnRealTime) forgottenLocks.watch(lock, hold);
+  if (hold.host.isOnRealTime) forgottenLocks.track(lock, hold);
   return lock;
 }
 

@@ -1,6 +1,6 @@
 import { invalid, LockdError } from '../errors/errors.ts';
 import { LIMITS } from '../protocol/index.ts';
-import type { Timetable } from '../time/timetable.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
 import type { CallOptions } from './bounded-call.ts';
 import type { HeldLock } from './held-lock.ts';
 import type { AcquireLockOptions } from './options.ts';
@@ -20,7 +20,7 @@ export function checkLimit(limit: number): void {
 
 /** What a semaphore needs of its client. */
 export interface SemaphoreParts {
-  readonly timetable: Timetable;
+  readonly timers: TimerQueue;
   acquire(limit: number, options: PermitOptions | undefined): Promise<HeldLock>;
   tryAcquire(limit: number, options: PermitOptions | undefined): Promise<TryResult>;
   run<Value>(lock: HeldLock, body: (permit: HeldLock) => Value | PromiseLike<Value>): Promise<Value>;
@@ -34,7 +34,7 @@ export class Semaphore {
   #limit: number;
 
   static {
-    lossesFirst(Semaphore, (semaphore) => semaphore.#parts.timetable);
+    lossesFirst(Semaphore, (semaphore) => semaphore.#parts.timers);
   }
 
   /** @internal */

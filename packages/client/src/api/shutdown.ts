@@ -4,8 +4,8 @@ import { closedError, LockdError } from '../errors/errors.ts';
 import type { Duration } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Alarm } from '../time/deadline-heap.ts';
+import type { CriticalSections } from './critical-sections.ts';
 import { HeldLock } from './held-lock.ts';
-import type { Works } from './works.ts';
 
 export interface CloseOptions {
   /** How long running work may go on before its signals abort. @default 0 */
@@ -30,7 +30,7 @@ const MAX_NAMES_SHOWN = 10;
 /** How a client ends without giving locks away under running work. */
 export class Shutdown {
   readonly #core: ClientCore;
-  readonly #works: Works;
+  readonly #sections: CriticalSections;
   readonly #releaseTimeoutMs: number;
   readonly #done: Deferred<void> = new Deferred<void>();
   #stage: Stage = 'open';
@@ -47,12 +47,12 @@ export class Shutdown {
    */
   #isDrained = false;
 
-  constructor(core: ClientCore, works: Works, releaseTimeoutMs: number) {
+  constructor(core: ClientCore, sections: CriticalSections, releaseTimeoutMs: number) {
     this.#core = core;
-    this.#works = works;
+    this.#sections = sections;
     this.#releaseTimeoutMs = releaseTimeoutMs;
-    works.onEnd = () => this.#look();
-    core.onProgress = () => this.#look();
+    sections.onEnd = () => this.#check();
+    core.onProgress = () => this.#check();
   }
 
   /** Whether the client has begun to close. */
@@ -62,13 +62,13 @@ export class Shutdown {
 
   /** Throws LOCKD_CLOSED if the client has begun to close, and no running body makes the present call. */
   refuseFromOutside(): void {
-    if (this.hasBegun && !this.#works.isInside) throw closedError('not-applied');
+    if (this.hasBegun && !this.#sections.isInside) throw closedError('not-applied');
   }
 
   /** Lets work go on for `drainMs`, then stops it and closes the client. A later call can only shorten the time. */
   close(drainMs: number, isForced: boolean): Promise<void> {
-    const enclosing = this.#works.enclosing();
-    const now = this.#core.timetable.now();
+    const enclosing = this.#sections.enclosing();
+    const now = this.#core.timers.now();
     this.#isForced ||= isForced;
     if (this.#stage === 'open') this.#begin();
     if (this.#stage === 'stopping' && isForced) this.#finish(now);
@@ -76,12 +76,12 @@ export class Shutdown {
       this.#isDrained = drainMs > 0;
       if (drainMs > 0) this.#endStageIn(drainMs, now, (later) => this.#stop(later));
       else this.#stop(now);
-      this.#look();
+      this.#check();
     }
     // A body that waited for itself, or for another one that waits here too, would wait for ever.
     return enclosing.length === 0 || this.#stage === 'closing'
       ? this.#done.promise
-      : Promise.race([this.#done.promise, this.#works.othersReturned(enclosing)]);
+      : Promise.race([this.#done.promise, this.#sections.othersReturned(enclosing)]);
   }
 
   #begin(): void {
@@ -89,22 +89,22 @@ export class Shutdown {
     for (const request of this.#core.requests())
       if (!request.spec.isInside) request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
     // Leaders work until they are told to stop. Waiting for them would take all the time there is.
-    for (const lock of this.#works.leading) HeldLock.holdOf(lock).askToStop();
+    for (const lock of this.#sections.leading) HeldLock.holdOf(lock).askToStop();
   }
 
   /** Sets the end of the present stage. A later call can only bring it forward. */
   #endStageIn(ms: number, now: Instant, action: (now: Instant) => void): void {
-    const { timetable } = this.#core;
+    const { timers } = this.#core;
     if (this.#alarm !== undefined) {
       if (this.#alarm.dueMs <= now.monotonicMs + ms) return;
       this.#endStage();
     }
-    this.#alarm = timetable.alarmIn(ms, now, action);
-    this.#cancelStandstill = this.#core.afterStandstill(() => action(timetable.now()));
+    this.#alarm = timers.alarmIn(ms, now, action);
+    this.#cancelStandstill = this.#core.afterStandstill(() => action(timers.now()));
   }
 
   #endStage(): void {
-    if (this.#alarm !== undefined) this.#core.timetable.waits.remove(this.#alarm);
+    if (this.#alarm !== undefined) this.#core.timers.waits.remove(this.#alarm);
     this.#alarm = undefined;
     this.#cancelStandstill?.();
     this.#cancelStandstill = undefined;
@@ -114,13 +114,13 @@ export class Shutdown {
     this.#endStage();
     this.#stage = 'stopping';
     this.#stoppedAtMs = now.monotonicMs;
-    if (this.#isForced || !this.#hasWork(now)) {
+    if (this.#isForced || !this.#isBusy(now)) {
       this.#finish(now);
       return;
     }
     // Before the signals abort: a listener may call `close()` or release the last lock, which ends this stage.
     this.#endStageIn(this.#releaseTimeoutMs, now, () => this.#abandon());
-    const roots = new Set(this.#works.running.map((lock) => HeldLock.holdOf(lock).root));
+    const roots = new Set(this.#sections.running.map((lock) => HeldLock.holdOf(lock).root));
     for (const hold of [...this.#core.holds(now)]) {
       if (this.#isDrained || hold.spec.isInside || roots.has(hold.root)) hold.askToStop();
       else {
@@ -130,18 +130,18 @@ export class Shutdown {
     }
   }
 
-  #hasWork(now: Instant): boolean {
-    return this.#works.size > 0 || (this.#isDrained && this.#core.holds(now).next().done !== true);
+  #isBusy(now: Instant): boolean {
+    return this.#sections.size > 0 || (this.#isDrained && this.#core.holds(now).next().done !== true);
   }
 
   /**
    * Called when work or a lock has ended. If it was the last that the present stage waits for, the next stage begins.
    */
-  #look(): void {
-    if (this.#works.size === 0) this.#disconnect?.();
+  #check(): void {
+    if (this.#sections.size === 0) this.#disconnect?.();
     if (this.#stage !== 'draining' && this.#stage !== 'stopping') return;
-    const now = this.#core.timetable.now();
-    if (this.#hasWork(now)) return;
+    const now = this.#core.timers.now();
+    if (this.#isBusy(now)) return;
     if (this.#stage === 'stopping') this.#finish(now);
     else this.#stop(now);
   }
@@ -160,11 +160,11 @@ export class Shutdown {
   #abandon(): void {
     this.#endStage();
     this.#stage = 'closing';
-    const held = [...this.#core.holds(this.#core.timetable.now())];
+    const held = [...this.#core.holds(this.#core.timers.now())];
     const names = held.slice(0, MAX_NAMES_SHOWN).map((hold) => JSON.stringify(hold.spec.name));
     const others = held.length > names.length ? ` and ${held.length - names.length} others` : '';
     const message = `work under ${names.join(', ')}${others} has not ended within ${this.#releaseTimeoutMs} ms after close() had aborted its signals: the locks stay until the TTL of the session is over`;
-    const bodies = new Set(this.#works.running.map((lock) => HeldLock.holdOf(lock)));
+    const bodies = new Set(this.#sections.running.map((lock) => HeldLock.holdOf(lock)));
     const disconnect = this.#core.leave(
       new LockdError('LOCKD_CLOSED', message, { retryable: false, outcome: 'unknown' }),
     );

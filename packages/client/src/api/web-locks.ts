@@ -1,7 +1,7 @@
 import { Deferred } from '../errors/deferred.ts';
 import { LockdError, type LockLost } from '../errors/errors.ts';
 import type { NameInfo } from '../protocol/index.ts';
-import type { Timetable } from '../time/timetable.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
 import { askUntilAnswered } from './endless-wait.ts';
 import { HeldLock } from './held-lock.ts';
 import type { AcquireLockOptions } from './options.ts';
@@ -45,14 +45,14 @@ export interface WebLockInfo {
 
 /** What web locks need of their client. */
 export interface WebLockParts {
-  readonly timetable: Timetable;
+  readonly timers: TimerQueue;
   /** Acquires a lock like `LockClient.acquire`. `onWaiting` is called when the request stands in the queue. */
   acquire(name: string, options: AcquireLockOptions, onWaiting: () => void): Promise<HeldLock>;
   tryAcquire(name: string, options: AcquireLockOptions): Promise<TryResult>;
   list(prefix: string, options: { readonly limit: number }): Promise<readonly NameInfo[]>;
   inspect(name: string): Promise<NameInfo>;
   /** Runs a callback while the client knows that there is work under the lock, and releases that after it. */
-  work<Value>(lock: HeldLock, callback: () => Value | PromiseLike<Value>): Promise<Value>;
+  execute<Value>(lock: HeldLock, callback: () => Value | PromiseLike<Value>): Promise<Value>;
   pause(ms: number): Promise<void>;
 }
 
@@ -74,7 +74,7 @@ export class WebLocks {
   readonly #underWay = new Map<string, Set<Step>>();
 
   static {
-    lossesFirst(WebLocks, (locks) => locks.#parts.timetable);
+    lossesFirst(WebLocks, (locks) => locks.#parts.timers);
   }
 
   /** @internal */
@@ -126,7 +126,7 @@ export class WebLocks {
       },
     };
     const release = new Step(clusterName);
-    const work = async (): Promise<Awaited<Value>> => {
+    const execute = async (): Promise<Awaited<Value>> => {
       try {
         return await callback(lock);
       } finally {
@@ -137,7 +137,7 @@ export class WebLocks {
       }
     };
     try {
-      return await whileHeld(held, () => this.#parts.work(held, work));
+      return await whileHeld(held, () => this.#parts.execute(held, execute));
     } finally {
       this.#end(release);
     }

@@ -14,7 +14,7 @@ export class ClusterIdentity {
   /** Set once the cluster `id` has shown that it lost entries: the highest index that this client had seen. */
   #lostIndex: number | undefined;
   /** Endpoints that belong to another cluster than the one asked for, and to which. */
-  readonly #strangers = new Map<string, string>();
+  readonly #foreignEndpoints = new Map<string, string>();
 
   constructor(wanted: string | undefined) {
     this.#wanted = wanted;
@@ -80,16 +80,16 @@ export class ClusterIdentity {
   }
 
   /** Notes that an endpoint belongs to another cluster. Returns whether this is news. */
-  noteStranger(endpoint: string, clusterId: string): boolean {
-    const isNew = !this.#strangers.has(endpoint);
-    this.#strangers.set(endpoint, clusterId);
+  noteForeignEndpoint(endpoint: string, clusterId: string): boolean {
+    const isNew = !this.#foreignEndpoints.has(endpoint);
+    this.#foreignEndpoints.set(endpoint, clusterId);
     return isNew;
   }
 
   /** Says where the endpoints belong, for people, if all of them belong to other clusters. */
-  strangersOnly(endpoints: readonly string[]): string | undefined {
-    if (endpoints.some((endpoint) => !this.#strangers.has(endpoint))) return undefined;
-    return [...this.#strangers]
+  describeIfAllForeign(endpoints: readonly string[]): string | undefined {
+    if (endpoints.some((endpoint) => !this.#foreignEndpoints.has(endpoint))) return undefined;
+    return [...this.#foreignEndpoints]
       .map(([endpoint, cluster]) => `${withoutSecrets(endpoint)} belongs to ${cluster}`)
       .join(', ');
   }

@@ -1,11 +1,11 @@
 import { type Hello, PROTOCOL_VERSION, type ServerMessage, type Succession, type Welcome } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
-import type { Timetable } from '../time/timetable.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
 import { ClusterIdentity } from './cluster-identity.ts';
+import { FailureDetector, SUSPECT_MS } from './failure-detector.ts';
 import { LastFailure } from './last-failure.ts';
 import type { LeaderRouting } from './leader-routing.ts';
 import { Link, type LinkOwner } from './link.ts';
-import { DOUBT_MS, LinkDoubt } from './link-doubt.ts';
 import type { Transport } from './transport.ts';
 
 /** What the connector tells the client it belongs to. */
@@ -74,24 +74,24 @@ export class Connector implements LinkOwner {
   readonly #owner: ConnectorOwner;
   readonly #options: ConnectorOptions;
   readonly #routing: LeaderRouting;
-  readonly #timetable: Timetable;
+  readonly #timers: TimerQueue;
   readonly #transport: Transport;
   readonly #identity: ClusterIdentity;
   readonly #lastFailure: LastFailure = new LastFailure();
-  readonly #doubt: LinkDoubt;
+  readonly #failureDetector: FailureDetector;
 
   /** The connection that carries the sessions. */
   #link: Link | undefined;
   /** Connections without a welcome yet, oldest first. */
   #dials: Link[] = [];
   /** A node that answered and is not the leader: kept while the leader is dialled, or the link is doubted. */
-  #lookout: Link | undefined;
+  #standby: Link | undefined;
   /** The connection whose hello names the sessions, until its node has said whether it attaches them. */
   #claim: Link | undefined;
   #hops = 0;
   #dialAtMs: number | undefined;
   /** How long to wait for a dial, judged by the last one that was answered. */
-  #patienceMs = DIAL_TIMEOUT_MS;
+  #dialTimeoutMs = DIAL_TIMEOUT_MS;
   /** Dials that were given up since the last one that was answered. */
   #timeouts = 0;
   /** When to try next to get from a follower to the leader it names. */
@@ -103,15 +103,15 @@ export class Connector implements LinkOwner {
     owner: ConnectorOwner,
     options: ConnectorOptions,
     routing: LeaderRouting,
-    parts: { readonly timetable: Timetable; readonly transport: Transport; readonly random: () => number },
+    parts: { readonly timers: TimerQueue; readonly transport: Transport; readonly random: () => number },
   ) {
     this.#owner = owner;
     this.#options = options;
     this.#routing = routing;
-    this.#timetable = parts.timetable;
+    this.#timers = parts.timers;
     this.#transport = parts.transport;
     this.#identity = new ClusterIdentity(options.clusterId);
-    this.#doubt = new LinkDoubt(parts.random);
+    this.#failureDetector = new FailureDetector(parts.random);
   }
 
   get link(): Link | undefined {
@@ -141,7 +141,7 @@ export class Connector implements LinkOwner {
     // A node that did not know its cluster at the welcome may belong to another one.
     if (link === undefined || link.welcome?.clusterId !== this.#identity.id) return;
     this.#identity.noteRollback();
-    if (this.#lookout !== undefined) this.#leave(this.#lookout);
+    if (this.#standby !== undefined) this.#leave(this.#standby);
     this.giveUp(link, this.#identity.rollback as string, now);
   }
 
@@ -151,8 +151,8 @@ export class Connector implements LinkOwner {
   }
 
   /** What a node said when it did not let this client in. Undefined if there is a link. */
-  get turnedAway(): string | undefined {
-    return this.#lastFailure.turnedAway(this.#link);
+  get authFailure(): string | undefined {
+    return this.#lastFailure.authFailure(this.#link);
   }
 
   /** Why nothing is answered, for people. */
@@ -165,7 +165,7 @@ export class Connector implements LinkOwner {
    * it.
    */
   set ttlMs(ttlMs: number) {
-    this.#doubt.ttlMs = ttlMs;
+    this.#failureDetector.ttlMs = ttlMs;
   }
 
   start(now: Instant): void {
@@ -174,9 +174,9 @@ export class Connector implements LinkOwner {
 
   stop(): void {
     this.#isStopped = true;
-    for (const link of [...this.#dials, this.#lookout, this.#link]) link?.leave();
+    for (const link of [...this.#dials, this.#standby, this.#link]) link?.leave();
     this.#dials = [];
-    this.#lookout = undefined;
+    this.#standby = undefined;
     this.#link = undefined;
   }
 
@@ -193,9 +193,9 @@ export class Connector implements LinkOwner {
   }
 
   /** Closes a link whose node does not let this client in. Another node may do so. */
-  turnAway(link: Link, text: string): void {
+  rejectUnauthorized(link: Link, text: string): void {
     link.fail(text);
-    if (this.#link === undefined) this.#lastFailure.wasTurnedAway(link, text);
+    if (this.#link === undefined) this.#lastFailure.recordAuthFailure(link, text);
   }
 
   /** Records, for people, that something was refused and will be tried again. */
@@ -211,12 +211,12 @@ export class Connector implements LinkOwner {
     let due = this.#dialAtMs ?? Number.POSITIVE_INFINITY;
     for (const dial of this.#dials) {
       due = Math.min(due, this.#dialEndMs(dial));
-      const slowMs = dial.startedMs + DOUBT_MS;
+      const slowMs = dial.startedMs + SUSPECT_MS;
       if (this.#link === undefined && slowMs > nowMs) due = Math.min(due, slowMs);
     }
     const link = this.#link;
     if (link === undefined) return due;
-    return Math.min(due, this.#moveAtMs, this.#doubt.dueMs(link, this.#owner.mayMove, nowMs));
+    return Math.min(due, this.#moveAtMs, this.#failureDetector.dueMs(link, this.#owner.mayMove, nowMs));
   }
 
   onTime(now: Instant): void {
@@ -227,13 +227,13 @@ export class Connector implements LinkOwner {
       dial.fail(`${dial.address} did not answer within ${Math.round(nowMs - dial.startedMs)} ms`);
     }
     const link = this.#link;
-    if (link === undefined) this.#hurry(now);
-    else if (this.#doubt.givenUpAtMs(link, this.#owner.mayMove) <= nowMs) {
+    if (link === undefined) this.#hedgeDial(now);
+    else if (this.#failureDetector.givenUpAtMs(link, this.#owner.mayMove) <= nowMs) {
       const silentMs = Math.round(nowMs - (link.silentSinceMs ?? nowMs));
       this.giveUp(link, `${link.address} has answered nothing for ${silentMs} ms`, now);
     } else {
       if (this.#moveAtMs <= nowMs) this.#move(link, now);
-      if (this.#isDoubtful(link, now)) this.#probe(link, now);
+      if (this.#isSuspect(link, now)) this.#probe(link, now);
     }
     if (this.#dialAtMs !== undefined && this.#dialAtMs <= nowMs) {
       this.#dialAtMs = undefined;
@@ -244,20 +244,22 @@ export class Connector implements LinkOwner {
   /** When a dial is given up. Opening takes two round trips, and four with TLS; the welcome takes one more. */
   #dialEndMs(dial: Link): number {
     const rounds = Math.floor(this.#timeouts / this.#routing.endpoints.length);
-    const timeoutMs = Math.min(MAX_DIAL_TIMEOUT_MS, this.#patienceMs * 2 ** rounds);
+    const timeoutMs = Math.min(MAX_DIAL_TIMEOUT_MS, this.#dialTimeoutMs * 2 ** rounds);
     return dial.hello === undefined ? dial.startedMs + 2 * timeoutMs : dial.openedMs + timeoutMs;
   }
 
   /** Whether the link's node has been silent for a while, or knows no leader. */
-  #isDoubtful(link: Link, now: Instant): boolean {
-    return this.#doubt.isDoubtful(link, this.#owner.mayMove, now.monotonicMs);
+  #isSuspect(link: Link, now: Instant): boolean {
+    return this.#failureDetector.isSuspect(link, this.#owner.mayMove, now.monotonicMs);
   }
 
   /** Asks another node on a separate connection, and keeps the link. */
   #probe(link: Link, now: Instant): void {
-    if (!this.#doubt.takeProbe(now.monotonicMs)) return;
+    if (!this.#failureDetector.takeProbe(now.monotonicMs)) return;
     if (this.#dials.length >= MAX_DIALS) return;
-    const endpoint = this.#doubt.isOwnTurn ? link.endpoint : this.#routing.next(now.monotonicMs, this.#busy());
+    const endpoint = this.#failureDetector.isOwnTurn
+      ? link.endpoint
+      : this.#routing.next(now.monotonicMs, this.#busy());
     if (endpoint === undefined) return;
     this.#hops = 0;
     this.#dial(endpoint, now, true);
@@ -279,10 +281,10 @@ export class Connector implements LinkOwner {
   }
 
   /** The link works again: gives up the probes and the lookout. */
-  #standDown(): void {
-    this.#doubt.calm();
-    this.#lookout?.leave();
-    this.#lookout = undefined;
+  #stopProbing(): void {
+    this.#failureDetector.resetProbes();
+    this.#standby?.leave();
+    this.#standby = undefined;
     this.#dials = this.#dials.filter((dial) => {
       if (dial.isProbe) dial.leave();
       return !dial.isProbe;
@@ -290,12 +292,12 @@ export class Connector implements LinkOwner {
   }
 
   /** Without a link, dials another node if the newest dial takes long. A machine without power does not even refuse. */
-  #hurry(now: Instant): void {
+  #hedgeDial(now: Instant): void {
     const newest = this.#dials.at(-1);
-    if (newest === undefined || now.monotonicMs - newest.startedMs < DOUBT_MS) return;
-    if (this.#lookout !== undefined) {
+    if (newest === undefined || now.monotonicMs - newest.startedMs < SUSPECT_MS) return;
+    if (this.#standby !== undefined) {
       // Use the lookout, which forwards. If the leader that it names answers later, the client moves there.
-      this.#adopt(this.#lookout, now);
+      this.#adopt(this.#standby, now);
       const leader = this.#routing.leaderToTry(now.monotonicMs);
       if (leader !== undefined && !this.#busy().has(leader)) this.#dial(leader, now, false);
     } else if (this.#dials.length < MAX_DIALS) {
@@ -310,13 +312,13 @@ export class Connector implements LinkOwner {
   #search(now: Instant): void {
     if (this.#isStopped || this.#link !== undefined) return;
     this.#hops = 0;
-    this.#doubt.calm();
-    const lookout = this.#lookout;
-    if (lookout !== undefined) this.#consider(lookout, now);
+    this.#failureDetector.resetProbes();
+    const standby = this.#standby;
+    if (standby !== undefined) this.#consider(standby, now);
     if (this.#link !== undefined) return;
     if (this.#dials.length > 0) {
       // These dials may have begun when there was still a link, and may be slow already.
-      this.#hurry(now);
+      this.#hedgeDial(now);
       return;
     }
     const endpoint = this.#routing.next(now.monotonicMs, this.#busy());
@@ -339,14 +341,14 @@ export class Connector implements LinkOwner {
   /** Endpoints that have a connection. */
   #busy(): ReadonlySet<string> {
     const busy = new Set<string>();
-    for (const link of [...this.#dials, this.#lookout, this.#link]) if (link !== undefined) busy.add(link.endpoint);
+    for (const link of [...this.#dials, this.#standby, this.#link]) if (link !== undefined) busy.add(link.endpoint);
     return busy;
   }
 
   #leave(link: Link): void {
     if (link === this.#claim) this.#claim = undefined;
     // Otherwise the client would return to this closed connection, and wait for ever.
-    if (link === this.#lookout) this.#lookout = undefined;
+    if (link === this.#standby) this.#standby = undefined;
     link.leave();
   }
 
@@ -358,7 +360,7 @@ export class Connector implements LinkOwner {
     const mayClaim = this.#link === undefined && this.#claim === undefined;
     const sessions = mayClaim ? this.#owner.claimSessions() : [];
     if (sessions.length > 0) this.#claim = link;
-    link.openedMs = this.#timetable.now().monotonicMs;
+    link.openedMs = this.#timers.now().monotonicMs;
     return {
       version: PROTOCOL_VERSION,
       client: this.#options.clientName,
@@ -374,10 +376,10 @@ export class Connector implements LinkOwner {
   onWelcome(link: Link, welcome: Welcome): void {
     const position = this.#dials.indexOf(link);
     if (position < 0) return;
-    const now = this.#timetable.now();
+    const now = this.#timers.now();
     this.#timeouts = 0;
     this.#lastFailure.welcomed();
-    this.#patienceMs = Math.max(DIAL_TIMEOUT_MS, Math.ceil(now.monotonicMs - link.startedMs));
+    this.#dialTimeoutMs = Math.max(DIAL_TIMEOUT_MS, Math.ceil(now.monotonicMs - link.startedMs));
     // If this process stood still in the meantime, the round trip seems longer than it was.
     link.roundTripMs = Math.min(DIAL_TIMEOUT_MS, now.monotonicMs - link.openedMs);
     this.#routing.answered(link.endpoint);
@@ -411,11 +413,12 @@ export class Connector implements LinkOwner {
     const remedy = this.#identity.remedyFor(succession);
     link.fail(`${link.address} belongs to another cluster (${clusterId}, not ${expected})${remedy}`);
     if (this.#identity.id !== null) return false;
-    const isNew = this.#identity.noteStranger(link.endpoint, clusterId);
-    const strangers = this.#identity.strangersOnly(this.#routing.endpoints);
-    if (strangers !== undefined) this.#owner.onWrongCluster(`no endpoint belongs to cluster ${expected}: ${strangers}`);
+    const isNew = this.#identity.noteForeignEndpoint(link.endpoint, clusterId);
+    const foreignEndpoints = this.#identity.describeIfAllForeign(this.#routing.endpoints);
+    if (foreignEndpoints !== undefined)
+      this.#owner.onWrongCluster(`no endpoint belongs to cluster ${expected}: ${foreignEndpoints}`);
     // The node has answered, so there is no need to wait before the next dial.
-    else if (isNew) this.#search(this.#timetable.now());
+    else if (isNew) this.#search(this.#timers.now());
     return false;
   }
 
@@ -423,7 +426,7 @@ export class Connector implements LinkOwner {
    * The link's node has learnt its cluster's id, which it did not know at the welcome. Returns false if the link was
    * given up.
    */
-  clusterLearnt(link: Link, clusterId: string, succession?: Succession): boolean {
+  learnClusterId(link: Link, clusterId: string, succession?: Succession): boolean {
     if (!this.#isOfCluster(link, clusterId, succession)) return false;
     if (link.welcome !== undefined) link.welcome = { ...link.welcome, clusterId };
     return true;
@@ -436,7 +439,7 @@ export class Connector implements LinkOwner {
     if (isLeader) {
       // If the link works again, a probe may have found an old leader that does not know yet that it was replaced.
       const isWanted = !link.isProbe && this.#owner.mayMove;
-      if (held !== undefined && !isWanted && !this.#isDoubtful(held, now)) this.#leave(link);
+      if (held !== undefined && !isWanted && !this.#isSuspect(held, now)) this.#leave(link);
       else this.#adopt(link, now);
       return;
     }
@@ -445,17 +448,17 @@ export class Connector implements LinkOwner {
       // This node knows no other leader, and will say when it does. If it is the link's own node, it would say so
       // twice.
       if (link.welcome?.node === held.welcome?.node) this.#leave(link);
-      else this.#watch(link, now);
+      else this.#keepAsStandby(link, now);
       return;
     }
     this.#routing.learnLeader(named);
     const endpoint = link === this.#claim ? undefined : this.#routing.leaderToTry(now.monotonicMs);
     if (endpoint !== undefined && endpoint !== link.endpoint && this.#hops < MAX_HOPS) {
       this.#hops++;
-      this.#watch(link, now);
+      this.#keepAsStandby(link, now);
       if (!this.#dials.some((dial) => dial.endpoint === endpoint)) this.#dial(endpoint, now, link.isProbe);
-      else if (held === undefined) this.#hurry(now);
-    } else if (held === undefined || this.#isDoubtful(held, now)) {
+      else if (held === undefined) this.#hedgeDial(now);
+    } else if (held === undefined || this.#isSuspect(held, now)) {
       // The leader cannot be reached from here. This node forwards.
       this.#adopt(link, now);
     } else {
@@ -464,13 +467,13 @@ export class Connector implements LinkOwner {
   }
 
   /** Keeps the connection as the lookout if there is no link, or a doubtful one. Otherwise closes it. */
-  #watch(link: Link, now: Instant): void {
-    if (this.#link !== undefined && !this.#isDoubtful(this.#link, now)) {
-      if (link === this.#lookout) this.#lookout = undefined;
+  #keepAsStandby(link: Link, now: Instant): void {
+    if (this.#link !== undefined && !this.#isSuspect(this.#link, now)) {
+      if (link === this.#standby) this.#standby = undefined;
       this.#leave(link);
-    } else if (link !== this.#lookout) {
-      if (this.#lookout !== undefined) this.#leave(this.#lookout);
-      this.#lookout = link;
+    } else if (link !== this.#standby) {
+      if (this.#standby !== undefined) this.#leave(this.#standby);
+      this.#standby = link;
     }
   }
 
@@ -488,8 +491,8 @@ export class Connector implements LinkOwner {
         return;
       }
     }
-    if (this.#lookout !== undefined && this.#lookout !== link) this.#leave(this.#lookout);
-    this.#lookout = undefined;
+    if (this.#standby !== undefined && this.#standby !== link) this.#leave(this.#standby);
+    this.#standby = undefined;
     const welcome = link.welcome as Welcome;
     if (welcome.isLeader) this.#routing.learnLeader(link.endpoint);
     // Keep a dial to the leader that this node names. But not if its hello named the sessions, because they are
@@ -508,18 +511,18 @@ export class Connector implements LinkOwner {
     this.#lastFailure.accepted();
     this.#link = link;
     this.#dialAtMs = undefined;
-    this.#doubt.begin(welcome.leader !== null, now.monotonicMs);
+    this.#failureDetector.begin(welcome.leader !== null, now.monotonicMs);
     this.#moveLater(!welcome.isLeader, now);
     this.#owner.onLink(link, isAttaching, now);
   }
 
   onLinkClosed(link: Link, reason: string): void {
-    const now = this.#timetable.now();
-    this.#timetable.enforce(now);
+    const now = this.#timers.now();
+    this.#timers.enforce(now);
     this.#lastFailure.closed(link, reason);
     if (link === this.#claim) this.#claim = undefined;
-    if (link === this.#lookout) {
-      this.#lookout = undefined;
+    if (link === this.#standby) {
+      this.#standby = undefined;
       return;
     }
     const position = this.#dials.indexOf(link);
@@ -527,7 +530,7 @@ export class Connector implements LinkOwner {
       this.#dials.splice(position, 1);
       this.#routing.failed(link.endpoint, now.monotonicMs);
       // If that was the leader which the lookout names, the lookout has to forward.
-      if (this.#lookout !== undefined) this.#consider(this.#lookout, now);
+      if (this.#standby !== undefined) this.#consider(this.#standby, now);
       if (this.#link === undefined && this.#dials.length === 0) this.#dialLater(now);
       return;
     }
@@ -544,9 +547,9 @@ export class Connector implements LinkOwner {
   // What nodes say.
 
   onFrameBegin(link: Link): void {
-    const now = this.#timetable.now();
-    this.#timetable.enforce(now);
-    if (this.#doubt.isProbing && link === this.#link && !this.#isDoubtful(link, now)) this.#standDown();
+    const now = this.#timers.now();
+    this.#timers.enforce(now);
+    if (this.#failureDetector.isProbing && link === this.#link && !this.#isSuspect(link, now)) this.#stopProbing();
   }
 
   onMessage(link: Link, message: ServerMessage): void {
@@ -563,10 +566,10 @@ export class Connector implements LinkOwner {
     if (welcome === undefined) return;
     const leader = this.#reachable(named);
     link.welcome = { ...welcome, leader, isLeader: leader?.name === welcome.node };
-    const now = this.#timetable.now();
-    if (link === this.#lookout) this.#consider(link, now);
+    const now = this.#timers.now();
+    if (link === this.#standby) this.#consider(link, now);
     if (link !== this.#link) return;
-    this.#doubt.leaderChanged(leader !== null, now.monotonicMs);
+    this.#failureDetector.leaderChanged(leader !== null, now.monotonicMs);
     this.#moveLater(leader !== null && !link.welcome.isLeader, now);
     // Dials that began before this change may find an earlier leader.
     for (const dial of this.#dials) dial.isProbe = true;

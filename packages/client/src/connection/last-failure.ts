@@ -7,7 +7,7 @@ export class LastFailure {
    * Set if a node did not let this client in. Cleared if a new connection to its endpoint fails otherwise, or a node
    * sends a welcome.
    */
-  #turnedAway: { readonly link: Link; readonly text: string } | undefined;
+  #authFailure: { readonly link: Link; readonly text: string } | undefined;
   /** Whether the last failure is a refusal of the session by the link's node, which has not accepted it since. */
   #isRefused = false;
 
@@ -15,7 +15,7 @@ export class LastFailure {
   closed(link: Link, reason: string): void {
     this.#text = `${link.address}: ${reason}`;
     this.#isRefused = false;
-    if (link.endpoint === this.#turnedAway?.link.endpoint) this.#turnedAway = undefined;
+    if (link.endpoint === this.#authFailure?.link.endpoint) this.#authFailure = undefined;
   }
 
   /** The link's node has refused something, which will be tried again. */
@@ -25,13 +25,13 @@ export class LastFailure {
   }
 
   /** A node did not let this client in. */
-  wasTurnedAway(link: Link, text: string): void {
-    this.#turnedAway = { link, text };
+  recordAuthFailure(link: Link, text: string): void {
+    this.#authFailure = { link, text };
   }
 
   /** A node has let this client in. */
   welcomed(): void {
-    this.#turnedAway = undefined;
+    this.#authFailure = undefined;
   }
 
   /** The sessions have another link, or its node has accepted one. */
@@ -40,13 +40,13 @@ export class LastFailure {
   }
 
   /** What a node said when it did not let this client in. Undefined if there is a link. */
-  turnedAway(link: Link | undefined): string | undefined {
-    if (link !== undefined || this.#turnedAway === undefined) return undefined;
-    return `${this.#turnedAway.link.address}: ${this.#turnedAway.text}`;
+  authFailure(link: Link | undefined): string | undefined {
+    if (link !== undefined || this.#authFailure === undefined) return undefined;
+    return `${this.#authFailure.link.address}: ${this.#authFailure.text}`;
   }
 
   text(link: Link | undefined): string {
-    return this.turnedAway(link) ?? this.#text;
+    return this.authFailure(link) ?? this.#text;
   }
 
   /** Why nothing is answered. */

@@ -5,7 +5,10 @@ import {
   type Hello,
   LIMITS,
   parseServerMessage,
+  REPLY,
+  REQUEST,
   type ServerMessage,
+  TYPE,
   type Welcome,
   withoutSecrets,
 } from '../protocol/index.ts';
@@ -133,10 +136,11 @@ export class Link implements ConnectionHandler {
       for (const raw of codec.decode(frame)) {
         const message = parseServerMessage(raw);
         if (message === undefined) continue;
-        if (message[0] === 'welcome') {
-          this.welcome = message[1];
-          this.hasLeaseGrace = message[1].leaseGrace === true;
-          this.#owner.onWelcome(this, message[1]);
+        if (message[TYPE] === 'welcome') {
+          const welcome = message[REPLY.welcome.welcome];
+          this.welcome = welcome;
+          this.hasLeaseGrace = welcome.leaseGrace === true;
+          this.#owner.onWelcome(this, welcome);
         } else {
           this.#owner.onMessage(this, message);
         }
@@ -161,16 +165,16 @@ export class Link implements ConnectionHandler {
 
 /** Upper bound of the encoded size. */
 function estimatedBytes(message: ClientMessage): number {
-  switch (message[0]) {
+  switch (message[TYPE]) {
     case 'acquire':
-      return 128 + message[4].length * 6 + (message[7] === null ? 0 : optionBytes(message[7]));
+      return 128 + message[REQUEST.acquire.name].length * 6 + optionBytes(message[REQUEST.acquire.options]);
     case 'acquire-all':
-      return message[4].reduce(
+      return message[REQUEST['acquire-all'].names].reduce(
         (bytes, name) => bytes + 16 + name.length * 6,
-        128 + (message[7] === null ? 0 : optionBytes(message[7])),
+        128 + optionBytes(message[REQUEST['acquire-all'].options]),
       );
     case 'ask':
-      return 64 + message[2].length * 17;
+      return 64 + message[REQUEST.ask.handles].length * 17;
     case 'hello':
     case 'open':
       return 128 * 1024;
@@ -179,7 +183,8 @@ function estimatedBytes(message: ClientMessage): number {
   }
 }
 
-function optionBytes(options: object): number {
+function optionBytes(options: object | null): number {
+  if (options === null) return 0;
   // Lists of handles and metadata; options are rare, so the detour costs nothing that matters.
   return JSON.stringify(options).length * 6 + 256;
 }

@@ -1,5 +1,5 @@
+import { ClusterIdCheck } from '../connection/cluster-id-check.ts';
 import { Connector } from '../connection/connector.ts';
-import { EndpointCensus } from '../connection/endpoint-census.ts';
 import { LeaderRouting } from '../connection/leader-routing.ts';
 import type { Link } from '../connection/link.ts';
 import type { Transport } from '../connection/transport.ts';
@@ -15,27 +15,26 @@ import {
   unauthorizedError,
   unsupportedError,
 } from '../errors/errors.ts';
-import { countAsHandled } from '../errors/told-errors.ts';
+import { countAsHandled } from '../errors/expected-errors.ts';
 import { type ClientMessage, type OpenOptions, type ServerMessage, withoutSecrets } from '../protocol/index.ts';
 import type { Answers } from '../requests/answers.ts';
+import { Blockers } from '../requests/blockers.ts';
+import { traceWait } from '../requests/diagnostics-channels.ts';
 import type { Hold } from '../requests/hold.ts';
 import { LockRequest } from '../requests/lock-request.ts';
-import { Obstacles } from '../requests/obstacles.ts';
 import { Queries } from '../requests/queries.ts';
-import { ReleasePatience } from '../requests/release-patience.ts';
+import { ReleaseTimeout } from '../requests/release-timeout.ts';
 import type { RequestHost } from '../requests/request-host.ts';
 import type { RequestSpec } from '../requests/request-spec.ts';
-import { watchWait } from '../requests/watching.ts';
 import { Emitter } from '../session/events.ts';
 import { PlainOperation } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
-import { SessionKeeper, STALL_MS } from '../session/session-keeper.ts';
+import { SessionManager, STALL_MS } from '../session/session-manager.ts';
 import type { Clock, Instant } from '../time/clock.ts';
 import type { KeepContext } from '../time/context.ts';
 import type { Random } from '../time/random.ts';
-import { Timetable } from '../time/timetable.ts';
+import { TimerQueue } from '../time/timer-queue.ts';
 import { IncomingMessages } from './incoming-messages.ts';
-import { onPageHide } from './page.ts';
 
 /** What a client is built from; every default filled in. */
 export interface CoreOptions extends Pick<RequestHost, 'isStrict' | 'isOnRealTime' | 'prefix'> {
@@ -67,20 +66,20 @@ export interface CoreParts {
  */
 export class ClientCore implements RequestHost {
   readonly events: Emitter;
-  readonly timetable: Timetable;
+  readonly timers: TimerQueue;
   readonly connector: Connector;
-  readonly patience: ReleasePatience;
+  readonly releaseTimeout: ReleaseTimeout;
   readonly keepContext: KeepContext;
-  readonly obstacles: Obstacles = new Obstacles((build) => this.query(build));
+  readonly blockers: Blockers = new Blockers((build) => this.query(build));
 
   readonly #options: CoreOptions;
   readonly #clock: Clock;
   readonly #routing: LeaderRouting;
-  readonly #keeper: SessionKeeper;
+  readonly #sessionManager: SessionManager;
   readonly #queries: Queries;
   readonly #incoming: IncomingMessages;
   /** Checks that all endpoints belong to one cluster. Undefined if `clusterId` was given, or there is one endpoint. */
-  readonly #census: EndpointCensus | undefined;
+  readonly #clusterIdCheck: ClusterIdCheck | undefined;
   /** Called when locks may have been released. */
   onProgress: () => void = () => {};
   onSignalRead: RequestHost['onSignalRead'] = () => {};
@@ -103,30 +102,30 @@ export class ClientCore implements RequestHost {
     this.events = new Emitter(options.onListenerError, parts.keepContext);
     const random = (): number => parts.random.next();
     this.#routing = new LeaderRouting(options.endpoints, random);
-    this.timetable = new Timetable(parts.clock, this);
+    this.timers = new TimerQueue(parts.clock, this);
     this.connector = new Connector(this, options, this.#routing, {
-      timetable: this.timetable,
+      timers: this.timers,
       transport: parts.transport,
       random,
     });
     this.connector.ttlMs = options.ttlMs;
-    this.#keeper = new SessionKeeper(this, options, parts.random);
-    this.#queries = new Queries(options, this.timetable);
-    this.patience = new ReleasePatience(options, this.timetable);
+    this.#sessionManager = new SessionManager(this, options, parts.random);
+    this.#queries = new Queries(options, this.timers);
+    this.releaseTimeout = new ReleaseTimeout(options, this.timers);
     this.#incoming = new IncomingMessages(this, {
-      timetable: this.timetable,
+      timers: this.timers,
       events: this.events,
       connector: this.connector,
       routing: this.#routing,
-      keeper: this.#keeper,
+      sessionManager: this.#sessionManager,
       queries: this.#queries,
     });
     if (options.clusterId === undefined && options.endpoints.length > 1)
-      this.#census = new EndpointCensus(this, options, parts);
+      this.#clusterIdCheck = new ClusterIdCheck(this, options, parts);
   }
 
   get session(): Session {
-    return this.#keeper.current;
+    return this.#sessionManager.current;
   }
 
   get prefix(): string {
@@ -158,15 +157,15 @@ export class ClientCore implements RequestHost {
   connect(): Promise<void> {
     const opening = new Deferred<void>();
     this.#opening = opening;
-    const now = this.timetable.now();
+    const now = this.timers.now();
     const { connectTimeoutMs, endpoints } = this.#options;
-    const timeout = this.timetable.alarmIn(connectTimeoutMs, now, () => {
+    const timeout = this.timers.alarmIn(connectTimeoutMs, now, () => {
       const places = endpoints.map(withoutSecrets).join(', ');
       const message = `no session within ${connectTimeoutMs} ms at ${places}: ${this.connector.lastFailure}`;
       this.failOpening(this.#noAnswer(message));
     });
     this.connector.start(now);
-    const done = (): void => this.timetable.waits.remove(timeout);
+    const done = (): void => this.timers.waits.remove(timeout);
     opening.promise.then(done, done);
     return opening.promise;
   }
@@ -182,19 +181,19 @@ export class ClientCore implements RequestHost {
       countAsHandled(aborted);
       return aborted;
     }
-    if (this.#census?.refusal !== undefined) return rejection(this.#census.refusal);
+    if (this.#clusterIdCheck?.refusal !== undefined) return rejection(this.#clusterIdCheck.refusal);
     const { session } = this;
     const { maxPending, requestTimeoutMs } = this.#options;
     if (session.queuedCount >= maxPending) {
       const message = `${maxPending} operations of this client wait to be sent: slow down, or wait for earlier ones`;
       return rejection(overloadedError(message));
     }
-    const now = this.timetable.now();
+    const now = this.timers.now();
     const request = new LockRequest(this, session, spec, answers);
     request.begin(now, requestTimeoutMs);
     session.submit(request);
     this.flushSoon();
-    const answer = watchWait(request, now, this.timetable) as Promise<Answer | undefined>;
+    const answer = traceWait(request, now, this.timers) as Promise<Answer | undefined>;
     return settledAs(answer, [spec], showCallers);
   }
 
@@ -222,8 +221,8 @@ export class ClientCore implements RequestHost {
 
   /** Reads the lock table. Rejects if the endpoints belong to two clusters. */
   async read(build: (id: number) => ClientMessage): Promise<unknown> {
-    await this.#census?.decided;
-    if (this.#census?.refusal !== undefined) throw this.#census.refusal;
+    await this.#clusterIdCheck?.decided;
+    if (this.#clusterIdCheck?.refusal !== undefined) throw this.#clusterIdCheck.refusal;
     return this.query(build);
   }
 
@@ -232,7 +231,7 @@ export class ClientCore implements RequestHost {
     if (this.#isClosing) return rejection(closedError('not-applied'));
     if (this.#queries.isFull) return rejection(overloadedError('too many reads wait for their answer'));
     const id = this.nextId();
-    const answer = this.#queries.add(id, build, this.timetable.now(), (timeoutMs) =>
+    const answer = this.#queries.add(id, build, this.timers.now(), (timeoutMs) =>
       this.#noAnswer(`no answer within ${timeoutMs} ms: ${this.connector.lastFailure}`),
     );
     this.flushSoon();
@@ -241,13 +240,13 @@ export class ClientCore implements RequestHost {
 
   /** Makes the error for a read without an answer, which has changed nothing. */
   #noAnswer(message: string): LockdError {
-    return this.connector.turnedAway === undefined
+    return this.connector.authFailure === undefined
       ? new LockdError('LOCKD_NO_QUORUM', message, { retryable: true, outcome: 'not-applied' })
-      : unauthorizedError(this.connector.turnedAway, 'not-applied');
+      : unauthorizedError(this.connector.authFailure, 'not-applied');
   }
 
   requests(): readonly LockRequest[] {
-    return this.#keeper.requests().filter((request) => request instanceof LockRequest);
+    return this.#sessionManager.requests().filter((request) => request instanceof LockRequest);
   }
 
   /** The locks that are held now. Looks only as far as the caller asks for more. */
@@ -272,7 +271,7 @@ export class ClientCore implements RequestHost {
       closeLink = undefined;
     };
     const cancelTimer = closeLink && this.#clock.after(this.session.ttlMs, disconnect, false);
-    this.patience.report(why);
+    this.releaseTimeout.report(why);
     this.#queries.failAll(closedError('not-applied'));
     this.#stop(true);
     return disconnect;
@@ -291,24 +290,24 @@ export class ClientCore implements RequestHost {
 
   async #close(timeoutMs: number): Promise<void> {
     this.#isClosing = true;
-    const now = this.timetable.now();
-    this.timetable.enforce(now);
+    const now = this.timers.now();
+    this.timers.enforce(now);
     const { session } = this;
-    this.#keeper.dropRequests();
+    this.#sessionManager.dropRequests();
     this.#queries.failAll(closedError('not-applied'));
     let isClean = true;
     if (session.id !== 0 && !session.isOver) {
       // After the releases that are under way, so that those who await them hear the truth.
-      const ended = this.#keeper.finish();
+      const ended = this.#sessionManager.finish();
       const what = 'the end of the session was not acknowledged';
-      isClean = await this.patience.wait(ended, now, what, 'the service ends it after its TTL', timeoutMs);
+      isClean = await this.releaseTimeout.wait(ended, now, what, 'the service ends it after its TTL', timeoutMs);
     }
     this.#stop(isClean);
   }
 
   /** Frees the locks when the page is left. Sends at once, because an unloading page runs no later task. */
   #leavePage(mayReturn: boolean): void {
-    if (mayReturn) this.#keeper.startAnew(this.timetable.now());
+    if (mayReturn) this.#sessionManager.startAnew(this.timers.now());
     else void this.close(this.#options.releaseTimeoutMs);
     this.#flush();
   }
@@ -331,18 +330,18 @@ export class ClientCore implements RequestHost {
 
   #stop(isClean: boolean): void {
     this.#isClosing = true;
-    this.#keeper.stop(isClean ? closedError() : unacknowledgedError());
+    this.#sessionManager.stop(isClean ? closedError() : unacknowledgedError());
     this.#isStopped = true;
     this.#forgetPage();
-    this.timetable.stop();
+    this.timers.stop();
     this.connector.stop();
-    this.#census?.stop();
+    this.#clusterIdCheck?.stop();
   }
 
   // Time.
 
   enforce(now: Instant): void {
-    this.#keeper.enforce(now);
+    this.#sessionManager.enforce(now);
   }
 
   get isAlone(): boolean {
@@ -358,21 +357,21 @@ export class ClientCore implements RequestHost {
   }
 
   onTime(now: Instant): void {
-    this.#keeper.watch(now);
+    this.#sessionManager.checkDeadlines(now);
     const { link } = this.connector;
-    if (link !== undefined && this.#keeper.isAttachStalled(now)) {
+    if (link !== undefined && this.#sessionManager.isAttachStalled(now)) {
       this.connector.giveUp(link, `${link.address} did not attach the session within ${STALL_MS} ms`, now);
     }
     this.connector.onTime(now);
-    this.#census?.onTime(now);
+    this.#clusterIdCheck?.onTime(now);
     this.onProgress();
     this.arm(now);
   }
 
   arm(now: Instant): void {
-    const censusDueMs = this.#census?.dueMs() ?? Number.POSITIVE_INFINITY;
-    const dueMs = Math.min(this.#keeper.dueMs(now), this.connector.dueMs(now), censusDueMs);
-    if (dueMs !== Number.POSITIVE_INFINITY) this.timetable.wakeAt(dueMs);
+    const checkDueMs = this.#clusterIdCheck?.dueMs() ?? Number.POSITIVE_INFINITY;
+    const dueMs = Math.min(this.#sessionManager.dueMs(now), this.connector.dueMs(now), checkDueMs);
+    if (dueMs !== Number.POSITIVE_INFINITY) this.timers.wakeAt(dueMs);
   }
 
   // Sending.
@@ -381,7 +380,7 @@ export class ClientCore implements RequestHost {
     return this.#nextId++;
   }
 
-  say(message: ClientMessage): void {
+  send(message: ClientMessage): void {
     this.#control.push(message);
     this.flushSoon();
   }
@@ -390,7 +389,7 @@ export class ClientCore implements RequestHost {
     if (this.#isFlushScheduled) return;
     if (this.connector.link === undefined) {
       // There is no connection. Set the timer, so that the process does not end before its callers have an answer.
-      this.arm(this.timetable.now());
+      this.arm(this.timers.now());
       return;
     }
     this.#isFlushScheduled = true;
@@ -401,12 +400,12 @@ export class ClientCore implements RequestHost {
     this.#isFlushScheduled = false;
     const { link } = this.connector;
     if (link === undefined || this.#isStopped) return;
-    const now = this.timetable.now();
-    this.timetable.enforce(now);
+    const now = this.timers.now();
+    this.timers.enforce(now);
     if (this.connector.link !== link) return;
     const out = this.#control.splice(0);
     this.#queries.take(out);
-    this.#keeper.take(now, out);
+    this.#sessionManager.take(now, out);
     if (out.length === 0) return;
     link.silentSinceMs ??= now.monotonicMs;
     link.send(out);
@@ -416,7 +415,7 @@ export class ClientCore implements RequestHost {
   // From the census.
 
   get mayAcquire(): boolean {
-    return this.#census?.isDecided !== false;
+    return this.#clusterIdCheck?.isDecided !== false;
   }
 
   onOneCluster(): void {
@@ -431,7 +430,7 @@ export class ClientCore implements RequestHost {
   // From the connector.
 
   onClusterId(endpoint: string, clusterId: string): void {
-    this.#census?.learnt(endpoint, clusterId);
+    this.#clusterIdCheck?.record(endpoint, clusterId);
   }
 
   onWrongCluster(message: string): void {
@@ -440,11 +439,11 @@ export class ClientCore implements RequestHost {
   }
 
   claimSessions(): readonly (readonly [session: number, nonce: string, epoch: number])[] {
-    return this.#keeper.claim();
+    return this.#sessionManager.claim();
   }
 
   get hasSession(): boolean {
-    return this.#keeper.hasSession;
+    return this.#sessionManager.hasSession;
   }
 
   get mayMove(): boolean {
@@ -454,23 +453,23 @@ export class ClientCore implements RequestHost {
   onLink(link: Link, isAttaching: boolean, now: Instant): void {
     this.#incoming.linked(link);
     this.#control.length = 0;
-    this.#keeper.linked(isAttaching, new Set(link.hello?.sessions?.map(([session]) => session)), now);
+    this.#sessionManager.linked(isAttaching, new Set(link.hello?.sessions?.map(([session]) => session)), now);
     this.#queries.repeat();
-    this.#census?.begin(now);
+    this.#clusterIdCheck?.begin(now);
     this.flushSoon();
     this.arm(now);
   }
 
   onUnlinked(link: Link, reason: string, now: Instant): void {
     this.#control.length = 0;
-    this.#keeper.unlinked(now);
+    this.#sessionManager.unlinked(now);
     this.#incoming.unlinked(link, reason);
   }
 
   onFrameEnd(): void {
     // Answers make room in the window, and repeats may be due.
-    if (this.#keeper.hasWork || this.#queries.hasWork) this.flushSoon();
-    if (this.#isClosing) this.#keeper.noticeGivenBack();
+    if (this.#sessionManager.hasWork || this.#queries.hasWork) this.flushSoon();
+    if (this.#isClosing) this.#sessionManager.checkAllReleased();
     this.onProgress();
   }
 
@@ -483,7 +482,7 @@ export class ClientCore implements RequestHost {
   onOpened(now: Instant): void {
     this.#opening?.resolve();
     this.#opening = undefined;
-    this.#census?.sessionOpened(now);
+    this.#clusterIdCheck?.sessionOpened(now);
   }
 
   // From the keeper.
@@ -502,10 +501,31 @@ export class ClientCore implements RequestHost {
       // The same `open` was valid before. Now it names an entry that the log does not have.
       // The lock table's text is replicated state and never changes. Nothing else tells it from a gateway's refusal.
       if (refusal.code === 'LOCKD_INVALID' && /^openedAfter \d+ is not an index/.test(refusal.message))
-        this.connector.sawRollback(this.timetable.now());
+        this.connector.sawRollback(this.timers.now());
       return false;
     }
     this.failOpening(refusalError(refusal));
     return true;
   }
+}
+
+interface Page {
+  readonly addEventListener?: (type: 'pagehide', listener: (event: PageHide) => void) => void;
+  readonly removeEventListener?: (type: 'pagehide', listener: (event: PageHide) => void) => void;
+}
+
+interface PageHide {
+  /** Whether the browser may keep the page and show it again. */
+  readonly persisted?: boolean;
+}
+
+/**
+ * Calls `leave` when the page is left, the last moment at which it can still send; returns a function that ends this. Other runtimes have
+ * neither pages nor this event.
+ */
+function onPageHide(leave: (mayReturn: boolean) => void): () => void {
+  const page = globalThis as unknown as Page;
+  const listener = ({ persisted }: PageHide): void => leave(persisted === true);
+  page.addEventListener?.('pagehide', listener);
+  return () => page.removeEventListener?.('pagehide', listener);
 }

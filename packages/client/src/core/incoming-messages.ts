@@ -2,12 +2,20 @@ import type { Connector } from '../connection/connector.ts';
 import type { LeaderRouting } from '../connection/leader-routing.ts';
 import type { Link } from '../connection/link.ts';
 import { LockdError, type Refusal, refusalError } from '../errors/errors.ts';
-import { type ClientMessage, isErrorCode, type NodeStatus, printable, type ServerMessage } from '../protocol/index.ts';
+import {
+  type ClientMessage,
+  isErrorCode,
+  type NodeStatus,
+  printable,
+  REPLY,
+  type ServerMessage,
+  TYPE,
+} from '../protocol/index.ts';
 import type { Queries } from '../requests/queries.ts';
 import type { Emitter } from '../session/events.ts';
-import type { SessionKeeper } from '../session/session-keeper.ts';
+import type { SessionManager } from '../session/session-manager.ts';
 import type { Instant } from '../time/clock.ts';
-import type { Timetable } from '../time/timetable.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
 
 /** What the messages bring about in their client. */
 export interface MessageOwner {
@@ -22,22 +30,22 @@ export interface MessageOwner {
 }
 
 export interface MessageParts {
-  readonly timetable: Timetable;
+  readonly timers: TimerQueue;
   readonly events: Emitter;
   readonly connector: Connector;
   readonly routing: LeaderRouting;
-  readonly keeper: SessionKeeper;
+  readonly sessionManager: SessionManager;
   readonly queries: Queries;
 }
 
 /** Hands what nodes say to the part of the client that it is for, and tells listeners of connections and sessions. */
 export class IncomingMessages {
   readonly #owner: MessageOwner;
-  readonly #timetable: Timetable;
+  readonly #timers: TimerQueue;
   readonly #events: Emitter;
   readonly #connector: Connector;
   readonly #routing: LeaderRouting;
-  readonly #keeper: SessionKeeper;
+  readonly #sessionManager: SessionManager;
   readonly #queries: Queries;
   /** The link that listeners have been told of. */
   #announced: Link | undefined;
@@ -45,11 +53,11 @@ export class IncomingMessages {
 
   constructor(owner: MessageOwner, parts: MessageParts) {
     this.#owner = owner;
-    this.#timetable = parts.timetable;
+    this.#timers = parts.timers;
     this.#events = parts.events;
     this.#connector = parts.connector;
     this.#routing = parts.routing;
-    this.#keeper = parts.keeper;
+    this.#sessionManager = parts.sessionManager;
     this.#queries = parts.queries;
   }
 
@@ -76,57 +84,73 @@ export class IncomingMessages {
       this.#onNodeMessage(link, message);
       return;
     }
-    const keeper = this.#keeper;
-    switch (message[0]) {
+    const sessionManager = this.#sessionManager;
+    switch (message[TYPE]) {
       case 'granted':
-        this.#connector.saw(message[3]);
-        keeper.find(message[1])?.granted(message[2], message[3], message[4], link.welcome?.isLeader === true);
+        this.#connector.saw(message[REPLY.granted.token]);
+        sessionManager
+          .find(message[REPLY.granted.session])
+          ?.granted(
+            message[REPLY.granted.handle],
+            message[REPLY.granted.token],
+            message[REPLY.granted.detail],
+            link.welcome?.isLeader === true,
+          );
         return;
       case 'ok':
-        keeper.find(message[1])?.ok(message[2], message[3]);
+        sessionManager.find(message[REPLY.ok.session])?.ok(message[REPLY.ok.seq], message[REPLY.ok.value]);
         return;
       case 'waiting':
-        keeper.find(message[1])?.waiting(message[2]);
+        sessionManager.find(message[REPLY.waiting.session])?.waiting(message[REPLY.waiting.handle]);
         return;
       case 'ended':
-        keeper.find(message[1])?.ended(message[2], message[3]);
+        sessionManager
+          .find(message[REPLY.ended.session])
+          ?.ended(message[REPLY.ended.handle], message[REPLY.ended.reason]);
         return;
       case 'wanted':
-        keeper.find(message[1])?.requests.get(message[2])?.isWanted();
+        sessionManager.find(message[REPLY.wanted.session])?.requests.get(message[REPLY.wanted.handle])?.isWanted();
         return;
       case 'renewed':
-        keeper.renewed(message[1], message[2]);
+        sessionManager.renewed(message[REPLY.renewed.session], message[REPLY.renewed.stamp]);
         return;
       case 'requests': {
-        const session = keeper.find(message[1]);
+        const session = sessionManager.find(message[REPLY.requests.session]);
         if (session === undefined) return;
-        for (const state of message[2]) session.told(state);
+        for (const state of message[REPLY.requests.states]) session.updateRequest(state);
         session.askAnswered();
         if (session.hasWork) this.#owner.flushSoon();
         return;
       }
       case 'opened': {
-        const [, requestId, id, ttlMs] = message;
+        const requestId = message[REPLY.opened.id];
+        const id = message[REPLY.opened.session];
+        const ttlMs = message[REPLY.opened.ttlMs];
         if (link.welcome?.clusterId === '') this.#askCluster(link, () => this.#opened(link, requestId, id, ttlMs));
         else this.#opened(link, requestId, id, ttlMs);
         return;
       }
       case 'attached':
-        this.#attached(link, message[2], message[3], message[5]);
+        this.#attached(
+          link,
+          message[REPLY.attached.session],
+          message[REPLY.attached.epoch],
+          message[REPLY.attached.index],
+        );
         return;
       case 'session-ended':
-        keeper.ended(message[1], this.#timetable.now());
+        sessionManager.ended(message[REPLY['session-ended'].session], this.#timers.now());
         return;
       case 'reattach': {
-        const session = keeper.find(message[1]);
-        if (session !== undefined) keeper.attach(session, this.#timetable.now());
+        const session = sessionManager.find(message[REPLY.reattach.session]);
+        if (session !== undefined) sessionManager.attach(session, this.#timers.now());
         return;
       }
       case 'result':
-        this.#queries.answered(message[1], message[2]);
+        this.#queries.answered(message[REPLY.result.id], message[REPLY.result.value]);
         return;
       case 'error':
-        if (message[1] !== 0 || message[2] !== 0) this.#refused(message);
+        if (message[REPLY.error.session] !== 0 || message[REPLY.error.number] !== 0) this.#refused(message);
         else this.#onNodeMessage(link, message);
         return;
       default:
@@ -136,24 +160,25 @@ export class IncomingMessages {
 
   /** Handles what a node says about itself and the cluster. */
   #onNodeMessage(link: Link, message: ServerMessage): void {
-    switch (message[0]) {
+    switch (message[TYPE]) {
       case 'error':
-        if (message[1] === 0 && message[2] === 0) this.#refusedByNode(link, message[3], message[4]);
+        if (message[REPLY.error.session] === 0 && message[REPLY.error.number] === 0)
+          this.#refusedByNode(link, message[REPLY.error.code], message[REPLY.error.message]);
         return;
       case 'leader':
-        this.#connector.leaderChanged(link, message[1]);
+        this.#connector.leaderChanged(link, message[REPLY.leader.leader]);
         return;
       case 'members':
-        this.#connector.membersChanged(link, message[1]);
+        this.#connector.membersChanged(link, message[REPLY.members.members]);
         return;
       case 'level':
-        this.#level = Math.max(this.#level, message[1]);
+        this.#level = Math.max(this.#level, message[REPLY.level.level]);
         return;
       case 'lease-grace':
-        link.hasLeaseGrace = message[1];
+        link.hasLeaseGrace = message[REPLY['lease-grace'].hasGrace];
         return;
       case 'goodbye':
-        link.fail(stopping(message[1]));
+        link.fail(stopping(message[REPLY.goodbye.reason]));
         return;
       default:
     }
@@ -170,7 +195,7 @@ export class IncomingMessages {
         (status) => {
           const { clusterId, succession } = (status ?? {}) as Partial<NodeStatus>;
           if (link !== this.#connector.link) return;
-          if (typeof clusterId !== 'string' || this.#connector.clusterLearnt(link, clusterId, succession)) next();
+          if (typeof clusterId !== 'string' || this.#connector.learnClusterId(link, clusterId, succession)) next();
         },
         // Then the open counts as not answered.
         () => {},
@@ -178,8 +203,8 @@ export class IncomingMessages {
   }
 
   #opened(link: Link, requestId: number, id: number, ttlMs: number): void {
-    const now = this.#timetable.now();
-    if (!this.#keeper.opened(requestId, id, ttlMs, now)) return;
+    const now = this.#timers.now();
+    if (!this.#sessionManager.opened(requestId, id, ttlMs, now)) return;
     this.#connector.saw(id);
     this.#connector.ttlMs = ttlMs;
     this.#connector.succeeded(link);
@@ -191,10 +216,10 @@ export class IncomingMessages {
   }
 
   #attached(link: Link, id: number, epoch: number, index: number | undefined): void {
-    const now = this.#timetable.now();
-    if (!this.#keeper.attached(id, epoch, index, now)) return;
+    const now = this.#timers.now();
+    if (!this.#sessionManager.attached(id, epoch, index, now)) return;
     this.#connector.succeeded(link);
-    if (id === this.#keeper.current.id) this.#emitConnected(link);
+    if (id === this.#sessionManager.current.id) this.#emitConnected(link);
     this.#owner.flushSoon();
     this.#owner.arm(now);
   }
@@ -211,28 +236,31 @@ export class IncomingMessages {
   }
 
   #refused(message: Extract<ServerMessage, readonly ['error', ...unknown[]]>): void {
-    const [, session, number, code, text, outcome, retryable, detail] = message;
+    const session = message[REPLY.error.session];
+    const number = message[REPLY.error.number];
+    const code = message[REPLY.error.code];
     const refusal: Refusal = {
       code: isErrorCode(code) ? code : 'LOCKD_PROTOCOL',
-      message: text,
-      outcome,
-      retryable,
-      detail,
+      message: message[REPLY.error.message],
+      outcome: message[REPLY.error.outcome],
+      retryable: message[REPLY.error.retryable],
+      detail: message[REPLY.error.detail],
     };
-    const now = this.#timetable.now();
-    if (session !== 0) this.#keeper.refused(session, number, refusal, now);
-    else if (!this.#queries.failed(number, refusalError(refusal))) this.#keeper.requestRefused(number, refusal, now);
+    const now = this.#timers.now();
+    if (session !== 0) this.#sessionManager.refused(session, number, refusal, now);
+    else if (!this.#queries.failed(number, refusalError(refusal)))
+      this.#sessionManager.requestRefused(number, refusal, now);
   }
 
   #refusedByNode(link: Link, code: string, text: string): void {
     const isFinal = code === 'LOCKD_UNAUTHORIZED' || code === 'LOCKD_PROTOCOL';
     // Credentials and versions are changed node by node: another one may take what this one does not.
-    const isLast = !this.#routing.hasAnother(link.endpoint, this.#timetable.now().monotonicMs);
+    const isLast = !this.#routing.hasAnother(link.endpoint, this.#timers.now().monotonicMs);
     if (isFinal && isLast && this.#owner.isOpening) {
       const message = `${link.address}: ${text}`;
       this.#owner.failOpening(new LockdError(code, message, { retryable: false, outcome: 'not-applied' }));
     } else if (code === 'LOCKD_UNAUTHORIZED') {
-      this.#connector.turnAway(link, text);
+      this.#connector.rejectUnauthorized(link, text);
     } else {
       link.fail(text);
     }

@@ -1,4 +1,4 @@
-import { countAsHandled, isTold } from './told-errors.ts';
+import { countAsHandled, isExpected } from './expected-errors.ts';
 
 type Resolve<Value> = (value: Value) => void;
 type Reject = (reason: unknown) => void;
@@ -29,7 +29,7 @@ export class Deferred<Value> {
 
   /** Rejects the promise. It counts as handled if the program knows of the error already; see `told-errors.ts`. */
   fail(error: unknown): void {
-    if (isTold(error)) countAsHandled(this.promise);
+    if (isExpected(error)) countAsHandled(this.promise);
     this.reject(error);
   }
 }
@@ -53,7 +53,7 @@ export function settledAs<Value>(
   // The stack of an error shows callers only through promises that follow one another, and not through a Deferred.
   const settled: Promise<Value> = result.then(undefined, (error: unknown) => {
     onError?.(error);
-    if (isTold(error) || args.some((given) => isReasonOf(given, error))) countAsHandled(settled);
+    if (isExpected(error) || args.some((given) => isReasonOf(given, error))) countAsHandled(settled);
     throw error;
   });
   return settled;

@@ -7,9 +7,8 @@ import {
   originalName,
   printable,
 } from '../protocol/index.ts';
-import { knowsItsKind } from './kinship.ts';
+import { markExpected } from './expected-errors.ts';
 import { shownHolder } from './shown.ts';
-import { markTold } from './told-errors.ts';
 
 export interface LockdErrorOptions {
   readonly retryable: boolean;
@@ -51,7 +50,7 @@ export class LockdError extends Error {
   }
 }
 
-knowsItsKind(LockdError, 'LockdError');
+shareInstanceof(LockdError, 'LockdError');
 
 /**
  * Why a lock is no longer held, without its holder's release.
@@ -87,12 +86,12 @@ export class LockLost extends LockdError {
 
   /**
    * `outcome` is `applied` for an acquire whose lock was held for a while, and `not-applied` for a request about a lock
-   * that is gone. `turnedAway` is set if the session was lost because nodes did not let this client in. It is what they
+   * that is gone. `authFailure` is set if the session was lost because nodes did not let this client in. It is what they
    * said.
    */
-  constructor(reason: LossReason, lockName: string, token: number, outcome: Outcome = 'applied', turnedAway?: string) {
+  constructor(reason: LossReason, lockName: string, token: number, outcome: Outcome = 'applied', authFailure?: string) {
     const known = Object.hasOwn(LOSS_TEXT, reason) ? LOSS_TEXT[reason] : reason;
-    const text = turnedAway === undefined ? known : `its session could not be renewed: ${turnedAway}`;
+    const text = authFailure === undefined ? known : `its session could not be renewed: ${authFailure}`;
     super('LOCKD_LOST', `lock ${JSON.stringify(lockName)} (token ${token}) is lost: ${text}`, {
       retryable: false,
       outcome,
@@ -104,7 +103,7 @@ export class LockLost extends LockdError {
   }
 }
 
-knowsItsKind(LockLost, 'LockLost');
+shareInstanceof(LockLost, 'LockLost');
 
 /** Makes an error cheaply: its `stack` is only its message. */
 export function withoutStack<Failure extends Error>(make: () => Failure): Failure {
@@ -153,12 +152,12 @@ export function invalid(message: string): LockdError {
  * The error for calls that a closed client refuses or has cut short. `outcome` is `not-applied` if nothing was sent.
  */
 export function closedError(outcome: Outcome = 'unknown'): LockdError {
-  return markTold(new LockdError('LOCKD_CLOSED', 'the client is closed', { retryable: false, outcome }));
+  return markExpected(new LockdError('LOCKD_CLOSED', 'the client is closed', { retryable: false, outcome }));
 }
 
 export function unacknowledgedError(): LockdError {
   const message = 'the client was closed before an answer came; what it held is free after the TTL of its session';
-  return markTold(new LockdError('LOCKD_OUTCOME_UNKNOWN', message, { retryable: false, outcome: 'unknown' }));
+  return markExpected(new LockdError('LOCKD_OUTCOME_UNKNOWN', message, { retryable: false, outcome: 'unknown' }));
 }
 
 /** The error for calls that the end of the session has cut short. `outcome` is `not-applied` if nothing was sent. */
@@ -168,9 +167,9 @@ export function expiredError(outcome: Outcome = 'unknown'): LockdError {
   return new LockdError('LOCKD_SESSION_EXPIRED', message, { retryable: true, outcome });
 }
 
-/** The error if nodes do not let this client in. `turnedAway` is what a node said. */
-export function unauthorizedError(turnedAway: string, outcome: Outcome): LockdError {
-  return new LockdError('LOCKD_UNAUTHORIZED', turnedAway, { retryable: false, outcome });
+/** The error if nodes do not let this client in. `authFailure` is what a node said. */
+export function unauthorizedError(authFailure: string, outcome: Outcome): LockdError {
+  return new LockdError('LOCKD_UNAUTHORIZED', authFailure, { retryable: false, outcome });
 }
 
 /**
@@ -185,4 +184,19 @@ export function unsupportedError(what: string, level: number): LockdError {
 /** The error for a request that this client refuses itself, before anything was sent. */
 export function overloadedError(message: string): LockdError {
   return new LockdError('LOCKD_OVERLOADED', message, { retryable: true, outcome: 'not-applied' });
+}
+
+/**
+ * Makes `instanceof` true for objects of the same class from another copy of this package. `lockd` carries the SDK, and
+ * `@lockd/client` may be installed beside it. Subclasses that applications derive keep the ordinary `instanceof`.
+ */
+function shareInstanceof(kind: abstract new (...args: never[]) => object, name: string): void {
+  const mark = Symbol.for(`@lockd/client ${name}`);
+  Object.defineProperty(kind.prototype, mark, { value: true });
+  Object.defineProperty(kind, Symbol.hasInstance, {
+    value(this: unknown, value: unknown): boolean {
+      if (this !== kind) return Function.prototype[Symbol.hasInstance].call(this as typeof kind, value);
+      return typeof value === 'object' && value !== null && mark in value;
+    },
+  });
 }

@@ -1,6 +1,6 @@
 import { invalid } from '../errors/errors.ts';
+import { canonicalName, nameProblem } from '../protocol/index.ts';
 import { FenceConflict, isRetryable, StaleToken } from './errors.ts';
-import { rowName } from './row-names.ts';
 import { type SqlDialect, STATEMENTS, type Statement } from './statements.ts';
 
 /** What the guard needs of a lock: a `HeldLock`, or what another process was told of one. */
@@ -120,4 +120,19 @@ function firstRow(result: unknown): { readonly token?: unknown } | undefined {
   const rows = Array.isArray(result) ? result : (result as { readonly rows?: unknown } | undefined)?.rows;
   const first: unknown = Array.isArray(rows) ? rows[0] : undefined;
   return (Array.isArray(first) ? first[0] : first) as { readonly token?: unknown } | undefined;
+}
+
+/**
+ * The key of a lock's row: its name in visible ASCII, so that every collation, character set and driver keeps two names apart and
+ * finds one name again. `%`, spaces and everything beyond ASCII are percent-encoded: `seat 12` is `seat%2012`. A permit has a row for
+ * its slot, `pool 3`. At most 1,543 characters, which fit in an index of each database.
+ *
+ * Rows outlive programs: another form would let old holders write.
+ */
+function rowName(name: string, slot: number | undefined): string {
+  const canonical = canonicalName(name);
+  const problem = nameProblem(canonical);
+  if (problem !== undefined) throw invalid(problem);
+  const visible = canonical.replace(/[^!-$&-~]+/gu, (part) => encodeURIComponent(part));
+  return slot === undefined ? visible : `${visible} ${slot}`;
 }

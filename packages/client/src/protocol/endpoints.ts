@@ -65,7 +65,7 @@ export function oneAtATime<Options, Answer extends readonly unknown[]>(
     waiting.set(name, callbacks);
     lookUp(name, options, (...answer) => {
       waiting.delete(name);
-      for (const tell of callbacks) tell(...answer);
+      for (const notify of callbacks) notify(...answer);
     });
   };
 }

@@ -37,6 +37,12 @@ export const TYPE = 0;
 /** Positions that all operations of a session share. */
 export const OPERATION = { session: 1, seq: 2, acked: 3 } as const;
 
+/** Position of the state in a `RequestState`. TypeScript narrows a tuple by a constant, but not by a property. */
+export const STATE = 1;
+
+/** The other positions in a `RequestState`. Which fields are present depends on the state. */
+export const REQUEST_STATE = { handle: 0, token: 2, detail: 3, position: 2, reason: 2 } as const;
+
 const REQUEST_FIELDS = {
   hello: ['type', 'hello'],
   open: ['type', 'id', 'nonce', 'ttlMs', 'openedAfter', 'options'],

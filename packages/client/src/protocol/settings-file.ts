@@ -1,5 +1,4 @@
 import { endOfJson } from './json-end.ts';
-import { withoutComments } from './json-with-comments.ts';
 
 const NO_UTF8 = 'the file is no UTF-8 text: save it with that encoding';
 
@@ -77,4 +76,18 @@ function parse(text: string): unknown {
       : 'look there for a missing quote or comma';
     throw new SyntaxError(`not JSON at line ${line}, column ${column}: ${remedy}`);
   }
+}
+
+const STRING = '"(?:[^"\\\\\\n]|\\\\.)*"';
+// Text from web pages has spaces that are none in JSON, and nobody sees the difference.
+const COMMENTS = new RegExp(`${STRING}|//[^\\n]*|/\\*[^]*?\\*/|[^\\S\\t\\n\\r ]|\u200b`, 'g');
+const LAST_COMMAS = new RegExp(`${STRING}|,(?=\\s*[}\\]])`, 'g');
+
+/** JSON, without the comments, odd spaces and trailing commas that people write into files. Every other character keeps its line and column. */
+function withoutComments(text: string): string {
+  return blanked(blanked(text, COMMENTS), LAST_COMMAS);
+}
+
+function blanked(text: string, pattern: RegExp): string {
+  return text.replace(pattern, (found) => (found.startsWith('"') ? found : found.replace(/[^\n]/g, ' ')));
 }

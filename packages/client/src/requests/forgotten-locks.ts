@@ -2,7 +2,7 @@ import { warnOnce } from '../errors/warnings.ts';
 import type { Hold } from './hold.ts';
 
 /** More are not watched at once. So it costs nothing where locks come and go quickly. */
-const MAX_WATCHED = 1000;
+const MAX_TRACKED = 1000;
 
 /**
  * Knows which locks are held although the program has no object left to release them with, as after
@@ -11,14 +11,14 @@ const MAX_WATCHED = 1000;
  */
 export class ForgottenLocks {
   readonly #warn: (message: string) => void;
-  #watchedCount = 0;
+  #trackedCount = 0;
   readonly #forgotten = new WeakSet<Hold>();
   /** Undefined in old browsers. */
   readonly #collected: FinalizationRegistry<Hold> | undefined =
     typeof FinalizationRegistry === 'undefined'
       ? undefined
       : new FinalizationRegistry((hold) => {
-          this.#watchedCount -= 1;
+          this.#trackedCount -= 1;
           this.#forgotten.add(hold);
         });
 
@@ -27,9 +27,9 @@ export class ForgottenLocks {
   }
 
   /** `lock` is the program's object for this hold. */
-  watch(lock: object, hold: Hold): void {
-    if (this.#collected === undefined || this.#watchedCount >= MAX_WATCHED) return;
-    this.#watchedCount += 1;
+  track(lock: object, hold: Hold): void {
+    if (this.#collected === undefined || this.#trackedCount >= MAX_TRACKED) return;
+    this.#trackedCount += 1;
     this.#collected.register(lock, hold);
   }
 

@@ -1,19 +1,19 @@
 import { abortedSignals } from '../errors/aborted-signals.ts';
 import { rejection } from '../errors/deferred.ts';
 import { LockdError, LockLost, type LossReason, withoutStack } from '../errors/errors.ts';
-import { markTold } from '../errors/told-errors.ts';
+import { markExpected } from '../errors/expected-errors.ts';
 import type { EndReason, GrantDetail, Outcome } from '../protocol/index.ts';
 import type { AwaitedOperation } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Deadline } from '../time/deadline-heap.ts';
-import { Discard, Release } from './give-back.ts';
+import { publishHoldEnd, traceHoldStart } from './diagnostics-channels.ts';
 import type { GrantDeadline } from './grant-deadline.ts';
 import { Downgrade, Extension, Upgrade } from './hold-operations.ts';
 import { ListenedSignal } from './listened-signal.ts';
+import { Discard, Release } from './release-operations.ts';
 import type { RequestHost, SignalSource } from './request-host.ts';
 import type { RequestSpec } from './request-spec.ts';
-import { watchEnd, watchHold } from './watching.ts';
 
 /** The request that was granted. */
 export interface GrantedRequest {
@@ -63,9 +63,9 @@ export class Hold implements Deadline, SignalSource {
   #sharers: Set<Hold> | undefined;
   #lossReason: LossReason | undefined;
   /** What a node had said when it refused this client, if the session expired because of that. */
-  #lostTurnedAway: string | undefined;
+  #authFailureAtLoss: string | undefined;
   /** Why the service ended the lock while its holder could still rely on it. */
-  #lossUnderWork: LossReason | undefined;
+  #lossWhileHeld: LossReason | undefined;
   #isDiscarded = false;
   #lost: ListenedSignal | undefined;
   #wanted: ListenedSignal | undefined;
@@ -114,9 +114,9 @@ export class Hold implements Deadline, SignalSource {
         this.#expire(now);
         return false;
       }
-      this.#watch(now);
+      this.#scheduleDeadline(now);
     }
-    this.#heldFromMs = watchHold(this.host.timetable);
+    this.#heldFromMs = traceHoldStart(this.host.timers);
     return true;
   }
 
@@ -177,19 +177,19 @@ export class Hold implements Deadline, SignalSource {
   extend(leaseMs: number, now: Instant): Promise<void> {
     if (this.root !== this && this.#deadline?.hasLease === true) {
       this.#deadline.restartedHere(leaseMs, now);
-      this.#watch(now);
+      this.#scheduleDeadline(now);
       return Promise.resolve();
     }
     // Whoever shares a hold extends it for all.
     const extension = new Extension(this, leaseMs, now);
     this.root.#deadline?.extending(extension);
-    this.root.#watch(now);
+    this.root.#scheduleDeadline(now);
     return this.#submit(extension);
   }
 
   extended(extension: Extension): void {
     this.root.#deadline?.extended(extension, this.session.renewer?.hasGrace === true);
-    this.root.#watch(this.#now());
+    this.root.#scheduleDeadline(this.#now());
   }
 
   /** Called if an extension was refused. If this leaves more time, the deadline is checked again when it comes. */
@@ -226,7 +226,7 @@ export class Hold implements Deadline, SignalSource {
     if (loss !== undefined) return rejection(loss);
     if (this.isReleased) return rejection(this.releasedError());
     this.isReleased = true;
-    this.#tellWatchers(undefined);
+    this.#publishEnd(undefined);
     this.#unobserve();
     // Keep the deadline until the answer, because a re-entry on its way may still share the hold.
     this.root.#sharers?.delete(this);
@@ -246,18 +246,18 @@ export class Hold implements Deadline, SignalSource {
    * with the loss if the lock had ended while its holder still relied on it. Never rejects.
    */
   async releaseQuietly(): Promise<LockLost | undefined> {
-    const { timetable, patience } = this.host;
-    const now = timetable.now();
-    timetable.enforce(now);
+    const { timers, releaseTimeout } = this.host;
+    const now = timers.now();
+    timers.enforce(now);
     const loss = this.loss('applied', now);
     if (loss !== undefined || this.isReleased) return loss;
     const what = `the release of ${JSON.stringify(this.spec.name)} was not acknowledged`;
     const released = this.release().catch((error: unknown) => {
-      // `lossUnderWork` tells the caller of a loss. So a loss is not also reported as a failed release.
-      if (this.lossUnderWork === undefined) throw error;
+      // `lossWhileHeld` tells the caller of a loss. So a loss is not also reported as a failed release.
+      if (this.lossWhileHeld === undefined) throw error;
     });
-    await patience.wait(released, now, what, 'it goes on in the background');
-    return this.lossUnderWork;
+    await releaseTimeout.wait(released, now, what, 'it goes on in the background');
+    return this.lossWhileHeld;
   }
 
   released(): void {
@@ -274,7 +274,7 @@ export class Hold implements Deadline, SignalSource {
   releasedBefore(): LockLost | undefined {
     if (this.#state === 'held') this.#noteEnd('unknown');
     this.released();
-    return this.#lossUnderWork === undefined ? undefined : this.#lostError(this.#lossUnderWork, 'not-applied');
+    return this.#lossWhileHeld === undefined ? undefined : this.#lostError(this.#lossWhileHeld, 'not-applied');
   }
 
   /** Gives back a lock that was lost here. Does so once, and it is repeated until the service acknowledges it. */
@@ -304,8 +304,8 @@ export class Hold implements Deadline, SignalSource {
     this.#finish();
     if (!this.isReleased) {
       this.#lossReason = reason;
-      this.#tellWatchers(reason);
-      if (reason === 'session-expired') this.#lostTurnedAway = this.host.connector.turnedAway;
+      this.#publishEnd(reason);
+      if (reason === 'session-expired') this.#authFailureAtLoss = this.host.connector.authFailure;
       this.#abort(reason);
       this.onLost?.();
     }
@@ -318,7 +318,7 @@ export class Hold implements Deadline, SignalSource {
   loss(outcome: Outcome = 'applied', now: Instant = this.#now()): LockLost | undefined {
     if (this.isReleased) return undefined;
     if (this.#lossReason === undefined && this.#state === 'held' && this.remainingMs(now) === 0) {
-      this.host.timetable.enforce(now);
+      this.host.timers.enforce(now);
       // The caller may have heard of another lock's loss, before this lock was handled.
       if (this.session.endReason !== undefined) this.lose(this.session.endReason);
       // Only the wall clock shows that the deadline has passed, and by too little to make the client check every
@@ -334,8 +334,8 @@ export class Hold implements Deadline, SignalSource {
    * steal, or if the host was suspended and neither clock showed it. The work under the lock was perhaps not done
    * alone.
    */
-  get lossUnderWork(): LockLost | undefined {
-    return this.#lossUnderWork === undefined ? undefined : this.#lostError(this.#lossUnderWork, 'applied');
+  get lossWhileHeld(): LockLost | undefined {
+    return this.#lossWhileHeld === undefined ? undefined : this.#lostError(this.#lossWhileHeld, 'applied');
   }
 
   /** Called if the lock ends after its release was sent, and before that is acknowledged. */
@@ -355,12 +355,12 @@ export class Hold implements Deadline, SignalSource {
       default:
         if (this.root.#ownRemainingMs(this.#now()) <= 0) return;
     }
-    this.#lossUnderWork ??= reason;
+    this.#lossWhileHeld ??= reason;
   }
 
   #lostError(reason: LossReason, outcome: Outcome): LockLost {
-    const loss = new LockLost(reason, this.spec.name, this.root.token, outcome, this.#lostTurnedAway);
-    return this.isSignalGiven || reason === 'client-closed' ? markTold(loss) : loss;
+    const loss = new LockLost(reason, this.spec.name, this.root.token, outcome, this.#authFailureAtLoss);
+    return this.isSignalGiven || reason === 'client-closed' ? markExpected(loss) : loss;
   }
 
   // Its signals.
@@ -377,7 +377,7 @@ export class Hold implements Deadline, SignalSource {
       else if (this.isHeld(now)) {
         this.#isObserved = true;
         this.session.observedCount++;
-        this.host.timetable.wakeAt(now.monotonicMs + this.remainingMs(now));
+        this.host.timers.wakeAt(now.monotonicMs + this.remainingMs(now));
       }
     }
     return this.#lost.signal;
@@ -426,19 +426,19 @@ export class Hold implements Deadline, SignalSource {
 
   onDue(now: Instant): void {
     if (this.#state !== 'held') return;
-    if (this.#ownRemainingMs(now) > 0) this.#watch(now);
+    if (this.#ownRemainingMs(now) > 0) this.#scheduleDeadline(now);
     else this.#expire(now);
   }
 
   /** Adds the deadline to the heap. Called again if the wall clock runs ahead of the heap's monotonic clock. */
-  #watch(now: Instant): void {
+  #scheduleDeadline(now: Instant): void {
     if (this.#state !== 'held' || this.#deadline === undefined) return;
     // Never use the present moment. If only rounding keeps the deadline from being over, it would be taken from the
     // heap again at once, for ever.
     const due = now.monotonicMs + Math.max(this.#deadline.remainingMs(now), 0.001);
-    const { timetable } = this.host;
-    timetable.leases.add(this, due);
-    timetable.wakeAt(due);
+    const { timers } = this.host;
+    timers.leases.add(this, due);
+    timers.wakeAt(due);
   }
 
   /** Ends the hold because its own lease or `maxHold` has passed. */
@@ -457,17 +457,17 @@ export class Hold implements Deadline, SignalSource {
     if (this.#state === 'over') return;
     this.#state = 'over';
     this.#unobserve();
-    this.host.timetable.leases.remove(this);
+    this.host.timers.leases.remove(this);
     this.session.requests.delete(this.handle);
   }
 
-  #tellWatchers(reason: LossReason | undefined): void {
+  #publishEnd(reason: LossReason | undefined): void {
     if (this.#heldFromMs === undefined) return;
     const heldMs = this.#now().monotonicMs - this.#heldFromMs;
-    watchEnd({ name: this.spec.name, heldMs, token: this.root.token }, reason);
+    publishHoldEnd({ name: this.spec.name, heldMs, token: this.root.token }, reason);
   }
 
   #now(): Instant {
-    return this.host.timetable.now();
+    return this.host.timers.now();
   }
 }

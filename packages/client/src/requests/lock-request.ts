@@ -1,8 +1,8 @@
 import { type AbortTarget, offAbort, onAbort } from '../errors/abort-relay.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { type LockdError, type LossReason, type Refusal, refusalError, unauthorizedError } from '../errors/errors.ts';
+import { countAsHandled } from '../errors/expected-errors.ts';
 import { shownHolder } from '../errors/shown.ts';
-import { countAsHandled } from '../errors/told-errors.ts';
 import type { ClientMessage, EndReason, GrantDetail, HolderInfo, Outcome } from '../protocol/index.ts';
 import { Acquire } from '../session/acquire.ts';
 import { PlainOperation } from '../session/operation.ts';
@@ -10,24 +10,24 @@ import type { Session } from '../session/session.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Deadline } from '../time/deadline-heap.ts';
 import type { Answers } from './answers.ts';
+import type { Blocker } from './blockers.ts';
 import { forgottenLocks } from './forgotten-locks.ts';
-import { Cancellation, Discard } from './give-back.ts';
 import { GrantDeadline } from './grant-deadline.ts';
+import { GrantTimeBound } from './grant-time-bound.ts';
 import { Hold } from './hold.ts';
 import { Confirmation } from './hold-operations.ts';
-import type { Obstacle } from './obstacles.ts';
+import { Cancellation, Discard } from './release-operations.ts';
 import type { RequestHost } from './request-host.ts';
 import {
   endError,
   endedEarlyError,
   firstWireName,
-  impatienceError,
-  inOwnWords,
   type OwnLock,
   type RequestSpec,
+  rewordRefusal,
   selfDeadlockError,
+  timeoutError,
 } from './request-spec.ts';
-import { WaitWatch } from './wait-watch.ts';
 
 /**
  * After a wait has timed out, the request stays open for this long. The answer to its cancel tells whether the lock was
@@ -69,14 +69,14 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   /** The lock, from its grant on. */
   #hold: Hold | undefined;
   /** When the request has waited for long enough, on the monotonic clock. */
-  #patientUntilMs = 0;
+  #timeoutAtMs = 0;
   /** When the service must have answered, on the monotonic clock. */
   #answerUntilMs = Number.POSITIVE_INFINITY;
   /** When waiting for a lock of the request's own caller counts as a deadlock, on the monotonic clock. */
   #stuckFromMs = Number.POSITIVE_INFINITY;
   /** When the request asks what stands in its way, on the monotonic clock. */
   #askFromMs = Number.POSITIVE_INFINITY;
-  #obstacle: Obstacle | undefined;
+  #blocker: Blocker | undefined;
   /** The limit with which the semaphore stands, if that is smaller than the one asked for. */
   #limit: number | undefined;
   #limitsTried = 0;
@@ -85,7 +85,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   /** Whether the wait has timed out, and the answer to the cancel will tell the caller the outcome. */
   #isTimedOut = false;
   /** Set while the request waits with a `maxHold`. */
-  #waitWatch: WaitWatch | undefined;
+  #grantTimeBound: GrantTimeBound | undefined;
 
   constructor(host: RequestHost, session: Session, spec: RequestSpec, answers: Answers<unknown>) {
     super();
@@ -116,7 +116,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     return this.#hold !== undefined;
   }
 
-  get wantsNews(): boolean {
+  get needsUpdates(): boolean {
     if (this.#state === 'held') return this.#hold?.isOver === false;
     return !this.#isCancelled && this.#state !== 'over' && this.#state !== 'pending';
   }
@@ -128,12 +128,12 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   /** Starts the wait deadline, and listens to the user's signal. If `wait` is 0, the deadline is `answerMs`. */
   begin(now: Instant, answerMs: number): void {
     const { waitMs, ownHold, signal } = this.spec;
-    this.#patientUntilMs = now.monotonicMs + (waitMs === 0 ? answerMs : waitMs);
+    this.#timeoutAtMs = now.monotonicMs + (waitMs === 0 ? answerMs : waitMs);
     if (this.spec.answerMs !== undefined) this.#answerUntilMs = now.monotonicMs + this.spec.answerMs;
-    if (ownHold !== undefined) this.#stuckFromMs = now.monotonicMs + ownHold.patienceMs;
+    if (ownHold !== undefined) this.#stuckFromMs = now.monotonicMs + ownHold.timeoutMs;
     if (waitMs > 0 && !this.spec.isEndless && this.spec.options?.latch === undefined)
-      this.#askFromMs = this.#patientUntilMs - Math.min(ASK_BEFORE_MS, waitMs / 2);
-    this.#lookLater(now);
+      this.#askFromMs = this.#timeoutAtMs - Math.min(ASK_BEFORE_MS, waitMs / 2);
+    this.#scheduleCheck(now);
     if (signal !== undefined) onAbort(signal, this);
   }
 
@@ -164,17 +164,17 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#session.requests.set(this.seq, this);
     this.spec.onWaiting?.();
     // The check for a self-deadlock finds nothing if it is due before this answer.
-    if (this.#stuckFromMs < this.dueMs && !this.#isCancelled) this.#lookAt(this.#stuckFromMs);
+    if (this.#stuckFromMs < this.dueMs && !this.#isCancelled) this.#scheduleCheckAt(this.#stuckFromMs);
     const maxHoldMs = this.spec.options?.maxHoldMs;
     const { renewer } = this.#session;
     if (maxHoldMs !== undefined && renewer !== undefined && !this.#isCancelled)
-      this.#waitWatch = new WaitWatch(this.host, this, renewer, maxHoldMs);
+      this.#grantTimeBound = new GrantTimeBound(this.host, this, renewer, maxHoldMs);
   }
 
   granted(token: number, detail: GrantDetail | null, isImmediate: boolean, isLeadersPush: boolean): void {
     if (this.#isCancelled || this.#state === 'over') {
       // Granted at the last moment, and given back.
-      this.#tellTimeout('unknown');
+      this.#rejectWithTimeout('unknown');
       this.#discard();
       return;
     }
@@ -201,7 +201,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       const since = isImmediate
         ? firstSentAt
         : (this.#session.notBefore(detail?.after ?? this.seq, this) ?? firstSentAt);
-      const maxHoldSince = this.#waitWatch?.notBefore(since, isLeadersPush) ?? since;
+      const maxHoldSince = this.#grantTimeBound?.notBefore(since, isLeadersPush) ?? since;
       const hasGrace = this.#session.renewer?.hasGrace === true;
       deadline = new GrantDeadline(leaseMs, since, maxHoldMs, maxHoldSince, hasGrace);
     }
@@ -275,11 +275,11 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       const own = this.#ownLock;
       if (own !== undefined && !this.#isCancelled) this.deferred.fail(selfDeadlockError(own));
     }
-    if (reason === 'wait-timeout' || reason === 'cancelled') this.#tellTimeout('not-applied');
+    if (reason === 'wait-timeout' || reason === 'cancelled') this.#rejectWithTimeout('not-applied');
     const wasConfirming = this.#state === 'confirming';
     this.#finish();
     if (!this.#isCancelled)
-      this.deferred.fail(wasConfirming ? endedEarlyError(this.spec) : endError(reason, this.spec, this.#obstacle));
+      this.deferred.fail(wasConfirming ? endedEarlyError(this.spec) : endError(reason, this.spec, this.#blocker));
   }
 
   /** Sends the request again with a new number, because the present one has its answer. */
@@ -308,13 +308,13 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (!this.#isCancelled && refusal.code === 'LOCKD_CONFLICT' && limit !== undefined) return this.#agreeOn(limit);
     this.#finish();
     if (this.#isCancelled) return undefined;
-    this.#lookAtHolder(refusal.detail?.holder);
+    this.#noteHolder(refusal.detail?.holder);
     const isBusy = refusal.code === 'LOCKD_BUSY' || refusal.code === 'LOCKD_DEADLOCK';
     if (isBusy && this.#answers.busy !== undefined) {
       const { holder, because, retryAfterMs } = refusal.detail ?? {};
       this.deferred.resolve(this.#answers.busy({ holder: holder && shownHolder(holder), because, retryAfterMs }));
     } else {
-      this.deferred.fail(refusalError(inOwnWords(refusal, this.spec, this.host.prefix, this.#session.id)));
+      this.deferred.fail(refusalError(rewordRefusal(refusal, this.spec, this.host.prefix, this.#session.id)));
     }
     return undefined;
   }
@@ -349,8 +349,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
 
   /** Called when the user's signal aborts. */
   onAbort(): void {
-    const { timetable } = this.host;
-    timetable.enforce(timetable.now());
+    const { timers } = this.host;
+    timers.enforce(timers.now());
     countAsHandled(this.deferred.promise);
     this.cancel(this.spec.signal?.reason);
   }
@@ -387,7 +387,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   /** Called when the cancel is acknowledged. `value` is 'granted' if the lock was granted before. */
   cancelled(value: unknown): void {
     if (value === 'granted') this.#discard();
-    else this.#tellTimeout('not-applied');
+    else this.#rejectWithTimeout('not-applied');
     if (this.#state !== 'pending') this.#finish();
   }
 
@@ -395,7 +395,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#hold?.lose(reason);
   }
 
-  giveBack(error: LockdError): void {
+  relinquish(error: LockdError): void {
     if (this.#state === 'held') this.#hold?.discard();
     else this.cancel(error);
   }
@@ -411,7 +411,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   #finish(): void {
     if (this.#state === 'over') return;
     this.#state = 'over';
-    this.#tellTimeout('unknown');
+    this.#rejectWithTimeout('unknown');
     this.#leaveQueue();
     this.#rest();
     if (this.seq !== 0) this.#session.requests.delete(this.seq);
@@ -420,39 +420,39 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
 
   /** Neither time nor the user's signal can end the request any more. */
   #rest(): void {
-    this.host.timetable.waits.remove(this);
+    this.host.timers.waits.remove(this);
     offAbort(this.spec.signal, this);
   }
 
   #leaveQueue(): void {
-    this.#waitWatch?.stop();
-    this.#waitWatch = undefined;
+    this.#grantTimeBound?.stop();
+    this.#grantTimeBound = undefined;
   }
 
   // Its patience.
 
-  #lookLater(now: Instant): void {
-    const looks = [this.#answerUntilMs, this.#stuckFromMs, this.#askFromMs].filter((ms) => ms > now.monotonicMs);
-    this.#lookAt(Math.min(this.#patientUntilMs, ...looks));
+  #scheduleCheck(now: Instant): void {
+    const checkTimes = [this.#answerUntilMs, this.#stuckFromMs, this.#askFromMs].filter((ms) => ms > now.monotonicMs);
+    this.#scheduleCheckAt(Math.min(this.#timeoutAtMs, ...checkTimes));
   }
 
-  #lookAt(dueMs: number): void {
-    const { timetable } = this.host;
-    timetable.waits.add(this, dueMs);
-    timetable.wakeAt(dueMs);
+  #scheduleCheckAt(dueMs: number): void {
+    const { timers } = this.host;
+    timers.waits.add(this, dueMs);
+    timers.wakeAt(dueMs);
   }
 
   onDue(now: Instant): void {
     if (this.#isTimedOut) {
-      this.#tellTimeout('unknown');
+      this.#rejectWithTimeout('unknown');
       return;
     }
-    if (this.#askFromMs <= now.monotonicMs) this.#findObstacle();
-    const isUnheard = this.#state === 'pending' && this.#answerUntilMs <= now.monotonicMs;
+    if (this.#askFromMs <= now.monotonicMs) this.#findBlocker();
+    const isUnanswered = this.#state === 'pending' && this.#answerUntilMs <= now.monotonicMs;
     const own = this.#ownLock;
     const isStuck = own !== undefined && this.#stuckFromMs <= now.monotonicMs;
-    if (now.monotonicMs < this.#patientUntilMs && !isUnheard && !isStuck) {
-      this.#lookLater(now);
+    if (now.monotonicMs < this.#timeoutAtMs && !isUnanswered && !isStuck) {
+      this.#scheduleCheck(now);
       return;
     }
     if (own !== undefined) {
@@ -464,30 +464,30 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (this.#state === 'waiting' && this.#answers.busy === undefined && connector.link !== undefined) {
       this.#isTimedOut = true;
       this.#withdraw();
-      this.#lookAt(now.monotonicMs + CANCEL_ANSWER_MS);
+      this.#scheduleCheckAt(now.monotonicMs + CANCEL_ANSWER_MS);
       return;
     }
     const outcome = this.seq === 0 ? 'not-applied' : 'unknown';
-    const { turnedAway, silence } = connector;
+    const { authFailure, silence } = connector;
     this.cancel(
-      turnedAway === undefined
-        ? impatienceError(this.spec, outcome, this.#state === 'pending' ? silence : undefined)
-        : unauthorizedError(turnedAway, outcome),
+      authFailure === undefined
+        ? timeoutError(this.spec, outcome, this.#state === 'pending' ? silence : undefined)
+        : unauthorizedError(authFailure, outcome),
     );
   }
 
-  #findObstacle(): void {
+  #findBlocker(): void {
     this.#askFromMs = Number.POSITIVE_INFINITY;
-    const { obstacles, prefix, connector } = this.host;
+    const { blockers, prefix, connector } = this.host;
     if (this.#state !== 'waiting' || connector.link === undefined) return;
-    void obstacles.find(this.spec.wireNames, this.#session.id, prefix).then((obstacle) => {
-      this.#obstacle = obstacle;
-      this.#lookAtHolder(obstacle?.holder);
+    void blockers.find(this.spec.wireNames, this.#session.id, prefix).then((blocker) => {
+      this.#blocker = blocker;
+      this.#noteHolder(blocker?.holder);
     });
   }
 
   /** Called with the holder of the name, if that is known. */
-  #lookAtHolder(holder: HolderInfo | undefined): void {
+  #noteHolder(holder: HolderInfo | undefined): void {
     if (holder?.session !== this.#session.id) return;
     const request = this.#session.requests.get(holder.handle);
     // A release may be on its way.
@@ -497,7 +497,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   /** The lock that the request waits for, if the body that made it holds one. */
   get #ownLock(): OwnLock | undefined {
     if (this.#state !== 'waiting') return undefined;
-    const now = this.host.timetable.now();
+    const now = this.host.timers.now();
     return this.spec.ownHold?.locks.find(({ hold }) => hold.isHeld(now));
   }
 
@@ -505,18 +505,18 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
    * Rejects for a caller whose wait has timed out. Does so once. `unknown` means that the lock may have been granted
    * for a moment.
    */
-  #tellTimeout(outcome: Outcome): void {
+  #rejectWithTimeout(outcome: Outcome): void {
     if (!this.#isTimedOut) return;
     this.#isTimedOut = false;
     this.#rest();
-    this.deferred.fail(impatienceError(this.spec, outcome, undefined, this.#obstacle));
+    this.deferred.fail(timeoutError(this.spec, outcome, undefined, this.#blocker));
   }
 
   /** A try that waited in the queue to the end has found the name busy. What comes later changes nothing. */
   #resolveBusy(): void {
     const { busy } = this.#answers;
     if (busy === undefined || this.spec.isEndless) return;
-    const { holder, because, retryAfterMs } = this.#obstacle ?? {};
+    const { holder, because, retryAfterMs } = this.#blocker ?? {};
     this.deferred.resolve(busy({ holder, because, retryAfterMs }));
   }
 }

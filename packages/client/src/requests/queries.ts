@@ -3,7 +3,7 @@ import type { LockdError } from '../errors/errors.ts';
 import type { ClientMessage } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Alarm } from '../time/deadline-heap.ts';
-import type { Timetable } from '../time/timetable.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
 
 interface Query {
   readonly build: (id: number) => ClientMessage;
@@ -27,15 +27,15 @@ export interface QueriesOptions {
 /** Requests of the connection that only read: without an answer they are asked again on the next one. */
 export class Queries {
   readonly #options: QueriesOptions;
-  readonly #timetable: Timetable;
+  readonly #timers: TimerQueue;
   /** Reads without an answer, in the order asked. */
   readonly #pending = new Map<number, Query>();
   /** Pending reads that have not been sent on the present connection. */
   #unsent = new Map<number, Query>();
 
-  constructor(options: QueriesOptions, timetable: Timetable) {
+  constructor(options: QueriesOptions, timers: TimerQueue) {
     this.#options = options;
-    this.#timetable = timetable;
+    this.#timers = timers;
   }
 
   get isFull(): boolean {
@@ -56,7 +56,7 @@ export class Queries {
   ): Promise<unknown> {
     const deferred = new Deferred<unknown>();
     const timeoutMs = this.#options.requestTimeoutMs;
-    const bound = this.#timetable.alarmIn(timeoutMs, now, () => {
+    const bound = this.#timers.alarmIn(timeoutMs, now, () => {
       this.#take(id);
       deferred.fail(noAnswer(timeoutMs));
     });
@@ -100,7 +100,7 @@ export class Queries {
     if (query === undefined) return undefined;
     this.#pending.delete(id);
     this.#unsent.delete(id);
-    this.#timetable.waits.remove(query.bound);
+    this.#timers.waits.remove(query.bound);
     return query;
   }
 }

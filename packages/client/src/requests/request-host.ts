@@ -1,9 +1,9 @@
 import type { Connector } from '../connection/connector.ts';
 import type { ClientMessage } from '../protocol/index.ts';
 import type { KeepContext } from '../time/context.ts';
-import type { Timetable } from '../time/timetable.ts';
-import type { Obstacles } from './obstacles.ts';
-import type { ReleasePatience } from './release-patience.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
+import type { Blockers } from './blockers.ts';
+import type { ReleaseTimeout } from './release-timeout.ts';
 
 /** A lock as the source of a `signal`. */
 export interface SignalSource {
@@ -15,12 +15,12 @@ export interface SignalSource {
 
 /** The parts of a client that its requests and locks work with. */
 export interface RequestHost {
-  readonly timetable: Timetable;
+  readonly timers: TimerQueue;
   readonly connector: Connector;
-  readonly patience: ReleasePatience;
+  readonly releaseTimeout: ReleaseTimeout;
   /** For listeners of the program. */
   readonly keepContext: KeepContext;
-  readonly obstacles: Obstacles;
+  readonly blockers: Blockers;
   /** Whether options that do not exist are refused. */
   readonly isStrict: boolean;
   /** Whether the clock is the machine's, and not that of a test. */

@@ -3,7 +3,7 @@ import { LockdError, type Refusal } from '../errors/errors.ts';
 import { ownName } from '../errors/shown.ts';
 import type { AcquireOptions, EndReason, Outcome } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
-import { inWords, type Obstacle } from './obstacles.ts';
+import { type Blocker, describeBlocker } from './blockers.ts';
 
 /** What an acquire is asked for, validated. */
 export interface RequestSpec {
@@ -38,7 +38,7 @@ export interface RequestSpec {
  */
 export interface OwnHold {
   readonly locks: readonly OwnLock[];
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
 }
 
 export interface OwnLock {
@@ -53,15 +53,20 @@ export interface OwnLock {
  * Returns what a server said about a request, with the names as the user writes them, and with what stands in the way or
  * helps: the server speaks of the protocol, and not of options.
  */
-export function inOwnWords(refusal: Refusal, { wireNames }: RequestSpec, prefix: string, ownSession: number): Refusal {
+export function rewordRefusal(
+  refusal: Refusal,
+  { wireNames }: RequestSpec,
+  prefix: string,
+  ownSession: number,
+): Refusal {
   let { message } = refusal;
   for (const wireName of [wireNames].flat()) {
     const name = ownName(wireName, prefix);
     if (name !== wireName) message = message.replace(JSON.stringify(wireName), () => JSON.stringify(name));
   }
   if (refusal.code === 'LOCKD_SELF_DEADLOCK') message += ` (${waysOut(typeof wireNames === 'string')})`;
-  const obstacle = refusal.code === 'LOCKD_BUSY' ? inWords(refusal.detail ?? {}, ownSession) : undefined;
-  return { ...refusal, message: obstacle === undefined ? message : `${message}: ${obstacle}` };
+  const blocker = refusal.code === 'LOCKD_BUSY' ? describeBlocker(refusal.detail ?? {}, ownSession) : undefined;
+  return { ...refusal, message: blocker === undefined ? message : `${message}: ${blocker}` };
 }
 
 /** What a body can do that asks for a lock which it holds itself. `isShareable`: the request could share the hold. */
@@ -70,15 +75,15 @@ function waysOut(isShareable: boolean): string {
   return `if it waits for this call, ${way}; if it does not, \`background: true\` waits until it has returned`;
 }
 
-/** The error for a request whose turn did not come in time. `obstacle` is what stood in the way at last, if that is known. */
+/** The error for a request whose turn did not come in time. `blocker` is what stood in the way at last, if that is known. */
 function waitTimeoutError(
   spec: RequestSpec,
   outcome: Outcome,
-  obstacle: Obstacle | undefined,
-  because = obstacle?.words,
+  blocker: Blocker | undefined,
+  because = blocker?.description,
 ): LockdError {
   const message = `${missing(spec)} within ${spec.waitMs} ms${because === undefined ? '' : `: ${because}`}`;
-  return new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: true, outcome, detail: obstacle ?? null });
+  return new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: true, outcome, detail: blocker ?? null });
 }
 
 /** What has not come about, with all that the request waits for. */
@@ -90,11 +95,11 @@ function missing({ name, wireNames, options }: RequestSpec): string {
 }
 
 /** What a wait that the service has ended rejects with. */
-export function endError(reason: EndReason, spec: RequestSpec, obstacle?: Obstacle): LockdError {
+export function endError(reason: EndReason, spec: RequestSpec, blocker?: Blocker): LockdError {
   const name = JSON.stringify(spec.name);
   switch (reason) {
     case 'wait-timeout':
-      return waitTimeoutError(spec, 'not-applied', obstacle);
+      return waitTimeoutError(spec, 'not-applied', blocker);
     case 'deadlock':
       return new LockdError(
         'LOCKD_DEADLOCK',
@@ -146,14 +151,14 @@ export function selfDeadlockError({ name, isShareable }: OwnLock): LockdError {
  * The error for a request that has waited long enough. `silence` says why nothing was heard of it, and is undefined if
  * something was.
  */
-export function impatienceError(
+export function timeoutError(
   spec: RequestSpec,
   outcome: Outcome,
   silence: string | undefined,
-  obstacle?: Obstacle,
+  blocker?: Blocker,
 ): LockdError {
   if (silence === undefined || (spec.waitMs > 0 && spec.answerMs === undefined))
-    return waitTimeoutError(spec, outcome, obstacle, silence);
+    return waitTimeoutError(spec, outcome, blocker, silence);
   const message = `no answer about ${JSON.stringify(spec.name)}: ${silence}`;
   return new LockdError('LOCKD_NO_QUORUM', message, { retryable: true, outcome });
 }

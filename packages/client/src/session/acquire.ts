@@ -13,7 +13,7 @@ export abstract class Acquire extends Operation {
   /** Whether the lock is held, or was held and is over. */
   abstract readonly hasHold: boolean;
   /** Whether it matters what the service says about it after a reconnect. */
-  abstract readonly wantsNews: boolean;
+  abstract readonly needsUpdates: boolean;
   /** Whether the lock is held, and its name must rest if it ends without a release (`lockDelay`). */
   abstract readonly wantsDelay: boolean;
 
@@ -31,7 +31,7 @@ export abstract class Acquire extends Operation {
   /** Ends the lock for its holder, for good. Does nothing if the lock is not held. */
   abstract lose(reason: LossReason): void;
   /** Gives back what the service has of this acquire. A wait fails with `error`. */
-  abstract giveBack(error: LockdError): void;
+  abstract relinquish(error: LockdError): void;
   /**
    * The session was lost before it was told of this acquire. Moves it to the next session, unless it names grants: these
    * are lost, and their numbers would mean others there. Returns whether it was moved.

@@ -11,12 +11,12 @@ const MAX_UNANSWERED = 64;
 const MAX_INTERVAL_MS = 10_000;
 
 /** Time to tell one listener of the loss. Five times what it takes on a quiet machine. */
-const TELL_MS = 0.05;
+const NOTIFY_MS = 0.05;
 /**
  * Largest share of the lease that is set aside for telling listeners. If there are very many, the last ones may hear
  * too late.
  */
-const MAX_TELL_SHARE = 0.25;
+const MAX_NOTIFY_SHARE = 0.25;
 
 export type LeaseState = 'held' | 'suspect' | 'lost';
 
@@ -28,10 +28,10 @@ export class LeaseRenewer {
   readonly #ttlMs: number;
   /** Whether leaders kept leases longer than they are long at the last acknowledgement; see `usableMs`. */
   #hasGrace: boolean;
-  readonly #calmIntervalMs: number;
+  readonly #defaultIntervalMs: number;
   #intervalMs: number;
   /** For each interval, the number of callers that want it. */
-  readonly #hurries = new Map<number, number>();
+  readonly #requestedIntervals = new Map<number, number>();
   /** When the last message was sent that is known to have (re)started the session's lease. */
   #since: Instant;
   #lastSentAt: Instant;
@@ -46,8 +46,8 @@ export class LeaseRenewer {
   constructor(ttlMs: number, since: Instant, hasGrace: boolean) {
     this.#ttlMs = ttlMs;
     this.#hasGrace = hasGrace;
-    this.#calmIntervalMs = Math.min(ttlMs / 3, MAX_INTERVAL_MS);
-    this.#intervalMs = this.#calmIntervalMs;
+    this.#defaultIntervalMs = Math.min(ttlMs / 3, MAX_INTERVAL_MS);
+    this.#intervalMs = this.#defaultIntervalMs;
     this.#since = since;
     this.#lastSentAt = since;
   }
@@ -63,7 +63,7 @@ export class LeaseRenewer {
 
   get #usableMs(): number {
     const mostMs = usableMs(this.#ttlMs, this.#hasGrace);
-    return mostMs - Math.min(this.listenerCount * TELL_MS, mostMs * MAX_TELL_SHARE);
+    return mostMs - Math.min(this.listenerCount * NOTIFY_MS, mostMs * MAX_NOTIFY_SHARE);
   }
 
   get #suspectAfterMs(): number {
@@ -71,24 +71,24 @@ export class LeaseRenewer {
   }
 
   /**
-   * Renews at least this often, until `calm` is called with the same interval. A `maxHold` counts from a renewal, which
+   * Renews at least this often, until `withdrawInterval` is called with the same interval. A `maxHold` counts from a renewal, which
    * should therefore be recent.
    */
-  hurry(intervalMs: number): void {
-    this.#hurries.set(intervalMs, (this.#hurries.get(intervalMs) ?? 0) + 1);
+  requestInterval(intervalMs: number): void {
+    this.#requestedIntervals.set(intervalMs, (this.#requestedIntervals.get(intervalMs) ?? 0) + 1);
     this.#intervalMs = Math.min(this.#intervalMs, intervalMs);
   }
 
-  calm(intervalMs: number): void {
-    const others = (this.#hurries.get(intervalMs) ?? 0) - 1;
+  withdrawInterval(intervalMs: number): void {
+    const others = (this.#requestedIntervals.get(intervalMs) ?? 0) - 1;
     if (others > 0) {
-      this.#hurries.set(intervalMs, others);
+      this.#requestedIntervals.set(intervalMs, others);
       return;
     }
-    this.#hurries.delete(intervalMs);
+    this.#requestedIntervals.delete(intervalMs);
     if (intervalMs > this.#intervalMs) return;
-    this.#intervalMs = this.#calmIntervalMs;
-    for (const wantedMs of this.#hurries.keys()) this.#intervalMs = Math.min(this.#intervalMs, wantedMs);
+    this.#intervalMs = this.#defaultIntervalMs;
+    for (const wantedMs of this.#requestedIntervals.keys()) this.#intervalMs = Math.min(this.#intervalMs, wantedMs);
   }
 
   /**
@@ -101,7 +101,7 @@ export class LeaseRenewer {
   }
 
   /** Whether a renewal has been without an answer for long enough to be repeated. */
-  isUnheard(now: Instant): boolean {
+  isUnanswered(now: Instant): boolean {
     return this.#unansweredSince !== undefined && elapsedMs(this.#unansweredSince, now) >= this.#intervalMs / 3;
   }
 

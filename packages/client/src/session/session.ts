@@ -7,6 +7,7 @@ import {
   ProtocolError,
   type RequestState,
 } from '../protocol/index.ts';
+import { REQUEST_STATE, STATE } from '../protocol/positions.ts';
 import type { Instant } from '../time/clock.ts';
 import { laterOf } from '../time/lease-clock.ts';
 import { Acquire } from './acquire.ts';
@@ -41,7 +42,7 @@ export class Session {
    * Whether listeners have heard that the session is open. If the opening was answered too late, the session is
    * replaced without telling them.
    */
-  isTold = false;
+  isAnnounced = false;
   /** When the attach or open that is under way was sent. */
   attachSentMs: number | undefined;
   /** Highest log index that the client had seen when it sent the attach. The attach comes after it in the log. */
@@ -181,7 +182,7 @@ export class Session {
     const waiting: number[] = [];
     const held: number[] = [];
     for (const request of this.requests.values())
-      if (request.wantsNews) (request.hasHold ? held : waiting).push(request.seq);
+      if (request.needsUpdates) (request.hasHold ? held : waiting).push(request.seq);
     this.#asks = waiting.concat(held);
     // One by one: a session may have lost more than fit into the arguments of one call.
     for (const handle of this.#endingWithDelay) this.#asks.push(handle);
@@ -318,19 +319,20 @@ export class Session {
   }
 
   /** Handles the answer to an `ask`, unless the request has ended or was given back in the meantime. */
-  told(state: RequestState): void {
-    if (state[1] !== 'granted') this.#endingWithDelay.delete(state[0]);
-    const request = this.requests.get(state[0]);
-    if (request === undefined || !request.wantsNews) return;
-    switch (state[1]) {
+  updateRequest(state: RequestState): void {
+    const handle = state[REQUEST_STATE.handle];
+    if (state[STATE] !== 'granted') this.#endingWithDelay.delete(handle);
+    const request = this.requests.get(handle);
+    if (request === undefined || !request.needsUpdates) return;
+    switch (state[STATE]) {
       case 'granted':
-        request.granted(state[2], state[3], false, false);
+        request.granted(state[REQUEST_STATE.token], state[REQUEST_STATE.detail], false, false);
         return;
       case 'waiting':
         request.isWaiting();
         return;
       default:
-        request.ended(state[2]);
+        request.ended(state[REQUEST_STATE.reason]);
     }
   }
 
@@ -378,14 +380,14 @@ export class Session {
    * Does the same as `dropRequests`, and also gives back each grant and each wait. For a session that the client leaves
    * open.
    */
-  giveBackRequests(reason: LossReason, error: LockdError): void {
+  relinquishRequests(reason: LossReason, error: LockdError): void {
     const requests = [...this.requests.values()];
     for (let seq = this.#acked + 1; seq < this.#nextSeq; seq++) {
       const operation = this.#unanswered[seq & MASK];
       if (operation instanceof Acquire) requests.push(operation);
     }
     for (const request of requests) request.lose(reason);
-    for (const request of requests) request.giveBack(error);
+    for (const request of requests) request.relinquish(error);
   }
 
   /** Whether everything that gives something back is sent, and every operation that was sent has its answer. */

@@ -27,9 +27,9 @@ export const SDK_BUGS: readonly PlantedBug[] = [
       },
       { module: 'client/dist/session/lease-renewer', find: 'this.#since = sentAt;', replace: 'this.#since = now;' },
       {
-        module: 'client/dist/session/session-keeper',
+        module: 'client/dist/session/session-manager',
         find: 'this.#current.renewer?.acknowledged(stamp, this.#hasLeaseGrace);',
-        replace: 'this.#current.renewer?.acknowledged(stamp, this.#hasLeaseGrace, this.#host.timetable.now());',
+        replace: 'this.#current.renewer?.acknowledged(stamp, this.#hasLeaseGrace, this.#host.timers.now());',
       },
     ],
     shownBy: { world: 'service', seed: 5, faults: ['client hears late, and is not heard then'] },

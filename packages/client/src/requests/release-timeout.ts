@@ -1,9 +1,9 @@
 import { Deferred } from '../errors/deferred.ts';
 import { LockdError } from '../errors/errors.ts';
 import type { Instant } from '../time/clock.ts';
-import type { Timetable } from '../time/timetable.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
 
-export interface ReleasePatienceOptions {
+export interface ReleaseTimeoutOptions {
   readonly releaseTimeoutMs: number;
   readonly onReleaseError: (error: unknown) => void;
   /** Called with errors thrown by `onReleaseError`. */
@@ -11,13 +11,13 @@ export interface ReleasePatienceOptions {
 }
 
 /** Bounds how long a disposal or a close waits for its releases, and reports those that fail. */
-export class ReleasePatience {
-  readonly #options: ReleasePatienceOptions;
-  readonly #timetable: Timetable;
+export class ReleaseTimeout {
+  readonly #options: ReleaseTimeoutOptions;
+  readonly #timers: TimerQueue;
 
-  constructor(options: ReleasePatienceOptions, timetable: Timetable) {
+  constructor(options: ReleaseTimeoutOptions, timers: TimerQueue) {
     this.#options = options;
-    this.#timetable = timetable;
+    this.#timers = timers;
   }
 
   /**
@@ -28,23 +28,23 @@ export class ReleasePatience {
     action: Promise<void>,
     now: Instant,
     what: string,
-    butThen: string,
+    consequence: string,
     timeoutMs: number = this.#options.releaseTimeoutMs,
   ): Promise<boolean> {
     const settled = new Deferred<boolean>();
-    const bound = this.#timetable.alarmIn(timeoutMs, now, () => {
-      const message = `${what} within ${timeoutMs} ms; ${butThen}`;
+    const bound = this.#timers.alarmIn(timeoutMs, now, () => {
+      const message = `${what} within ${timeoutMs} ms; ${consequence}`;
       this.report(new LockdError('LOCKD_OUTCOME_UNKNOWN', message, { retryable: false, outcome: 'unknown' }));
       settled.resolve(false);
     });
     action.then(
       () => {
-        this.#timetable.waits.remove(bound);
+        this.#timers.waits.remove(bound);
         settled.resolve(true);
       },
       (error: unknown) => {
         if (bound.heapIndex >= 0) this.report(error);
-        this.#timetable.waits.remove(bound);
+        this.#timers.waits.remove(bound);
         settled.resolve(false);
       },
     );

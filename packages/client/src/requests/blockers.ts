@@ -13,14 +13,14 @@ import { timeText } from '../time/clock.ts';
 type Query = (build: (id: number) => ClientMessage) => Promise<unknown>;
 
 /** Who holds a name, or what keeps it reserved. */
-type InTheWay = Pick<ErrorDetail, 'because' | 'holder' | 'retryAfterMs'> & {
+type BlockerInfo = Pick<ErrorDetail, 'because' | 'holder' | 'retryAfterMs'> & {
   /** How many hold the name besides `holder`. */
   readonly moreCount?: number;
 };
 
-export interface Obstacle extends InTheWay {
+export interface Blocker extends BlockerInfo {
   /** The end of an error message. */
-  readonly words: string;
+  readonly description: string;
 }
 
 /** An `acquireAll` asks about its first names only. */
@@ -38,9 +38,9 @@ const RESERVED_BY: Readonly<Partial<Record<NonNullable<ErrorDetail['because']>, 
 };
 
 /** Asks the service what stands in the way of requests. Those of a client that wait for one name share the answer. */
-export class Obstacles {
+export class Blockers {
   readonly #query: Query;
-  readonly #asked = new Map<string, Promise<InTheWay | undefined>>();
+  readonly #asked = new Map<string, Promise<BlockerInfo | undefined>>();
 
   constructor(query: Query) {
     this.#query = query;
@@ -50,22 +50,22 @@ export class Obstacles {
    * Resolves with what is in the way of a request for these names, or with undefined if nothing is found. `ownSession` is that of the
    * request. Never rejects.
    */
-  async find(wireNames: string | readonly string[], ownSession: number, prefix: string): Promise<Obstacle | undefined> {
+  async find(wireNames: string | readonly string[], ownSession: number, prefix: string): Promise<Blocker | undefined> {
     for (const wireName of [wireNames].flat().slice(0, MAX_NAMES)) {
       const found = await this.#ask(wireName);
-      const words = found && inWords(found, ownSession);
-      if (words === undefined) continue;
+      const description = found && describeBlocker(found, ownSession);
+      if (description === undefined) continue;
       const which = typeof wireNames === 'string' ? '' : `${JSON.stringify(ownName(wireName, prefix))} is taken: `;
-      return { ...found, words: `${which}${words}` };
+      return { ...found, description: `${which}${description}` };
     }
     return undefined;
   }
 
-  #ask(wireName: string): Promise<InTheWay | undefined> | undefined {
+  #ask(wireName: string): Promise<BlockerInfo | undefined> | undefined {
     const asked = this.#asked.get(wireName);
     if (asked !== undefined || this.#asked.size >= MAX_ASKED) return asked;
     const answer = this.#query((id) => ['inspect', id, wireName])
-      .then((info) => obstacleIn(info as NameInfo))
+      .then((info) => blockerIn(info as NameInfo))
       .catch(() => undefined)
       .finally(() => this.#asked.delete(wireName));
     this.#asked.set(wireName, answer);
@@ -73,7 +73,7 @@ export class Obstacles {
   }
 }
 
-function obstacleIn(info: NameInfo): InTheWay | undefined {
+function blockerIn(info: NameInfo): BlockerInfo | undefined {
   const [first] = info.holders;
   if (first !== undefined) {
     // What the holder waits for itself is for `inspect`.
@@ -87,8 +87,8 @@ function obstacleIn(info: NameInfo): InTheWay | undefined {
 }
 
 /** Returns the end of an error message. `ownSession` is the session of the client that gets the error. */
-export function inWords(
-  { because, holder, retryAfterMs, moreCount = 0 }: InTheWay,
+export function describeBlocker(
+  { because, holder, retryAfterMs, moreCount = 0 }: BlockerInfo,
   ownSession: number,
 ): string | undefined {
   const reservedBy = because === undefined ? undefined : RESERVED_BY[because];

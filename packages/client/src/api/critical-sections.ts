@@ -1,16 +1,16 @@
 import { Deferred } from '../errors/deferred.ts';
 import { LockLost } from '../errors/errors.ts';
-import type { ReleasePatience } from '../requests/release-patience.ts';
+import type { Hold } from '../requests/hold.ts';
+import type { ReleaseTimeout } from '../requests/release-timeout.ts';
 import type { SignalSource } from '../requests/request-host.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
-import { JobSignals } from './job-signals.ts';
 
 /** Names of the errors with which the platform, and widely used libraries, answer an aborted signal. */
 const ABORTED: ReadonlySet<string> = new Set(['AbortError', 'CanceledError']);
 
 /** Bodies that wait for `close()`, each inside the next one. */
-interface Watcher {
+interface CloseWaiter {
   readonly enclosing: readonly HeldLock[];
   readonly deferred: Deferred<void>;
 }
@@ -19,19 +19,19 @@ interface Watcher {
 const jobs = new WeakMap<HeldLock, JobSignals>();
 
 /** The bodies that run under locks of one client, each known by its lock. */
-export class Works {
+export class CriticalSections {
   /** Called when a body has returned and its lock is released. */
   onEnd: () => void = () => {};
   readonly #holding: HoldingContext;
-  readonly #patience: ReleasePatience;
+  readonly #releaseTimeout: ReleaseTimeout;
   readonly #running = new Set<HeldLock>();
   readonly #jobs = new Set<HeldLock>();
   readonly #leading = new Set<HeldLock>();
-  #watchers: readonly Watcher[] = [];
+  #closeWaiters: readonly CloseWaiter[] = [];
 
-  constructor(holding: HoldingContext, patience: ReleasePatience) {
+  constructor(holding: HoldingContext, releaseTimeout: ReleaseTimeout) {
     this.#holding = holding;
-    this.#patience = patience;
+    this.#releaseTimeout = releaseTimeout;
   }
 
   get size(): number {
@@ -65,22 +65,22 @@ export class Works {
       return result;
     });
     // It may have been over before, and the news of that later than the release.
-    if (hold.lossUnderWork !== undefined) throw hold.lossUnderWork;
+    if (hold.lossWhileHeld !== undefined) throw hold.lossWhileHeld;
     return value;
   }
 
   /**
-   * Runs `action` as work under the lock, which is released after it. `isTold` says whether the cluster is told of the
+   * Runs `action` as work under the lock, which is released after it. `isDeclared` says whether the cluster is told of the
    * lock.
    */
-  async work<Value>(lock: HeldLock, action: () => Value | PromiseLike<Value>, isTold: boolean): Promise<Value> {
+  async execute<Value>(lock: HeldLock, action: () => Value | PromiseLike<Value>, isDeclared: boolean): Promise<Value> {
     // It may be over already: the client was closed in the moment of the grant.
     const loss = HeldLock.holdOf(lock).loss();
     if (loss !== undefined) throw loss;
-    this.showToJobs(HeldLock.holdOf(lock));
+    this.addSignalToJobs(HeldLock.holdOf(lock));
     this.#running.add(lock);
     try {
-      return await this.#holding.run(lock, action, isTold);
+      return await this.#holding.run(lock, action, isDeclared);
     } finally {
       await HeldLock.dispose(lock);
       this.#end(lock);
@@ -91,13 +91,14 @@ export class Works {
   async within<Value>(lock: HeldLock, action: () => Promise<Value>): Promise<Value> {
     let value: Value;
     try {
-      value = await this.work(lock, action, true);
+      value = await this.execute(lock, action, true);
     } catch (error) {
       const loss = await HeldLock.dispose(lock);
-      const told = lossBehind(error, loss);
+      const cause = lossBehind(error, loss);
       // The error of the body is its caller's, who hears of the loss in another way. `close()` has reported what it left behind.
-      if (told === undefined && loss !== undefined && loss.reason !== 'client-closed') this.#patience.report(loss);
-      throw told ?? error;
+      if (cause === undefined && loss !== undefined && loss.reason !== 'client-closed')
+        this.#releaseTimeout.report(loss);
+      throw cause ?? error;
     }
     await HeldLock.dispose(lock);
     return value;
@@ -127,7 +128,7 @@ export class Works {
   }
 
   /** Notes that the jobs which make the present call use `hold`. If the runtime cannot tell, all running jobs do. */
-  showToJobs(hold: SignalSource): void {
+  addSignalToJobs(hold: SignalSource): void {
     if (this.#holding.isKnown && this.#holding.isEmpty) return;
     for (const lock of this.#holding.isKnown ? this.#holding.enclosing() : this.#jobs) jobs.get(lock)?.add(hold);
   }
@@ -136,7 +137,7 @@ export class Works {
   #end(lock: HeldLock): void {
     this.#running.delete(lock);
     this.#leading.delete(lock);
-    this.#tellWatchers();
+    this.#notifyCloseWaiters();
     this.onEnd();
   }
 
@@ -160,17 +161,17 @@ export class Works {
   /** Resolves when all bodies have returned but these, and others that wait here: they would wait for one another. */
   othersReturned(enclosing: readonly HeldLock[]): Promise<void> {
     const deferred = new Deferred<void>();
-    this.#watchers = [...this.#watchers, { enclosing, deferred }];
-    this.#tellWatchers();
+    this.#closeWaiters = [...this.#closeWaiters, { enclosing, deferred }];
+    this.#notifyCloseWaiters();
     return deferred.promise;
   }
 
-  #tellWatchers(): void {
-    if (this.#watchers.length === 0) return;
-    const waiting = new Set(this.#watchers.flatMap(({ enclosing }) => enclosing));
+  #notifyCloseWaiters(): void {
+    if (this.#closeWaiters.length === 0) return;
+    const waiting = new Set(this.#closeWaiters.flatMap(({ enclosing }) => enclosing));
     if (!this.running.every((lock) => waiting.has(lock))) return;
-    for (const { deferred } of this.#watchers) deferred.resolve();
-    this.#watchers = [];
+    for (const { deferred } of this.#closeWaiters) deferred.resolve();
+    this.#closeWaiters = [];
   }
 }
 
@@ -183,4 +184,35 @@ function lossBehind(error: unknown, loss: LockLost | undefined): LockLost | unde
   if (error instanceof LockLost) return error;
   if (!(error instanceof Error) || !ABORTED.has(error.name)) return undefined;
   return error.cause instanceof LockLost ? error.cause : loss;
+}
+
+const MIN_PRUNE_SIZE = 64;
+
+/**
+ * The locks whose `signal` the body of a `once` may be following. If `close()` aborts one of them, the body may return
+ * with its work half done while its own lock is still held, and the job must not be recorded.
+ */
+class JobSignals {
+  readonly #own: Hold;
+  readonly #holds = new Set<SignalSource>();
+  #pruneSize = MIN_PRUNE_SIZE;
+
+  constructor(own: Hold) {
+    this.#own = own;
+    this.add(own);
+  }
+
+  add(hold: SignalSource): void {
+    this.#holds.add(hold);
+    if (this.#holds.size < this.#pruneSize) return;
+    // A long job may take any number of locks, one after another.
+    for (const each of this.#holds) if (each.isOver && !each.isInterrupted) this.#holds.delete(each);
+    this.#pruneSize = Math.max(MIN_PRUNE_SIZE, 2 * this.#holds.size);
+  }
+
+  /** The error for a job that `close()` has interrupted; otherwise undefined. */
+  get interruption(): LockLost | undefined {
+    for (const hold of this.#holds) if (hold.isInterrupted) return this.#own.closedLoss();
+    return undefined;
+  }
 }

@@ -2,7 +2,7 @@ import type { Clock, Instant } from './clock.ts';
 import { Alarm, DeadlineHeap } from './deadline-heap.ts';
 
 /** What a timetable needs of the client it belongs to. */
-export interface TimetableOwner {
+export interface TimerQueueOwner {
   /** Ends what is overdue and stands in no heap: the session itself. */
   enforce(now: Instant): void;
   /** The timer has fired, and the sockets have been read since. So waits may time out now. */
@@ -22,26 +22,26 @@ const SKEW_TOLERANCE_MS = 20;
  * this often while it has something to lose. Together with the tolerance above, this is less than the margin of the
  * shortest lease (lease-clock.ts).
  */
-const LOOK_MS = 75;
+const POLL_MS = 75;
 
 /** Everything of a client that happens at a time, on one timer. */
-export class Timetable {
+export class TimerQueue {
   /** Deadlines at which held locks are lost. */
   readonly leases: DeadlineHeap = new DeadlineHeap();
   /** Deadlines at which requests have waited for long enough, and other alarms. */
   readonly waits: DeadlineHeap = new DeadlineHeap();
 
   readonly #clock: Clock;
-  readonly #owner: TimetableOwner;
+  readonly #owner: TimerQueueOwner;
   #skewMs: number;
   #cancelTimer: (() => void) | undefined;
   #timerDueMs = Number.POSITIVE_INFINITY;
   #timerKeepsAlive = false;
-  /** Whether the timer that runs fires after `LOOK_MS` at the latest. */
-  #isLooking = false;
+  /** Whether the timer that runs fires after `POLL_MS` at the latest. */
+  #isPolling = false;
   #isStopped = false;
 
-  constructor(clock: Clock, owner: TimetableOwner) {
+  constructor(clock: Clock, owner: TimerQueueOwner) {
     this.#clock = clock;
     this.#owner = owner;
     const now = clock.now();
@@ -76,23 +76,23 @@ export class Timetable {
     if (this.#isStopped) return;
     // A connection keeps the process alive by itself. Without one, whoever awaits something must get an answer.
     const keepsAlive = this.#owner.isAlone && (this.waits.size > 0 || this.#owner.isAwaited);
-    const isEnough = (this.#timerKeepsAlive || !keepsAlive) && (this.#isLooking || !this.#hasToLook);
+    const isEnough = (this.#timerKeepsAlive || !keepsAlive) && (this.#isPolling || !this.#mustPoll);
     if (dueMs >= this.#timerDueMs && isEnough) return;
     this.#timerDueMs = Math.min(dueMs, this.#timerDueMs);
     this.#timerKeepsAlive = keepsAlive;
     this.#setTimer(this.#clock.now());
   }
 
-  get #hasToLook(): boolean {
+  get #mustPoll(): boolean {
     return this.waits.size > 0 || this.#owner.hasRequests;
   }
 
   #setTimer(now: Instant): void {
     this.#cancelTimer?.();
     if (this.#isStopped) return;
-    this.#isLooking = this.#hasToLook;
+    this.#isPolling = this.#mustPoll;
     const dueInMs = Math.max(0, Math.ceil(this.#timerDueMs - now.monotonicMs));
-    const delayMs = this.#isLooking ? Math.min(dueInMs, LOOK_MS) : dueInMs;
+    const delayMs = this.#isPolling ? Math.min(dueInMs, POLL_MS) : dueInMs;
     this.#cancelTimer = this.#clock.after(delayMs, this.#onTimer, this.#timerKeepsAlive);
   }
 

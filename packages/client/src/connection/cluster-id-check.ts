@@ -12,9 +12,9 @@ const ANSWER_MS = 500;
 /** The client still listens to that endpoint for this long, because its machine may be busy. */
 const SILENCE_MS = 2000;
 /** The first lock waits at most this long. Endpoints that are left are still asked. */
-const PATIENCE_MS = 2000;
+const TIMEOUT_MS = 2000;
 
-export interface CensusOwner {
+export interface ClusterIdCheckOwner {
   /** Called when locks may be asked for: no endpoint is known to belong to another cluster. */
   onOneCluster(): void;
   /**
@@ -26,7 +26,7 @@ export interface CensusOwner {
   arm(now: Instant): void;
 }
 
-export interface CensusOptions {
+export interface ClusterIdCheckOptions {
   readonly endpoints: readonly string[];
   readonly credentials: string | null;
   readonly clientName: string;
@@ -36,9 +36,9 @@ export interface CensusOptions {
  * Asks each endpoint once which cluster it belongs to. With one wrong address in the list two processes could hold the same lock, each
  * in the cluster whose node had answered it first. Endpoints that do not answer are left out: nobody locks there now.
  */
-export class EndpointCensus implements LinkOwner {
-  readonly #owner: CensusOwner;
-  readonly #options: CensusOptions;
+export class ClusterIdCheck implements LinkOwner {
+  readonly #owner: ClusterIdCheckOwner;
+  readonly #options: ClusterIdCheckOptions;
   readonly #clock: Clock;
   readonly #transport: Transport;
   #unasked: readonly string[];
@@ -49,15 +49,15 @@ export class EndpointCensus implements LinkOwner {
   #undecided: readonly string[] = [];
   /** For each cluster id, the endpoints that belong to that cluster. */
   readonly #answers = new Map<string, string[]>();
-  #patientUntilMs: number | undefined;
+  #timeoutAtMs: number | undefined;
   #isSessionOpen = false;
   #state: 'asking' | 'one cluster' | 'over' = 'asking';
   readonly #decision: Deferred<void> = new Deferred<void>();
   #refusal: LockdError | undefined;
 
   constructor(
-    owner: CensusOwner,
-    options: CensusOptions,
+    owner: ClusterIdCheckOwner,
+    options: ClusterIdCheckOptions,
     parts: { readonly clock: Clock; readonly transport: Transport },
   ) {
     this.#owner = owner;
@@ -83,8 +83,8 @@ export class EndpointCensus implements LinkOwner {
 
   /** Begins to ask. To be called when a node has answered: before that, there is no cluster to compare with. */
   begin(now: Instant): void {
-    if (this.#patientUntilMs !== undefined || this.#state === 'over') return;
-    this.#patientUntilMs = now.monotonicMs + PATIENCE_MS;
+    if (this.#timeoutAtMs !== undefined || this.#state === 'over') return;
+    this.#timeoutAtMs = now.monotonicMs + TIMEOUT_MS;
     this.#askNext(now);
   }
 
@@ -98,7 +98,7 @@ export class EndpointCensus implements LinkOwner {
   }
 
   /** Notes what a node has said on whatever connection. `clusterId` is empty if the node does not know its cluster. */
-  learnt(endpoint: string, clusterId: string): void {
+  record(endpoint: string, clusterId: string): void {
     if (this.#state === 'over' || !this.#options.endpoints.includes(endpoint)) return;
     this.#unasked = this.#unasked.filter((other) => other !== endpoint);
     this.#undecided = this.#undecided.filter((other) => other !== endpoint);
@@ -126,7 +126,7 @@ export class EndpointCensus implements LinkOwner {
   /** When `onTime` should be called next; infinity where nothing is due. */
   dueMs(): number {
     const dues = this.#asked.map((link) => link.startedMs + (this.#slow.has(link) ? SILENCE_MS : ANSWER_MS));
-    if (this.#state === 'asking' && this.#patientUntilMs !== undefined) dues.push(this.#patientUntilMs);
+    if (this.#state === 'asking' && this.#timeoutAtMs !== undefined) dues.push(this.#timeoutAtMs);
     return Math.min(Number.POSITIVE_INFINITY, ...dues);
   }
 
@@ -136,11 +136,11 @@ export class EndpointCensus implements LinkOwner {
       else if (link.startedMs + ANSWER_MS <= now.monotonicMs) this.#slow.add(link);
     }
     this.#askNext(now);
-    if (this.#patientUntilMs !== undefined && this.#patientUntilMs <= now.monotonicMs) this.#decide();
+    if (this.#timeoutAtMs !== undefined && this.#timeoutAtMs <= now.monotonicMs) this.#decide();
   }
 
   #askNext(now: Instant): void {
-    if (this.#patientUntilMs === undefined || this.#state === 'over') return;
+    if (this.#timeoutAtMs === undefined || this.#state === 'over') return;
     while (this.#asked.length - this.#slow.size < MAX_AT_ONCE && this.#unasked.length > 0) {
       const [endpoint, ...others] = this.#unasked as readonly [string, ...string[]];
       this.#unasked = others;
@@ -177,7 +177,7 @@ export class EndpointCensus implements LinkOwner {
   }
 
   onWelcome(link: Link, welcome: Welcome): void {
-    this.learnt(link.endpoint, welcome.clusterId);
+    this.record(link.endpoint, welcome.clusterId);
     link.leave();
     this.#done(link);
   }

@@ -9,7 +9,7 @@ const MAX_SILENCE_MS = 5000;
  * After this time without an answer, the client also asks another node, but keeps the link. It is one election
  * time-out, plus up to a fifth at random.
  */
-export const DOUBT_MS = 500;
+export const SUSPECT_MS = 500;
 /**
  * The client does the same if the link's node knows no leader for this long, because perhaps only that node is cut off.
  * Longer than an election.
@@ -27,10 +27,10 @@ const PROBE_MAX_MS = 4000;
  * How long the link is trusted while its node is silent or knows no leader, and when to probe others meanwhile.
  * `mayMove` says whether nothing would be lost with the link.
  */
-export class LinkDoubt {
+export class FailureDetector {
   readonly #random: () => number;
   #silenceMs = MAX_SILENCE_MS;
-  #doubtMs = DOUBT_MS;
+  #suspectMs = SUSPECT_MS;
   #leaderlessSinceMs: number | undefined;
   /** Probes since the link is doubted, and when the next one is due. */
   #probeCount = 0;
@@ -46,8 +46,8 @@ export class LinkDoubt {
 
   /** There is a new link. */
   begin(knowsLeader: boolean, nowMs: number): void {
-    this.calm();
-    this.#doubtMs = DOUBT_MS * (1 + this.#random() / 5);
+    this.resetProbes();
+    this.#suspectMs = SUSPECT_MS * (1 + this.#random() / 5);
     this.#leaderlessSinceMs = knowsLeader ? undefined : nowMs;
   }
 
@@ -58,33 +58,33 @@ export class LinkDoubt {
 
   /** When a silent link is given up. */
   givenUpAtMs(link: Link, mayMove: boolean): number {
-    return link.answerDueMs + this.#patienceMs(mayMove);
+    return link.answerDueMs + this.#timeoutMs(mayMove);
   }
 
   /**
    * Twice as long if something would be lost with the link, because it may recover. Not longer, because the lease runs
    * on.
    */
-  #patienceMs(mayMove: boolean): number {
+  #timeoutMs(mayMove: boolean): number {
     return mayMove ? this.#silenceMs : 2 * this.#silenceMs;
   }
 
-  isDoubtful(link: Link, mayMove: boolean, nowMs: number): boolean {
-    return this.#doubtfulAtMs(link, mayMove) <= nowMs;
+  isSuspect(link: Link, mayMove: boolean, nowMs: number): boolean {
+    return this.#suspectAtMs(link, mayMove) <= nowMs;
   }
 
-  #doubtfulAtMs(link: Link, mayMove: boolean): number {
-    const leastMs = mayMove ? 0 : this.#patienceMs(mayMove);
+  #suspectAtMs(link: Link, mayMove: boolean): number {
+    const leastMs = mayMove ? 0 : this.#timeoutMs(mayMove);
     return Math.min(
-      link.answerDueMs + Math.max(this.#doubtMs, leastMs),
+      link.answerDueMs + Math.max(this.#suspectMs, leastMs),
       (this.#leaderlessSinceMs ?? Number.POSITIVE_INFINITY) + Math.max(LEADERLESS_MS, leastMs),
     );
   }
 
   /** When the link is given up, doubted or probed next. */
   dueMs(link: Link, mayMove: boolean, nowMs: number): number {
-    const doubtfulMs = this.#doubtfulAtMs(link, mayMove);
-    const nextMs = doubtfulMs > nowMs || !this.isProbing ? doubtfulMs : this.#probeAtMs;
+    const suspectAtMs = this.#suspectAtMs(link, mayMove);
+    const nextMs = suspectAtMs > nowMs || !this.isProbing ? suspectAtMs : this.#probeAtMs;
     return Math.min(nextMs, this.givenUpAtMs(link, mayMove));
   }
 
@@ -93,7 +93,7 @@ export class LinkDoubt {
   }
 
   /** Ends the probing. The next one begins at once. */
-  calm(): void {
+  resetProbes(): void {
     this.#probeCount = 0;
   }
 
@@ -101,7 +101,7 @@ export class LinkDoubt {
   takeProbe(nowMs: number): boolean {
     if (this.isProbing && this.#probeAtMs > nowMs) return false;
     this.#probeCount++;
-    this.#probeAtMs = nowMs + Math.min(PROBE_MAX_MS, DOUBT_MS * 2 ** this.#probeCount) * (0.75 + this.#random() / 2);
+    this.#probeAtMs = nowMs + Math.min(PROBE_MAX_MS, SUSPECT_MS * 2 ** this.#probeCount) * (0.75 + this.#random() / 2);
     return true;
   }
 

@@ -42,7 +42,7 @@ const waited = channel('lockd:waited');
 const held = channel('lockd:held');
 const lost = channel('lockd:lost');
 
-interface WatchedRequest {
+interface TracedRequest {
   readonly spec: RequestSpec;
   readonly deferred: Deferred<unknown>;
   /** Set if the request was granted. */
@@ -50,37 +50,37 @@ interface WatchedRequest {
 }
 
 /** Settles as the request does, and publishes how it ended. `since` is when it began. */
-export function watchWait(request: WatchedRequest, since: Instant, clock: Pick<Clock, 'now'>): Promise<unknown> {
+export function traceWait(request: TracedRequest, since: Instant, clock: Pick<Clock, 'now'>): Promise<unknown> {
   const { spec, deferred } = request;
   if (waited?.hasSubscribers !== true) return deferred.promise;
-  const tell = (outcome: WaitedMessage['outcome'], token?: number, error?: unknown): void => {
+  const publish = (outcome: WaitedMessage['outcome'], token?: number, error?: unknown): void => {
     const waitedMs = clock.now().monotonicMs - since.monotonicMs;
     const message: WaitedMessage = { name: spec.name, waitedMs, outcome, error, token };
     waited.publish(message);
   };
-  const watched = deferred.promise.then(
+  const traced = deferred.promise.then(
     (value) => {
-      if (request.hold !== undefined) tell('granted', request.hold.root.token);
-      else tell(value === undefined ? 'done' : 'busy');
+      if (request.hold !== undefined) publish('granted', request.hold.root.token);
+      else publish(value === undefined ? 'done' : 'busy');
       return value;
     },
     (error: unknown) => {
       const isBusy =
         error instanceof LockdError && (error.code === 'LOCKD_BUSY' || error.code === 'LOCKD_WAIT_TIMEOUT');
-      tell(isBusy ? 'busy' : 'failed', undefined, error);
+      publish(isBusy ? 'busy' : 'failed', undefined, error);
       throw error;
     },
   );
-  return settledAs(watched, [spec]);
+  return settledAs(traced, [spec]);
 }
 
-/** When a hold began, for `watchEnd`; undefined if nobody wants to know. */
-export function watchHold(clock: Pick<Clock, 'now'>): number | undefined {
+/** When a hold began, for `publishHoldEnd`; undefined if nobody wants to know. */
+export function traceHoldStart(clock: Pick<Clock, 'now'>): number | undefined {
   return held?.hasSubscribers === true || lost?.hasSubscribers === true ? clock.now().monotonicMs : undefined;
 }
 
 /** Publishes the end of a hold. `reason` is undefined after a release. */
-export function watchEnd({ name, token, heldMs }: HeldMessage, reason: LossReason | undefined): void {
+export function publishHoldEnd({ name, token, heldMs }: HeldMessage, reason: LossReason | undefined): void {
   const message: HeldMessage = { name, heldMs, token };
   held?.publish(message);
   if (reason === undefined || reason === 'client-closed') return;

@@ -18,12 +18,12 @@ interface WaitingRequest {
  * gives one. A follower learns of a grant some time after the leader has made it, so a renewal proves nothing there.
  * Instead, a linearizable read has to find the request still waiting.
  */
-export class WaitWatch {
+export class GrantTimeBound {
   readonly #host: RequestHost;
   readonly #request: WaitingRequest;
   readonly #renewer: LeaseRenewer;
   readonly #intervalMs: number;
-  readonly #alarm: Alarm = new Alarm((now) => this.#look(now));
+  readonly #alarm: Alarm = new Alarm((now) => this.#check(now));
   #isReading = false;
   /** When the last read that found the request waiting was sent. */
   #since: Instant | undefined;
@@ -33,16 +33,16 @@ export class WaitWatch {
     this.#request = request;
     this.#renewer = renewer;
     this.#intervalMs = Math.max(maxHoldMs / 4, 50);
-    renewer.hurry(this.#intervalMs);
-    const now = host.timetable.now();
-    host.timetable.wakeAt(renewer.dueMs(now));
-    this.#lookLater(now);
+    renewer.requestInterval(this.#intervalMs);
+    const now = host.timers.now();
+    host.timers.wakeAt(renewer.dueMs(now));
+    this.#scheduleCheck(now);
   }
 
   /** Stops watching, because the request waits no more. */
   stop(): void {
-    this.#renewer.calm(this.#intervalMs);
-    this.#host.timetable.waits.remove(this.#alarm);
+    this.#renewer.withdrawInterval(this.#intervalMs);
+    this.#host.timers.waits.remove(this.#alarm);
   }
 
   /**
@@ -53,14 +53,14 @@ export class WaitWatch {
     return laterOf(laterOf(since, this.#since), isLeadersPush ? this.#renewer.since : undefined);
   }
 
-  #lookLater(now: Instant): void {
-    const { timetable } = this.#host;
-    timetable.waits.add(this.#alarm, now.monotonicMs + this.#intervalMs);
-    timetable.wakeAt(this.#alarm.dueMs);
+  #scheduleCheck(now: Instant): void {
+    const { timers } = this.#host;
+    timers.waits.add(this.#alarm, now.monotonicMs + this.#intervalMs);
+    timers.wakeAt(this.#alarm.dueMs);
   }
 
-  #look(now: Instant): void {
-    this.#lookLater(now);
+  #check(now: Instant): void {
+    this.#scheduleCheck(now);
     if (this.#isReading || this.#host.connector.isAtLeader) return;
     this.#isReading = true;
     const name = firstWireName(this.#request.spec.wireNames);

@@ -4,15 +4,15 @@ import { closedError, expiredError, type LossReason, type Refusal } from '../err
 import type { ClientMessage, OpenOptions } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Random } from '../time/random.ts';
-import type { Timetable } from '../time/timetable.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
 import { Acquire } from './acquire.ts';
 import type { Emitter } from './events.ts';
 import { type Operation, PlainOperation } from './operation.ts';
 import { Session } from './session.ts';
 
 /** What the keeper needs of the client it belongs to. */
-export interface KeeperHost {
-  readonly timetable: Timetable;
+export interface SessionManagerHost {
+  readonly timers: TimerQueue;
   readonly events: Emitter;
   readonly connector: Connector;
   readonly isClosing: boolean;
@@ -21,14 +21,14 @@ export interface KeeperHost {
   /** Returns the number of the next request of the connection. */
   nextId(): number;
   /** Sends `message` before the sessions' operations, at the end of the turn. Call it only if there is a connection. */
-  say(message: ClientMessage): void;
+  send(message: ClientMessage): void;
   flushSoon(): void;
   arm(now: Instant): void;
   /** Called if the service refused to open a session. Returns true if that is the end of the client. */
   onOpenRefused(refusal: Refusal): boolean;
 }
 
-export interface KeeperOptions {
+export interface SessionManagerOptions {
   readonly ttlMs: number;
   readonly openOptions: OpenOptions | null;
 }
@@ -39,7 +39,7 @@ export const STALL_MS = 5000;
 const RETRY_BASE_MS = 50;
 const RETRY_MAX_MS = 1000;
 /** After this long without a refusal, the delays begin again with the shortest. */
-const RETRY_CALM_MS = 5000;
+const RETRY_RESET_MS = 5000;
 /** Old sessions that are still being ended; beyond that the oldest is left to its deadline. */
 const MAX_CLOSING = 16;
 
@@ -47,23 +47,23 @@ const MAX_CLOSING = 16;
  * The life of a client's sessions: opened, attached to each new connection, renewed, lost, ended. There is one that the
  * client works with, and those before it that the service may not know to be over.
  */
-export class SessionKeeper {
-  readonly #host: KeeperHost;
-  readonly #options: KeeperOptions;
+export class SessionManager {
+  readonly #host: SessionManagerHost;
+  readonly #options: SessionManagerOptions;
   readonly #random: Random;
   #current: Session;
   /** Lost sessions that the service may not know to be over. */
   #closing: Session[] = [];
   #isSuspect = false;
   /** Settles when the present session has given back everything that it can. */
-  #givenBack: Deferred<void> | undefined;
+  #allReleased: Deferred<void> | undefined;
 
   /** Operations that were refused for now. They are sent again together, so that they keep their order. */
   #retrying: { readonly session: Session; readonly operation: Operation }[] = [];
   #retries = 0;
   #lastRefusalMs = 0;
 
-  constructor(host: KeeperHost, options: KeeperOptions, random: Random) {
+  constructor(host: SessionManagerHost, options: SessionManagerOptions, random: Random) {
     this.#host = host;
     this.#options = options;
     this.#random = random;
@@ -106,7 +106,7 @@ export class SessionKeeper {
     if (!session.isOver && session.renewer?.state(now) === 'lost') this.#lose('session-expired', now, false);
   }
 
-  /** When `watch` should be called next. */
+  /** When `checkDeadlines` should be called next. */
   dueMs(now: Instant): number {
     let due = Number.POSITIVE_INFINITY;
     const { renewer } = this.#current;
@@ -121,9 +121,9 @@ export class SessionKeeper {
   }
 
   /** Renews the session, reports whether it is suspect, and attaches sessions again that get no answers. */
-  watch(now: Instant): void {
+  checkDeadlines(now: Instant): void {
     const session = this.#current;
-    this.#watchLease(now);
+    this.#checkLease(now);
     if (
       session.isAttached &&
       !session.isOver &&
@@ -143,14 +143,14 @@ export class SessionKeeper {
     return false;
   }
 
-  #watchLease(now: Instant): void {
+  #checkLease(now: Instant): void {
     const session = this.#current;
     const { renewer } = session;
     if (renewer === undefined || session.isOver) return;
     // A process that stood still for a while only has to renew. Report the session as suspect only if the renewal stays
     // without an answer.
     const isSuspect =
-      renewer.state(now) === 'suspect' && (this.#isSuspect || !session.isAttached || renewer.isUnheard(now));
+      renewer.state(now) === 'suspect' && (this.#isSuspect || !session.isAttached || renewer.isUnanswered(now));
     if (isSuspect === this.#isSuspect) return;
     this.#isSuspect = isSuspect;
     const { events } = this.#host;
@@ -225,7 +225,7 @@ export class SessionKeeper {
     session.attachSentMs = now.monotonicMs;
     session.attachId = this.#host.nextId();
     const { ttlMs, openOptions } = this.#options;
-    this.#host.say(['open', session.attachId, session.nonce, ttlMs, session.openedAfter, openOptions]);
+    this.#host.send(['open', session.attachId, session.nonce, ttlMs, session.openedAfter, openOptions]);
   }
 
   /** Attaches the session under its next epoch. Operations without an answer are sent again after that. */
@@ -238,7 +238,7 @@ export class SessionKeeper {
     session.attachSentMs = now.monotonicMs;
     session.attachId = this.#host.nextId();
     session.attachedAfter = this.#host.connector.highestIndex;
-    this.#host.say(['attach', session.attachId, session.id, session.nonce, ++session.epoch]);
+    this.#host.send(['attach', session.attachId, session.id, session.nonce, ++session.epoch]);
   }
 
   // What the service says.
@@ -256,7 +256,7 @@ export class SessionKeeper {
       this.#lose('session-expired', now, false);
       return false;
     }
-    session.isTold = true;
+    session.isAnnounced = true;
     return true;
   }
 
@@ -274,14 +274,14 @@ export class SessionKeeper {
     this.#retries = 0;
     const { renewer } = session;
     // The present leader has not heard of renewals that were sent on the old connection.
-    if (session === this.#current && renewer !== undefined) this.#host.say(['renew', session.id, renewer.renew(now)]);
+    if (session === this.#current && renewer !== undefined) this.#host.send(['renew', session.id, renewer.renew(now)]);
     return true;
   }
 
   renewed(id: number, stamp: number): void {
     if (this.#current.id !== id) return;
     this.#current.renewer?.acknowledged(stamp, this.#hasLeaseGrace);
-    if (this.#isSuspect) this.#watchLease(this.#host.timetable.now());
+    if (this.#isSuspect) this.#checkLease(this.#host.timers.now());
   }
 
   /** Called when the service says that the session is over. */
@@ -357,7 +357,7 @@ export class SessionKeeper {
   // Sending again.
 
   #retryLater(session: Session, operation: Operation, now: Instant): void {
-    if (now.monotonicMs - this.#lastRefusalMs > RETRY_CALM_MS) this.#retries = 0;
+    if (now.monotonicMs - this.#lastRefusalMs > RETRY_RESET_MS) this.#retries = 0;
     this.#lastRefusalMs = now.monotonicMs;
     this.#retrying.push({ session, operation });
     if (this.#retrying.length === 1) this.#afterRetryDelay(now, () => this.#retry());
@@ -377,7 +377,7 @@ export class SessionKeeper {
   #afterRetryDelay(now: Instant, action: (now: Instant) => void): void {
     const ceiling = Math.min(RETRY_MAX_MS, RETRY_BASE_MS * 2 ** Math.min(this.#retries++, 10));
     const delayMs = ceiling / 2 + (this.#random.next() * ceiling) / 2;
-    this.#host.timetable.alarmIn(delayMs, now, action);
+    this.#host.timers.alarmIn(delayMs, now, action);
   }
 
   // The end of a session.
@@ -398,7 +398,7 @@ export class SessionKeeper {
     if (!isKnownEnded && lost.id !== 0 && !isDelayed) this.#endRemotely(lost, wasAttached);
     this.#current = new Session(this.#random.secret(), this.#options.ttlMs);
     this.#carryOver(unsent);
-    if (lost.isTold) this.#host.events.emit('lost', { session: lost.id, reason });
+    if (lost.isAnnounced) this.#host.events.emit('lost', { session: lost.id, reason });
     if (this.#isLinked) this.#sendOpen(this.#current, now);
   }
 
@@ -445,7 +445,7 @@ export class SessionKeeper {
   /** Loses the session's locks and fails its new requests. Operations that give something back go on. */
   dropRequests(): void {
     const error = closedError();
-    if (this.#current.isEndingWithDelay) this.#current.giveBackRequests('client-closed', error);
+    if (this.#current.isEndingWithDelay) this.#current.relinquishRequests('client-closed', error);
     else this.#current.dropRequests('client-closed', error);
     const unsentError = closedError('not-applied');
     for (const operation of this.#current.takeUnsent()) operation.abandoned(unsentError);
@@ -462,14 +462,14 @@ export class SessionKeeper {
     if (!session.isEndingWithDelay) return this.close(session);
     // A `close` would count as a release of the lost locks, and no lock-delay would begin. So the session is left to
     // its deadline.
-    this.#givenBack = new Deferred<void>();
-    this.noticeGivenBack();
-    return this.#givenBack.promise;
+    this.#allReleased = new Deferred<void>();
+    this.checkAllReleased();
+    return this.#allReleased.promise;
   }
 
   /** Checks whether everything is given back. Called after each frame of answers. */
-  noticeGivenBack(): void {
-    if (this.#current.isIdle && this.#retrying.length === 0) this.#givenBack?.resolve();
+  checkAllReleased(): void {
+    if (this.#current.isIdle && this.#retrying.length === 0) this.#allReleased?.resolve();
   }
 
   stop(error: ReturnType<typeof closedError>): void {
