@@ -29,7 +29,7 @@ describe('ps', () => {
   });
 
   test('of another shape is refused', () => {
-    expect(() => parsePs('')).toThrow('not an answer');
+    expect(() => parsePs('')).toThrow('unexpected output of ps');
   });
 });
 

@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { OP } from 'lockd/service';
 import type { MicroCase } from './harness.ts';
 
 // The lock table is not a public part of the package. So it is loaded from the build by its path, and only the part
@@ -13,7 +14,6 @@ interface TableModule {
   readonly LockTable: new () => LockTable;
 }
 interface CommandModule {
-  readonly OP: { readonly acquire: number; readonly release: number; readonly open: number };
   readonly encodeCommand: (command: readonly unknown[]) => Uint8Array;
 }
 interface StateModule {
@@ -112,7 +112,7 @@ interface Encoders {
 }
 
 async function encoders(): Promise<Encoders> {
-  const { OP, encodeCommand } = await load<CommandModule>('command.js');
+  const { encodeCommand } = await load<CommandModule>('commands/command.js');
   // Epoch 1 is the connection that opened the session. Each operation acknowledges everything before it.
   return {
     acquire: (session, seq, name) => encodeCommand([OP.acquire, session, 1, seq, seq - 1, name, WAIT_MS]),
@@ -132,7 +132,7 @@ interface OpenTable {
 
 async function openTable(): Promise<OpenTable> {
   const { LockTable } = await load<TableModule>('lock-table.js');
-  const { SILENT_SINK } = await load<StateModule>('state.js');
+  const { SILENT_SINK } = await load<StateModule>('state/state.js');
   const encode = await encoders();
   const table = new LockTable();
   let index = 0;
