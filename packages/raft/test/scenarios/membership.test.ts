@@ -180,6 +180,30 @@ describe('removal', () => {
     expect(cluster.leader!.appliedCommands()).toEqual(['x']);
   });
 
+  test.each([
+    ['one voter', [learn('a')], ['b', 'c']],
+    ['all voters', [learn('a'), learn('b'), learn('c'), add('d')], ['d']],
+  ])('a leader that loses its vote in a change of %s hands over without an election timeout', (_, changes, voters) => {
+    const cluster = new CoreCluster(['a', 'b', 'c']);
+    cluster.addEmpty('d');
+    cluster.elect('a');
+    change(cluster, learn('d'));
+    cluster.advance(300);
+    change(cluster, ...changes);
+    cluster.advance(10);
+    expect(voters).toContain(cluster.leader?.id);
+    expect(cluster.member('a').node.status()).toMatchObject({ role: 'learner', leader: cluster.leader?.id });
+  });
+
+  test('a leader that loses its vote steps down even if no voter takes over', () => {
+    const cluster = new CoreCluster(['a', 'b', 'c']);
+    cluster.elect('a');
+    cluster.lose = ({ type }) => type === 'timeout-now';
+    change(cluster, learn('a'));
+    cluster.advance(10);
+    expect(cluster.leader).toBeUndefined();
+  });
+
   test('a read that waits for the last other member is confirmed when that has left', () => {
     const cluster = new CoreCluster(['a', 'b']);
     cluster.elect('a');

@@ -13,6 +13,8 @@ const APPLIED_PER_MS = 1000;
 export class Follower implements RoleBehaviour {
   readonly #state: NodeState;
   readonly #transitions: Transitions;
+  /** A `timeout-now` that had to wait for committed entries to be applied counts until this time. */
+  #transferUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(state: NodeState, transitions: Transitions) {
     this.#state = state;
@@ -35,7 +37,7 @@ export class Follower implements RoleBehaviour {
         receiveSnapshot(this.#state, message);
         return;
       case 'timeout-now':
-        if (this.#state.canCampaign) this.#transitions.becomeCandidate({ isTransfer: true });
+        this.#onTimeoutNow();
         return;
       case 'vote-request':
       case 'vote-response':
@@ -49,6 +51,10 @@ export class Follower implements RoleBehaviour {
 
   tick(): void {
     const { timer, nowMs, canCampaign } = this.#state;
+    if (this.#isTransferDue) {
+      this.#transitions.becomeCandidate({ isTransfer: true });
+      return;
+    }
     if (nowMs < timer.deadlineMs) return;
     if (canCampaign) {
       this.#transitions.preCampaign();
@@ -59,7 +65,7 @@ export class Follower implements RoleBehaviour {
   }
 
   deadlineMs(): number {
-    return this.#state.timer.deadlineMs;
+    return this.#isTransferDue ? this.#state.nowMs : this.#state.timer.deadlineMs;
   }
 
   written(): void {
@@ -76,6 +82,17 @@ export class Follower implements RoleBehaviour {
     // nothing by waiting, and others can be first.
     const backlogMs = Math.floor((commitIndex - appliedIndex) / APPLIED_PER_MS);
     timer.hurry(nowMs, Math.max(0, survivors.indexOf(id)), Math.max(1, survivors.length), backlogMs);
+  }
+
+  /** A leader that has lost its vote sends this directly after the commit of a configuration, which must be applied first. */
+  #onTimeoutNow(): void {
+    const { canCampaign, appliedIndex, commitIndex, nowMs, options } = this.#state;
+    if (canCampaign) this.#transitions.becomeCandidate({ isTransfer: true });
+    else if (appliedIndex < commitIndex) this.#transferUntilMs = nowMs + options.electionTimeoutMs;
+  }
+
+  get #isTransferDue(): boolean {
+    return this.#state.nowMs < this.#transferUntilMs && this.#state.canCampaign;
   }
 
   #heardFrom(leader: NodeId): void {

@@ -35,6 +35,8 @@ export class Leader implements RoleBehaviour {
    * leader may have left one unfinished.
    */
   #isSettlingChange = true;
+  /** Whether this leader has lost its vote, and steps down as soon as it has handed leadership over. */
+  #isRetiring = false;
   #formingCount = 0;
 
   constructor(state: NodeState, transitions: Transitions) {
@@ -85,7 +87,7 @@ export class Leader implements RoleBehaviour {
 
   proposeConfiguration(changes: readonly ConfigurationChange[]): ProposeResult {
     const { commitIndex, configuration, isChangePending } = this.#state;
-    if (this.#transfer.target !== undefined) return this.#refusal('transferring');
+    if (this.#transfer.target !== undefined || this.#isRetiring) return this.#refusal('transferring');
     // Another leader's change may be committed and unknown here until an entry of this term is committed. Two leaders
     // that each change one voter could then have majorities without a common node (row 25).
     if (commitIndex < this.#termStartIndex) return this.#refusal('not-ready');
@@ -246,20 +248,26 @@ export class Leader implements RoleBehaviour {
    * Takes the next step after a change is applied. First it leaves a joint configuration. Then it confirms the
    * configuration by appending it once more: with that entry, a quorum of the new voters has proof that the change is
    * committed. Until then the old voters are still needed. At last, a leader that is no voter any more steps down
-   * (thesis §4.2.2).
+   * (thesis §4.2.2). It makes a voter campaign first, so that no election timeout passes without a leader.
    */
   #settleChange(): void {
+    if (!this.#isRetiring) this.#advanceChange();
+    if (this.#isRetiring && !this.#transfer.isWaitingForTarget)
+      this.#transitions.becomeFollower(this.#state.term, undefined);
+  }
+
+  #advanceChange(): void {
     const { configuration, isVoter, isChangePending, isConfigurationConfirmed } = this.#state;
     if (!this.isReady || isChangePending || this.#transfer.target !== undefined) return;
     const left = configuration.autoLeave ? leaveJoint(configuration) : undefined;
     if (left?.type === 'changed') this.#appendConfiguration(left.configuration);
     else if (!isConfigurationConfirmed) this.#appendConfiguration(configuration);
+    else if (isVoter) this.#isSettlingChange = false;
     else {
-      this.#isSettlingChange = false;
-      if (isVoter) return;
+      this.#isRetiring = true;
       this.#replication.sendCommit();
       this.#replication.send();
-      this.#transitions.becomeFollower(this.#state.term, undefined);
+      this.#transfer.start(undefined);
     }
   }
 

@@ -24,6 +24,11 @@ export class Transfer {
     return this.#target;
   }
 
+  /** Whether there is a target, and it does not have the whole log yet. */
+  get isWaitingForTarget(): boolean {
+    return this.#target !== undefined && !this.#isTimeoutNowSent;
+  }
+
   get deadlineMs(): number {
     return this.#deadlineMs;
   }
