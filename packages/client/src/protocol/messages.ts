@@ -382,7 +382,9 @@ export interface NodeStatus {
     | 'damaged'
     | 'disk-full'
     | 'removed'
-    | 'quarantined';
+    | 'quarantined'
+    /** An embedded instance that runs no node. */
+    | 'client';
   readonly reason: string | null;
   readonly leader: string | null;
   readonly term: number;
@@ -406,6 +408,8 @@ export interface NodeStatus {
   readonly warnings?: readonly string[] | undefined;
   /** As in the welcome. Absent if this cluster succeeds none. */
   readonly succession?: Succession | undefined;
+  /** Set by an embedded instance whose cluster manages its members by itself. */
+  readonly isInstance?: true | undefined;
 }
 
 /**

@@ -15,13 +15,18 @@ export class FinishUpgrade implements Operation {
     if (role !== 'leader' || !isReady) return ASK_LEADER;
     const { levels } = this.#cluster;
     const { current } = levels;
-    if (this.#target !== undefined) return current >= this.#target ? { ok: true, level: current } : undefined;
+    if (this.#target !== undefined) return current >= this.#target ? this.#done(current) : undefined;
     const blocker = levels.blocker();
     if (blocker !== undefined) return refused(blocker.reason, blocker.message, { level: current });
     const { commonLevel } = levels;
     if (commonLevel <= current) return { ok: true, level: current, already: true };
     if (levels.raise()) this.#target = commonLevel;
     return undefined;
+  }
+
+  #done(level: number): AdminAnswer {
+    const warning = 'the application can no longer be rolled back to a release with an earlier version of lockd';
+    return { ok: true, level, ...(this.#cluster.hasSeats === true ? { warning } : undefined) };
   }
 
   timeoutAnswer(): AdminAnswer {

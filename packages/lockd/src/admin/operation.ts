@@ -28,6 +28,8 @@ export interface Cluster {
   readonly addresses: Pick<PeerAddresses, 'peerAddressOf' | 'clientAddressOf'>;
   readonly levels: Pick<LevelKeeper, 'current' | 'commonLevel' | 'blocker' | 'raise'>;
   readonly guard?: Pick<SplitBrainGuard, 'bootstrapWarning'>;
+  /** Whether the members are embedded instances. */
+  readonly hasSeats?: boolean;
 }
 
 /**

@@ -62,6 +62,11 @@ export interface NodeConfiguration extends TokenSettings {
    */
   readonly moved?: boolean | undefined;
   /**
+   * Replaces and promotes a member of `initialCluster` that returns with an empty data directory. Takes effect only if
+   * every member sets it. Default false.
+   */
+  readonly autopilot?: boolean | undefined;
+  /**
    * A follower starts an election after one to two times this many milliseconds without a leader. From 50 to 60000.
    * Default 500.
    */
@@ -176,6 +181,7 @@ export const NODE_SETTINGS: NodeSettings = {
         : undefined,
   },
   moved: switchSetting(flag('--moved', 'confirm that the data directory was moved here and is not a copy')),
+  autopilot: switchSetting(flag('--autopilot', 'replace initial members that return with an empty data directory')),
   advertiseClient: {
     flags: [
       flag('--advertise-client <URL>', 'URL at which clients reach this node', { default: 'the listen address' }),

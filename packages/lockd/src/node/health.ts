@@ -24,10 +24,14 @@ export interface HealthDependencies {
   readonly pid: number;
   /** Returns an external problem, such as an expired certificate, or undefined. */
   readonly problem: (() => string | undefined) | undefined;
+  /** Whether the node belongs to an embedded instance, which replaces it without an operator. */
+  readonly hasSeats: boolean;
 }
 
 /** With more unapplied entries than this, a follower responds noticeably late. */
 const UNAPPLIED_MAX = 100_000;
+
+const ONE_VOTER = 'the cluster has only one voter, and stops if that instance crashes. Run three or more instances';
 
 /** Reports the health of this node, for `lockd status`, the probes and the log. */
 export class Health implements StatusSource {
@@ -40,7 +44,7 @@ export class Health implements StatusSource {
   }
 
   status(members: readonly Member[]): NodeStatus {
-    const { configuration, driver, table, transport, software, pid } = this.#dependencies;
+    const { configuration, driver, table, transport, software, pid, hasSeats } = this.#dependencies;
     const { role, term, leader, commitIndex, appliedIndex, lastIndex } = driver.status();
     const { sessions, held, waiting } = table.counters();
     const succession = driver.succession();
@@ -66,6 +70,7 @@ export class Health implements StatusSource {
       peers: members.map(({ name }) => name).filter((name) => transport.isConnected(name as NodeId)),
       warnings: this.#warnings(),
       ...(succession === undefined ? undefined : { succession }),
+      ...(hasSeats ? { isInstance: true } : undefined),
     };
   }
 
@@ -100,7 +105,8 @@ export class Health implements StatusSource {
 
   /** Returns the reason for a condition, and what an operator can do about it. */
   withRemedy(condition: NodeCondition, reason: string): string {
-    const { configuration, driver, addresses } = this.#dependencies;
+    const { configuration, driver, addresses, hasSeats } = this.#dependencies;
+    if (hasSeats) return reason;
     const { name, dataDir } = configuration;
     switch (condition) {
       case 'damaged':
@@ -119,9 +125,12 @@ export class Health implements StatusSource {
   }
 
   #warnings(): string[] {
-    const { driver, guard } = this.#dependencies;
+    const { driver, guard, hasSeats } = this.#dependencies;
     if (driver.condition() === 'quarantined') return [];
-    return [...guard.alarms(), guard.bootstrapWarning()].filter((text) => text !== undefined);
+    const isSingle = hasSeats && driver.status().configuration.voters.length === 1;
+    return [...guard.alarms(), guard.bootstrapWarning(), isSingle ? ONE_VOTER : undefined].filter(
+      (text) => text !== undefined,
+    );
   }
 
   /** Returns what is wrong with this node, and what to do about it. */

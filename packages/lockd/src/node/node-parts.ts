@@ -9,6 +9,9 @@ import {
   TurnSchedule,
 } from '@lockd/raft/node';
 import { Operations } from '../admin/operations.ts';
+import { Autopilot } from '../autopilot/autopilot.ts';
+import { ListedMembers } from '../autopilot/listed-members.ts';
+import { Seats } from '../autopilot/seats.ts';
 import { BackupService } from '../backup/backup-service.ts';
 import { DEFAULTS, type NodeConfiguration } from '../config/settings.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
@@ -47,6 +50,7 @@ export type ServiceConfiguration = Pick<
   | 'join'
   | 'found'
   | 'moved'
+  | 'autopilot'
   | 'electionTimeoutMs'
   | 'heartbeatMs'
   | 'snapshotMinBytes'
@@ -83,6 +87,8 @@ export interface ServiceEnvironment {
   readonly tableBudgetBytes?: number | undefined;
   /** Whether the node runs inside an application. */
   readonly isEmbedded?: boolean | undefined;
+  /** Whether the node belongs to an instance that joins and leaves by itself, so that the autopilot manages all members. */
+  readonly hasSeats?: boolean | undefined;
   /** Called at most once, if the node stops because of a fatal error such as a storage failure. */
   readonly onFatal: (reason: string) => void;
   /** Returns an external problem to report in the status, such as an expired certificate, or undefined. */
@@ -117,6 +123,9 @@ export interface NodeParts {
   /** The connections of clients. */
   readonly gateway: Gateway;
   readonly operations: Operations;
+  /** Undefined if an operator manages the members. */
+  readonly autopilot: Autopilot | undefined;
+  readonly seats: Seats | undefined;
   readonly backups: BackupService;
   readonly health: Health;
   readonly levels: LevelKeeper;
@@ -136,7 +145,7 @@ export async function openParts(
   configuration: ServiceConfiguration,
   environment: ServiceEnvironment,
 ): Promise<NodeParts> {
-  const { clock, log, random, storage, observe } = environment;
+  const { clock, log, random, storage, observe, hasSeats = false } = environment;
   const self = nodeId(configuration.name);
   const electionTimeoutMs = configuration.electionTimeoutMs ?? DEFAULTS.electionTimeoutMs;
   const initialCluster = [...configuration.initialCluster.keys()].map(nodeId);
@@ -167,7 +176,8 @@ export async function openParts(
     wake: () => turns.wake(),
   });
   const software = await softwareOf(configuration, environment, driver);
-  const addresses = new PeerAddresses({ self, settings: settingsOf(configuration), driver, transport });
+  const settings = settingsOf(configuration);
+  const addresses = new PeerAddresses({ self, settings, areNamesUnique: hasSeats, driver, transport });
   const guard = new SplitBrainGuard({ self, initialCluster, clock, log, driver, transport, addresses });
   declareRaftMetrics(metrics, driver);
   declareTableMetrics(metrics, table);
@@ -183,13 +193,30 @@ export async function openParts(
   const { firstIndexMin } = environment;
   const levels = new LevelKeeper({ self, clock, log, driver, table, firstIndexMin, transport, own: software });
   const { pid, problem } = environment;
-  const health = new Health({ configuration, driver, table, transport, addresses, guard, software, pid, problem });
+  const health = new Health({
+    configuration,
+    driver,
+    table,
+    transport,
+    addresses,
+    guard,
+    software,
+    pid,
+    problem,
+    hasSeats,
+  });
+  const piloting = { self, own: software, clock, log, metrics, electionTimeoutMs, driver, transport, addresses };
+  const seats = hasSeats ? new Seats({ ...piloting, turns, levels }) : undefined;
+  const autopilot =
+    configuration.autopilot === true
+      ? new Autopilot(piloting, new ListedMembers({ ...piloting, initialCluster }))
+      : seats?.autopilot;
   const backups = new BackupService({ self, clock, driver, storage, version: software.software });
   const operations = new Operations({
     clock,
     backups,
     peers: transport,
-    cluster: { self, clock, electionTimeoutMs, driver, addresses, levels, guard },
+    cluster: { self, clock, electionTimeoutMs, driver, addresses, levels, guard, hasSeats },
   });
   const gateway = new Gateway({
     self,
@@ -225,6 +252,8 @@ export async function openParts(
     leases,
     gateway,
     operations,
+    autopilot,
+    seats,
     backups,
     health,
     levels,
@@ -265,7 +294,7 @@ function driverOptions(
 
 /** Returns the version information that this node sends to its peers. */
 async function softwareOf(
-  { clusterLevel = LATEST_LEVEL }: ServiceConfiguration,
+  { clusterLevel = LATEST_LEVEL, autopilot }: ServiceConfiguration,
   { clock, storage, upgradedSince, isEmbedded = false, tableBudgetBytes }: ServiceEnvironment,
   driver: ManualDriver,
 ): Promise<NodeVersion> {
@@ -276,6 +305,7 @@ async function softwareOf(
     sinceMs,
     isEmbedded,
     tableBudgetBytes,
+    hasAutopilot: autopilot === true ? true : undefined,
   };
 }
 

@@ -1,6 +1,7 @@
 import { codecFor, type NodeStatus } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
+import type { Seats } from '../autopilot/seats.ts';
 import { DEFAULTS } from '../config/settings.ts';
 import type { Arrival } from '../gateway/gateway.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
@@ -111,6 +112,16 @@ export class NodeService {
   /** The Raft driver, for observers. */
   get driver(): OpenDriver {
     return this.#parts.driver;
+  }
+
+  /** Takes the join and leave requests of embedded instances. Undefined unless `hasSeats` is set. */
+  get seats(): Pick<Seats, 'join' | 'leave'> | undefined {
+    return this.#parts.seats;
+  }
+
+  /** Takes the peer addresses at which members were found, by name. */
+  onDiscovered(members: ReadonlyMap<string, string>): void {
+    this.#parts.addresses.onDiscovered(members);
   }
 
   /** Number of renewals that arrived after their session's expiry had been proposed. */

@@ -35,6 +35,7 @@ export function turn(node: NodeParts): void {
   // disconnected first.
   transport.requireLevel(node.levels.requiredLevel);
   node.levels.tick();
+  node.autopilot?.tick();
   node.comparison.tick();
   node.timeKeeper.tick();
   node.deadlocks.tick();
@@ -51,6 +52,7 @@ export function followLeader(node: NodeParts, status: RaftStatus): void {
   node.addresses.refresh();
   node.gateway.onStatus(status);
   node.diskHandover.check();
+  node.autopilot?.checkSoon();
   node.roleLog.log(status);
 }
 

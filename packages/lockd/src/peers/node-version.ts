@@ -16,6 +16,8 @@ export interface NodeVersion {
   readonly isEmbedded: boolean;
   /** Bytes of its heap that the node has for the lock table. Absent before 0.3. */
   readonly tableBudgetBytes?: number | undefined;
+  /** Set if the node runs with `--autopilot`. */
+  readonly hasAutopilot?: true | undefined;
 }
 
 /** The version that is assumed for nodes that advertise none. */
@@ -31,7 +33,7 @@ const SOFTWARE_LENGTH_MAX = 64;
 /** Reads the version in a hello. Returns FIRST_RELEASE if it is missing or invalid. */
 export function nodeVersionIn(value: unknown): NodeVersion {
   if (typeof value !== 'object' || value === null) return FIRST_RELEASE;
-  const { software, level, sinceMs, isEmbedded, tableBudgetBytes } = value as Partial<
+  const { software, level, sinceMs, isEmbedded, tableBudgetBytes, hasAutopilot } = value as Partial<
     Record<keyof NodeVersion, unknown>
   >;
   const isKnown = Number.isSafeInteger(level) && (level as number) >= FIRST_LEVEL && Number.isFinite(sinceMs);
@@ -42,5 +44,6 @@ export function nodeVersionIn(value: unknown): NodeVersion {
     sinceMs: sinceMs as number,
     isEmbedded: isEmbedded === true,
     ...(isCount(tableBudgetBytes) && tableBudgetBytes > 0 ? { tableBudgetBytes } : undefined),
+    ...(hasAutopilot === true ? { hasAutopilot } : undefined),
   };
 }

@@ -6,21 +6,26 @@ export interface PeerAddressesDependencies {
   readonly self: NodeId;
   /** Names and addresses that this node was started with: the initial cluster, or the members to join. */
   readonly settings: ReadonlyMap<string, string>;
+  /** Whether the name of a former member is never used again, so that its address can be forgotten. Default false. */
+  readonly areNamesUnique?: boolean;
   readonly driver: Pick<ManualDriver, 'status' | 'isConfigurationConfirmed' | 'addressOf' | 'proposeAddress'>;
   readonly transport: Pick<PeerTransport, 'setPeers' | 'clientAddressOf' | 'peerAddressOf'>;
 }
 
-/** Number of members that are remembered because peers have named them. */
+/** Number of members that are remembered because peers have named them, and because discovery has found them. */
 const REPORTED_MAX = 64;
 
 /**
  * Where each node is reached, and to which nodes this one makes links: to the members, as far as their log is known here.
  * An address set by an operator has precedence, then the settings of this node, and then what the member advertises.
+ * Embedded instances have no such settings, and use discovery instead.
  */
 export class PeerAddresses {
   readonly #dependencies: PeerAddressesDependencies;
   /** Members and addresses that peers have reported, for a node that does not have the log yet. */
   readonly #reported = new Map<string, string>();
+  /** Addresses at which members were found. They need no leader, so they work after all members have moved. */
+  readonly #discovered = new Map<string, string>();
   /**
    * Members that once gave the same address as this node's settings. So the settings lead to them directly, and not
    * through a proxy or tunnel. If such a member gives another address later, it has moved.
@@ -58,6 +63,8 @@ export class PeerAddresses {
   #addressesOf(node: NodeId): readonly string[] {
     const { self, settings, driver } = this.#dependencies;
     const inLog = driver.addressOf(node);
+    const found = node === self ? undefined : this.#discovered.get(node);
+    if (found !== undefined) return [...new Set([found, inLog?.peer ?? found])];
     const listed = node === self ? this.#own?.peer : settings.get(node);
     if (listed !== undefined && inLog?.peer !== undefined && inLog.peer !== listed) {
       if (inLog.isGiven) return [inLog.peer, listed];
@@ -85,12 +92,13 @@ export class PeerAddresses {
   }
 
   onReported(members: Readonly<Record<string, string>>): void {
-    for (const [name, address] of Object.entries(members)) {
-      // Move it to the end. At the limit, the member that was reported longest ago is dropped.
-      this.#reported.delete(name);
-      this.#reported.set(name, address);
-      if (this.#reported.size > REPORTED_MAX) this.#reported.delete(this.#reported.keys().next().value as string);
-    }
+    remember(this.#reported, Object.entries(members));
+    this.refresh();
+  }
+
+  /** Takes the peer addresses that members of this cluster have given for themselves, by name. */
+  onDiscovered(members: ReadonlyMap<string, string>): void {
+    remember(this.#discovered, members);
     this.refresh();
   }
 
@@ -98,15 +106,18 @@ export class PeerAddresses {
   refresh(): void {
     const own = this.#own;
     if (own === undefined) return;
-    const { self, settings, driver, transport } = this.#dependencies;
+    const { self, settings, areNamesUnique, driver, transport } = this.#dependencies;
     const status = driver.status();
     const members = membersOf(status.configuration);
     const names = new Set<NodeId>(members);
     // A node that was just added, or was away for long, may have to ask nodes that its log does not know. And until a
     // change is confirmed, nodes that it removes may still be needed to decide it.
     const isBehind = !members.includes(self) || status.leader === undefined || !members.includes(status.leader);
-    if (isBehind) for (const name of [...settings.keys(), ...this.#reported.keys()]) names.add(name as NodeId);
+    const heard = [this.#reported, this.#discovered];
+    if (isBehind) for (const known of [settings, ...heard]) for (const name of known.keys()) names.add(name as NodeId);
     else if (!driver.isConfigurationConfirmed()) for (const name of this.#lastNames) names.add(name);
+    else if (areNamesUnique === true)
+      for (const known of heard) for (const name of known.keys()) if (!names.has(name as NodeId)) known.delete(name);
     names.delete(self);
     for (const name of names) {
       const listed = settings.get(name);
@@ -137,5 +148,14 @@ export class PeerAddresses {
       if (driver.proposeAddress(member, { peer, client, isGiven: false }).type === 'accepted')
         this.#proposed.set(member, words);
     }
+  }
+}
+
+/** At the limit, drops the member that was named longest ago. */
+function remember(known: Map<string, string>, members: Iterable<readonly [string, string]>): void {
+  for (const [name, address] of members) {
+    known.delete(name);
+    known.set(name, address);
+    if (known.size > REPORTED_MAX) known.delete(known.keys().next().value as string);
   }
 }

@@ -105,10 +105,10 @@ export class PeerLinks {
   }
 
   /**
-   * Exchanges hellos with the node at `address`, and reports it if it belongs to another cluster. Then calls `done`, also
-   * if nobody answered, unless the links were stopped. This node must know its identity.
+   * Exchanges hellos with the node at `address`, and reports it if it belongs to another cluster. Then calls `done`, without
+   * a hello if nobody answered, unless the links were stopped. This node must know its identity.
    */
-  inquire(address: string, done: () => void): void {
+  inquire(address: string, done: (hello: PeerHello | undefined) => void): void {
     const inquiry = inquire(
       address,
       () => this.#ownHello(true) as PeerHello,
@@ -117,7 +117,7 @@ export class PeerLinks {
         this.#inquiries.delete(inquiry);
         if (this.#isStopped) return;
         if (result.type === 'hello') this.#reportOtherCluster(result.hello);
-        done();
+        done(result.type === 'hello' ? result.hello : undefined);
       },
     );
     this.#inquiries.add(inquiry);

@@ -4,6 +4,7 @@ import { FIRST_LEVEL } from '../lock-table/commands/levels.ts';
 import type { Counter } from '../metrics/registry.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import type { AppPayload, AppSender } from './app-payload.ts';
+import type { PeerHello } from './handshake.ts';
 import { PEER_LIMITS } from './limits.ts';
 import type { NodeVersion } from './node-version.ts';
 import {
@@ -120,7 +121,12 @@ export class PeerTransport implements Transport, AppSender {
 
   /** The program that a connected peer runs. Undefined if there is no link. */
   versionOf(peer: NodeId): NodeVersion | undefined {
-    return this.isConnected(peer) ? this.#links.helloOf(peer)?.software : undefined;
+    return this.isConnected(peer) ? this.lastVersionOf(peer) : undefined;
+  }
+
+  /** The program that the peer ran when its last link was opened. */
+  lastVersionOf(peer: NodeId): NodeVersion | undefined {
+    return this.#links.helloOf(peer)?.software;
   }
 
   /** To be called with the cluster level in every turn. If it has risen, refuses all peers that do not understand it. */
@@ -146,7 +152,7 @@ export class PeerTransport implements Transport, AppSender {
   }
 
   /** See `PeerLinks.inquire`. */
-  inquire(address: string, done: () => void): void {
+  inquire(address: string, done: (hello: PeerHello | undefined) => void): void {
     this.#links.inquire(address, done);
   }
 

@@ -15,6 +15,8 @@ export interface ClusterParts {
   readonly names: readonly string[];
   /** The highest cluster level; undefined for the latest. */
   readonly clusterLevel: number | undefined;
+  /** Default false. */
+  readonly autopilot?: boolean;
 }
 
 /** One node of a test cluster: its disk, and its process while that is alive. */
@@ -71,13 +73,13 @@ export class ClusterNode {
   }
 
   async #open(process: SimulatedProcess): Promise<void> {
-    const { time, internet, names, clusterLevel } = this.#parts;
+    const { time, internet, names, clusterLevel, autopilot } = this.#parts;
     const chance = this.#chance;
     const party: Party = { host: this.#name, process, usesPromises: false };
     const service = await openNode(
       internet,
       party,
-      { initialCluster: addressesOf(names), join: undefined, clusterLevel },
+      { initialCluster: addressesOf(names), join: undefined, clusterLevel, autopilot },
       {
         log: this.#log,
         random: chance.below,

@@ -1,0 +1,132 @@
+import { membersOf, type NodeId } from '@lockd/raft';
+import type { MemberAddress, TurnSchedule } from '@lockd/raft/node';
+import type { LevelKeeper } from '../levels/level-keeper.ts';
+import type { PeerAddresses } from '../peers/peer-addresses.ts';
+import { Autopilot, type AutopilotDependencies, type Roster } from './autopilot.ts';
+import { freeSeats, type MemberView, type SeatsView } from './policy.ts';
+
+/** A join or leave request counts for this long. The instance repeats it, so it ends with the process. */
+const REQUEST_VALID_MS = 2000;
+
+export interface SeatsDependencies extends AutopilotDependencies {
+  readonly turns: Pick<TurnSchedule, 'wake'>;
+  readonly levels: Pick<LevelKeeper, 'requiredLevel'>;
+  readonly addresses: Pick<PeerAddresses, 'onDiscovered'>;
+}
+
+/** A join or leave request of an embedded instance. */
+export interface SeatRequest {
+  readonly name: NodeId;
+  readonly peer: string;
+  readonly client: string;
+  /** The highest cluster level that the instance supports. */
+  readonly level: number;
+  /** Identity of its data directory. Undefined if it has none yet. */
+  readonly directory: string | undefined;
+  /** End of its log. 0 if that is empty. */
+  readonly lastIndex: number;
+}
+
+/**
+ * - `waiting`: the request is accepted, and the instance must repeat it.
+ * - `member`: the instance is a member that has not caught up. `caught-up`: it has.
+ * - `removed`: the instance is not a member, and the cluster does not need its data.
+ */
+export const SEATS = ['waiting', 'member', 'caught-up', 'full', 'removed', 'unsupported-level'] as const;
+export type Seat = (typeof SEATS)[number];
+
+/** Answers the join and leave requests of embedded instances, on the leader. Every request can be repeated. */
+export class Seats implements Roster {
+  readonly autopilot: Autopilot;
+  readonly #dependencies: SeatsDependencies;
+  readonly #applicants = new Map<NodeId, { readonly address: MemberAddress; readonly lastMs: number }>();
+  readonly #leaving = new Map<NodeId, { readonly firstMs: number; readonly lastMs: number }>();
+
+  constructor(dependencies: SeatsDependencies) {
+    this.#dependencies = dependencies;
+    this.autopilot = new Autopilot(dependencies, this);
+  }
+
+  /** Returns undefined if this node is not the leader. */
+  join(request: SeatRequest): Seat | undefined {
+    const { clock, driver, levels, addresses } = this.#dependencies;
+    if (!driver.status().isReady) return undefined;
+    const { name, peer, client } = request;
+    this.#leaving.delete(name);
+    const members = this.autopilot.members();
+    const member = members.find((candidate) => candidate.name === name);
+    if (member !== undefined) {
+      addresses.onDiscovered(new Map([[name, peer]]));
+      return member.isHealthy ? 'caught-up' : 'member';
+    }
+    if (this.#wasRemoved(request)) return 'removed';
+    // Only an empty node is added. This leader may be deposed, and not know of the member.
+    if (request.lastIndex > 0) return 'waiting';
+    if (request.level < levels.requiredLevel) return 'unsupported-level';
+    this.#expire(members);
+    const others = this.#applicants.size - Number(this.#applicants.has(name));
+    if (others >= freeSeats(members)) {
+      this.#applicants.delete(name);
+      return 'full';
+    }
+    this.#applicants.set(name, { address: { peer, client, isGiven: false }, lastMs: clock.nowMs() });
+    this.#wake();
+    return 'waiting';
+  }
+
+  /** Returns undefined if this node is not the leader. */
+  leave(request: SeatRequest): Seat | undefined {
+    const { clock, driver } = this.#dependencies;
+    const { isReady, configuration } = driver.status();
+    if (!isReady) return undefined;
+    const { name } = request;
+    this.#applicants.delete(name);
+    if (!membersOf(configuration).includes(name))
+      return request.lastIndex === 0 || this.#wasRemoved(request) ? 'removed' : 'waiting';
+    const lastMs = clock.nowMs();
+    const leavingMs = this.leavingMs(name);
+    this.#leaving.set(name, { firstMs: lastMs - (leavingMs ?? 0), lastMs });
+    if (leavingMs === undefined) this.#wake();
+    return 'waiting';
+  }
+
+  leavingMs(name: NodeId): number | undefined {
+    const leaving = this.#leaving.get(name);
+    if (leaving === undefined) return undefined;
+    const nowMs = this.#dependencies.clock.nowMs();
+    return nowMs - leaving.lastMs < REQUEST_VALID_MS ? nowMs - leaving.firstMs : undefined;
+  }
+
+  view(members: readonly MemberView[]): SeatsView {
+    this.#expire(members);
+    return { mode: 'seats', leader: this.#dependencies.self, members, applicants: [...this.#applicants.keys()] };
+  }
+
+  addressOf(name: NodeId): MemberAddress | undefined {
+    return this.#applicants.get(name)?.address;
+  }
+
+  /**
+   * Whether a non-member was removed. The instance then deletes its log, so this must be true even if this leader is
+   * deposed. Both proofs come from applied entries, and names are never reused. The second one covers directories that
+   * the registry has forgotten: this node has applied the entry that added the member, if the member has it at all.
+   */
+  #wasRemoved({ directory, lastIndex }: SeatRequest): boolean {
+    const { driver } = this.#dependencies;
+    if (!driver.isConfigurationConfirmed()) return false;
+    if (directory !== undefined && driver.hasRemoved(directory)) return true;
+    return lastIndex > 0 && lastIndex <= driver.status().appliedIndex;
+  }
+
+  #expire(members: readonly MemberView[]): void {
+    const sinceMs = this.#dependencies.clock.nowMs() - REQUEST_VALID_MS;
+    for (const [name, { lastMs }] of this.#applicants)
+      if (lastMs <= sinceMs || members.some((member) => member.name === name)) this.#applicants.delete(name);
+    for (const [name, { lastMs }] of this.#leaving) if (lastMs <= sinceMs) this.#leaving.delete(name);
+  }
+
+  #wake(): void {
+    this.autopilot.checkSoon();
+    this.#dependencies.turns.wake();
+  }
+}
