@@ -1,5 +1,5 @@
-/** `@lockd/client`: the SDK. Begin with `connect`. */
-// The declarations name AsyncDisposable, which the `lib` of many a browser project does not have.
+/** `@lockd/client`: the SDK. Start with {@link connect}. */
+// The declarations use AsyncDisposable, which the `lib` setting of many browser projects lacks.
 /// <reference lib="esnext.disposable" preserve="true" />
 export type { CallOptions } from './api/bounded-call.ts';
 export { connect } from './api/connect.ts';

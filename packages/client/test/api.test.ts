@@ -670,11 +670,11 @@ describe('wrong options say what would be right', () => {
     ['a', { metadata: new Map([['worker', '7']]) }, /an object/],
     ['a', { maxHold: '1000000h' }, /`maxHold`/],
     ['a', { wait: Number.NEGATIVE_INFINITY }, /not -Infinity/],
-    ['a', { timeout: 0 }, /`timeout` is from 1/],
+    ['a', { timeout: 0 }, /`timeout` must be from 1/],
     ['a', { timeout: Number.POSITIVE_INFINITY }, /not Infinity/],
     ['a', { signal: new AbortController() }, /controller\.signal/],
     ['a', { reentrant: {} }, /`reentrant`/],
-    ['a', 5000, /options are an object/],
+    ['a', 5000, /options must be an object/],
   ])('acquire(%j, %j)', async (name, options, message) => {
     const { client } = await connected();
     await expect(client.acquire(name as string, options as never)).rejects.toMatchObject({
@@ -696,7 +696,7 @@ describe('wrong options say what would be right', () => {
     const misspelt = outcome(latch.wait({ timeout: '1h' } as never));
     await world.settle();
     for (const call of calls)
-      expect(call.error).toMatchObject({ message: expect.stringMatching(/options are an object/) });
+      expect(call.error).toMatchObject({ message: expect.stringMatching(/options must be an object/) });
     expect(misspelt.error).toMatchObject({ message: expect.stringMatching(/did you mean `wait`/) });
     expect(cluster.sent('acquire')).toEqual([]);
   });
@@ -709,9 +709,9 @@ describe('wrong options say what would be right', () => {
     await expect(client.cronJob('job', { key: 'x'.repeat(600) }, run)).rejects.toThrow(
       /^`key` takes at most 512 bytes/,
     );
-    await expect(latch.countDown(1 as never)).rejects.toThrow('a key is a string, not number');
+    await expect(latch.countDown(1 as never)).rejects.toThrow('a key must be a string, not number');
     await expect(client.semaphore('api', { limit: 5 }).acquire({ permits: '3' as never })).rejects.toThrow('not "3"');
-    await expect(connected({ prefix: 7 as never })).rejects.toThrow('`prefix` is a string, not number');
+    await expect(connected({ prefix: 7 as never })).rejects.toThrow('`prefix` must be a string, not number');
   });
 
   test('a lock inside itself, with the option that allows it', async () => {
@@ -729,7 +729,7 @@ describe('wrong options say what would be right', () => {
   test('acquireAll without names, semaphore without a limit, extend without a lease', async () => {
     const { world, client } = await connected();
     await expect(client.acquireAll([])).rejects.toThrow(/at least one/);
-    expect(() => client.semaphore('a', { limit: 0 })).toThrow(/whole number/);
+    expect(() => client.semaphore('a', { limit: 0 })).toThrow(/must be an integer/);
     const lock = await soon(world, client.acquire('a'));
     await expect(lock.extend('0s')).rejects.toThrow(/lease/);
     await expect(lock.extend('5s')).rejects.toThrow(/"a" was acquired without `lease`/);

@@ -72,6 +72,6 @@ test('a key that cannot be meant causes a warning', () => {
   // The time of an event is the same on each machine, and right for `once`.
   expect(warned(new Date(1).toISOString(), false)).toBe(0);
   expect(warned(new Date(1).toISOString(), true)).toBe(1);
-  expect(warnings.mock.calls).toMatchObject([[expect.stringContaining('give the planned time'), {}]]);
+  expect(warnings.mock.calls).toMatchObject([[expect.stringContaining('use the scheduled time'), {}]]);
   warnings.mockRestore();
 });

@@ -29,6 +29,6 @@ test('a client that wants a lock which it can no longer release is warned', asyn
     await turn();
     for (const hold of holds) forgotten.isInTheWay(hold);
   }
-  expect(warnings).toEqual([expect.stringMatching(/^lock "forgotten" is in the way of its own client/)]);
+  expect(warnings).toEqual([expect.stringMatching(/^lock "forgotten" blocks its own client/)]);
   expect([cluster.holder('forgotten') !== undefined, kept.held]).toEqual([true, true]);
 });

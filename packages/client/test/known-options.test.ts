@@ -37,7 +37,7 @@ describe('an option that does not exist', () => {
 
   test('that nobody can guess is answered with those that there are', () => {
     expect(() => checkOptions('list', { zebra: 1 }, true)).toThrow(
-      /no option `zebra`: there are limit, after, timeout/,
+      /no option `zebra`: the options are limit, after, timeout/,
     );
   });
 
@@ -73,10 +73,10 @@ describe('an option that does not exist', () => {
 
 test('a flag that is no boolean is named', () => {
   expect(() => checkOptions('acquire', { background: 'true' }, true)).toThrow(
-    '`background` is true or false, not "true"',
+    '`background` must be true or false, not "true"',
   );
   expect(() => checkOptions('acquire', { steal: 'true' }, true)).toThrow(
-    "`steal` is true, false or a duration like '30s'",
+    "`steal` must be true, false or a duration like '30s'",
   );
   // Nobody has ever stolen with these.
   for (const steal of ['0s', 0]) expect(() => checkOptions('acquire', { steal }, true)).toThrow(/'30s', not "?0/);
@@ -98,22 +98,19 @@ test('`timeout` alone does not end the wait for a lock, and a warning says so', 
   void client.acquire('a', { timeout: 300 });
   void client.acquire('a', { timeout: 300, wait: 300 }).catch(() => {});
   await world.settle();
-  expect(said()).toEqual([expect.stringMatching(/`timeout` bounds the answer.*give `wait`/)]);
+  expect(said()).toEqual([expect.stringMatching(/`timeout` limits the wait for a response.*set `wait`/)]);
 });
 
 describe('what other libraries have in other places', () => {
   test('is told where it is here', async () => {
     const { client } = await connected();
     const calls: readonly (readonly [() => unknown, RegExp])[] = [
-      [() => client.withLock(['a', 'b'] as never, () => 1), /`withAll` take several names/],
-      [
-        () => client.once('lost', (() => {}) as never, undefined as never),
-        /for an event there is on\(event, listener\)/,
-      ],
-      [() => client.latch('a', 3 as never), /like { count: 3 }/],
-      [() => client.semaphore('a', {} as never), /like { limit: 3 }/],
-      [() => client.list({ limit: 5 } as never), /the beginning of names first/],
-      [() => client.acquire('a', { wait: -1 }), /`wait` is from 0 to 604800000 ms, or Infinity, not -1/],
+      [() => client.withLock(['a', 'b'] as never, () => 1), /`withAll` for several names/],
+      [() => client.once('lost', (() => {}) as never, undefined as never), /for an event, use on\(event, listener\)/],
+      [() => client.latch('a', 3 as never), /such as { count: 3 }/],
+      [() => client.semaphore('a', {} as never), /such as { limit: 3 }/],
+      [() => client.list({ limit: 5 } as never), /a string as its first argument/],
+      [() => client.acquire('a', { wait: -1 }), /`wait` must be from 0 to 604800000 ms, or Infinity, not -1/],
       [() => client.acquire('a', { wait: '30d' }), /or Infinity/],
     ];
     for (const [call, message] of calls) await expect(async () => await call()).rejects.toThrow(message);
@@ -124,7 +121,7 @@ describe('what other libraries have in other places', () => {
     const running = outcome(client.election('a').run(() => 1, { wait: 1000 } as never));
     await world.settle();
     expect(running.value).toBe(1);
-    expect(said()).toEqual([expect.stringMatching(/`wait` does not end a candidacy: give `run` a `signal`/)]);
+    expect(said()).toEqual([expect.stringMatching(/`election.run` ignores `wait`: pass a `signal`/)]);
   });
 });
 
@@ -140,6 +137,6 @@ test('a listener that throws, or is none, causes a warning', async () => {
     await world.settle();
   }
   expect(said().slice(1)).toEqual([
-    expect.stringMatching(/a listener .* has thrown.*logger\.wran is not a function\n +at /),
+    expect.stringMatching(/event listener threw.*logger\.wran is not a function\n +at /),
   ]);
 });

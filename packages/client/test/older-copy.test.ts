@@ -23,7 +23,7 @@ test.each([
     const acquiring = outcome(client.acquire('b', { wait: '2s' }));
     await world.advance(2000);
     expect(acquiring.error).toMatchObject({
-      message: expect.stringMatching(`older copy of its data.* lacks entry ${lastIndex}`),
+      message: expect.stringMatching(`older copy of its data.* lacks log entry ${lastIndex}`),
     });
     expect(cluster.holder('b')).toBeUndefined();
 

@@ -67,7 +67,7 @@ describe('a leader that is stopped', () => {
     expect(cluster.dials.slice(dials)).not.toContain('fake://n1');
     expect(events).toEqual([]);
     await world.advance(100);
-    expect(events).toEqual(['fake://n1 has answered nothing for 2500 ms']);
+    expect(events).toEqual(['fake://n1 has not responded for 2500 ms']);
     await world.advance(10_000);
     cluster.elect('fake://n2');
     await world.advance(100);

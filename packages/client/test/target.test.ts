@@ -67,7 +67,7 @@ describe('where `connect` goes', () => {
   test('the password of an endpoint lets in, unless there are other credentials', () => {
     expect(targetOf({ endpoints: 'ws://:secret@a' }).credentials()).toBe('secret');
     expect(targetOf({ endpoints: 'ws://:secret@a', credentials: 'other' }).credentials()).toBe('other');
-    expect(() => targetOf({ endpoints: 'a', credentials: 1234 as never })).toThrow(/`credentials` is a string/);
+    expect(() => targetOf({ endpoints: 'a', credentials: 1234 as never })).toThrow(/`credentials` must be a string/);
   });
 
   test('what cannot be an address is refused at once, or left out with a warning', () => {
@@ -75,7 +75,7 @@ describe('where `connect` goes', () => {
     expect(() => targetOf({ endpoints: ['a;b'] })).toThrow(/`endpoints`: "a;b": a host has no ";"/);
     expect(() => targetOf({ endpoints: ['a', 'a;b'], strict: true })).toThrow(/no ";"/);
     expect(targetOf({ endpoints: ['a', 'a;b'] }).endpoints).toHaveLength(2);
-    expect(warnings.mock.calls).toMatchObject([[expect.stringMatching(/a;b.*left out/), {}]]);
+    expect(warnings.mock.calls).toMatchObject([[expect.stringMatching(/a;b.*ignored/), {}]]);
     warnings.mockRestore();
   });
 

@@ -9,8 +9,8 @@ import {
 
 /** Hosts, and what of them the error has to name. */
 const WRONG: readonly (readonly [host: string, named: RegExp])[] = [
-  ['10.0.0.256', /10\.0\.0\.256 is no IPv4 address.*0 to 255/],
-  ['999.1', /999\.1 is no IPv4 address/],
+  ['10.0.0.256', /10\.0\.0\.256 is not an IPv4 address.*0 to 255/],
+  ['999.1', /999\.1 is not an IPv4 address/],
   ['10.0.0', /four numbers/],
   ['1.2.3.4.5', /four numbers/],
   // Would lead to 8.0.0.1.
@@ -24,14 +24,14 @@ const WRONG: readonly (readonly [host: string, named: RegExp])[] = [
   ['db\n1', /no "\\n"/],
   ['\u001bc', /no "\\u001b"/],
   ['db\u200b1', /no "\\u200b"/],
-  ['db..internal', /dots between them/],
-  ['.db', /dots between them/],
-  ['db.internal..', /dots between them/],
+  ['db..internal', /separated by dots/],
+  ['.db', /separated by dots/],
+  ['db.internal..', /separated by dots/],
   ['a'.repeat(64), /1 to 63 characters/],
   ['node.1', /no URL can have the host node\.1/],
-  ['[::g]', /no IPv6 address/],
-  ['[fe80::1%eth0]', /no IPv6 address|no URL/],
-  ['[10.0.0.1]', /no IPv6 address/],
+  ['[::g]', /not an IPv6 address/],
+  ['[fe80::1%eth0]', /not an IPv6 address|no URL/],
+  ['[10.0.0.1]', /not an IPv6 address/],
 ];
 
 const RIGHT = [
@@ -76,7 +76,7 @@ describe('an address', () => {
     'ws://db/#a',
     'ws://[db',
   ])('%j is nothing that clients can connect to', (text) => {
-    expect(clientUrlProblem(text)).toMatch(/ws:\/\/|no IPv6/);
+    expect(clientUrlProblem(text)).toMatch(/ws:\/\/|not an IPv6/);
   });
 
   test('to listen at may be a name that only this machine knows, and nothing else that is wrong', () => {

@@ -26,7 +26,7 @@ import type { Shutdown } from './shutdown.ts';
 
 type Extra = Pick<AcquireOptions, 'permits' | 'onceKey' | 'count' | 'latch'>;
 
-/** What a request says of the locks under which it is made. */
+/** What a request declares about the locks that its caller holds. */
 interface CallerContext {
   readonly wire: Pick<AcquireOptions, 'holding' | 'reenter'> | undefined;
   readonly ownHold: OwnHold | undefined;
@@ -43,7 +43,7 @@ export interface AcquiringParts {
   readonly deadlockAfterMs: number;
 }
 
-/** Turns what programs ask for into requests. What is wrong with a call rejects, and is never thrown. */
+/** Converts API calls into lock requests. Invalid arguments reject the returned promise and never throw. */
 export class Acquiring {
   readonly #core: ClientCore;
   readonly #names: Names;
@@ -63,14 +63,14 @@ export class Acquiring {
 
   acquireAll(names: readonly string[], options: AcquireLockOptions | undefined): Promise<HeldLock | undefined> {
     try {
-      if (!Array.isArray(names) || names.length === 0) throw invalid('acquireAll needs a list of at least one name');
+      if (!Array.isArray(names) || names.length === 0) throw invalid('acquireAll needs an array of at least one name');
       if (names.length > LIMITS.maxNamesPerAcquire)
         throw invalid(`acquireAll takes at most ${LIMITS.maxNamesPerAcquire} names, not ${names.length}`);
-      // The service would have it wait for the caller's own lock.
+      // The request would wait for the caller's own lock.
       if ((options?.reentrant ?? false) !== false)
-        throw invalid('acquireAll takes names that its caller does not hold: `reentrant` is for `acquire`');
+        throw invalid('acquireAll does not support `reentrant`: use `acquire`');
       if (options?.steal === true || stealAfterOf(options?.steal) > 0)
-        throw invalid('acquireAll does not steal: `steal` is for `acquire`, one name at a time');
+        throw invalid('acquireAll does not support `steal`: use `acquire`, one name at a time');
       const wireNames = [...new Set(Array.from(names, (name) => this.#names.wire(name)))];
       if (wireNames.length > LIMITS.maxNamesAtLevel1)
         this.#core.requireLevel(2, `acquireAll with more than ${LIMITS.maxNamesAtLevel1} names`);
@@ -92,7 +92,7 @@ export class Acquiring {
       if (count === 1) return this.acquire(answers, name, options && others, { permits: limit });
       const most = Math.min(limit, LIMITS.maxPermitsPerAcquire);
       if (!Number.isSafeInteger(count) || count < 1 || count > most)
-        throw invalid(`\`permits\` is a whole number from 1 to ${most}, not ${shown(count)}`);
+        throw invalid(`\`permits\` must be an integer from 1 to ${most}, not ${shown(count)}`);
       this.#core.requireLevel(2, 'several permits in one acquire');
     } catch (error) {
       return rejection(error);
@@ -100,7 +100,7 @@ export class Acquiring {
     return this.acquire(answers, name, others, { permits: limit, count });
   }
 
-  /** `extra` is what only some calls ask for. */
+  /** `extra` holds the wire options that only some calls set. */
   acquire<Answer>(
     answers: Answers<Answer>,
     name: string,
@@ -148,18 +148,20 @@ export class Acquiring {
     if (!isTry) warnOfLongWait(given);
     const stealAfterMs = stealAfterOf(given.steal);
     if (stealAfterMs > 0) this.#core.requireLevel(2, '`steal` with a duration');
-    // Not to give up at the moment in which the lock is taken.
+    // Extend the default wait, so that it does not time out just as the steal happens.
     const usualWaitMs =
       isTry && stealAfterMs === 0 ? 0 : Math.min(DEFAULT_WAIT_MS + stealAfterMs, LIMITS.maxDurationMs);
     const waitMs = given.wait === undefined ? usualWaitMs : checkWait(given.wait);
     if (stealAfterMs > 0 && waitMs === 0)
-      throw invalid('`steal` with a duration waits for the holders: leave out `wait: 0`, or steal at once with `true`');
+      throw invalid(
+        '`steal` with a duration waits for the holders: remove `wait: 0`, or use `steal: true` to steal immediately',
+      );
     const isEndless = given.wait === Number.POSITIVE_INFINITY;
     let asked = given;
     const ask = (failure?: LockdError): Promise<Answer | undefined> => {
-      // A request steals once. Two that steal again after each loss would take the lock from each other for ever.
+      // A request steals only once. Two clients that steal again after each loss would livelock.
       if (failure?.code === 'LOCKD_LOST') asked = { ...given, steal: false };
-      // Build this again for each attempt, because it names the caller's locks in the present session.
+      // Rebuilt for each attempt, because it refers to the caller's locks in the current session.
       const { wire, ownHold } = this.#context(
         name,
         wireNames,
@@ -186,8 +188,8 @@ export class Acquiring {
   }
 
   /**
-   * Returns what the request says about the caller's locks, as far as they are known, and which of them it wants to
-   * share. `mayDeadlock` says whether the request could wait for its own caller, and `isPermit` whether it is for permits.
+   * Returns the caller's locks that the request declares, and the one that it re-enters. `mayDeadlock` is true if the
+   * request could wait for its own caller. `isPermit` is true for a semaphore request.
    */
   #context(
     name: string,
@@ -206,15 +208,17 @@ export class Acquiring {
       const deadlockAfterMs = this.#deadlockAfterMs;
       const names = typeof wireNames === 'string' ? [wireNames] : wireNames;
       const own = deadlockAfterMs === 0 ? [] : held.filter((hold) => names.some((each) => hold.isOn(each)));
-      // A permit does not exclude other permits: somebody else may give one back.
+      // A permit does not exclude other permits, because another holder may release one.
       const ownPermits = own.filter((hold) => isPermit && hold.root.slot !== undefined);
-      // From level 3 on the service handles these: it counts the permits, and lets a shared request pass waiting writers.
+      // From level 3 the server handles these cases: it counts the permits, and lets a shared request pass waiting
+      // writers.
       const handled =
         this.#core.level < 3 ? [] : mode === 'shared' ? own.filter((hold) => hold.root.isShared) : ownPermits;
       const others = handlesOf(held.filter((hold) => !own.includes(hold) || handled.includes(hold)));
       const inTheWay = own.filter((hold) => !ownPermits.includes(hold));
       return {
-        // Leave out the caller's other locks on these names. If the service knew of them, it would refuse at once.
+        // Omit the caller's other locks on these names. If they were declared, the server would reject the request
+        // immediately.
         wire: others.length === 0 ? undefined : { holding: others },
         ownHold:
           inTheWay.length > 0 && mayDeadlock
@@ -233,10 +237,10 @@ export class Acquiring {
     let reenter: number[];
     if (reentrant === true) {
       if (!this.#holding.isKnown)
-        throw invalid('this runtime does not tell what the caller holds: pass the lock itself as `reentrant`');
+        throw invalid('`reentrant: true` needs Node.js and `trackHolding`: pass the lock itself as `reentrant`');
       reenter = held.filter((hold) => hold.isOn(wireName)).map((hold) => hold.handle);
     } else {
-      if (!(reentrant instanceof HeldLock)) throw invalid('`reentrant` is a held lock, or true');
+      if (!(reentrant instanceof HeldLock)) throw invalid('`reentrant` must be a held lock or true');
       reentrant.assertHeld();
       const hold = HeldLock.holdOf(reentrant);
       if (hold.session !== session) throw invalid('`reentrant` is a lock of another client');
@@ -252,7 +256,7 @@ export class Acquiring {
   }
 }
 
-/** Handles of the holds, each once. */
+/** Returns the distinct handles of the holds. */
 function handlesOf(holds: readonly Hold[]): readonly number[] {
   return [...new Set(holds.map(({ handle }) => handle))];
 }

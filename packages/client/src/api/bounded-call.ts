@@ -9,21 +9,29 @@ import { checkDuration, checkSignal } from './checks.ts';
 import { checkNames, type Kinds } from './option-names.ts';
 
 /**
- * Options of calls that are answered at once if the service is there. Each such method has an overload without options,
- * which comes last: programs pass these methods as callbacks, like `process.on('SIGTERM', client.close.bind(client))`,
- * and those are called with other things.
+ * Options of calls that do not wait for a lock. Each such method also has an overload without options, so that it can
+ * be passed as a callback, as in `process.on('SIGTERM', client.close.bind(client))`.
  */
 export interface CallOptions {
-  /** How long the answer may take. Then the call rejects with LOCKD_NO_QUORUM; what it asked for may be done all the same. */
+  /**
+   * How long to wait for the response. After that the call rejects with LOCKD_NO_QUORUM, but the operation may still
+   * take effect.
+   *
+   * @defaultValue `requestTimeout` for reads and for calls that are safe to repeat; otherwise until the session ends
+   */
   readonly timeout?: Duration | undefined;
-  /** Ends the call, which rejects with the signal's own reason; what it asked for may be done all the same. */
+  /**
+   * Aborts the call, which rejects with the signal's reason. The operation may still take effect.
+   *
+   * @defaultValue none
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
 export const CALL_OPTIONS: Kinds<CallOptions> = { timeout: 'any', signal: 'any' };
 
 /**
- * Settles as what `ask` returns, unless the caller's time or signal ends before. `usualMs` is the time if the caller says none. Throws
+ * Settles like `ask()`, unless the caller's timeout or signal fires first. `usualMs` is the default timeout. Throws
  * LOCKD_INVALID.
  */
 export function boundedCall<Value>(
@@ -39,7 +47,7 @@ export function boundedCall<Value>(
   if (signal === undefined && timeoutMs === undefined) return ask();
   const answer = new Deferred<Value>();
   const abort = (): void => {
-    // The caller aborted this call itself, so its rejection need not be reported if nobody handles it.
+    // The caller aborted the call, so an unhandled rejection is not worth reporting.
     countAsHandled(answer.promise);
     answer.reject(signal?.reason);
   };
@@ -50,7 +58,7 @@ export function boundedCall<Value>(
   let alarm: Alarm | undefined;
   if (timeoutMs !== undefined) {
     alarm = timers.alarmIn(timeoutMs, timers.now(), () => {
-      const message = `no answer within ${timeoutMs} ms: ${connector.silence}`;
+      const message = `no response within ${timeoutMs} ms: ${connector.silence}`;
       end(() => answer.fail(new LockdError('LOCKD_NO_QUORUM', message, { retryable: true, outcome })));
     });
   }
@@ -73,10 +81,7 @@ export function boundedCall<Value>(
   return answer.promise;
 }
 
-/**
- * Does the same as `boundedCall`, for methods that are not asynchronous functions: rejects if the options are wrong,
- * and does not throw.
- */
+/** Like `boundedCall`, but rejects instead of throwing if the options are invalid. */
 export function boundedOrRejected<Value>(...call: Parameters<typeof boundedCall<Value>>): Promise<Value> {
   try {
     return boundedCall(...call);
@@ -86,8 +91,8 @@ export function boundedOrRejected<Value>(...call: Parameters<typeof boundedCall<
 }
 
 /**
- * Does what may be done twice without harm. Asks again if the session is lost before there is an answer, and rejects after
- * `requestTimeout` if the caller says no other time: without a session it would wait for ever.
+ * Runs an idempotent operation, and repeats it if the session is lost before the response. The timeout defaults to
+ * `requestTimeout`, because without a session the call would wait forever.
  */
 export function repeatableCall<Value>(
   host: Pick<RequestHost, 'timers' | 'connector' | 'isStrict'> & { readonly requestTimeoutMs: number },

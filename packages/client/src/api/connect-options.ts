@@ -4,80 +4,157 @@ import type { Duration } from '../protocol/index.ts';
 import type { Clock } from '../time/clock.ts';
 import type { Random } from '../time/random.ts';
 
+/** Options of `connect`. */
 export interface ConnectOptions {
   /**
-   * Addresses of any nodes, at most 64; the others are learnt from them. `HOST:PORT` will do, and so does one text with commas. In Node
-   * they are read from LOCKD_ENDPOINTS if they are left out, and what else lets a client in from the other variables of the command.
+   * Addresses of one or more nodes, at most 64. The client discovers the other nodes from them. Each is a WebSocket URL
+   * or `HOST:PORT`; a comma-separated string also works.
+   *
+   * If `endpoints` and `transport` are omitted in Node.js, the endpoints, credentials, cluster ID and TLS settings are
+   * read from the same environment variables as the CLI uses.
+   *
+   * @defaultValue the environment variable `LOCKD_ENDPOINTS`
    */
   readonly endpoints?: readonly string[] | undefined;
   /**
-   * The cluster that is meant, as `lockd status` shows it: nodes of another one are not used. Without it the endpoints are asked before
-   * the first lock, and locks are refused if they belong to two clusters.
+   * The expected cluster ID, as `lockd status` shows it. Nodes of other clusters are ignored.
+   *
+   * @defaultValue the ID that the endpoints report; lock requests are rejected if they report different IDs
    */
   readonly clusterId?: string | undefined;
   /**
-   * TLS settings for `wss://` endpoints whose certificates no well-known authority has signed, or which ask for one
-   * (Node).
+   * TLS settings for `wss://` endpoints: a private CA, or a client certificate for mTLS. Node.js only.
+   *
+   * @defaultValue the CAs that Node.js trusts, and no client certificate
    */
   readonly tls?: TlsOptions | undefined;
-  /** How frames travel, if not by WebSocket. @default webSocketTransport() */
+  /**
+   * The transport that carries frames to the nodes.
+   *
+   * @defaultValue `webSocketTransport()`
+   */
   readonly transport?: Transport | undefined;
   /**
-   * How long everything held outlives the last renewal; also how long the loss of this process blocks others. From 1 s, or
-   * four election time-outs of the cluster, to which it is raised, to 24 h. @default '15s'
+   * How long the client's locks outlive its last renewal. If the process crashes, its locks block other clients for
+   * about this long. From 1 second to 24 hours; the server raises it to at least four election timeouts.
+   *
+   * @defaultValue `'15s'`
    */
   readonly sessionTtl?: Duration | undefined;
-  /** Bearer credential, where the cluster asks for one. @default the password in an endpoint */
+  /**
+   * The auth token, if the cluster requires one.
+   *
+   * @defaultValue the password in an endpoint URL, if any
+   */
   readonly credentials?: string | undefined;
   /**
-   * Instead of `credentials` (Node): a file whose first line is the credential. It is read for each connection, so that a new
-   * credential needs no restart. While the file is missing or empty, the last one is used.
+   * Path of a file that contains the auth token, instead of `credentials`. Node.js only. The file is read for each
+   * connection, so the auth token can be rotated without a restart. While the file is missing or empty, the last auth
+   * token is used.
+   *
+   * @defaultValue none
    */
   readonly credentialsFile?: string | undefined;
-  /** Strings for people, which `inspect` shows with everything this client holds: at most 32 keys, and 4096 characters in all. */
+  /**
+   * Labels that `inspect` shows with every lock of this client. At most 32 keys and 4,096 characters in total.
+   *
+   * @defaultValue none
+   */
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   /**
-   * `release`: everything is released at once when the connection breaks, without waiting for the TTL and outside of the lease
-   * guarantees. A client that holds something, or waits, keeps its connection for as long as that may be of use. @default 'keep'
+   * What happens to the client's locks when its connection breaks. `'keep'` keeps them until the session TTL expires.
+   * `'release'` frees them immediately, so another client may get a lock before this one notices the loss.
+   *
+   * @defaultValue `'keep'`
    */
   readonly onDisconnect?: 'keep' | 'release' | undefined;
-  /** Bound on `connect` itself, which rejects with LOCKD_NO_QUORUM and the last failure then. @default '10s' */
+  /**
+   * How long `connect` tries to open a session. After that it rejects with LOCKD_NO_QUORUM and the last connection
+   * error.
+   *
+   * @defaultValue `'10s'`
+   */
   readonly connectTimeout?: Duration | undefined;
-  /** Ends `connect`, which rejects with the signal's own reason; without effect on a client that is connected. */
+  /**
+   * Aborts `connect`, which rejects with the signal's reason. Has no effect once the client is connected.
+   *
+   * @defaultValue none
+   */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Bound on the answer to what does not wait, over as many connections as that takes: reads, `wait: 0`, keys of a
-   * latch. Each call can have a `timeout` of its own. @default '10s'
+   * Timeout of calls that do not wait for a lock, such as reads, `wait: 0` and `countDown`. It includes reconnects. The
+   * `timeout` option of a call overrides it.
+   *
+   * @defaultValue `'10s'`
    */
   readonly requestTimeout?: Duration | undefined;
-  /** Bound on disposal and `close`; what is not acknowledged by then goes to `onReleaseError`. @default '5s' */
+  /**
+   * How long disposal and `close` wait for releases to be acknowledged. A timeout is reported to `onReleaseError`.
+   *
+   * @defaultValue `'5s'`
+   */
   readonly releaseTimeout?: Duration | undefined;
   /**
-   * How long a call waits for a lock that the enclosing `withLock` holds, before it rejects with LOCKD_SELF_DEADLOCK: that body may have
-   * begun it without waiting for it. 0 refuses at once. @default '3s'
+   * How long a call waits for a lock that its enclosing `withLock` holds, before it rejects with LOCKD_SELF_DEADLOCK.
+   * The delay allows for calls that the enclosing body does not await. 0 rejects immediately.
+   *
+   * @defaultValue `'3s'`
    */
   readonly deadlockAfter?: Duration | undefined;
-  /** Acquires that may wait to be sent before more are refused with LOCKD_OVERLOADED. @default 100000 */
+  /**
+   * Maximum number of acquires queued for sending. Further ones reject with LOCKD_OVERLOADED.
+   *
+   * @defaultValue 100000
+   */
   readonly maxPending?: number | undefined;
-  /** Whether `withLock` tells the cluster what its caller holds, for re-entry and deadlock detection (Node). @default true */
+  /**
+   * Whether to track which locks the calling `withLock` bodies hold, for re-entry and deadlock detection. Node.js only.
+   *
+   * @defaultValue true
+   */
   readonly trackHolding?: boolean | undefined;
   /**
-   * Called with what went wrong in a release that nobody awaits, and with the `LockLost` of a lock that ended within its `await using`
-   * block. @default such a loss is a process warning in Node; nothing else
+   * Called with the error of a release that nobody awaits, and with the `LockLost` of a lock that was lost inside its
+   * `await using` block.
+   *
+   * @defaultValue in Node.js, a process warning for a `LockLost`; other errors are ignored
    */
   readonly onReleaseError?: ((error: unknown) => void) | undefined;
-  /** Called with what an event listener or hook has thrown. @default a process warning in Node */
+  /**
+   * Called with errors thrown by event listeners and hooks.
+   *
+   * @defaultValue a process warning in Node.js
+   */
   readonly onListenerError?: ((error: unknown) => void) | undefined;
   /**
-   * Text in front of each name that this client uses, such as `staging:`, so that applications can share a cluster. Its
-   * own calls do not show it; `lockd ls`, other clients and the server's rules for names do.
+   * A prefix for every lock name of this client, such as `staging:`, so that applications can share a cluster. This
+   * client's results omit the prefix. `lockd ls` and other clients see the full name.
+   *
+   * @defaultValue `''`
    */
   readonly prefix?: string | undefined;
-  /** Refuses options that do not exist, with LOCKD_INVALID. @default false: a warning of each in Node */
+  /**
+   * Whether unknown options are rejected with LOCKD_INVALID. Otherwise each causes one process warning in Node.js.
+   *
+   * @defaultValue false
+   */
   readonly strict?: boolean | undefined;
-  /** Name of this software in the servers' logs. */
+  /**
+   * The name of this client in the server logs.
+   *
+   * @defaultValue `'lockd-client-js/'` followed by the SDK version
+   */
   readonly clientName?: string | undefined;
-  /** Time and chance, for simulation. */
+  /**
+   * Replaces the clock, for tests and simulation.
+   *
+   * @defaultValue the system clock
+   */
   readonly clock?: Clock | undefined;
+  /**
+   * Replaces the source of randomness, for tests and simulation.
+   *
+   * @defaultValue Web Crypto
+   */
   readonly random?: Random | undefined;
 }

@@ -16,15 +16,15 @@ import { type TargetOptions, targetOf } from './target.ts';
 
 const MAX_CLIENT_NAME_LENGTH = 256;
 
-/** The default for `onListenerError`. An event emitter would end the process. */
+/** The default `onListenerError`. Unlike an event emitter, it does not crash the process. */
 function warnOfThrow(error: unknown): void {
   const what = error instanceof Error ? (error.stack ?? error.message) : shown(error);
-  warnOnce(`a listener of the client has thrown, and \`onListenerError\` of \`connect\` is not given: ${what}`);
+  warnOnce(`a client event listener threw an error (set \`onListenerError\` to handle it): ${what}`);
 }
 
 /**
- * Passes errors of a hook of last resort to the process. Thrown here, they would end work that has only reported
- * something.
+ * Rethrows errors of a last-resort hook as uncaught exceptions, so that they do not interrupt the code that called the
+ * hook.
  */
 function asLastResort(hook: (error: unknown) => void): (error: unknown) => void {
   return (error) => {
@@ -39,14 +39,21 @@ function asLastResort(hook: (error: unknown) => void): (error: unknown) => void 
 }
 
 /**
- * Connects, opens a session and resolves with the client. Rejects with LOCKD_INVALID (options), LOCKD_NO_QUORUM (no session
- * within `connectTimeout`), LOCKD_UNAUTHORIZED or LOCKD_PROTOCOL (another version, another kind of server).
+ * Connects to a cluster, opens a session and resolves with the client. Rejects with LOCKD_INVALID (invalid options),
+ * LOCKD_NO_QUORUM (no session within `connectTimeout`), LOCKD_UNAUTHORIZED or LOCKD_PROTOCOL (incompatible server).
  *
- * To the compiler its type is that of the first version, because programs have wrappers and doubles of it. It also takes no
- * options, or addresses instead of them, and one text with addresses as `endpoints`.
+ * JavaScript callers may omit the options, or pass only the endpoints. The declared type does not allow that, so that
+ * existing wrappers and mocks keep compiling.
  *
- * A connected client keeps the process alive, like any open socket, until it is closed. Without a connection it does so only
- * while somebody awaits an answer, or has asked for the signal of a lock that is still held.
+ * Like any open socket, a connected client keeps the process alive until it is closed. A disconnected client does so
+ * only while a call is pending, or while the `signal` of a held lock is in use.
+ *
+ * @example
+ * ```ts
+ * const client = await connect({ endpoints: ['10.0.0.1:7101', '10.0.0.2:7101', '10.0.0.3:7101'] });
+ * await client.withLock('invoice:42', (lock) => sendInvoice(42, lock.token));
+ * await client.close();
+ * ```
  */
 export function connect(options: ConnectOptions): Promise<LockClient>;
 export async function connect(given?: TargetOptions | string | readonly string[] | null): Promise<LockClient> {
@@ -58,14 +65,14 @@ export async function connect(given?: TargetOptions | string | readonly string[]
   const { onDisconnect } = options;
   const clientName: unknown = options.clientName ?? 'lockd-client-js/0.3.0';
   if (onDisconnect !== undefined && onDisconnect !== 'keep' && onDisconnect !== 'release')
-    throw invalid("`onDisconnect` is 'keep' or 'release'");
+    throw invalid("`onDisconnect` must be 'keep' or 'release'");
   const releasesOnDisconnect = onDisconnect === 'release';
   const metadata = options.metadata === undefined ? undefined : checkMetadata(options.metadata);
   const holding = new HoldingContext(options.trackHolding !== false);
   const releaseTimeoutMs = bound(options.releaseTimeout, '`releaseTimeout`', 5000);
   const deadlockAfterMs =
     options.deadlockAfter === undefined ? 3000 : checkDuration(options.deadlockAfter, '`deadlockAfter`', 0);
-  // Before the core is made, which listens to the page until it is stopped.
+  // Check before creating the core, which registers a page listener.
   const signal = checkSignal(options.signal);
   signal?.throwIfAborted();
   const core = new ClientCore(
@@ -89,7 +96,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       get credentials() {
         return credentials();
       },
-      // It is only for logs: nodes refuse a longer one, and half an emoji.
+      // Only used in logs. Nodes reject a longer name, or one that ends in a lone surrogate.
       clientName: shortened(canonicalName(String(clientName)), MAX_CLIENT_NAME_LENGTH),
       connectTimeoutMs: bound(options.connectTimeout, '`connectTimeout`', 10_000),
       requestTimeoutMs: bound(options.requestTimeout, '`requestTimeout`', 10_000),

@@ -6,19 +6,19 @@ import type { SignalSource } from '../requests/request-host.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
 
-/** Names of the errors with which the platform, and widely used libraries, answer an aborted signal. */
+/** Names of the errors that the platform and common libraries throw for an aborted signal. */
 const ABORTED: ReadonlySet<string> = new Set(['AbortError', 'CanceledError']);
 
-/** Bodies that wait for `close()`, each inside the next one. */
+/** A `close()` call made from inside running bodies. */
 interface CloseWaiter {
   readonly enclosing: readonly HeldLock[];
   readonly deferred: Deferred<void>;
 }
 
-/** The running bodies of `once`, by their locks. Shared by all clients, because a job may use locks of several. */
+/** The running `once` bodies, by lock. Shared by all clients, because a job may use locks of several clients. */
 const jobs = new WeakMap<HeldLock, JobSignals>();
 
-/** The bodies that run under locks of one client, each known by its lock. */
+/** Tracks the bodies that run under one client's locks. Each is identified by its lock. */
 export class CriticalSections {
   /** Called when a body has returned and its lock is released. */
   onEnd: () => void = () => {};
@@ -38,43 +38,40 @@ export class CriticalSections {
     return this.#running.size;
   }
 
-  /**
-   * Whether the present call is made from inside a running body. If the runtime cannot tell, true while any body runs.
-   */
+  /** Whether the current call comes from a running body. Without async context tracking, true while any body runs. */
   get isInside(): boolean {
     if (this.#running.size === 0) return false;
     return !this.#holding.isKnown || this.enclosing().length > 0;
   }
 
-  /** Running bodies that the present call is made from, as far as the runtime can tell. */
+  /** The running bodies that enclose the current call, if the runtime tracks async context. */
   enclosing(): readonly HeldLock[] {
     return this.#holding.enclosing().filter((lock) => this.#running.has(lock));
   }
 
   /**
-   * Runs `body` and releases the lock. Settles as `body` does, unless the lock ended while it ran: then it rejects with the
-   * loss.
+   * Runs `body` and releases the lock. Settles like `body`, but rejects with a `LockLost` if the lock was lost
+   * meanwhile.
    */
   async run<Value>(lock: HeldLock, body: LockBody<Value>): Promise<Value> {
     const hold = HeldLock.holdOf(lock);
     const value = await this.within(lock, async () => {
       const result = await body(lock);
-      // Whatever was done, it was not all done under the lock.
+      // Part of the body ran without the lock.
       const loss = hold.loss();
       if (loss !== undefined) throw loss;
       return result;
     });
-    // It may have been over before, and the news of that later than the release.
+    // The loss may have been reported only after the release was sent.
     if (hold.lossWhileHeld !== undefined) throw hold.lossWhileHeld;
     return value;
   }
 
   /**
-   * Runs `action` as work under the lock, which is released after it. `isDeclared` says whether the cluster is told of the
-   * lock.
+   * Runs `action` under the lock, then releases it. If `isDeclared`, nested requests declare the lock to the server.
    */
   async execute<Value>(lock: HeldLock, action: () => Value | PromiseLike<Value>, isDeclared: boolean): Promise<Value> {
-    // It may be over already: the client was closed in the moment of the grant.
+    // The client may have been closed just as the lock was granted.
     const loss = HeldLock.holdOf(lock).loss();
     if (loss !== undefined) throw loss;
     this.addSignalToJobs(HeldLock.holdOf(lock));
@@ -87,7 +84,7 @@ export class CriticalSections {
     }
   }
 
-  /** Settles as `action` does, after the release. */
+  /** Settles like `action`, after the release. */
   async within<Value>(lock: HeldLock, action: () => Promise<Value>): Promise<Value> {
     let value: Value;
     try {
@@ -95,7 +92,7 @@ export class CriticalSections {
     } catch (error) {
       const loss = await HeldLock.dispose(lock);
       const cause = lossBehind(error, loss);
-      // The error of the body is its caller's, who hears of the loss in another way. `close()` has reported what it left behind.
+      // The caller gets the body's error, so report the loss separately. `close()` reports its own losses.
       if (cause === undefined && loss !== undefined && loss.reason !== 'client-closed')
         this.#releaseTimeout.report(loss);
       throw cause ?? error;
@@ -105,8 +102,8 @@ export class CriticalSections {
   }
 
   /**
-   * Runs the body of a `once`, as work under `lock`. Rejects with a `LockLost` if the lock was lost, or if the body may
-   * have returned early because `close()` aborted a signal.
+   * Runs a `once` body under `lock`. Rejects with a `LockLost` if the lock was lost, or if the body may have returned
+   * early because `close()` aborted a signal.
    */
   async job<Value>(lock: HeldLock, body: LockBody<Value>): Promise<Value> {
     const signals = new JobSignals(HeldLock.holdOf(lock));
@@ -127,7 +124,10 @@ export class CriticalSections {
     }
   }
 
-  /** Notes that the jobs which make the present call use `hold`. If the runtime cannot tell, all running jobs do. */
+  /**
+   * Records that the jobs enclosing the current call use `hold`. Without async context tracking, that means all running
+   * jobs.
+   */
   addSignalToJobs(hold: SignalSource): void {
     if (this.#holding.isKnown && this.#holding.isEmpty) return;
     for (const lock of this.#holding.isKnown ? this.#holding.enclosing() : this.#jobs) jobs.get(lock)?.add(hold);
@@ -141,7 +141,7 @@ export class CriticalSections {
     this.onEnd();
   }
 
-  /** Marks the body that runs under this lock as a term of office. */
+  /** Marks the body under this lock as the leader of an election. */
   lead(lock: HeldLock): void {
     this.#leading.add(lock);
   }
@@ -158,7 +158,10 @@ export class CriticalSections {
     return [...this.#running];
   }
 
-  /** Resolves when all bodies have returned but these, and others that wait here: they would wait for one another. */
+  /**
+   * Resolves when all bodies have returned, except `enclosing` and others that wait here. Waiting for those would
+   * deadlock.
+   */
   othersReturned(enclosing: readonly HeldLock[]): Promise<void> {
     const deferred = new Deferred<void>();
     this.#closeWaiters = [...this.#closeWaiters, { enclosing, deferred }];
@@ -176,9 +179,8 @@ export class CriticalSections {
 }
 
 /**
- * Returns the loss behind an error. Timers, requests and processes that were given `lock.signal` fail with an error
- * that says "aborted", and at best has the loss as its cause. `loss` is that of the lock under which the error was
- * thrown.
+ * Returns the loss that caused an error, if any. APIs that were given `lock.signal` throw an abort error, which may
+ * have the loss as its cause. `loss` is the loss of the lock under which the error was thrown.
  */
 function lossBehind(error: unknown, loss: LockLost | undefined): LockLost | undefined {
   if (error instanceof LockLost) return error;

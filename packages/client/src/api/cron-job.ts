@@ -2,43 +2,52 @@ import { warnOnce } from '../errors/warnings.ts';
 import type { Duration } from '../protocol/index.ts';
 import type { AcquireLockOptions } from './options.ts';
 
+/** Options of `cronJob`. */
 export interface CronJobOptions extends AcquireLockOptions {
-  /** Which run of the job it is, the same on every machine, such as the day for a job of every night: `2026-12-24`. */
+  /** Identifies this run of the job. It must be the same on every machine, such as `2026-12-24` for a nightly job. */
   readonly key: string;
-  /** How long the completion is remembered, up to 366 days. @default 366 days, and 7 days if `key` has a time of day */
+  /**
+   * How long the completion is remembered, up to 366 days.
+   *
+   * @defaultValue 366 days, or 7 days if `key` contains a time of day
+   */
   readonly keep?: Duration | undefined;
-  /** How long to wait while another machine runs the job. @default Infinity */
+  /**
+   * How long to wait while another machine runs the job.
+   *
+   * @defaultValue `Infinity`
+   */
   readonly wait?: Duration | undefined;
 }
 
 /**
- * Finds a time of day in a key, such as `2026-12-24T18`, `2026-12-24 18:05` or `18:05`. In `eu7:2026-12` and `2026-12 17` there is none: if the
- * work of such a month were forgotten after a week, it would be done twice.
+ * Matches a time of day in a key, such as `2026-12-24T18`, `2026-12-24 18:05` or `18:05`. It must not match
+ * `eu7:2026-12` or `2026-12 17`: a monthly job that is forgotten after a week would run twice.
  */
 const TIME_OF_DAY = /\d{4}-\d\d?-\d\d?[T ]\d|\d{8}T\d|(?:^|[\sT])(?:[01]?\d|2[0-3]):[0-5]\d(?!\d)/;
 
 /**
- * How long a completion is remembered by default. A machine may be late by days. The records of a job that runs each
- * minute would fill the cluster if they stayed for a year.
+ * Returns the default retention of a completion. A machine may be days late, but keeping the records of a per-minute
+ * job for a year would fill the cluster's memory.
  */
 export function rememberedFor(key: string): Duration {
   return TIME_OF_DAY.test(key) ? '7d' : '366d';
 }
 
-/** What JavaScript makes of a value that is missing: with it, the work of one day would count as that of every day. */
+/** Matches what JavaScript produces for a missing value. Such a key would be the same on every run. */
 const MISSING = /\b(?:undefined|NaN|Invalid Date)\b|\[object \w+\]/;
-/** A time with milliseconds, as `toISOString()` and `Date.now()` give it. Those of a planned time are 0. */
+/** Matches a timestamp with non-zero milliseconds, from `toISOString()` or `Date.now()`. A scheduled time has none. */
 const NOW = /\d:\d\d:\d\d\.(?!000)\d{3}|(?<!\d)1\d{9}(?!000)\d{3}(?!\d)/;
 
-/** Warns of a `key` that cannot be meant: the work would be left out, or be done by each machine. */
+/** Warns about a `key` that would make the job be skipped, or run on every machine. */
 export function warnOfKey(key: string, isCronJob: boolean): void {
   const [missing] = MISSING.exec(key) ?? [];
   if (missing !== undefined)
     warnOnce(
-      `\`key\` has "${missing}" in it: a value is missing there. Work that is done for this key is not done again`,
+      `\`key\` contains "${missing}", so a value is probably missing. Once this key has completed, later jobs with it are skipped`,
     );
   if (isCronJob && NOW.test(key))
     warnOnce(
-      '`key` of `cronJob` has milliseconds, which differ on each machine, so each runs the job: give the planned time',
+      '`key` of `cronJob` contains milliseconds, which differ between machines, so every machine runs the job: use the scheduled time',
     );
 }

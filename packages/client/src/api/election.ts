@@ -8,16 +8,16 @@ import type { LockBody } from './held-lock.ts';
 import type { AcquireLockOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
 
-/** The pause between two attempts if nobody can be elected for now. */
+/** Delay before a candidate tries again after a transient error. */
 const PAUSE_MS = 1000;
 
-/** `signal` ends the wait to be elected. It does not end a term that has begun. */
+/** Options of `Election.run`. `signal` cancels the wait to be elected, but does not end a term that has begun. */
 export type CandidateOptions = Pick<AcquireLockOptions, 'signal' | 'metadata'>;
 
 /** What an election needs of its client. */
 export interface ElectionParts {
   readonly timers: TimerQueue;
-  /** Runs the body under the lock, as a term of office. */
+  /** Runs the body under the lock, as the leader. */
   lead<Value>(options: AcquireLockOptions, body: LockBody<Value>): Promise<Value>;
   isLeading(): boolean;
   isClosing(): boolean;
@@ -25,10 +25,7 @@ export interface ElectionParts {
   pause(ms: number): Promise<void>;
 }
 
-/**
- * Elects one leader at a time: the client that holds the lock of this name. The other candidates wait, first come,
- * first served.
- */
+/** Leader election: the leader is the client that holds the lock of this name. Other candidates wait in FIFO order. */
 export class Election {
   readonly name: string;
   readonly #parts: ElectionParts;
@@ -44,21 +41,28 @@ export class Election {
   }
 
   /**
-   * Waits until this client is elected, and runs `lead`. `lead` has to return when `term.signal` aborts, because
-   * another client may lead then, with a larger `term.token`. After such a loss this client becomes a candidate again.
+   * Waits until this client is elected, then runs `lead`. `lead` must return when `term.signal` aborts, because another
+   * client may then lead with a larger fencing token. After such a loss, this client becomes a candidate again. It also
+   * does so if `lead` throws a `LockLost` or a retryable `LockdError`.
    *
-   * Resolves with what `lead` returns while the client still leads, which ends the term. Resolves with undefined if the
-   * client is closed meanwhile. Rejects with LOCKD_CLOSED if it is called after `close()`, with errors of `lead`, with the
-   * signal's reason, and with errors that no further attempt can mend. If `lead` throws a LockdError that is `retryable`,
-   * or the loss of a lock, this client becomes a candidate again instead.
+   * If `lead` returns while this client still leads, the term ends and the call resolves with that value. It resolves
+   * with undefined if the client is closed meanwhile. It rejects with other errors of `lead`, with the signal's reason,
+   * with non-retryable errors, and with LOCKD_CLOSED if it is called after `close()`.
+   *
+   * @example
+   * ```ts
+   * await client.election('scheduler').run(async (term) => {
+   *   while (!term.signal.aborted) await dispatchDueJobs(term.token);
+   * });
+   * ```
    */
   async run<Value>(lead: LockBody<Value>, options: CandidateOptions = {}): Promise<Value> {
     if (typeof lead !== 'function') throw invalid('election(name).run(lead, options?) needs a function to run');
     if ((options as AcquireLockOptions | null)?.wait !== undefined)
-      warnOnce('`wait` does not end a candidacy: give `run` a `signal`, like AbortSignal.timeout(5000)');
+      warnOnce('`election.run` ignores `wait`: pass a `signal`, such as AbortSignal.timeout(5000)');
     if (this.#parts.isClosing()) {
-      // A loop that catches the error and retries must not starve timers and sockets. This takes a turn of the real
-      // event loop, because endless turns of a virtual clock would keep its time from moving.
+      // A catch-and-retry loop must not starve timers and sockets. Yield to the real event loop, because endless turns
+      // of a virtual clock would stop its time.
       await new Promise<void>((resolve) => realClock.endOfTurn(resolve));
       throw closedError('not-applied');
     }
@@ -66,27 +70,24 @@ export class Election {
       try {
         return await this.#parts.lead({ ...options, wait: LIMITS.maxDurationMs }, lead);
       } catch (error) {
-        // A service has no reason to await its candidacy. If this rejected, the process would end with an error
-        // whenever it is shut down.
+        // Services often do not await their candidacy. A rejection would crash the process on every shutdown.
         if (this.#parts.isClosing() && isOfClosing(error)) return undefined as Value;
         if (!isPassing(error)) throw error;
       }
-      // The error may be the signal's reason, and may look like the loss of a term, for example if it is the loss of
-      // another lock.
+      // The error may be the signal's reason, which can look like a lost term if it is the loss of another lock.
       options?.signal?.throwIfAborted();
       await this.#parts.pause(PAUSE_MS);
     }
   }
 
-  /**
-   * Whether this client leads now, through any object of this election. True until `lead` has returned or the lock is
-   * lost.
-   */
+  /** Whether this client currently leads this election. True until `lead` returns or the lock is lost. */
   get isLeader(): boolean {
     return this.#parts.isLeading();
   }
 
-  /** Who leads, with the `metadata` it stands with; undefined while nobody does. Linearizable. */
+  /**
+   * Resolves with the current leader and its `metadata`, or with undefined if there is none. The read is linearizable.
+   */
   leader(options: CallOptions | undefined): Promise<HolderInfo | undefined>;
   leader(): Promise<HolderInfo | undefined>;
   leader(options?: CallOptions): Promise<HolderInfo | undefined> {
@@ -94,12 +95,12 @@ export class Election {
   }
 }
 
-/** Whether a candidacy or a term may end with this error because the client was closed. */
+/** Whether closing the client can cause this error in a candidacy or a term. */
 function isOfClosing(error: unknown): boolean {
   return isPassing(error) || (error instanceof LockdError && error.code === 'LOCKD_CLOSED');
 }
 
-/** Whether the term was lost, or nobody could be elected for now. */
+/** Whether the error is a lost term or a transient failure. */
 function isPassing(error: unknown): boolean {
   return error instanceof LockdError && (error.retryable || error.code === 'LOCKD_LOST');
 }

@@ -3,7 +3,7 @@ import type { Duration, ErrorCode } from '../protocol/index.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
 import { checkWait, DEFAULT_WAIT_MS } from './options.ts';
 
-/** If retryable, the request stood in the queue and does so no more, such as after the loss of the session. */
+/** Codes that, if retryable, mean that the request was removed from the queue, for example with its session. */
 const HAS_LEFT_QUEUE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'LOCKD_WAIT_TIMEOUT',
   'LOCKD_SESSION_EXPIRED',
@@ -11,7 +11,10 @@ const HAS_LEFT_QUEUE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'LOCKD_LOST',
 ]);
 
-/** Asks again, behind the others, until there is an answer or `signal` aborts. `ask` is told the last failure. */
+/**
+ * Repeats the request, at the end of the queue, until it has a result or `signal` aborts. `ask` receives the last
+ * failure.
+ */
 export async function askUntilAnswered<Result>(
   signal: AbortSignal | null | undefined,
   ask: (failure?: LockdError) => Promise<Result>,
@@ -20,7 +23,7 @@ export async function askUntilAnswered<Result>(
     try {
       return await ask(failure);
     } catch (error) {
-      // Its reason may be the loss of another lock.
+      // The signal's reason may be the loss of another lock.
       if (signal?.aborted === true) throw signal.reason;
       if (!(error instanceof LockdError && error.retryable && HAS_LEFT_QUEUE.has(error.code))) throw error;
       failure = error;
@@ -29,7 +32,8 @@ export async function askUntilAnswered<Result>(
 }
 
 /**
- * Asks again for the rest of the time if the session is lost, for calls that lose no turn with it. `ask` is given how long to wait.
+ * Repeats the request for the rest of the wait if the session is lost. For calls without a queue position. `ask`
+ * receives the remaining wait.
  */
 export async function withinWait(
   timers: Pick<TimerQueue, 'now'>,
@@ -44,7 +48,7 @@ export async function withinWait(
       await ask(restOfWait);
       return;
     } catch (error) {
-      // Its reason may be the loss of another lock.
+      // The signal's reason may be the loss of another lock.
       if (options?.signal?.aborted === true) throw error;
       if (!(error instanceof LockdError && error.code === 'LOCKD_SESSION_EXPIRED')) throw error;
     }

@@ -3,10 +3,10 @@ import type { InContext, KeepContext } from '../time/context.ts';
 import { nodeModule } from '../time/node-module.ts';
 import type { HeldLock } from './held-lock.ts';
 
-/** The locks under which the present call is made, innermost first. */
+/** The locks under which the current call runs, innermost first. */
 interface Holding {
   readonly lock: HeldLock;
-  /** Whether the cluster is told of this lock. It refuses requests that would wait for their own caller's lock. */
+  /** Whether requests declare this lock to the server, which rejects those that would wait for their own caller. */
   readonly isDeclared: boolean;
   readonly outer: Holding | undefined;
 }
@@ -20,12 +20,12 @@ interface AsyncStorage {
   run<Value>(store: Holding | undefined, action: () => Value): Value;
 }
 
-/** Deep enough for any real nesting, and below what a server takes. */
+/** Deep enough for any real nesting, and below the server's limit. */
 const MAX_DEPTH = 1000;
 
 /**
- * One for all clients. Until version 24 Node keeps every storage that was used, and each promise and timer of the process
- * carries a property for each of them: a program that connects for each job would come to a standstill.
+ * Shared by all clients. Before version 24, Node keeps every storage that was ever used, and each promise and timer
+ * carries a property for each. A program that connects once per job would keep slowing down.
  */
 let sharedStorage: AsyncStorage | undefined;
 
@@ -43,10 +43,10 @@ function keptContext(): InContext {
   return hooksIfAny()?.AsyncLocalStorage.snapshot?.() ?? ((action) => action());
 }
 
-/** The context in which the SDK was loaded. That is no web request, and has none of its data. */
+/** The async context in which the SDK was loaded. It holds no data of any web request. */
 const inFirstContext = keptContext();
 
-/** Knows, where the runtime can tell, which locks the asynchronous context holds through `withLock`. */
+/** Tracks which locks the current async context holds through `withLock`, if the runtime supports that. */
 export class HoldingContext {
   readonly #storage: AsyncStorage | undefined;
 
@@ -59,14 +59,12 @@ export class HoldingContext {
     return this.#storage !== undefined;
   }
 
-  /**
-   * Locks that the cluster is to be told of, innermost first. They may belong to any client; the caller picks its own.
-   */
+  /** The locks to declare to the server, innermost first. They may belong to any client, so the caller filters them. */
   locks(): readonly HeldLock[] {
     return this.#holdings().flatMap(({ lock, isDeclared }) => (isDeclared ? [lock] : []));
   }
 
-  /** Like `locks`, but includes the locks that the cluster is not told of. */
+  /** Like `locks`, but includes undeclared locks. */
   enclosing(): readonly HeldLock[] {
     return this.#holdings().map(({ lock }) => lock);
   }
@@ -97,23 +95,24 @@ export class HoldingContext {
     return storage.run({ lock, isDeclared, outer }, action);
   }
 
-  /** Keeps the present context, without the locks that are held there: what runs in it later is no part of their work. */
+  /**
+   * Captures the current context without its locks: code that runs in it later is not part of their critical sections.
+   */
   readonly keepContext: KeepContext = () => {
     return this.#storage === undefined || this.isEmpty ? keptContext() : this.#storage.run(undefined, keptContext);
   };
 
   /**
-   * Does the client's own work outside of its caller's context. Timers and sockets keep the context in which they were made, and would keep
-   * the data of a web request for as long as they live.
+   * Runs the client's own work outside of the caller's context. Timers and sockets retain the context in which they
+   * were created, which would keep a web request's data alive.
    */
   outsideOf<Value>(action: () => Value): Value {
     return inFirstContext(() => (this.#storage === undefined ? action() : this.#storage.run(undefined, action)));
   }
 
   /**
-   * Returns the clock for the client's own work. A timer runs in the context in which it was set. Without this, the
-   * client's listeners would seem to hold the locks of the caller at that moment, and would be refused as deadlocked
-   * with themselves.
+   * Wraps the clock so that its callbacks run outside of the caller's context. Otherwise the client's listeners would
+   * appear to hold the caller's locks, and their requests would be rejected as self-deadlocks.
    */
   outside(clock: Clock): Clock {
     const storage = this.#storage;

@@ -62,13 +62,15 @@ const KNOWN: Readonly<Record<Call, Readonly<Record<string, Kind>>>> = {
   'latch.wait': { wait: 'any', signal: 'any' },
 };
 
-/** Refuses options that do not exist if `isStrict`, and otherwise warns of them. */
+/** Throws for unknown options if `isStrict`, and otherwise warns about them. */
 export function checkOptions(call: Call, given: unknown, isStrict: boolean): void {
   checkNames(call, KNOWN[call], given, isStrict);
 }
 
-/** `timeout` was no option once, and means the wait elsewhere. */
+/** In other lock libraries `timeout` means the wait for the lock, so warn if it is given without `wait`. */
 export function warnOfLongWait(given: AcquireLockOptions): void {
   if (given.timeout === undefined || given.wait !== undefined) return;
-  warnOnce('`timeout` bounds the answer of the service, not the wait for a lock that is held: give `wait`, too');
+  warnOnce(
+    '`timeout` limits the wait for a response from the cluster, not the wait for a busy lock: set `wait` as well',
+  );
 }

@@ -6,19 +6,30 @@ import { lossesFirst } from './public-calls.ts';
 /** What a latch needs of its client. */
 export interface LatchParts {
   readonly timers: TimerQueue;
-  /** Returns how many keys are counted now. */
+  /** Counts a key, and returns the number of counted keys. */
   count(key: string, options: CallOptions | undefined): Promise<number>;
   wait(options: LatchWaitOptions | undefined): Promise<void>;
 }
 
 export interface LatchWaitOptions {
-  /** How long to wait, up to 7 days; 0 looks once, `Infinity` waits for as long as it takes. @default '30s' */
+  /**
+   * How long to wait for the latch to open, up to 7 days. 0 checks once, and `Infinity` waits indefinitely.
+   *
+   * @defaultValue `'30s'`
+   */
   readonly wait?: Duration | undefined;
-  /** Ends the waiting; the call rejects with the signal's own reason. */
+  /**
+   * Cancels the wait. The call rejects with the signal's reason.
+   *
+   * @defaultValue none
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Opens once `count` different keys have been counted, by whomever, and stays open until they are forgotten. */
+/**
+ * A countdown latch. It opens when `count` distinct keys have been counted by any clients, and stays open until they
+ * expire.
+ */
 export class Latch {
   readonly name: string;
   readonly count: number;
@@ -36,9 +47,9 @@ export class Latch {
   }
 
   /**
-   * Counts `key`, such as the name of a worker or the number of a part: once, also if its process dies or counts again.
-   * Returns how many keys are still missing. Rejects with LOCKD_NO_QUORUM if there is no answer within `timeout`, or `requestTimeout` of
-   * `connect`: then count again.
+   * Counts `key`, such as a worker name or a part number, and resolves with the number of keys that are still missing.
+   * Counting a key twice has no effect, and a count outlives its process. Rejects with LOCKD_NO_QUORUM after `timeout`;
+   * it is then safe to call it again.
    */
   countDown(key: string, options: CallOptions | undefined): Promise<number>;
   countDown(key: string): Promise<number>;
@@ -46,7 +57,9 @@ export class Latch {
     return Math.max(0, this.count - (await this.#parts.count(key, options)));
   }
 
-  /** Resolves when the latch is open. Rejects with LOCKD_WAIT_TIMEOUT after `wait`, and with LOCKD_BUSY if that is 0. */
+  /**
+   * Resolves when the latch is open. Rejects with LOCKD_WAIT_TIMEOUT after `wait`, or with LOCKD_BUSY if `wait` is 0.
+   */
   wait(options?: LatchWaitOptions): Promise<void> {
     return this.#parts.wait(options);
   }

@@ -35,11 +35,11 @@ export interface LockClientSettings {
 }
 
 /**
- * A connection to a lockd cluster with one session, on which everything it holds hangs. Made by `connect`. Finds the leader,
- * survives its death, renews in the background, and repeats what got no answer without applying it twice.
+ * A client of a lockd cluster, created by {@link connect}. All its locks belong to one session. It finds the leader,
+ * handles failover, renews the session in the background, and retries unanswered requests without applying them twice.
  */
 export class LockClient implements AsyncDisposable {
-  /** The Web Locks API, for what is written for `navigator.locks`. */
+  /** The Web Locks API across the cluster, as a replacement for `navigator.locks`. */
   readonly locks: WebLocks;
 
   readonly #core: ClientCore;
@@ -79,28 +79,51 @@ export class LockClient implements AsyncDisposable {
     });
   }
 
-  /** The session's id: what `inspect` shows as holder. Changes after a loss. */
+  /** The ID of the current session, as `inspect` shows it. It changes after a session is lost. */
   get session(): number {
     return this.#core.session.id;
   }
 
   /**
-   * Waits for its turn, first come, first served. Rejects with LOCKD_WAIT_TIMEOUT after `wait`, with the signal's reason when
-   * cancelled, LOCKD_DEADLOCK, LOCKD_SELF_DEADLOCK, LOCKD_KIND_MISMATCH, LOCKD_LIMIT, LOCKD_SESSION_EXPIRED (try again) or LOCKD_CLOSED.
-   * A cancelled wait never ends up holding the lock.
+   * Acquires a lock. Waiters are served in FIFO order. A cancelled wait never leaves the lock held.
+   *
+   * Rejects with LOCKD_WAIT_TIMEOUT after `wait`, with the signal's reason, or with LOCKD_DEADLOCK,
+   * LOCKD_SELF_DEADLOCK, LOCKD_KIND_MISMATCH, LOCKD_LIMIT, LOCKD_SESSION_EXPIRED (retryable) or LOCKD_CLOSED.
+   *
+   * @example
+   * ```ts
+   * await using lock = await client.acquire('invoice:42', { wait: '5s' });
+   * await sendInvoice(42, lock.token);
+   * ```
    */
   acquire(name: string, options?: AcquireLockOptions): Promise<HeldLock> {
     return this.#acquiring.acquire(LOCK, name, options, undefined) as Promise<HeldLock>;
   }
 
-  /** Tries once, or for `wait`; a busy name is a result, not an error. Other failures reject as those of `acquire`. */
+  /**
+   * Tries to acquire a lock once, or for `wait`. If the lock is busy, resolves with `ok: false` and what blocks it.
+   * Other failures reject as in `acquire`.
+   *
+   * @example
+   * ```ts
+   * const result = await client.tryAcquire('report');
+   * if (result.ok) await result.lock.release();
+   * else console.log('held by', result.holder);
+   * ```
+   */
   tryAcquire(name: string, options?: AcquireLockOptions): Promise<TryResult> {
     return this.#acquiring.acquire(TRY, name, options, undefined) as Promise<TryResult>;
   }
 
   /**
-   * The lock, or undefined if the name is busy, for `await using lock = await client.tryLock(name)`. Tries once, or for `wait`. Other
-   * failures reject as those of `acquire`, and so does an option that does not exist.
+   * Tries to acquire a lock once, or for `wait`. Resolves with undefined if the lock is busy. Unknown options reject
+   * with LOCKD_INVALID, and other failures as in `acquire`.
+   *
+   * @example
+   * ```ts
+   * await using lock = await client.tryLock('report');
+   * if (lock !== undefined) await buildReport(lock.token);
+   * ```
    */
   async tryLock(name: string, options?: AcquireLockOptions): Promise<HeldLock | undefined> {
     checkOptions('acquire', options, true);
@@ -109,8 +132,14 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Runs `body` while holding the lock and settles as it did, after the release. If the lock ended while `body` ran it rejects with the
-   * `LockLost`, unless `body` has thrown an error of its own. A release that only came late goes to `onReleaseError`.
+   * Acquires a lock, runs `body`, releases the lock, and then settles like `body`. If the lock was lost while `body`
+   * ran, it rejects with the `LockLost`, unless `body` threw an error of its own. A release that times out goes to
+   * `onReleaseError`.
+   *
+   * @example
+   * ```ts
+   * const receipt = await client.withLock('account:7', { wait: '5s' }, (lock) => charge(7, lock.token));
+   * ```
    */
   withLock<Value>(name: string, body: LockBody<Value>): Promise<Value>;
   withLock<Value>(name: string, options: AcquireLockOptions | undefined, body: LockBody<Value>): Promise<Value>;
@@ -123,12 +152,27 @@ export class LockClient implements AsyncDisposable {
     return this.#sections.run(await this.acquire(name, options), body);
   }
 
-  /** Acquires all of the names at once, under one token, and holds none while it waits: alone it cannot deadlock. */
+  /**
+   * Atomically acquires several exclusive locks under one fencing token. It holds none of them while it waits, so the
+   * order of the names cannot cause a deadlock.
+   *
+   * @example
+   * ```ts
+   * await using lock = await client.acquireAll(['account:7', 'account:9']);
+   * ```
+   */
   acquireAll(names: readonly string[], options?: AcquireLockOptions): Promise<HeldLock> {
     return this.#acquiring.acquireAll(names, options) as Promise<HeldLock>;
   }
 
-  /** Does the same as `withLock` for several names, which it acquires as `acquireAll` does. */
+  /**
+   * Like `withLock`, for several names. It acquires them as `acquireAll` does.
+   *
+   * @example
+   * ```ts
+   * await client.withAll(['account:7', 'account:9'], (lock) => transfer(7, 9, lock.token));
+   * ```
+   */
   withAll<Value>(names: readonly string[], body: LockBody<Value>): Promise<Value>;
   withAll<Value>(
     names: readonly string[],
@@ -145,9 +189,14 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Permits of a semaphore: at most `limit` are out at once. If others ask for another limit, the smallest one counts. A lock of
-   * the same name counts as a limit of 1. A plain number will do, but not for the compiler: programs have doubles of this method, which
-   * would not fit another type.
+   * Returns a semaphore that grants at most `limit` permits at a time. If clients use different limits, the smallest
+   * applies. A lock of the same name counts as a limit of 1. JavaScript callers may pass the limit as a plain number.
+   *
+   * @example
+   * ```ts
+   * const exports = client.semaphore('exports', { limit: 3 });
+   * await exports.withPermit(() => runExport());
+   * ```
    */
   semaphore(name: string, options: { readonly limit: number }): Semaphore;
   semaphore(name: string, options: number | { readonly limit: number }): Semaphore {
@@ -172,15 +221,22 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Opens once `count` different keys have been counted. All counts are forgotten `keep` (24 h) after the last new key, whether the latch is
-   * open or not, and it begins anew. The `keep` of whoever counted last applies.
-   * Rejects with LOCKD_UNSUPPORTED while a cluster is being upgraded.
+   * Returns a countdown latch that opens when `count` distinct keys have been counted. The latch resets `keep` (default
+   * 24 hours) after the last new key, whether it is open or not; the `keep` of the client that counted last applies.
+   * Its methods reject with LOCKD_UNSUPPORTED below cluster level 2.
+   *
+   * @example
+   * ```ts
+   * const shards = client.latch('import:2026-12-24', { count: 3 });
+   * await shards.countDown('shard-1');
+   * await shards.wait({ wait: '1h' });
+   * ```
    */
   latch(name: string, options: { readonly count: number; readonly keep?: Duration | undefined }): Latch {
     checkOptions('latch', options, true);
     const count = options?.count;
     if (!Number.isSafeInteger(count) || count < 1 || count > LIMITS.maxLatchCount)
-      throw invalid(`the count of a latch, like { count: 3 }, is a whole number from 1 to ${LIMITS.maxLatchCount}`);
+      throw invalid(`the count of a latch, such as { count: 3 }, must be an integer from 1 to ${LIMITS.maxLatchCount}`);
     const canonical = this.#names.wire(name);
     const keepMs = checkKeep(options.keep);
     return new Latch(name, count, {
@@ -205,7 +261,14 @@ export class LockClient implements AsyncDisposable {
     });
   }
 
-  /** Elects one leader at a time among the candidates for this name. */
+  /**
+   * Returns the leader election of this name.
+   *
+   * @example
+   * ```ts
+   * await client.election('scheduler').run((term) => runScheduler(term.signal));
+   * ```
+   */
   election(name: string): Election {
     checkName(name);
     return new Election(name, {
@@ -213,7 +276,7 @@ export class LockClient implements AsyncDisposable {
       lead: (options, body) =>
         this.withLock(name, options, (term) => {
           this.#sections.lead(term);
-          // Elected in the moment in which the client was closed.
+          // The client was closed just as it was elected.
           if (this.#shutdown.hasBegun) HeldLock.holdOf(term).askToStop();
           return body(term);
         }),
@@ -225,13 +288,21 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Runs `body` under the lock unless it has been completed for this key. A crash before completion lets another one run it; one
-   * after does not. Nothing is recorded if `body` throws, or if it uses the `signal` of a lock and `close()` aborts that signal before
-   * `body` returns. The call then rejects with a `LockLost`.
+   * Runs `body` under the lock, unless a run with this key has already completed. If the process crashes before the
+   * completion is recorded, another caller runs the job. Different keys of one name exclude each other; to run them in
+   * parallel, put the key in the name.
+   *
+   * Nothing is recorded if `body` throws. Nothing is recorded either if `body` uses the `signal` of a lock and
+   * `close()` aborts that signal before `body` returns; the call then rejects with a `LockLost`.
+   *
+   * @example
+   * ```ts
+   * const { ran } = await client.once(`webhook:${event.id}`, { key: event.id }, () => handle(event));
+   * ```
    */
   async once<Value>(name: string, options: OnceOptions, body: LockBody<Value>): Promise<OnceResult<Value>> {
     if (typeof options === 'function')
-      throw invalid('once(name, { key }, body) runs work once: to listen for an event there is on(event, listener)');
+      throw invalid('once(name, { key }, body) runs a job once: to listen for an event, use on(event, listener)');
     if (typeof body !== 'function') throw invalid('once(name, { key }, body) needs a function to run');
     if (typeof options?.key !== 'string')
       throw invalid("once(name, { key }, body) needs a `key`, like { key: '2026-01-31' }");
@@ -242,13 +313,13 @@ export class LockClient implements AsyncDisposable {
     const keepMs = checkKeep(options.keep);
     const lock = await this.#acquiring.acquire(LOCK, name, options, { onceKey: key });
     if (lock === undefined) return { ran: false };
-    // When the service has recorded the work, it counts as done, even if the lock is lost right after that.
+    // Once the completion is recorded, the job counts as done, even if the lock is lost right afterwards.
     const value = await this.#sections.within(lock, async () => {
       const result = await this.#sections.job(lock, body);
       try {
         await this.#core.operate((session, seq, acked) => ['complete', session, seq, acked, lock.handle, key, keepMs]);
       } catch (error) {
-        // A loss: an error that says "try again" would have the work done twice.
+        // Report a loss, because a retryable error would make the caller run the job twice.
         if (error instanceof LockdError && error.code === 'LOCKD_NOT_HELD') HeldLock.holdOf(lock).lose('unknown');
         lock.assertHeld();
         throw error;
@@ -259,8 +330,15 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * For a job that cron starts on several machines: one of them runs `body`, and the others wait until it is completed. If that machine dies
-   * or `body` throws, the next one runs it. Resolves as `once` does, and refuses options that do not exist.
+   * Runs a scheduled job that starts on several machines. One machine runs `body` while the others wait as standbys. If
+   * that machine dies or `body` throws, the next one runs it. Resolves like `once`. Unknown options reject with
+   * LOCKD_INVALID.
+   *
+   * @example
+   * ```ts
+   * const day = new Date().toISOString().slice(0, 10);
+   * await client.cronJob('nightly-report', { key: day }, () => sendReport(day));
+   * ```
    */
   async cronJob<Value>(name: string, options: CronJobOptions, body: LockBody<Value>): Promise<OnceResult<Value>> {
     checkOptions('cronJob', options, true);
@@ -271,7 +349,14 @@ export class LockClient implements AsyncDisposable {
     return this.once(name, { ...options, wait, keep }, body);
   }
 
-  /** Who holds a name and who waits for it, linearizable. */
+  /**
+   * Resolves with the holders and waiters of a name. The read is linearizable.
+   *
+   * @example
+   * ```ts
+   * const { holders, waiterCount } = await client.inspect('invoice:42');
+   * ```
+   */
   inspect(name: string, options: CallOptions | undefined): Promise<NameInfo>;
   inspect(name: string): Promise<NameInfo>;
   async inspect(name: string, options?: CallOptions): Promise<NameInfo> {
@@ -283,8 +368,14 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Names in use that begin with `prefix`, in order, linearizable page by page; at most `limit` (default 1000), and only those after
-   * the name `after`. Fewer than `limit`: there are no more.
+   * Lists the names in use that start with `prefix`, in sorted order. Returns at most `limit` names (default 1,000),
+   * starting after the name `after`. A result shorter than `limit` is the last. Each page of 1,000 names is
+   * linearizable.
+   *
+   * @example
+   * ```ts
+   * for (const { name, holderCount } of await client.list('invoice:')) console.log(name, holderCount);
+   * ```
    */
   async list(
     prefix = '',
@@ -293,9 +384,9 @@ export class LockClient implements AsyncDisposable {
     checkOptions('list', options, this.#core.isStrict);
     const { timeout, signal } = options;
     const limit = options.limit ?? LIMITS.maxRowsPerList;
-    if (!Number.isSafeInteger(limit) || limit < 0) throw invalid('`limit` is a whole number');
+    if (!Number.isSafeInteger(limit) || limit < 0) throw invalid('`limit` must be a non-negative integer');
     if (typeof prefix !== 'string')
-      throw invalid("list(prefix, options?) takes the beginning of names first: '' for all");
+      throw invalid("list(prefix, options?) needs a string as its first argument: use '' to list all names");
     const canonicalPrefix = this.#names.wireBeginning(prefix);
     const rows: NameInfo[] = [];
     let after: string | null = options.after === undefined ? null : this.#names.wire(options.after);
@@ -304,21 +395,21 @@ export class LockClient implements AsyncDisposable {
       const from: string | null = after;
       const page = await this.#read({ timeout, signal }, (id) => ['list', id, canonicalPrefix, pageLimit, from]);
       if (!Array.isArray(page))
-        throw new LockdError('LOCKD_PROTOCOL', 'the answer to `list` is not a list', {
+        throw new LockdError('LOCKD_PROTOCOL', 'the response to `list` is not an array', {
           retryable: false,
           outcome: 'not-applied',
         });
       for (const row of page) rows.push(this.#names.info(row));
       if (page.length < pageLimit) break;
-      // As it came: the place in the order is that of the canonical form.
+      // Use the wire form, because names are sorted by it.
       after = (page.at(-1) as NameInfo).name;
     }
     return rows;
   }
 
   /**
-   * Ends what `minHold` and `lockDelay` keep reserved on a name, and returns how many reservations that were. Who holds the name keeps
-   * it. After a `lockDelay` a former holder may still be at work.
+   * Removes the reservations that `minHold` and `lockDelay` have left on a name, and resolves with their number.
+   * Current holders keep the lock. After a `lockDelay`, the former holder may still be running.
    */
   unreserve(name: string, options: CallOptions | undefined): Promise<number>;
   unreserve(name: string): Promise<number>;
@@ -337,7 +428,7 @@ export class LockClient implements AsyncDisposable {
     });
   }
 
-  /** What the node this client is connected to says about itself and the cluster. */
+  /** Resolves with the status of the connected node and its view of the cluster. */
   status(options: CallOptions | undefined): Promise<NodeStatus>;
   status(): Promise<NodeStatus>;
   async status(options?: CallOptions): Promise<NodeStatus> {
@@ -347,21 +438,33 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Calls `listener` on connection and session events, in the asynchronous context in which it was added. Returns a function that
-   * removes it.
+   * Adds a listener for connection and session events, and returns a function that removes it. The listener runs in the
+   * async context in which it was added.
+   *
+   * @example
+   * ```ts
+   * client.on('lost', ({ reason }) => console.warn('lockd session lost:', reason));
+   * ```
    */
   on<Name extends keyof ClientEvents>(event: Name, listener: (event: ClientEvents[Name]) => void): () => void {
     return this.#core.events.on(event, listener);
   }
 
   /**
-   * Aborts the signals of all locks, releases each lock when the body under it has returned, and locks from a bare `acquire` at once. Then
-   * it ends the session and the connection. Resolves within `releaseTimeout` and never rejects: what still runs by then keeps its lock until
-   * the TTL of the session is over. `drain` lets work go on for so long first; only leaders are asked to stop at once. `force` does not
-   * wait for bodies.
+   * Shuts the client down gracefully. It aborts the signals of all locks, releases each lock when its body has
+   * returned, and releases locks from a plain `acquire` immediately. Then it ends the session and closes the
+   * connection.
    *
-   * From the call on, waits end and new calls reject with LOCKD_CLOSED, except those that running bodies make. A later call can only
-   * shorten the time. Within a body it does not wait for that body.
+   * It resolves within `drain` plus `releaseTimeout`, and rejects only for invalid options. Bodies that still run by
+   * then keep their locks until the session TTL expires.
+   *
+   * Pending waits and new calls reject with LOCKD_CLOSED, except those that running bodies make. A second call can only
+   * shorten the shutdown. A call from inside a body does not wait for that body.
+   *
+   * @example
+   * ```ts
+   * process.once('SIGTERM', () => void client.close({ drain: '20s' }));
+   * ```
    */
   close(options: CloseOptions | undefined): Promise<void>;
   close(): Promise<void>;

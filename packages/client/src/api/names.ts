@@ -3,7 +3,7 @@ import { ownName, shownInfo } from '../errors/shown.ts';
 import type { NameInfo } from '../protocol/index.ts';
 import { checkName } from './checks.ts';
 
-/** Names as programs use them, and as the cluster knows them: with the client's `prefix` in front. */
+/** Converts between the names that a program uses and their wire form, which includes the client's `prefix`. */
 export class Names {
   readonly #prefix: string;
 
@@ -11,20 +11,20 @@ export class Names {
     this.#prefix = prefix;
   }
 
-  /** Returns the name as the cluster knows it. Throws LOCKD_INVALID. */
+  /** Returns the wire form of a name. Throws LOCKD_INVALID. */
   wire(name: unknown): string {
     if (Array.isArray(name))
-      throw invalid('a name is a string, not a list: `acquireAll` and `withAll` take several names');
+      throw invalid('a name must be a string, not an array: use `acquireAll` or `withAll` for several names');
     const canonical = checkName(name);
     return this.#prefix === '' ? canonical : checkName(`${this.#prefix}${name as string}`, 'a name with its `prefix`');
   }
 
-  /** Returns the name as programs write it. The opposite of `wire`. */
+  /** Returns the name as the program writes it. The inverse of `wire`. */
   own(wireName: string): string {
     return ownName(wireName, this.#prefix);
   }
 
-  /** Does the same as `wire` for the beginning of names, which may be empty. */
+  /** Like `wire`, for a name prefix, which may be empty. */
   wireBeginning(beginning: string): string {
     if (beginning !== '') return this.wire(beginning);
     return this.#prefix === '' ? '' : checkName(this.#prefix);

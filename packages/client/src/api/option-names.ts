@@ -1,14 +1,14 @@
-/** Options that do not exist. Other lock libraries have many of these names, and what was asked for would not be in force. */
+/** Detects unknown options. Many come from other lock libraries, and would otherwise be ignored silently. */
 import { invalid } from '../errors/errors.ts';
 import { warnOnce } from '../errors/warnings.ts';
 import { durationMs } from '../protocol/index.ts';
 import { shown } from './checks.ts';
 
-/** What a known option may be. What is `any` is checked where it is used. */
+/** The type of a known option. Options of kind `any` are validated where they are used. */
 export type Kind = 'any' | 'flag' | 'flag or duration';
 export type Kinds<Options> = Readonly<Record<keyof Options, Kind>>;
 
-/** What people mean by the options of other libraries. The first of `meant` that the call has is named. */
+/** Maps option names of other libraries to ours. The first entry of `meant` that the call has is suggested. */
 const MEANT: readonly (readonly [typed: RegExp, meant: readonly string[]])[] = [
   [
     /^(ttl|lease(time|ttl|duration)?|duration|expir\w*|expiry|px|ex|session(timeout|ttl)?)(ms|sec\w*)?$/,
@@ -33,8 +33,8 @@ const MEANT: readonly (readonly [typed: RegExp, meant: readonly string[]])[] = [
 ];
 
 /**
- * Refuses options that do not exist if `isStrict`, and otherwise warns once of each: released programs pass some, and go on. Looks at plain
- * objects alone, because methods are also given to others as callbacks, and get what those pass.
+ * Throws for unknown options if `isStrict`, and otherwise warns once for each, because existing programs pass some.
+ * Only plain objects are checked, because methods used as callbacks receive arbitrary arguments.
  */
 export function checkNames(
   call: string | undefined,
@@ -54,7 +54,7 @@ export function checkNames(
     const what = call === undefined ? 'this call' : `\`${call}\``;
     const message =
       kind !== undefined
-        ? `\`${name}\` is true${kind === 'flag' ? ' or false' : ", false or a duration like '30s'"}, not ${shown(value)}`
+        ? `\`${name}\` must be true${kind === 'flag' ? ' or false' : ", false or a duration like '30s'"}, not ${shown(value)}`
         : `${what} has no option \`${name}\`${suggestion(name, Object.keys(known))}`;
     if (isStrict) throw invalid(message);
     warnOnce(`${message}${message.endsWith('?') ? '' : '.'} It is ignored`);
@@ -73,10 +73,10 @@ function suggestion(typed: string, known: readonly string[]): string {
     MEANT.find(([names, each]) => names.test(name) && each.some((one) => known.includes(one)))?.[1].find((one) =>
       known.includes(one),
     );
-  return meant === undefined ? `: there are ${known.join(', ')}` : `: did you mean \`${meant}\`?`;
+  return meant === undefined ? `: the options are ${known.join(', ')}` : `: did you mean \`${meant}\`?`;
 }
 
-/** Whether two names differ only by one letter that is missing, too many or wrong, or by two that changed places. */
+/** Whether two names differ only by one inserted, deleted or replaced letter, or by one transposition. */
 function isNearly(typed: string, name: string): boolean {
   if (typed === name) return true;
   let start = 0;

@@ -1,79 +1,120 @@
-/** What users may ask for with a lock, and its translation into what is sent. */
+/** Options of a lock request, and their conversion to the wire form. */
 import { invalid } from '../errors/errors.ts';
 import { type AcquireOptions, type Duration, durationMs, LIMITS } from '../protocol/index.ts';
 import { MIN_LEASE_MS } from '../time/lease-clock.ts';
 import { checkDuration, checkMetadata } from './checks.ts';
 import type { HeldLock } from './held-lock.ts';
 
+/** Options of `acquire`, `withLock` and the other calls that take a lock. */
 export interface AcquireLockOptions {
   /**
-   * How long to wait for the lock, up to 7 days; 0 tries once, `Infinity` waits for as long as it takes.
-   * @default '30s', and 0 for tries
+   * How long to wait for the lock, up to 7 days. 0 tries once, and `Infinity` waits indefinitely.
+   *
+   * @defaultValue `'30s'`, or 0 for `tryAcquire` and `tryLock`
    */
   readonly wait?: Duration | undefined;
   /**
-   * How long the service may take to say anything about the request. Then it rejects with LOCKD_NO_QUORUM, also where it would have
-   * waited longer for its turn. @default `requestTimeout` of `connect` if `wait` is 0; else as long as `wait`
+   * How long to wait for the cluster's first response to the request. After that the call rejects with LOCKD_NO_QUORUM,
+   * even if `wait` is longer.
+   *
+   * @defaultValue `wait`, or the client's `requestTimeout` if `wait` is 0
    */
   readonly timeout?: Duration | undefined;
   /**
-   * The lock's own lease, from 250 ms to 7 days, which nothing renews but `extend`. Without it the session's renewals
-   * keep the lock.
+   * A fixed lease for this lock, from 250 ms to 7 days. Only `extend` renews it.
+   *
+   * @defaultValue none: the lock is renewed automatically with the session
    */
   readonly lease?: Duration | undefined;
-  /** `shared` locks of a name stand together, and exclude exclusive ones. @default 'exclusive' */
+  /**
+   * Several clients can hold a `shared` lock at the same time. An `exclusive` lock excludes all other holders.
+   *
+   * @defaultValue `'exclusive'`
+   */
   readonly mode?: 'exclusive' | 'shared' | undefined;
   /**
-   * Cancels the waiting; the call rejects with the signal's own reason. No effect once the lock is held. In Node 20 a signal that
-   * `AbortSignal.any` makes of an `AbortSignal.timeout` may never abort: give `wait` as well.
+   * Cancels the wait. The call rejects with the signal's reason. Has no effect once the lock is held.
+   *
+   * In Node 20, an `AbortSignal.timeout` combined by `AbortSignal.any` may never abort, so set `wait` as well.
+   *
+   * @defaultValue none
    */
   readonly signal?: AbortSignal | undefined;
-  /** Strings for people: shown by `inspect`, and to those who find the name busy. At most 32 keys, and 4096 characters in all. */
+  /**
+   * Labels shown by `inspect`, and to clients that find the lock busy. At most 32 keys and 4,096 characters in total.
+   *
+   * @defaultValue none
+   */
   readonly metadata?: Readonly<Record<string, string>> | undefined;
-  /** The lock ends after this time, from 250 ms to 7 days, however alive its holder is. */
+  /**
+   * The lock expires after this time even if its holder is alive. From 250 ms to 7 days.
+   *
+   * @defaultValue no limit
+   */
   readonly maxHold?: Duration | undefined;
-  /** The name stays reserved for at least this long after the grant, also when it is released sooner. */
+  /**
+   * The name stays reserved for at least this long after the grant, even if the lock is released sooner.
+   *
+   * @defaultValue 0
+   */
   readonly minHold?: Duration | undefined;
-  /** If the lock ends without a release, the name stays reserved for this long. */
+  /**
+   * If the lock is lost instead of released, the name stays reserved for this long.
+   *
+   * @defaultValue 0
+   */
   readonly lockDelay?: Duration | undefined;
   /**
-   * Share the hold of this lock, or (true, Node only) of the enclosing `withLock` of the same name, instead of waiting for
-   * oneself. Each is released on its own; the last one frees the name.
+   * Re-enters a lock that the caller already holds, instead of waiting for it. Pass that lock, or `true` (Node.js only)
+   * for the enclosing `withLock` of the same name. Each acquire is released separately, and the last release frees the
+   * name.
    *
-   * `lease` and `maxHold` end the inner lock alone. Of `minHold` and `lockDelay` the longer one counts; an inner `minHold`
-   * counts from the inner acquire. `mode: 'shared'` is enough for a reader inside a writer. If the writer is released first,
-   * other readers get in.
+   * `lease` and `maxHold` apply to the inner acquire only. The longer `minHold` and `lockDelay` apply; an inner
+   * `minHold` counts from the inner acquire. A shared acquire can re-enter an exclusive lock. If the exclusive one is
+   * released first, other readers are admitted.
+   *
+   * @defaultValue false
    */
   readonly reentrant?: HeldLock | boolean | undefined;
   /**
-   * The enclosing `withLock` does not wait for this call, which may therefore wait for it: for event listeners, timers and other work
-   * that a body only begins. Without it a call that waits for its caller's own lock rejects with LOCKD_SELF_DEADLOCK after `deadlockAfter`.
+   * Declares that the enclosing `withLock` body does not await this call, as with event listeners and timers. The call
+   * may then wait for the enclosing lock. Otherwise it rejects with LOCKD_SELF_DEADLOCK after `deadlockAfter`.
+   *
+   * @defaultValue false
    */
   readonly background?: boolean | undefined;
   /**
-   * Take the lock from its holder, whose `signal` aborts. A duration asks first: `wanted` of all who hold the lock now
-   * aborts, and it is taken from them after so long, unless `wait` ends before. Who comes later keeps it.
+   * `true` takes the lock from its holder, whose `signal` aborts. A duration gives a grace period: the `wanted` signal
+   * of all current holders aborts, and they lose the lock after that time, unless `wait` times out first. Later holders
+   * are not affected.
+   *
+   * @defaultValue false
    */
   readonly steal?: boolean | Duration | undefined;
 }
 
+/** Options of `once`. */
 export interface OnceOptions extends AcquireLockOptions {
-  /** Names the work that is done once, such as a date or an order number. */
+  /** Identifies the job that runs once, such as a date or an order number. */
   readonly key: string;
-  /** How long the completion is remembered, up to 366 days. @default '24h' */
+  /**
+   * How long the completion is remembered, up to 366 days.
+   *
+   * @defaultValue `'24h'`
+   */
   readonly keep?: Duration | undefined;
 }
 
 export const DEFAULT_WAIT_MS = 30_000;
 
-/** How long holders are given before the lock is taken from them; 0 where they are not asked. Throws LOCKD_INVALID for too long a time. */
+/** Returns the grace period of a steal, or 0 if there is none. Throws LOCKD_INVALID if it is too long. */
 export function stealAfterOf(steal: AcquireLockOptions['steal']): number {
-  // Released programs pass what is neither true nor a duration, and do not steal.
+  // Existing programs pass values that are neither `true` nor a duration. Those do not steal.
   return (durationMs(steal) ?? 0) === 0 ? 0 : checkDuration(steal, '`steal`', 1);
 }
 
 export function checkWait(wait: Duration): number {
-  // Asked for again when that is over.
+  // The request is repeated when this wait times out.
   if (wait === Number.POSITIVE_INFINITY) return LIMITS.maxDurationMs;
   return checkDuration(wait, '`wait`', 0, LIMITS.maxDurationMs, ', or Infinity');
 }
@@ -82,7 +123,7 @@ export function checkLease(lease: Duration | undefined): number | undefined {
   return lease === undefined ? undefined : checkDuration(lease, '`lease`', MIN_LEASE_MS);
 }
 
-/** Returns the part of the options that travels as a map, or null if that is empty. */
+/** Returns the options map of the wire message, or null if it is empty. */
 export function wireOptions(
   options: AcquireLockOptions,
   extra: Pick<AcquireOptions, 'permits' | 'reenter' | 'holding' | 'onceKey' | 'count' | 'latch'> | undefined,
@@ -91,7 +132,7 @@ export function wireOptions(
   // Fast path for the usual case.
   if ((mode ?? metadata ?? maxHold ?? minHold ?? lockDelay ?? steal ?? extra) === undefined) return null;
   if (mode !== undefined && mode !== 'exclusive' && mode !== 'shared')
-    throw invalid("`mode` is 'exclusive' or 'shared'");
+    throw invalid("`mode` must be 'exclusive' or 'shared'");
   const stealAfterMs = stealAfterOf(steal);
   const wire: AcquireOptions = {
     ...(mode === 'shared' ? { mode } : undefined),
@@ -103,7 +144,7 @@ export function wireOptions(
     ...(stealAfterMs === 0 ? undefined : { stealAfterMs }),
     ...extra,
   };
-  // Nothing is to stay reserved for a caller that never heard of its grant.
+  // A grant that never reached its caller must not leave a reservation.
   if ((wire.minHoldMs ?? 0) > 0 || (wire.lockDelayMs ?? 0) > 0) return { ...wire, confirms: true };
   return Object.keys(wire).length === 0 ? null : wire;
 }

@@ -5,9 +5,8 @@ import type { TimerQueue } from '../time/timer-queue.ts';
 const AsyncFunction = (async () => {}).constructor as new () => unknown;
 
 /**
- * Makes every method of a public class check for lost locks before it does anything else. So the signals of lost locks
- * have aborted before the result of the call settles, even if the call only rejects a bad argument. Methods that are
- * added later do this too.
+ * Wraps every method of a public class so that it first checks for lost locks. The signals of lost locks therefore
+ * abort before any call settles, even one that only rejects an invalid argument.
  */
 export function lossesFirst<Instance extends object>(
   publicClass: { readonly prototype: Instance },
@@ -23,7 +22,7 @@ export function lossesFirst<Instance extends object>(
       try {
         timers = timersOf(this);
       } catch {
-        // JavaScript would say that it cannot read a private member.
+        // Replace the engine's confusing error about a private member.
         const name = String(key);
         throw invalid(
           `\`${name}\` was called without its object: pass \`() => lock.${name}()\` and not \`lock.${name}\`, for example`,
@@ -31,7 +30,7 @@ export function lossesFirst<Instance extends object>(
       }
       timers.enforceNow();
       const result: unknown = Reflect.apply(method, this, args);
-      // Other methods return promises of ours, which see to it themselves.
+      // The other methods return our own promises, which already do this.
       return method instanceof AsyncFunction ? settledAs(result as Promise<unknown>, args) : result;
     };
     Object.defineProperty(call, 'name', { value: method.name });

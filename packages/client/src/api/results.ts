@@ -3,6 +3,7 @@ import { forgottenLocks } from '../requests/forgotten-locks.ts';
 import type { Hold } from '../requests/hold.ts';
 import { HeldLock } from './held-lock.ts';
 
+/** The result of `tryAcquire`: the lock, or what blocks it. */
 export type TryResult = { readonly ok: true; readonly lock: HeldLock } | ({ readonly ok: false } & Busy);
 
 function lockOf(hold: Hold): HeldLock {
@@ -14,7 +15,7 @@ function lockOf(hold: Hold): HeldLock {
 /** For calls that wait for their lock. */
 export const LOCK: Answers<HeldLock> = { held: lockOf };
 
-/** For calls to which a busy name is a result. */
+/** For calls that return a result instead of an error if the lock is busy. */
 export const TRY: Answers<TryResult> = {
   held: (hold) => ({ ok: true, lock: lockOf(hold) }),
   busy: (busy) => ({ ok: false, ...busy }),

@@ -7,15 +7,20 @@ import type { AcquireLockOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
 import type { TryResult } from './results.ts';
 
+/** Options of a request for permits. */
 export interface PermitOptions extends Omit<AcquireLockOptions, 'mode' | 'reentrant'> {
-  /** How many permits, all at once or none yet; up to the limit, and 1000. @default 1 */
+  /**
+   * How many permits to acquire atomically. At most the semaphore's limit, and at most 1,000.
+   *
+   * @defaultValue 1
+   */
   readonly permits?: number | undefined;
 }
 
 /** Throws LOCKD_INVALID if no semaphore can have this limit. */
 export function checkLimit(limit: number): void {
   if (!Number.isSafeInteger(limit) || limit < 1 || limit > LIMITS.maxPermits)
-    throw invalid(`the limit of a semaphore, like { limit: 3 }, is a whole number from 1 to ${LIMITS.maxPermits}`);
+    throw invalid(`the limit of a semaphore, such as { limit: 3 }, must be an integer from 1 to ${LIMITS.maxPermits}`);
 }
 
 /** What a semaphore needs of its client. */
@@ -27,7 +32,7 @@ export interface SemaphoreParts {
   setLimit(limit: number, options: CallOptions | undefined): Promise<void>;
 }
 
-/** At most `limit` permits of a name at once. A permit is a lock with a `slot`; fence per slot. */
+/** Grants at most `limit` permits at a time. A permit is a lock with a `slot`. Fencing tokens are ordered per slot. */
 export class Semaphore {
   readonly name: string;
   readonly #parts: SemaphoreParts;
@@ -45,23 +50,30 @@ export class Semaphore {
   }
 
   /**
-   * The limit that is asked for here. Never more permits are out than the smallest limit among their holders and the
-   * newcomer.
+   * The limit that this object requests. The cluster applies the smallest limit among the holders and the new request.
    */
   get limit(): number {
     return this.#limit;
   }
 
-  /** Waits for a permit, first come, first served. Rejects as `LockClient.acquire` does. */
+  /** Waits for a permit, in FIFO order. Rejects like `LockClient.acquire`. */
   acquire(options?: PermitOptions): Promise<HeldLock> {
     return this.#parts.acquire(this.#limit, options);
   }
 
+  /** Tries to acquire a permit once, or for `wait`. Resolves like `LockClient.tryAcquire`. */
   tryAcquire(options?: PermitOptions): Promise<TryResult> {
     return this.#parts.tryAcquire(this.#limit, options);
   }
 
-  /** Runs `body` while holding a permit; settles as `LockClient.withLock` does. */
+  /**
+   * Runs `body` while holding a permit. Settles like `LockClient.withLock`.
+   *
+   * @example
+   * ```ts
+   * await client.semaphore('exports', { limit: 3 }).withPermit(() => runExport(), { wait: '1m' });
+   * ```
+   */
   async withPermit<Value>(
     body: (permit: HeldLock) => Value | PromiseLike<Value>,
     options?: PermitOptions,
@@ -71,8 +83,8 @@ export class Semaphore {
   }
 
   /**
-   * Changes the limit here, and in the cluster for all who hold a permit or wait for one. Later requests bring their own. Permits that
-   * are held stay; fewer are granted from now on.
+   * Changes the limit of this object, and of all current holders and waiters in the cluster. Later requests carry their
+   * own limit. Lowering the limit does not revoke held permits.
    */
   setLimit(limit: number, options: CallOptions | undefined): Promise<void>;
   setLimit(limit: number): Promise<void>;
@@ -81,7 +93,7 @@ export class Semaphore {
     try {
       await this.#parts.setLimit(limit, options);
     } catch (error) {
-      // Nothing stands in the name, so the next request fixes the limit, and may as well say this one.
+      // The name is not in use, so the next request sets the limit.
       if (!(error instanceof LockdError && error.code === 'LOCKD_CONFLICT')) throw error;
     }
     this.#limit = limit;

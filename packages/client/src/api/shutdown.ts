@@ -7,34 +7,41 @@ import type { Alarm } from '../time/deadline-heap.ts';
 import type { CriticalSections } from './critical-sections.ts';
 import { HeldLock } from './held-lock.ts';
 
+/** Options of `close`. */
 export interface CloseOptions {
-  /** How long running work may go on before its signals abort. @default 0 */
+  /**
+   * How long running bodies may continue before their signals abort. Election leaders are asked to stop immediately.
+   *
+   * @defaultValue 0
+   */
   readonly drain?: Duration | undefined;
   /**
-   * Do not wait for running bodies: mark all locks as lost and release them, at once or at the end of `drain`. Another client
-   * may then get a lock while its body still runs here. Has no effect once an earlier `close()` has resolved.
+   * Does not wait for running bodies: marks all locks as lost and releases them, immediately or at the end of `drain`.
+   * Another client may then get a lock while its body still runs here. Has no effect once an earlier `close()` has
+   * resolved.
+   *
+   * @defaultValue false
    */
   readonly force?: boolean | undefined;
 }
 
 /**
- * - `draining`: work goes on, and nothing new is begun from outside of it.
- * - `stopping`: all signals have aborted, and locks are released as the bodies under them return.
- * - `closing`: no body runs any more, or they are left to themselves.
+ * While `draining`, bodies continue, and only they can make new calls. While `stopping`, all signals have aborted, and
+ * locks are released as their bodies return. While `closing`, all bodies have returned or were abandoned.
  */
 type Stage = 'open' | 'draining' | 'stopping' | 'closing';
 
 /** An error shows at most this many names of locks. */
 const MAX_NAMES_SHOWN = 10;
 
-/** How a client ends without giving locks away under running work. */
+/** Graceful shutdown: closes the client without releasing locks whose bodies still run. */
 export class Shutdown {
   readonly #core: ClientCore;
   readonly #sections: CriticalSections;
   readonly #releaseTimeoutMs: number;
   readonly #done: Deferred<void> = new Deferred<void>();
   #stage: Stage = 'open';
-  /** Ends the present stage at its time, whatever still runs. */
+  /** Ends the current stage at its deadline. */
   #alarm: Alarm | undefined;
   #cancelStandstill: (() => void) | undefined;
   /** Closes the connection that was kept open for abandoned bodies. */
@@ -42,8 +49,8 @@ export class Shutdown {
   #stoppedAtMs = 0;
   #isForced = false;
   /**
-   * Whether `close` was called with `drain`. Locks without a body then count as work too, because only their holder
-   * knows when that is done.
+   * Whether `close` was called with `drain`. Locks without a body are then waited for too, because only their holder
+   * knows when it is done.
    */
   #isDrained = false;
 
@@ -60,12 +67,12 @@ export class Shutdown {
     return this.#stage !== 'open';
   }
 
-  /** Throws LOCKD_CLOSED if the client has begun to close, and no running body makes the present call. */
+  /** Throws LOCKD_CLOSED if the client is closing and the current call does not come from a running body. */
   refuseFromOutside(): void {
     if (this.hasBegun && !this.#sections.isInside) throw closedError('not-applied');
   }
 
-  /** Lets work go on for `drainMs`, then stops it and closes the client. A later call can only shorten the time. */
+  /** Lets bodies run for `drainMs`, then aborts them and closes the client. A later call can only shorten the time. */
   close(drainMs: number, isForced: boolean): Promise<void> {
     const enclosing = this.#sections.enclosing();
     const now = this.#core.timers.now();
@@ -78,7 +85,7 @@ export class Shutdown {
       else this.#stop(now);
       this.#check();
     }
-    // A body that waited for itself, or for another one that waits here too, would wait for ever.
+    // A body must not wait for itself, or for another body that also waits here.
     return enclosing.length === 0 || this.#stage === 'closing'
       ? this.#done.promise
       : Promise.race([this.#done.promise, this.#sections.othersReturned(enclosing)]);
@@ -88,11 +95,11 @@ export class Shutdown {
     this.#stage = 'draining';
     for (const request of this.#core.requests())
       if (!request.spec.isInside) request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
-    // Leaders work until they are told to stop. Waiting for them would take all the time there is.
+    // Leaders run until they are asked to stop, so waiting for them would use up the whole drain time.
     for (const lock of this.#sections.leading) HeldLock.holdOf(lock).askToStop();
   }
 
-  /** Sets the end of the present stage. A later call can only bring it forward. */
+  /** Sets the deadline of the current stage. A later call can only bring it forward. */
   #endStageIn(ms: number, now: Instant, action: (now: Instant) => void): void {
     const { timers } = this.#core;
     if (this.#alarm !== undefined) {
@@ -134,9 +141,7 @@ export class Shutdown {
     return this.#sections.size > 0 || (this.#isDrained && this.#core.holds(now).next().done !== true);
   }
 
-  /**
-   * Called when work or a lock has ended. If it was the last that the present stage waits for, the next stage begins.
-   */
+  /** Called when a body or a lock has ended. Starts the next stage if the current one has nothing left to wait for. */
   #check(): void {
     if (this.#sections.size === 0) this.#disconnect?.();
     if (this.#stage !== 'draining' && this.#stage !== 'stopping') return;
@@ -154,8 +159,8 @@ export class Shutdown {
   }
 
   /**
-   * Ends the client while bodies still run. Their locks stay until the service ends the session. If they were released,
-   * the work could be done twice.
+   * Closes the client while bodies still run. Their locks are kept until the session expires, because releasing them
+   * could run the work twice.
    */
   #abandon(): void {
     this.#endStage();
@@ -163,12 +168,12 @@ export class Shutdown {
     const held = [...this.#core.holds(this.#core.timers.now())];
     const names = held.slice(0, MAX_NAMES_SHOWN).map((hold) => JSON.stringify(hold.spec.name));
     const others = held.length > names.length ? ` and ${held.length - names.length} others` : '';
-    const message = `work under ${names.join(', ')}${others} has not ended within ${this.#releaseTimeoutMs} ms after close() had aborted its signals: the locks stay until the TTL of the session is over`;
+    const message = `work under ${names.join(', ')}${others} did not finish within ${this.#releaseTimeoutMs} ms after close() aborted its signals: the locks stay held until the session TTL expires`;
     const bodies = new Set(this.#sections.running.map((lock) => HeldLock.holdOf(lock)));
     const disconnect = this.#core.leave(
       new LockdError('LOCKD_CLOSED', message, { retryable: false, outcome: 'unknown' }),
     );
-    // Nothing shows when the work under a drained lock without a body ends.
+    // For a drained lock without a body, the end of the work cannot be detected.
     if (!this.#isDrained || held.every((hold) => bodies.has(hold))) this.#disconnect = disconnect;
     this.#done.resolve();
   }

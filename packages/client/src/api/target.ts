@@ -1,4 +1,6 @@
-/** Which cluster `connect` goes to, and what lets it in: from its options, or from the variables of the command. */
+/**
+ * Resolves the endpoints, credentials and transport of `connect` from its options or the CLI's environment variables.
+ */
 import { credentialsIn } from '#credentials-file';
 import { settingsOfEnvironment } from '#environment';
 import type { Transport } from '../connection/transport.ts';
@@ -8,7 +10,7 @@ import { warnOnce } from '../errors/warnings.ts';
 import { fileFailure, passwordIn, readEndpoints } from '../protocol/index.ts';
 import type { ConnectOptions } from './connect-options.ts';
 
-/** Options of `connect`, whose endpoints may also be one text. */
+/** Options of `connect`, where `endpoints` may also be a single string. */
 export type TargetOptions = Omit<ConnectOptions, 'endpoints'> & {
   readonly endpoints?: string | readonly string[] | undefined;
 };
@@ -25,29 +27,29 @@ export interface Target {
   readonly endpoints: readonly string[];
   readonly clusterId: string | undefined;
   readonly transport: Transport;
-  /** Returns the credential. Called for each connection. */
+  /** Returns the auth token. Called for each connection. */
   readonly credentials: () => string | null;
 }
 
 const MAX_ENDPOINTS = 64;
 const MISSING = "connect needs `endpoints`, like ['ws://127.0.0.1:7101'], or LOCKD_ENDPOINTS in the environment";
 
-/** Finds out where to connect to, from the options or the environment. Throws LOCKD_INVALID. */
+/** Resolves the connection target from the options or the environment. Throws LOCKD_INVALID. */
 export function targetOf(options: TargetOptions): Target {
   const defaults = options.transport?.defaults;
   const isElsewhere = options.endpoints === undefined && options.transport === undefined;
   const variables = isElsewhere ? environment() : {};
   const endpoints = endpointsOf(options.endpoints ?? defaults?.endpoints ?? variables.endpoints, options, variables);
   const givenId: unknown = options.clusterId ?? variables.clusterId;
-  // It may have a line end from a file.
+  // An ID read from a file may end in a newline.
   const clusterId = typeof givenId === 'string' ? givenId.trim() : undefined;
   if (givenId !== undefined && (clusterId ?? '') === '')
-    throw invalid('`clusterId` is the text that `lockd status` shows, or is left out');
+    throw invalid('`clusterId` must be the ID that `lockd status` shows, or be omitted');
   if (options.transport !== undefined && options.tls !== undefined)
-    throw invalid('`tls` is for WebSockets: give it to what makes the transport');
+    throw invalid('`tls` cannot be combined with `transport`: pass it to webSocketTransport() instead');
   const transport = options.transport ?? webSocketTransport({ tls: options.tls ?? variables.tls });
   if (typeof transport.open !== 'function')
-    throw invalid('`transport` has a method `open`, like what webSocketTransport() returns');
+    throw invalid('`transport` must have an `open` method, like the result of webSocketTransport()');
   const isGiven = (options.credentials ?? options.credentialsFile) !== undefined;
   const credentials = credentialsOf(isGiven ? options : variables);
   return {
@@ -69,8 +71,8 @@ function environment(): EnvironmentSettings {
 function endpointsOf(given: unknown, options: TargetOptions, variables: EnvironmentSettings): readonly string[] {
   const list: readonly unknown[] = typeof given === 'string' ? [given] : isIterable(given) ? [...given] : [];
   if (list.length === 0) throw invalid(MISSING);
-  if (!list.every((endpoint) => typeof endpoint === 'string')) throw invalid('an endpoint is a string');
-  // Other transports have addresses of their own kind.
+  if (!list.every((endpoint) => typeof endpoint === 'string')) throw invalid('an endpoint must be a string');
+  // Other transports have their own address formats.
   const isUrl =
     options.transport === undefined || (options.endpoints !== undefined && options.transport.takesUrls === true);
   const isTls = (options.tls ?? variables.tls) !== undefined;
@@ -81,7 +83,7 @@ function endpointsOf(given: unknown, options: TargetOptions, variables: Environm
   if (urls.length > MAX_ENDPOINTS) throw invalid(`connect takes at most ${MAX_ENDPOINTS} endpoints`);
   if (problem !== undefined) {
     if (!isUsable || options.strict === true) throw invalid(`\`endpoints\`: ${problem}`);
-    warnOnce(`\`endpoints\`: ${problem}. It is left out`);
+    warnOnce(`\`endpoints\`: ${problem}. It is ignored`);
   }
   return urls;
 }
@@ -95,7 +97,7 @@ function credentialsOf({
   credentialsFile,
 }: Pick<EnvironmentSettings, 'credentials' | 'credentialsFile'>): (() => string) | undefined {
   if (credentials !== undefined && typeof (credentials as unknown) !== 'string')
-    throw invalid('`credentials` is a string: put quotes around a token of digits');
+    throw invalid('`credentials` must be a string: put quotes around a numeric auth token');
   if (credentialsFile === undefined) return credentials === undefined ? undefined : () => credentials;
   if (credentials !== undefined) throw invalid('give `credentials` or `credentialsFile`, not both');
   try {

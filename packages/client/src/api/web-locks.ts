@@ -8,25 +8,45 @@ import type { AcquireLockOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
 import type { TryResult } from './results.ts';
 
-/** Comes before each name in the cluster. So the empty name can be used too, and no semaphore has the same name. */
+/**
+ * Prefix of every Web Lock name in the cluster. It makes the empty name valid, and keeps these names apart from
+ * semaphores.
+ */
 const PREFIX = 'web-locks:';
 
 const MAX_NAMES_SHOWN = 100_000;
-/** A release waits no longer for the answer to an earlier request: without one, the cluster is away. */
+/** How long a release waits for responses to earlier requests. After that, the cluster is assumed to be unreachable. */
 const LONGEST_STEP_MS = 1000;
 
+/** Options of `locks.request`. */
 export interface WebLockOptions {
-  /** @default 'exclusive' */
+  /**
+   * Several clients can hold a `shared` lock at the same time.
+   *
+   * @defaultValue `'exclusive'`
+   */
   readonly mode?: 'exclusive' | 'shared' | undefined;
-  /** Does not wait: the callback gets null where the lock is not to be had now. */
+  /**
+   * Does not wait. If the lock is busy, the callback receives null.
+   *
+   * @defaultValue false
+   */
   readonly ifAvailable?: boolean | undefined;
-  /** Takes the lock from all who hold it, and goes before all who wait. */
+  /**
+   * Takes the lock from its holders, ahead of all waiters.
+   *
+   * @defaultValue false
+   */
   readonly steal?: boolean | undefined;
-  /** Ends the waiting; the request rejects with the signal's own reason. */
+  /**
+   * Cancels the wait. The request rejects with the signal's reason.
+   *
+   * @defaultValue none
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A lock as its callback sees it. `token` and `signal` are those of `HeldLock`; a browser's own locks have neither. */
+/** The lock that a callback receives. Unlike a browser's lock, it has the `token` and `signal` of {@link HeldLock}. */
 export interface WebLock {
   readonly name: string;
   readonly mode: 'exclusive' | 'shared';
@@ -39,19 +59,19 @@ export interface WebLock {
 export interface WebLockInfo {
   name: string;
   mode: 'exclusive' | 'shared';
-  /** The session of the client, as text. */
+  /** The client's session ID, as a string. */
   clientId: string;
 }
 
 /** What web locks need of their client. */
 export interface WebLockParts {
   readonly timers: TimerQueue;
-  /** Acquires a lock like `LockClient.acquire`. `onWaiting` is called when the request stands in the queue. */
+  /** Like `LockClient.acquire`. `onWaiting` is called when the request has been queued. */
   acquire(name: string, options: AcquireLockOptions, onWaiting: () => void): Promise<HeldLock>;
   tryAcquire(name: string, options: AcquireLockOptions): Promise<TryResult>;
   list(prefix: string, options: { readonly limit: number }): Promise<readonly NameInfo[]>;
   inspect(name: string): Promise<NameInfo>;
-  /** Runs a callback while the client knows that there is work under the lock, and releases that after it. */
+  /** Runs a callback as a critical section, then releases the lock. */
   execute<Value>(lock: HeldLock, callback: () => Value | PromiseLike<Value>): Promise<Value>;
   pause(ms: number): Promise<void>;
 }
@@ -59,17 +79,17 @@ export interface WebLockParts {
 type Callback<Value> = (lock: WebLock) => Value;
 
 /**
- * The Web Locks API (https://w3c.github.io/web-locks/) among all clients of a cluster: a `LockManager`, as `navigator.locks` is.
- * What is wrong with a call rejects as there, with a TypeError or a DOMException; what only a cluster can meet, with a `LockdError`.
+ * The Web Locks API (https://w3c.github.io/web-locks/) across all clients of a cluster. As with `navigator.locks`,
+ * invalid calls reject with a TypeError or a DOMException. Cluster failures reject with a `LockdError`.
  *
- * A request waits as long as it takes, also for the cluster. If its session is lost meanwhile, it goes to the end of the
- * queue. With `ifAvailable` it rejects with LOCKD_NO_QUORUM if nobody answers, as `query()` does.
+ * A request waits indefinitely, also while the cluster is unreachable. If its session is lost, it moves to the end of
+ * the queue. `ifAvailable` requests and `query()` reject with LOCKD_NO_QUORUM if the cluster does not respond.
  */
 export class WebLocks {
   readonly #parts: WebLockParts;
   /**
-   * Requests and releases that the service has not answered yet, by name. The service does the steps of other calls in
-   * any order, and the standard has one queue.
+   * Unanswered requests and releases, by name. The standard processes them in one queue, but the server may reorder
+   * different calls.
    */
   readonly #underWay = new Map<string, Set<Step>>();
 
@@ -83,9 +103,14 @@ export class WebLocks {
   }
 
   /**
-   * Waits for the lock, without end unless `signal` aborts, and holds it until what `callback` returns has settled. Settles as
-   * that does, after the release. Rejects with an AbortError as soon as the lock is stolen or lost (`cause` is the `LockLost`);
-   * the callback goes on, and has to look at `lock.signal`.
+   * Waits for the lock until `signal` aborts, and holds it until the result of `callback` has settled. Settles like
+   * that result, after the release. If the lock is stolen or lost, it rejects immediately with an AbortError whose
+   * `cause` is the `LockLost`. The callback keeps running, and should check `lock.signal`.
+   *
+   * @example
+   * ```ts
+   * await client.locks.request('settings', { mode: 'shared' }, () => readSettings());
+   * ```
    */
   request<Value>(name: string, callback: Callback<Value>): Promise<Awaited<Value>>;
   request<Value>(
@@ -113,7 +138,7 @@ export class WebLocks {
     const held = await this.#acquire(clusterName, options);
     if (held === undefined) return await callback(null as never);
     if (options.signal?.aborted === true) {
-      // After the grant, but before anybody was told of it.
+      // Aborted after the grant, but before the callback started.
       void HeldLock.dispose(held);
       throw options.signal.reason;
     }
@@ -130,7 +155,7 @@ export class WebLocks {
       try {
         return await callback(lock);
       } finally {
-        // Requests that were made before find the lock taken.
+        // Earlier requests must find the lock still held.
         const before = this.#before(clusterName);
         this.#begin(release);
         if (before !== undefined) await Promise.race([before, this.#parts.pause(LONGEST_STEP_MS)]);
@@ -144,12 +169,12 @@ export class WebLocks {
   }
 
   /**
-   * Who holds and who waits, of all clients of the cluster; waiters of a name are in the order of their turns. Each name is as it was at
-   * some moment since the call. Shows 100,000 names, and 1,000 holders and 1,000 waiters of each.
+   * Lists the held and pending Web Locks of all clients, with waiters in queue order. The result is not an atomic
+   * snapshot across names. It has at most 100,000 names, with 1,000 holders and 1,000 waiters each.
    */
   async query(): Promise<{ held: WebLockInfo[]; pending: WebLockInfo[] }> {
     const before = this.#before();
-    // If nobody answers, this read says so in time.
+    // This read times out if the cluster does not respond.
     if (before !== undefined) await Promise.race([before, this.#parts.list(PREFIX, { limit: 1 }).then(() => before)]);
     const held: WebLockInfo[] = [];
     const pending: WebLockInfo[] = [];
@@ -173,7 +198,7 @@ export class WebLocks {
     this.#begin(step);
     try {
       if (!ifAvailable)
-        // Standard requests wait for as long as it takes: none is refused for a deadlock.
+        // The standard never rejects a request as a deadlock.
         return await this.#parts.acquire(name, { mode, steal, signal, wait: Infinity, background: true }, () =>
           this.#end(step),
         );
@@ -188,7 +213,9 @@ export class WebLocks {
     }
   }
 
-  /** Settles when all steps that are under way have an answer, or those of one name; undefined if there is none. */
+  /**
+   * Returns a promise for the responses to all pending steps, or to those of one name. Undefined if none is pending.
+   */
   #before(name?: string): Promise<unknown> | undefined {
     const steps =
       name === undefined
@@ -211,7 +238,7 @@ export class WebLocks {
   }
 }
 
-/** A request or a release that the service has not answered yet. */
+/** A request or a release without a response yet. */
 class Step {
   readonly name: string;
   readonly answered: Deferred<void> = new Deferred<void>();
@@ -228,37 +255,37 @@ interface Converted {
   readonly steal: boolean;
 }
 
-/** Converts a value to text, also an object, as browsers do with every argument of their API. */
+/** Converts any value to a string, as browsers do with their arguments. */
 const toText: (value: unknown) => string = String;
 
 /**
- * Converts options as browsers convert a dictionary of WebIDL: inherited members count, and any value is true or false.
- * Returns undefined if `given` is no dictionary.
+ * Converts options like a WebIDL dictionary: inherited members count, and values are coerced. Returns undefined if
+ * `given` is not a dictionary.
  */
 function converted(given: unknown): Converted | undefined {
   if (given !== undefined && typeof given !== 'object' && typeof given !== 'function') return undefined;
   const options = (given ?? {}) as Readonly<Record<keyof WebLockOptions, unknown>>;
   const ifAvailable = Boolean(options.ifAvailable);
   const mode = options.mode === undefined ? 'exclusive' : toText(options.mode);
-  if (mode !== 'exclusive' && mode !== 'shared') throw new TypeError("`mode` is 'exclusive' or 'shared'");
+  if (mode !== 'exclusive' && mode !== 'shared') throw new TypeError("`mode` must be 'exclusive' or 'shared'");
   const { signal } = options;
-  if (signal === null) throw new TypeError('`signal` is an AbortSignal, or left out');
+  if (signal === null) throw new TypeError('`signal` must be an AbortSignal, or be omitted');
   return { ifAvailable, mode, signal: signal as AbortSignal | undefined, steal: Boolean(options.steal) };
 }
 
-/** Returns why the standard refuses what was asked for, or undefined. */
+/** Returns why the standard rejects these arguments, or undefined. */
 function problemOf(clusterName: string, { mode, ifAvailable, steal, signal }: Converted): string | undefined {
   if (clusterName.startsWith(`${PREFIX}-`)) return 'names that begin with "-" are reserved';
   if (steal && ifAvailable) return '`steal` and `ifAvailable` exclude each other';
   if (steal && mode === 'shared') return 'only an exclusive lock can be taken with `steal`';
   if (signal !== undefined && (steal || ifAvailable))
-    return '`signal` ends a wait: with `steal` and with `ifAvailable` there is none';
+    return '`signal` cannot be combined with `steal` or `ifAvailable`';
   return undefined;
 }
 
-/** Settles as `action` does, after the release, or with an AbortError as soon as the lock is lost. */
+/** Settles like `action` after the release, or rejects with an AbortError as soon as the lock is lost. */
 async function whileHeld<Value>(lock: HeldLock, action: () => Value): Promise<Awaited<Value>> {
-  // Do not use the getter of the lock: that would count as telling its holder.
+  // Avoid the lock's getter, which would mark the holder as notified.
   const hold = HeldLock.holdOf(lock);
   const { signal } = hold;
   if (signal.aborted && !lock.held) throw abortError(signal.reason as LockLost);
@@ -275,6 +302,6 @@ async function whileHeld<Value>(lock: HeldLock, action: () => Value): Promise<Aw
 }
 
 function abortError(loss: LockLost): DOMException {
-  // Not every browser takes a cause with the constructor.
+  // Not every browser accepts a cause in the constructor.
   return Object.defineProperty(new DOMException(loss.message, 'AbortError'), 'cause', { value: loss });
 }

@@ -1,4 +1,4 @@
-/** Always throws, because a browser reads no files. In Node, src/node/credentials-file.ts takes its place. */
+/** Always throws, because browsers cannot read files. Node uses src/node/credentials-file.ts instead. */
 export function credentialsIn(_path: string): () => string {
-  throw new Error('a browser reads no files: give `credentials`');
+  throw new Error('browsers cannot read files: use `credentials`');
 }

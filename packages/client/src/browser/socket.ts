@@ -2,7 +2,7 @@ import type { Connection, ConnectionHandler } from '../connection/transport.ts';
 import type { TlsOptions } from '../connection/websocket-transport.ts';
 import { addressFailure } from '../protocol/index.ts';
 
-/** Begins to connect with the platform's WebSocket. Never throws: `onClose` of the handler tells what goes wrong. */
+/** Starts connecting with the platform's WebSocket. Never throws: failures are reported through `handler.onClose`. */
 export function openSocket(
   endpoint: string,
   subprotocols: readonly string[],
@@ -23,7 +23,7 @@ export function openSocket(
   socket.onmessage = (event: MessageEvent<string | ArrayBuffer>) => {
     handler.onFrame(typeof event.data === 'string' ? event.data : new Uint8Array(event.data));
   };
-  // The platform tells pages nothing about why.
+  // Browsers do not expose the cause.
   socket.onclose = (event) =>
     handler.onClose(event.reason === '' ? `the connection was closed (${event.code})` : event.reason);
   return {

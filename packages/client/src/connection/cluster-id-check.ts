@@ -5,21 +5,21 @@ import type { Clock, Instant } from '../time/clock.ts';
 import { Link, type LinkOwner } from './link.ts';
 import type { Transport } from './transport.ts';
 
-/** Connections at once, whatever the number of endpoints. */
+/** Maximum number of concurrent connections. */
 const MAX_AT_ONCE = 4;
-/** After this time without an answer, neither locks nor other endpoints wait for an endpoint. */
+/** After this time without a response, an endpoint no longer delays locks or the check of other endpoints. */
 const ANSWER_MS = 500;
-/** The client still listens to that endpoint for this long, because its machine may be busy. */
+/** A slow endpoint's response is still accepted for this long. */
 const SILENCE_MS = 2000;
-/** The first lock waits at most this long. Endpoints that are left are still asked. */
+/** The check delays the first lock by at most this long. The remaining endpoints are still checked afterwards. */
 const TIMEOUT_MS = 2000;
 
 export interface ClusterIdCheckOwner {
-  /** Called when locks may be asked for: no endpoint is known to belong to another cluster. */
+  /** Called when lock requests may be sent, because no endpoint is known to belong to another cluster. */
   onOneCluster(): void;
   /**
-   * Called when endpoints belong to two clusters, which is final. It may also come after `onOneCluster`, from an
-   * endpoint that was slow.
+   * Called if the endpoints belong to two clusters, which is final. A slow endpoint can cause this after
+   * `onOneCluster`.
    */
   onTwoClusters(error: LockdError): void;
   /** Called when `dueMs` may have changed, so that the timer is set again. */
@@ -33,8 +33,8 @@ export interface ClusterIdCheckOptions {
 }
 
 /**
- * Asks each endpoint once which cluster it belongs to. With one wrong address in the list two processes could hold the same lock, each
- * in the cluster whose node had answered it first. Endpoints that do not answer are left out: nobody locks there now.
+ * Checks once that all endpoints report the same cluster ID. With one wrong address, two processes could hold the same
+ * lock in different clusters. Endpoints that do not respond are skipped.
  */
 export class ClusterIdCheck implements LinkOwner {
   readonly #owner: ClusterIdCheckOwner;
@@ -43,9 +43,9 @@ export class ClusterIdCheck implements LinkOwner {
   readonly #transport: Transport;
   #unasked: readonly string[];
   #asked: readonly Link[] = [];
-  /** Links whose node has said nothing for `ANSWER_MS`. */
+  /** Links whose node has not responded for `ANSWER_MS`. */
   readonly #slow = new Set<Link>();
-  /** Endpoints whose nodes did not know their cluster yet. They are asked again when our own session is open. */
+  /** Endpoints whose nodes had no cluster ID yet. They are checked again when the session is open. */
   #undecided: readonly string[] = [];
   /** For each cluster id, the endpoints that belong to that cluster. */
   readonly #answers = new Map<string, string[]>();
@@ -67,7 +67,7 @@ export class ClusterIdCheck implements LinkOwner {
     this.#unasked = [...new Set(options.endpoints)];
   }
 
-  /** Resolves when locks may be asked for, or `refusal` says why not. */
+  /** Resolves when the check has passed, or has failed and set `refusal`. */
   get decided(): Promise<void> {
     return this.#decision.promise;
   }
@@ -76,19 +76,19 @@ export class ClusterIdCheck implements LinkOwner {
     return this.#state !== 'asking';
   }
 
-  /** The error for all who ask for a lock, if the endpoints belong to two clusters. */
+  /** The error for every lock request if the endpoints belong to two clusters. */
   get refusal(): LockdError | undefined {
     return this.#refusal;
   }
 
-  /** Begins to ask. To be called when a node has answered: before that, there is no cluster to compare with. */
+  /** Starts the check. Call it after the first node has responded. */
   begin(now: Instant): void {
     if (this.#timeoutAtMs !== undefined || this.#state === 'over') return;
     this.#timeoutAtMs = now.monotonicMs + TIMEOUT_MS;
     this.#askNext(now);
   }
 
-  /** The first session is open, so asks the nodes again that did not know their cluster yet. */
+  /** Called when a session is open. Rechecks the nodes that had no cluster ID yet. */
   sessionOpened(now: Instant): void {
     if (this.#isSessionOpen) return;
     this.#isSessionOpen = true;
@@ -97,7 +97,7 @@ export class ClusterIdCheck implements LinkOwner {
     this.#askNext(now);
   }
 
-  /** Notes what a node has said on whatever connection. `clusterId` is empty if the node does not know its cluster. */
+  /** Records the cluster ID that a node reported on any connection. It is empty if the node has none yet. */
   record(endpoint: string, clusterId: string): void {
     if (this.#state === 'over' || !this.#options.endpoints.includes(endpoint)) return;
     this.#unasked = this.#unasked.filter((other) => other !== endpoint);
@@ -132,7 +132,7 @@ export class ClusterIdCheck implements LinkOwner {
 
   onTime(now: Instant): void {
     for (const link of this.#asked) {
-      if (link.startedMs + SILENCE_MS <= now.monotonicMs) link.fail(`no answer within ${SILENCE_MS} ms`);
+      if (link.startedMs + SILENCE_MS <= now.monotonicMs) link.fail(`no response within ${SILENCE_MS} ms`);
       else if (link.startedMs + ANSWER_MS <= now.monotonicMs) this.#slow.add(link);
     }
     this.#askNext(now);
@@ -151,7 +151,7 @@ export class ClusterIdCheck implements LinkOwner {
       this.#owner.arm(now);
       return;
     }
-    // Later answers say nothing about the list of endpoints: a cluster may be wiped and founded again.
+    // Later responses prove nothing about the endpoints, because a cluster may be wiped and bootstrapped again.
     this.#state = 'over';
   }
 
@@ -162,7 +162,7 @@ export class ClusterIdCheck implements LinkOwner {
     this.#owner.onOneCluster();
   }
 
-  // What the endpoints say.
+  // Link events.
 
   helloOf(): Hello {
     const { clientName, credentials } = this.#options;
@@ -206,6 +206,6 @@ function twoClustersError(answers: ReadonlyMap<string, readonly string[]>): Lock
   const clusters = [...answers].map(
     ([clusterId, endpoints]) => `${endpoints.map(withoutSecrets).join(', ')} to cluster ${clusterId}`,
   );
-  const message = `the endpoints belong to two clusters, and a lock in one excludes nobody in the other: ${clusters.join('; ')}. Take out the wrong addresses, or say which cluster is meant: \`clusterId\` of \`connect\`, --cluster-id of commands`;
+  const message = `the endpoints belong to two clusters, which do not share locks: ${clusters.join('; ')}. Remove the wrong addresses, or select a cluster with the \`clusterId\` option or --cluster-id`;
   return new LockdError('LOCKD_PROTOCOL', message, { retryable: false, outcome: 'not-applied' });
 }

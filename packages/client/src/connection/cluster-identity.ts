@@ -1,31 +1,28 @@
 import { type Succession, withoutSecrets } from '../protocol/index.ts';
 
-/**
- * Which cluster the client belongs to. The first id that a node tells is the right one, until a successor of that cluster
- * answers.
- */
+/** The cluster that the client belongs to. The first reported ID applies until a successor of that cluster responds. */
 export class ClusterIdentity {
-  /** The id that was asked for. Undefined if any will do. */
+  /** The configured cluster ID, if any. */
   readonly #wanted: string | undefined;
   #id: string | null = null;
-  /** Id that the cluster has in common with those that succeed it. */
+  /** The ID that the cluster shares with its successors. */
   #family: string | undefined;
   #highestIndex = 0;
-  /** Set once the cluster `id` has shown that it lost entries: the highest index that this client had seen. */
+  /** Set once the cluster has turned out to have lost log entries: the highest index that this client had seen. */
   #lostIndex: number | undefined;
-  /** Endpoints that belong to another cluster than the one asked for, and to which. */
+  /** The cluster IDs of endpoints that belong to other clusters. */
   readonly #foreignEndpoints = new Map<string, string>();
 
   constructor(wanted: string | undefined) {
     this.#wanted = wanted;
   }
 
-  /** Id of the cluster, as nodes have said it. */
+  /** The cluster ID that nodes have reported. */
   get id(): string | null {
     return this.#id;
   }
 
-  /** The highest index of a log entry that the cluster has told this client. */
+  /** The highest log index that this client has seen. */
   get highestIndex(): number {
     return this.#highestIndex;
   }
@@ -35,22 +32,22 @@ export class ClusterIdentity {
   }
 
   /**
-   * Why this client refuses its own cluster, or undefined if it does not. The refusal is final for the cluster's id,
-   * because an older copy soon has as many entries as the lost log. A successor ends it.
+   * Why this client rejects its own cluster, or undefined. The rejection is permanent for that cluster ID, because a
+   * rolled-back log soon grows past the lost index. Only a successor cluster lifts it.
    */
   get rollback(): string | undefined {
     if (this.#lostIndex === undefined) return undefined;
-    return `this cluster runs with an older copy of its data, or was founded anew: it lacks entry ${this.#lostIndex}, which this client has seen, and would issue tokens again. Operators begin a new cluster with lockd recover --successor`;
+    return `this cluster runs with an older copy of its data, or was bootstrapped again: it lacks log entry ${this.#lostIndex}, which this client has seen, and would reissue fencing tokens. An operator must start a new cluster with lockd recover --successor`;
   }
 
-  /** The cluster has committed an entry below an index that it had told this client before. */
+  /** Records that the cluster has committed an entry below an index that this client had already seen. */
   noteRollback(): void {
     this.#lostIndex ??= this.#highestIndex;
   }
 
   /**
-   * Takes the id that a node has told. If the node belongs to another cluster, returns the id that was expected.
-   * `hasSession`: locks may be held in the cluster that was expected.
+   * Records a node's cluster ID. Returns the expected ID if the node belongs to another cluster. `hasSession` means
+   * that the client may hold locks in the expected cluster.
    */
   expectedInsteadOf(clusterId: string, succession: Succession | undefined, hasSession: boolean): string | undefined {
     const expected = this.#id ?? this.#wanted ?? clusterId;
@@ -62,31 +59,31 @@ export class ClusterIdentity {
   }
 
   /**
-   * Whether the cluster goes on for the expected one. A session keeps the client where it is, because the old cluster may
-   * be alive. A cluster that begins below what the client has seen would issue tokens again.
+   * Whether the client may switch to this successor. Not while it has a session, because the old cluster may be alive,
+   * and not if the successor starts below an index already seen, because it would reissue fencing tokens.
    */
   #mayFollow(expected: string, succession: Succession | undefined, hasSession: boolean): boolean {
     if (succession === undefined || hasSession) return false;
     return succession.family === (this.#family ?? expected) && succession.firstIndex > this.#highestIndex;
   }
 
-  /** Says what an operator has to do if a successor of this cluster begins below what the client has seen. Otherwise empty. */
+  /** Returns advice for operators if a successor starts below an index already seen, and otherwise an empty string. */
   remedyFor(succession: Succession | undefined): string {
     const isBelow =
       succession !== undefined &&
       succession.family === (this.#family ?? this.#id) &&
       succession.firstIndex <= this.#highestIndex;
-    return isBelow ? `. It would issue tokens again: recover it with --above ${this.#highestIndex}` : '';
+    return isBelow ? `. It would reissue fencing tokens: recover it with --above ${this.#highestIndex}` : '';
   }
 
-  /** Notes that an endpoint belongs to another cluster. Returns whether this is news. */
+  /** Records that an endpoint belongs to another cluster. Returns whether that was unknown. */
   noteForeignEndpoint(endpoint: string, clusterId: string): boolean {
     const isNew = !this.#foreignEndpoints.has(endpoint);
     this.#foreignEndpoints.set(endpoint, clusterId);
     return isNew;
   }
 
-  /** Says where the endpoints belong, for people, if all of them belong to other clusters. */
+  /** If all endpoints belong to other clusters, returns a description of them for an error message. */
   describeIfAllForeign(endpoints: readonly string[]): string | undefined {
     if (endpoints.some((endpoint) => !this.#foreignEndpoints.has(endpoint))) return undefined;
     return [...this.#foreignEndpoints]

@@ -8,26 +8,26 @@ import type { LeaderRouting } from './leader-routing.ts';
 import { Link, type LinkOwner } from './link.ts';
 import type { Transport } from './transport.ts';
 
-/** What the connector tells the client it belongs to. */
+/** The connector's interface to its client. */
 export interface ConnectorOwner {
-  /** The sessions to go on with, each under its next epoch, for a hello. Not asked again while that hello has no answer. */
+  /**
+   * Returns the sessions to resume in a hello, each with its next epoch. Not called again until that hello is answered.
+   */
   claimSessions(): readonly (readonly [session: number, nonce: string, epoch: number])[];
   /**
-   * Called when this link begins to carry the sessions. `isAttaching`: its node is attaching the sessions of the hello
-   * already.
+   * Called when a link becomes the active one. `isAttaching` means that its node is already attaching the sessions of
+   * the hello.
    */
   onLink(link: Link, isAttaching: boolean, now: Instant): void;
-  /** Called when this link carries the sessions no more. The connector looks for the next one. */
+  /** Called when a link is no longer the active one. The connector then searches for another. */
   onUnlinked(link: Link, reason: string, now: Instant): void;
-  /** Whether nothing would be lost with the link, so that the client may move to a better one. */
+  /** Whether the client can switch to a better link without losing anything. */
   readonly mayMove: boolean;
-  /**
-   * Whether a session is open, as far as this client knows. Its locks are those of the cluster that it was opened in.
-   */
+  /** Whether the client has an open session. Its locks belong to the cluster in which it was opened. */
   readonly hasSession: boolean;
-  /** Called when a node has said to which cluster it belongs. `clusterId` is empty if the node does not know yet. */
+  /** Called when a node reports its cluster ID. It is empty if the node has none yet. */
   onClusterId(endpoint: string, clusterId: string): void;
-  /** Called if every endpoint belongs to another cluster than the one that was asked for. */
+  /** Called if no endpoint belongs to the configured cluster. */
   onWrongCluster(message: string): void;
   onMessage(link: Link, message: ServerMessage): void;
   onFrameEnd(): void;
@@ -55,20 +55,19 @@ const MAX_DIAL_TIMEOUT_MS = 8000;
  */
 const MOVE_BASE_MS = 5000;
 const MOVE_MAX_MS = 60_000;
-/** Dials that may be under way at once. */
+/** Dials that may be pending at once. */
 const MAX_DIALS = 3;
 /** Longest chain of nodes that each name another one as leader. */
 const MAX_HOPS = 4;
 
 /**
- * Finds the node to speak to, and stays with it: the leader if it can be reached, otherwise a node that forwards. Knows
- * about sessions only that one link at a time carries them.
+ * Maintains the active link: to the leader if it is reachable, otherwise to a follower that forwards requests.
  *
- * The connector never waits for one node alone. If a dial takes long, it dials another node too. If the link's node
- * says nothing, or knows no leader, it probes other nodes on separate connections. A probe that finds the leader
- * becomes the link. A probe that finds a follower stays as the lookout, because that follower says at once when a
- * leader is elected. The link can be used all the while, and when it works again, the probes are given up. Probes do
- * not name the sessions: that would take them from a link that is only slow.
+ * The connector never depends on a single node. If a dial is slow, it also dials another node. If the link's node is
+ * silent or has no leader, it probes other nodes on separate connections. A probe that reaches the leader becomes the
+ * link. A probe that reaches a follower stays open as a standby connection, because followers announce a new leader
+ * immediately. The link stays usable meanwhile, and the probes are closed when it recovers. Probes do not attach the
+ * sessions, which would take them from a link that is merely slow.
  */
 export class Connector implements LinkOwner {
   readonly #owner: ConnectorOwner;
@@ -80,19 +79,19 @@ export class Connector implements LinkOwner {
   readonly #lastFailure: LastFailure = new LastFailure();
   readonly #failureDetector: FailureDetector;
 
-  /** The connection that carries the sessions. */
+  /** The active link, which carries the sessions. */
   #link: Link | undefined;
   /** Connections without a welcome yet, oldest first. */
   #dials: Link[] = [];
-  /** A node that answered and is not the leader: kept while the leader is dialled, or the link is doubted. */
+  /** A connection to a follower, kept while the leader is being dialled or the link is suspect. */
   #standby: Link | undefined;
-  /** The connection whose hello names the sessions, until its node has said whether it attaches them. */
+  /** The connection whose hello names the sessions, until its welcome arrives. */
   #claim: Link | undefined;
   #hops = 0;
   #dialAtMs: number | undefined;
-  /** How long to wait for a dial, judged by the last one that was answered. */
+  /** The dial timeout, adapted to the last successful dial. */
   #dialTimeoutMs = DIAL_TIMEOUT_MS;
-  /** Dials that were given up since the last one that was answered. */
+  /** Dials that timed out since the last successful one. */
   #timeouts = 0;
   /** When to try next to get from a follower to the leader it names. */
   #moveAtMs = Number.POSITIVE_INFINITY;
@@ -123,7 +122,7 @@ export class Connector implements LinkOwner {
     return this.#link?.welcome?.isLeader === true;
   }
 
-  /** The highest index of a log entry that the cluster has told this client. */
+  /** The highest log index that this client has seen. */
   get highestIndex(): number {
     return this.#identity.highestIndex;
   }
@@ -145,24 +144,23 @@ export class Connector implements LinkOwner {
     this.giveUp(link, this.#identity.rollback as string, now);
   }
 
-  /** The last thing that went wrong with a connection, for people. */
+  /** The last connection failure, for error messages. */
   get lastFailure(): string {
     return this.#identity.rollback ?? this.#lastFailure.text(this.#link);
   }
 
-  /** What a node said when it did not let this client in. Undefined if there is a link. */
+  /** The message of a node that rejected the client's credentials. Undefined while there is a link. */
   get authFailure(): string | undefined {
     return this.#lastFailure.authFailure(this.#link);
   }
 
-  /** Why nothing is answered, for people. */
+  /** Why requests get no response, for error messages. */
   get silence(): string {
     return this.#identity.rollback ?? this.#lastFailure.silence(this.#link);
   }
 
   /**
-   * The link is given up after a sixth of the TTL without an answer, or after a third if something would be lost with
-   * it.
+   * The link is closed after a sixth of the TTL without a response, or after a third if closing it would lose locks.
    */
   set ttlMs(ttlMs: number) {
     this.#failureDetector.ttlMs = ttlMs;
@@ -180,25 +178,25 @@ export class Connector implements LinkOwner {
     this.#link = undefined;
   }
 
-  /** Forgets what went wrong with a node, because it has attached or opened a session. */
+  /** Clears a node's failures, because it has attached or opened a session. */
   succeeded(link: Link): void {
     this.#lastFailure.accepted();
     this.#routing.succeeded(link.endpoint);
   }
 
-  /** Closes a link that does not do its work. Its endpoint counts as failed. */
+  /** Closes a link that does not work, and marks its endpoint as failed. */
   giveUp(link: Link, reason: string, now: Instant): void {
     this.#routing.failed(link.endpoint, now.monotonicMs);
     link.fail(reason);
   }
 
-  /** Closes a link whose node does not let this client in. Another node may do so. */
+  /** Closes a link whose node rejected the credentials. Another node may accept them. */
   rejectUnauthorized(link: Link, text: string): void {
     link.fail(text);
     if (this.#link === undefined) this.#lastFailure.recordAuthFailure(link, text);
   }
 
-  /** Records, for people, that something was refused and will be tried again. */
+  /** Records a rejection that will be retried, for error messages. */
   noteFailure(text: string): void {
     this.#lastFailure.refused(this.#link, text);
   }
@@ -224,13 +222,13 @@ export class Connector implements LinkOwner {
     for (const dial of this.#dials.filter((each) => this.#dialEndMs(each) <= nowMs)) {
       // Count this only without a link. If there is one, the node cannot be reached, but the network is not slow.
       if (this.#link === undefined) this.#timeouts++;
-      dial.fail(`${dial.address} did not answer within ${Math.round(nowMs - dial.startedMs)} ms`);
+      dial.fail(`${dial.address} did not respond within ${Math.round(nowMs - dial.startedMs)} ms`);
     }
     const link = this.#link;
     if (link === undefined) this.#hedgeDial(now);
     else if (this.#failureDetector.givenUpAtMs(link, this.#owner.mayMove) <= nowMs) {
       const silentMs = Math.round(nowMs - (link.silentSinceMs ?? nowMs));
-      this.giveUp(link, `${link.address} has answered nothing for ${silentMs} ms`, now);
+      this.giveUp(link, `${link.address} has not responded for ${silentMs} ms`, now);
     } else {
       if (this.#moveAtMs <= nowMs) this.#move(link, now);
       if (this.#isSuspect(link, now)) this.#probe(link, now);
@@ -280,7 +278,7 @@ export class Connector implements LinkOwner {
     this.#moveAtMs = isWanted ? now.monotonicMs + MOVE_BASE_MS : Number.POSITIVE_INFINITY;
   }
 
-  /** The link works again: gives up the probes and the lookout. */
+  /** Closes the probes and the standby connection, because the link has recovered. */
   #stopProbing(): void {
     this.#failureDetector.resetProbes();
     this.#standby?.leave();
@@ -291,12 +289,14 @@ export class Connector implements LinkOwner {
     });
   }
 
-  /** Without a link, dials another node if the newest dial takes long. A machine without power does not even refuse. */
+  /**
+   * Without a link, dials another node if the newest dial is slow. A powered-off host does not even refuse connections.
+   */
   #hedgeDial(now: Instant): void {
     const newest = this.#dials.at(-1);
     if (newest === undefined || now.monotonicMs - newest.startedMs < SUSPECT_MS) return;
     if (this.#standby !== undefined) {
-      // Use the lookout, which forwards. If the leader that it names answers later, the client moves there.
+      // Use the standby, which forwards requests. The client moves to the leader if it responds later.
       this.#adopt(this.#standby, now);
       const leader = this.#routing.leaderToTry(now.monotonicMs);
       if (leader !== undefined && !this.#busy().has(leader)) this.#dial(leader, now, false);
@@ -308,7 +308,7 @@ export class Connector implements LinkOwner {
 
   // Dialling.
 
-  /** If there is no link, uses the lookout or dials the next endpoint. */
+  /** If there is no link, uses the standby connection or dials the next endpoint. */
   #search(now: Instant): void {
     if (this.#isStopped || this.#link !== undefined) return;
     this.#hops = 0;
@@ -347,7 +347,7 @@ export class Connector implements LinkOwner {
 
   #leave(link: Link): void {
     if (link === this.#claim) this.#claim = undefined;
-    // Otherwise the client would return to this closed connection, and wait for ever.
+    // Otherwise the client would return to this closed connection, and wait forever.
     if (link === this.#standby) this.#standby = undefined;
     link.leave();
   }
@@ -365,8 +365,8 @@ export class Connector implements LinkOwner {
       version: PROTOCOL_VERSION,
       client: this.#options.clientName,
       credentials: this.#options.credentials,
-      // This is the id that was learnt. If the configured one is wrong, the welcome tells more than a refusal. Without a
-      // session, the welcome may be that of a successor.
+      // Send the learned ID, not the configured one: for a wrong configured ID, a welcome gives a better error than a
+      // rejection. Without a session, a successor cluster is acceptable too.
       clusterId: this.#owner.hasSession ? this.#identity.id : null,
       sessions,
       onlyLeader: true,
@@ -380,14 +380,14 @@ export class Connector implements LinkOwner {
     this.#timeouts = 0;
     this.#lastFailure.welcomed();
     this.#dialTimeoutMs = Math.max(DIAL_TIMEOUT_MS, Math.ceil(now.monotonicMs - link.startedMs));
-    // If this process stood still in the meantime, the round trip seems longer than it was.
+    // A pause of this process makes the round trip look longer than it was.
     link.roundTripMs = Math.min(DIAL_TIMEOUT_MS, now.monotonicMs - link.openedMs);
     this.#routing.answered(link.endpoint);
     if (welcome.version !== PROTOCOL_VERSION) {
       link.fail(`${link.address} speaks version ${welcome.version} of the protocol, this client ${PROTOCOL_VERSION}`);
       return;
     }
-    // A node that has not learnt it from the log yet says nothing.
+    // A node that has not read the cluster ID from its log yet sends an empty one.
     if (!this.#isOfCluster(link, welcome.clusterId, welcome.succession ?? undefined)) return;
     this.#identity.saw(welcome.index);
     this.#routing.learnMembers(welcome.members, welcome.leader !== null);
@@ -423,7 +423,7 @@ export class Connector implements LinkOwner {
   }
 
   /**
-   * The link's node has learnt its cluster's id, which it did not know at the welcome. Returns false if the link was
+   * The link's node has learned its cluster's id, which it did not know at the welcome. Returns false if the link was
    * given up.
    */
   learnClusterId(link: Link, clusterId: string, succession?: Succession): boolean {
@@ -432,7 +432,7 @@ export class Connector implements LinkOwner {
     return true;
   }
 
-  /** Decides what to do with a node that has said who leads, and does not carry the sessions. */
+  /** Decides what to do with a connection, other than the active link, whose node has reported the leader. */
   #consider(link: Link, now: Instant): void {
     const { leader, isLeader } = link.welcome as Welcome;
     const held = this.#link;
@@ -445,8 +445,7 @@ export class Connector implements LinkOwner {
     }
     const named = leader?.client ?? undefined;
     if (held !== undefined && (leader === null || leader.name === held.welcome?.node)) {
-      // This node knows no other leader, and will say when it does. If it is the link's own node, it would say so
-      // twice.
+      // This node knows no other leader, and will announce one. A second connection to the link's own node is useless.
       if (link.welcome?.node === held.welcome?.node) this.#leave(link);
       else this.#keepAsStandby(link, now);
       return;
@@ -466,7 +465,7 @@ export class Connector implements LinkOwner {
     }
   }
 
-  /** Keeps the connection as the lookout if there is no link, or a doubtful one. Otherwise closes it. */
+  /** Keeps the connection as the standby if the link is missing or suspect. Otherwise closes it. */
   #keepAsStandby(link: Link, now: Instant): void {
     if (this.#link !== undefined && !this.#isSuspect(this.#link, now)) {
       if (link === this.#standby) this.#standby = undefined;
@@ -529,7 +528,7 @@ export class Connector implements LinkOwner {
     if (position >= 0) {
       this.#dials.splice(position, 1);
       this.#routing.failed(link.endpoint, now.monotonicMs);
-      // If that was the leader which the lookout names, the lookout has to forward.
+      // If that dial was to the leader that the standby reported, the standby must forward requests.
       if (this.#standby !== undefined) this.#consider(this.#standby, now);
       if (this.#link === undefined && this.#dials.length === 0) this.#dialLater(now);
       return;
@@ -544,7 +543,7 @@ export class Connector implements LinkOwner {
     else this.#dialLater(now);
   }
 
-  // What nodes say.
+  // Messages from nodes.
 
   onFrameBegin(link: Link): void {
     const now = this.#timers.now();
@@ -560,7 +559,7 @@ export class Connector implements LinkOwner {
     this.#owner.onFrameEnd();
   }
 
-  /** Called when a node says that the leader has changed. */
+  /** Called when a node announces a leader change. */
   leaderChanged(link: Link, named: Welcome['leader']): void {
     const { welcome } = link;
     if (welcome === undefined) return;

@@ -1,13 +1,11 @@
 import type { Link } from './link.ts';
 
-/**
- * The link is given up if its node answers nothing for a sixth of the TTL, within these bounds and after a round trip.
- */
+/** Bounds of the silence timeout, which is a sixth of the TTL. One round trip is added to it. */
 const MIN_SILENCE_MS = 500;
 const MAX_SILENCE_MS = 5000;
 /**
- * After this time without an answer, the client also asks another node, but keeps the link. It is one election
- * time-out, plus up to a fifth at random.
+ * After this time without a response, the client probes another node but keeps the link. It is one election timeout; up
+ * to 20% of jitter is added.
  */
 export const SUSPECT_MS = 500;
 /**
@@ -24,15 +22,15 @@ const OWN_TURN = 3;
 const PROBE_MAX_MS = 4000;
 
 /**
- * How long the link is trusted while its node is silent or knows no leader, and when to probe others meanwhile.
- * `mayMove` says whether nothing would be lost with the link.
+ * Decides when a silent or leaderless link is suspect, when to probe other nodes, and when to close it. `mayMove` means
+ * that closing the link would lose nothing.
  */
 export class FailureDetector {
   readonly #random: () => number;
   #silenceMs = MAX_SILENCE_MS;
   #suspectMs = SUSPECT_MS;
   #leaderlessSinceMs: number | undefined;
-  /** Probes since the link is doubted, and when the next one is due. */
+  /** Probes since the link became suspect, and when the next one is due. */
   #probeCount = 0;
   #probeAtMs = 0;
 
@@ -51,7 +49,7 @@ export class FailureDetector {
     this.#leaderlessSinceMs = knowsLeader ? undefined : nowMs;
   }
 
-  /** The link's node has said who leads. */
+  /** Called when the link's node announces a leader change. */
   leaderChanged(knowsLeader: boolean, nowMs: number): void {
     this.#leaderlessSinceMs = knowsLeader ? undefined : (this.#leaderlessSinceMs ?? nowMs);
   }
@@ -81,7 +79,7 @@ export class FailureDetector {
     );
   }
 
-  /** When the link is given up, doubted or probed next. */
+  /** When the link is next closed, suspected or probed. */
   dueMs(link: Link, mayMove: boolean, nowMs: number): number {
     const suspectAtMs = this.#suspectAtMs(link, mayMove);
     const nextMs = suspectAtMs > nowMs || !this.isProbing ? suspectAtMs : this.#probeAtMs;
@@ -92,7 +90,7 @@ export class FailureDetector {
     return this.#probeCount > 0;
   }
 
-  /** Ends the probing. The next one begins at once. */
+  /** Resets the backoff, so that the next probe is due immediately. */
   resetProbes(): void {
     this.#probeCount = 0;
   }
@@ -105,7 +103,7 @@ export class FailureDetector {
     return true;
   }
 
-  /** Whether the present probe goes to the link's own address. */
+  /** Whether the current probe goes to the link's own address. */
   get isOwnTurn(): boolean {
     return this.#leaderlessSinceMs !== undefined && this.#probeCount % OWN_TURN === 0;
   }

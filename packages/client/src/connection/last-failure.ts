@@ -1,12 +1,9 @@
 import type { Link } from './link.ts';
 
-/** What went wrong last between the client and the cluster, in words for people. */
+/** The last failure between the client and the cluster, for error messages. */
 export class LastFailure {
-  #text = 'no endpoint has answered yet';
-  /**
-   * Set if a node did not let this client in. Cleared if a new connection to its endpoint fails otherwise, or a node
-   * sends a welcome.
-   */
+  #text = 'no endpoint has responded yet';
+  /** Set if a node rejected the credentials. Cleared by a welcome, or by another kind of failure at that endpoint. */
   #authFailure: { readonly link: Link; readonly text: string } | undefined;
   /** Whether the last failure is a refusal of the session by the link's node, which has not accepted it since. */
   #isRefused = false;
@@ -24,12 +21,12 @@ export class LastFailure {
     this.#isRefused = true;
   }
 
-  /** A node did not let this client in. */
+  /** Records that a node rejected the credentials. */
   recordAuthFailure(link: Link, text: string): void {
     this.#authFailure = { link, text };
   }
 
-  /** A node has let this client in. */
+  /** Records that a node accepted the credentials. */
   welcomed(): void {
     this.#authFailure = undefined;
   }
@@ -39,7 +36,7 @@ export class LastFailure {
     this.#isRefused = false;
   }
 
-  /** What a node said when it did not let this client in. Undefined if there is a link. */
+  /** The message of a node that rejected the credentials. Undefined while there is a link. */
   authFailure(link: Link | undefined): string | undefined {
     if (link !== undefined || this.#authFailure === undefined) return undefined;
     return `${this.#authFailure.link.address}: ${this.#authFailure.text}`;
@@ -49,10 +46,10 @@ export class LastFailure {
     return this.authFailure(link) ?? this.#text;
   }
 
-  /** Why nothing is answered. */
+  /** Why requests get no response. */
   silence(link: Link | undefined): string {
     return link === undefined || this.#isRefused
       ? this.text(link)
-      : `${link.address} has not answered, perhaps because the cluster has no majority`;
+      : `${link.address} has not responded, perhaps because the cluster has no quorum`;
   }
 }

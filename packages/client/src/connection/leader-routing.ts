@@ -15,8 +15,8 @@ const MAX_ENDPOINTS = 256;
 const NONE: ReadonlySet<string> = new Set();
 
 /**
- * Which endpoint to try next, and when: a state machine over what nodes have said and which dials failed. Endpoints come
- * from the configuration and from the cluster itself.
+ * Chooses which endpoint to dial next, and when, from the nodes' reports and from failed dials. Endpoints come from the
+ * configuration and from the member list.
  */
 export class LeaderRouting {
   readonly #configured: readonly string[];
@@ -66,7 +66,7 @@ export class LeaderRouting {
     this.#learnt = learnt;
   }
 
-  /** Notes the leader's address. `endpoint` is undefined while nobody is known to lead, or the address is not known. */
+  /** Records the leader's address. `endpoint` is undefined if the leader or its address is unknown. */
   learnLeader(endpoint: string | undefined): void {
     // This leader is new. It may have refused a connection because it was starting, so try it again. A leader that was
     // named before may still be dead.
@@ -87,7 +87,7 @@ export class LeaderRouting {
     if (this.#failedMs.size > MAX_ENDPOINTS) this.#failedMs.clear();
   }
 
-  /** Notes that a node answers at this address, whatever it says. */
+  /** Records that a node responds at this address. */
   answered(endpoint: string): void {
     if (this.#answered.size >= MAX_ENDPOINTS) this.#answered.clear();
     this.#answered.add(endpoint);

@@ -14,7 +14,7 @@ import {
 } from '../protocol/index.ts';
 import type { Connection, ConnectionHandler, Transport } from './transport.ts';
 
-/** What a link tells its owner. Each call names the link, because the owner may have several while it looks for the leader. */
+/** A link's interface to its owner. Each call passes the link, because the owner may have several. */
 export interface LinkOwner {
   /** Called when the connection is open. Returns the hello to send first. */
   helloOf(link: Link): Hello;
@@ -27,7 +27,7 @@ export interface LinkOwner {
   onLinkClosed(link: Link, reason: string): void;
 }
 
-/** One connection: hello first, then lists of messages in frames. Knows the codec and nothing of sessions. */
+/** One connection: it sends the hello, then encodes and decodes frames. It knows nothing about sessions. */
 export class Link implements ConnectionHandler {
   readonly endpoint: string;
   /** `endpoint` as messages show it. */
@@ -35,15 +35,15 @@ export class Link implements ConnectionHandler {
   readonly startedMs: number;
   /** The hello as it was sent; undefined until the connection is open. */
   hello: Hello | undefined;
-  /** Whether the link was dialled because another one is doubted. It is of no use once that one speaks again. */
+  /** Whether the link was dialled because the active one is suspect. It is closed when that one recovers. */
   isProbe = false;
   welcome: Welcome | undefined;
-  /** What the node said last about `leaseGrace`. */
+  /** The node's latest `leaseGrace`. */
   hasLeaseGrace = false;
-  /** When the hello was sent, and how long the welcome took: no answer comes sooner. */
+  /** When the hello was sent, and how long the welcome took: no response comes sooner. */
   openedMs = 0;
   roundTripMs = 0;
-  /** When something was sent that wants an answer, if nothing has arrived since. */
+  /** When the first unanswered message was sent, if no frame has arrived since. */
   silentSinceMs: number | undefined;
   isClosed = false;
 
@@ -61,12 +61,12 @@ export class Link implements ConnectionHandler {
     this.#connection = transport.open(endpoint, this);
   }
 
-  /** When the node counts as silent; infinity if no answer is awaited. */
+  /** When the node counts as silent; infinity if no response is awaited. */
   get answerDueMs(): number {
     return this.silentSinceMs === undefined ? Number.POSITIVE_INFINITY : this.silentSinceMs + this.roundTripMs;
   }
 
-  /** Sends one frame, or as many as the bound on their size asks for. */
+  /** Sends the messages in as few frames as the size limit allows. */
   send(messages: readonly ClientMessage[]): void {
     const codec = this.#codec;
     if (this.isClosed || codec === undefined || messages.length === 0) return;
@@ -85,7 +85,9 @@ export class Link implements ConnectionHandler {
     this.#connection.send(codec.encode(start === 0 ? messages : messages.slice(start)));
   }
 
-  /** Says goodbye, so that the node can tell this from a crash, and closes. The owner hears nothing more. */
+  /**
+   * Sends `goodbye`, so that the node can distinguish this from a crash, and closes. The owner gets no further calls.
+   */
   leave(): void {
     if (this.isClosed) return;
     this.send([['goodbye']]);
@@ -94,7 +96,7 @@ export class Link implements ConnectionHandler {
   }
 
   /**
-   * Stops using the connection but leaves it open, without keeping the process alive. The owner hears nothing more.
+   * Stops using the connection but leaves it open, without keeping the process alive. The owner gets no further calls.
    * Returns a function that closes it.
    */
   park(): () => void {
@@ -107,7 +109,7 @@ export class Link implements ConnectionHandler {
     };
   }
 
-  /** Gives the connection up; the owner hears of it at once. */
+  /** Closes the connection and notifies the owner synchronously. */
   fail(reason: string): void {
     if (this.isClosed) return;
     this.isClosed = true;
@@ -185,6 +187,6 @@ function estimatedBytes(message: ClientMessage): number {
 
 function optionBytes(options: object | null): number {
   if (options === null) return 0;
-  // Lists of handles and metadata; options are rare, so the detour costs nothing that matters.
+  // Options are rare, so the cost of serializing them here does not matter.
   return JSON.stringify(options).length * 6 + 256;
 }

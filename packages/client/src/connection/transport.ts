@@ -1,12 +1,16 @@
-/** How frames get to a node and back. The SDK brings WebSocket; an in-process node and the simulator bring their own. */
+/** Carries frames to and from a node. The default is WebSocket; embedded nodes and the simulator have their own. */
 export interface Transport {
-  /** What `connect` takes where it is given no `endpoints` or no `credentials`. */
+  /** Defaults for the `endpoints` and `credentials` options of `connect`. */
   readonly defaults?: TransportDefaults | undefined;
-  /** Endpoints are WebSocket URLs. `connect` completes what people write for one, such as `localhost`. @default false */
+  /**
+   * Whether endpoints are WebSocket URLs. If so, `connect` expands short forms such as `localhost`.
+   *
+   * @defaultValue false
+   */
   readonly takesUrls?: boolean | undefined;
   /**
-   * Begins to connect; returns at once and never throws: what goes wrong is told by `onClose`. The handler is called
-   * later, never from inside this call.
+   * Starts connecting. Returns immediately and never throws: failures are reported through `onClose`. The handler is
+   * never called synchronously.
    */
   open(endpoint: string, handler: ConnectionHandler): Connection;
 }

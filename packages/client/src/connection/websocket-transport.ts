@@ -2,22 +2,44 @@ import { openSocket } from '#socket';
 import { SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '../protocol/index.ts';
 import type { Connection, ConnectionHandler, Transport } from './transport.ts';
 
-/** TLS settings for `wss://` in Node.js; browsers have settings of their own. PEM, as text or bytes. */
+/** TLS settings for `wss://` in Node.js. Values are PEM, as strings or bytes. Browsers use their own settings. */
 export interface TlsOptions {
-  /** Who signs the certificates of the nodes. Default: the well-known authorities. */
+  /**
+   * The CA that signs the nodes' certificates.
+   *
+   * @defaultValue the CAs that Node.js trusts
+   */
   readonly ca?: string | Uint8Array | undefined;
-  /** What this client shows where the cluster asks for a certificate. */
+  /**
+   * The client certificate, for mTLS.
+   *
+   * @defaultValue none
+   */
   readonly cert?: string | Uint8Array | undefined;
+  /**
+   * The private key of `cert`.
+   *
+   * @defaultValue none
+   */
   readonly key?: string | Uint8Array | undefined;
 }
 
 export interface WebSocketTransportOptions {
-  /** Text frames, readable in a network log; a few times the bytes. Default: 'msgpack', and JSON where a node insists. */
+  /**
+   * The frame encoding. JSON is readable in a network log, but several times larger.
+   *
+   * @defaultValue `'msgpack'`, or JSON if the node does not accept it
+   */
   readonly codec?: 'msgpack' | 'json' | undefined;
+  /**
+   * TLS settings for `wss://` endpoints.
+   *
+   * @defaultValue the CAs that Node.js trusts, and no client certificate
+   */
   readonly tls?: TlsOptions | undefined;
 }
 
-/** `ws` on Node, the platform's own WebSocket in browsers and workers. */
+/** Creates the default transport. It uses `ws` in Node.js, and the platform's WebSocket in browsers and workers. */
 export function webSocketTransport(options: WebSocketTransportOptions = {}): Transport {
   const subprotocols = options.codec === 'json' ? [SUBPROTOCOL_JSON] : [SUBPROTOCOL_MSGPACK, SUBPROTOCOL_JSON];
   return {

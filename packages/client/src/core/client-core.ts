@@ -36,7 +36,7 @@ import type { Random } from '../time/random.ts';
 import { TimerQueue } from '../time/timer-queue.ts';
 import { IncomingMessages } from './incoming-messages.ts';
 
-/** What a client is built from; every default filled in. */
+/** The client's options, with all defaults applied. */
 export interface CoreOptions extends Pick<RequestHost, 'isStrict' | 'isOnRealTime' | 'prefix'> {
   readonly endpoints: readonly string[];
   readonly clusterId: string | undefined;
@@ -60,9 +60,8 @@ export interface CoreParts {
 }
 
 /**
- * The core of a client, through which all calls go. The connector finds the node, the keeper has the sessions, and the
- * timetable has the deadlines. The core turns calls into operations, sends them in one frame a turn, and passes on what
- * the node says.
+ * The core of a client. It turns calls into operations, sends them in one frame per event-loop turn, and dispatches the
+ * responses. `Connector` manages connections, `SessionManager` sessions, and `TimerQueue` deadlines.
  */
 export class ClientCore implements RequestHost {
   readonly events: Emitter;
@@ -151,7 +150,7 @@ export class ClientCore implements RequestHost {
     });
   }
 
-  // What the user wants.
+  // Calls from the API.
 
   /** Resolves when the first session is open. */
   connect(): Promise<void> {
@@ -185,7 +184,7 @@ export class ClientCore implements RequestHost {
     const { session } = this;
     const { maxPending, requestTimeoutMs } = this.#options;
     if (session.queuedCount >= maxPending) {
-      const message = `${maxPending} operations of this client wait to be sent: slow down, or wait for earlier ones`;
+      const message = `${maxPending} operations of this client are queued for sending: slow down, or wait for earlier ones`;
       return rejection(overloadedError(message));
     }
     const now = this.timers.now();
@@ -212,8 +211,8 @@ export class ClientCore implements RequestHost {
   }
 
   /**
-   * Throws if the cluster's level is below `level`. Its nodes do not know `what` yet, and would ignore the fields for
-   * it.
+   * Throws LOCKD_UNSUPPORTED if the cluster level is below `level`, because older nodes would ignore the fields for
+   * `what`.
    */
   requireLevel(level: number, what: string): void {
     if (this.#incoming.level < level) throw unsupportedError(what, this.#incoming.level);
@@ -229,16 +228,16 @@ export class ClientCore implements RequestHost {
   /** Sends a read, and repeats it on the next connection. Rejects with LOCKD_NO_QUORUM after `requestTimeoutMs`. */
   query(build: (id: number) => ClientMessage): Promise<unknown> {
     if (this.#isClosing) return rejection(closedError('not-applied'));
-    if (this.#queries.isFull) return rejection(overloadedError('too many reads wait for their answer'));
+    if (this.#queries.isFull) return rejection(overloadedError('too many reads are pending: wait for earlier ones'));
     const id = this.nextId();
     const answer = this.#queries.add(id, build, this.timers.now(), (timeoutMs) =>
-      this.#noAnswer(`no answer within ${timeoutMs} ms: ${this.connector.lastFailure}`),
+      this.#noAnswer(`no response within ${timeoutMs} ms: ${this.connector.lastFailure}`),
     );
     this.flushSoon();
     return answer;
   }
 
-  /** Makes the error for a read without an answer, which has changed nothing. */
+  /** Makes the error for a read without a response, which has changed nothing. */
   #noAnswer(message: string): LockdError {
     return this.connector.authFailure === undefined
       ? new LockdError('LOCKD_NO_QUORUM', message, { retryable: true, outcome: 'not-applied' })
@@ -249,7 +248,7 @@ export class ClientCore implements RequestHost {
     return this.#sessionManager.requests().filter((request) => request instanceof LockRequest);
   }
 
-  /** The locks that are held now. Looks only as far as the caller asks for more. */
+  /** Lazily yields the locks that are held now. */
   *holds(now: Instant): Generator<Hold, undefined> {
     for (const request of this.session.requests.values())
       if (request instanceof LockRequest && request.hold?.isHeld(now) === true) yield request.hold;
@@ -297,10 +296,10 @@ export class ClientCore implements RequestHost {
     this.#queries.failAll(closedError('not-applied'));
     let isClean = true;
     if (session.id !== 0 && !session.isOver) {
-      // After the releases that are under way, so that those who await them hear the truth.
+      // Queued after pending releases, so that their callers get the real outcome.
       const ended = this.#sessionManager.finish();
       const what = 'the end of the session was not acknowledged';
-      isClean = await this.releaseTimeout.wait(ended, now, what, 'the service ends it after its TTL', timeoutMs);
+      isClean = await this.releaseTimeout.wait(ended, now, what, 'it expires after its TTL', timeoutMs);
     }
     this.#stop(isClean);
   }
@@ -312,7 +311,7 @@ export class ClientCore implements RequestHost {
     this.#flush();
   }
 
-  /** Ends `connect`, because its caller wants no client any more. Does nothing once a session is open. */
+  /** Aborts `connect`. Does nothing once a session is open. */
   cancelOpening(reason: unknown): void {
     if (this.isOpening) this.failOpening(reason);
   }
@@ -388,7 +387,7 @@ export class ClientCore implements RequestHost {
   flushSoon(): void {
     if (this.#isFlushScheduled) return;
     if (this.connector.link === undefined) {
-      // There is no connection. Set the timer, so that the process does not end before its callers have an answer.
+      // There is no connection. Set the timer, so that the process does not end before its callers have a response.
       this.arm(this.timers.now());
       return;
     }
@@ -412,7 +411,7 @@ export class ClientCore implements RequestHost {
     this.arm(now);
   };
 
-  // From the census.
+  // Events of the cluster ID check.
 
   get mayAcquire(): boolean {
     return this.#clusterIdCheck?.isDecided !== false;
@@ -485,21 +484,21 @@ export class ClientCore implements RequestHost {
     this.#clusterIdCheck?.sessionOpened(now);
   }
 
-  // From the keeper.
+  // Events of the session manager.
 
   get isClosing(): boolean {
     return this.#isClosing;
   }
 
-  /** Ends `connect` if no other attempt can help. Later, the client keeps trying. */
+  /** Fails `connect` if a retry cannot help. After the first session, the client always retries. */
   onOpenRefused(refusal: Refusal): boolean {
     // Too old an `openedAfter`: only the welcome of another connection has a newer index.
     if (refusal.code === 'LOCKD_SESSION_EXPIRED') this.connector.link?.fail(refusal.message);
     const isFinal = refusal.code === 'LOCKD_UNAUTHORIZED' || refusal.code === 'LOCKD_INVALID';
     if (!isFinal) return false;
     if (this.#opening === undefined) {
-      // The same `open` was valid before. Now it names an entry that the log does not have.
-      // The lock table's text is replicated state and never changes. Nothing else tells it from a gateway's refusal.
+      // The same `open` was valid before, so the log has lost the entry that it names. Only the message text
+      // distinguishes this from a gateway's rejection. That text is replicated state and never changes.
       if (refusal.code === 'LOCKD_INVALID' && /^openedAfter \d+ is not an index/.test(refusal.message))
         this.connector.sawRollback(this.timers.now());
       return false;

@@ -17,7 +17,7 @@ import type { SessionManager } from '../session/session-manager.ts';
 import type { Instant } from '../time/clock.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
 
-/** What the messages bring about in their client. */
+/** The interface of `IncomingMessages` to its client. */
 export interface MessageOwner {
   /** Whether `connect` still waits for the first session. */
   readonly isOpening: boolean;
@@ -38,7 +38,7 @@ export interface MessageParts {
   readonly queries: Queries;
 }
 
-/** Hands what nodes say to the part of the client that it is for, and tells listeners of connections and sessions. */
+/** Dispatches messages from nodes, and emits connection and session events. */
 export class IncomingMessages {
   readonly #owner: MessageOwner;
   readonly #timers: TimerQueue;
@@ -47,7 +47,7 @@ export class IncomingMessages {
   readonly #routing: LeaderRouting;
   readonly #sessionManager: SessionManager;
   readonly #queries: Queries;
-  /** The link that listeners have been told of. */
+  /** The link for which `connected` was emitted. */
   #announced: Link | undefined;
   #level = 1;
 
@@ -73,13 +73,13 @@ export class IncomingMessages {
 
   /** Called when this link carries the sessions no more. */
   unlinked(link: Link, reason: string): void {
-    // Listeners were told of this connection only if a session was attached to it.
+    // `connected` was emitted only if a session was attached to this link.
     if (link === this.#announced)
       this.#events.emit('disconnected', { endpoint: link.endpoint, reason: printable(reason) });
   }
 
   onMessage(link: Link, message: ServerMessage): void {
-    // What the sessions are told counts only on their own connection.
+    // Session messages are valid only on the active link.
     if (link !== this.#connector.link) {
       this.#onNodeMessage(link, message);
       return;
@@ -158,7 +158,7 @@ export class IncomingMessages {
     }
   }
 
-  /** Handles what a node says about itself and the cluster. */
+  /** Handles messages about the node and the cluster. */
   #onNodeMessage(link: Link, message: ServerMessage): void {
     switch (message[TYPE]) {
       case 'error':
@@ -185,8 +185,8 @@ export class IncomingMessages {
   }
 
   /**
-   * At the welcome, the node's cluster was not founded yet. Now a session is open there, so it is. Asks for the
-   * cluster's id, and uses the session only if this is the cluster from before: the tokens of another one begin again.
+   * The cluster was not bootstrapped at the welcome, but is now. Reads its ID, and uses the session only if it is the
+   * expected cluster, because another one would reissue fencing tokens.
    */
   #askCluster(link: Link, next: () => void): void {
     this.#owner
@@ -254,7 +254,7 @@ export class IncomingMessages {
 
   #refusedByNode(link: Link, code: string, text: string): void {
     const isFinal = code === 'LOCKD_UNAUTHORIZED' || code === 'LOCKD_PROTOCOL';
-    // Credentials and versions are changed node by node: another one may take what this one does not.
+    // Credentials and versions change node by node, so another node may accept the client.
     const isLast = !this.#routing.hasAnother(link.endpoint, this.#timers.now().monotonicMs);
     if (isFinal && isLast && this.#owner.isOpening) {
       const message = `${link.address}: ${text}`;
@@ -267,7 +267,7 @@ export class IncomingMessages {
   }
 }
 
-/** Says why a connection ends whose node stops. `reason` is what the node gives, and may say no more than that. */
+/** Returns the disconnect reason for a node that is stopping. `reason` comes from the node. */
 function stopping(reason: string): string {
   const what = 'the node is stopping';
   return reason === '' || reason === what ? what : `${what} (${reason})`;

@@ -1,4 +1,4 @@
-/** A listener that is told when a signal aborts. */
+/** A listener for a signal's abort. */
 export interface AbortTarget {
   onAbort(): void;
 }
@@ -27,7 +27,7 @@ export function onAbort(signal: AbortSignal, target: AbortTarget): void {
   relay.targets.add(target);
 }
 
-/** Stops telling `target` of aborts. Does nothing if it was not told of them. */
+/** Removes `target` from the signal, if it was added. */
 export function offAbort(signal: AbortSignal | undefined, target: AbortTarget): void {
   if (signal === undefined) return;
   const relay = relays.get(signal);

@@ -15,8 +15,8 @@ interface StackCapture {
 }
 
 /**
- * Gives an error the stack of the functions that await the promise which is being rejected with it. The error was made when a message
- * arrived or a timer fired, and its own stack shows only that. Only V8 can tell.
+ * Replaces an error's stack with that of the functions that await it. The original stack only shows a socket or timer
+ * callback. V8 only.
  */
 export function showCallers(error: unknown): void {
   if (error instanceof LockdError && !SHARED.has(error.code))

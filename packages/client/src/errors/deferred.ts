@@ -22,19 +22,19 @@ export class Deferred<Value> {
     this.promise = new Promise<Value>(capture as (resolve: Resolve<Value>, reject: Reject) => void);
     this.resolve = capturedResolve as Resolve<Value>;
     this.reject = capturedReject as Reject;
-    // They would keep the promise, and with it what it is resolved with.
+    // Otherwise these variables would keep the promise and its value alive.
     capturedResolve = undefined;
     capturedReject = undefined;
   }
 
-  /** Rejects the promise. It counts as handled if the program knows of the error already; see `told-errors.ts`. */
+  /** Rejects the promise. It counts as handled if the error is expected; see `expected-errors.ts`. */
   fail(error: unknown): void {
     if (isExpected(error)) countAsHandled(this.promise);
     this.reject(error);
   }
 }
 
-/** Returns a promise that has been rejected. It counts as handled if the program knows of the error already. */
+/** Returns a rejected promise. It counts as handled if the error is expected. */
 export function rejection(error: unknown): Promise<never> {
   const rejected = new Deferred<never>();
   rejected.fail(error);
@@ -42,8 +42,8 @@ export function rejection(error: unknown): Promise<never> {
 }
 
 /**
- * Returns a promise that settles like `result`. If it rejects with the reason of a signal in `args`, it counts as
- * handled: see `told-errors.ts`. `onError` is called before.
+ * Returns a promise that settles like `result`. It counts as handled if it rejects with the reason of a signal in
+ * `args`; see `expected-errors.ts`. `onError` is called first.
  */
 export function settledAs<Value>(
   result: Promise<Value>,

@@ -18,22 +18,30 @@ export interface LockdErrorOptions {
 }
 
 /**
- * Every failure of the SDK. Branch on `code`; the message is for people and may change.
- * docs/protocol.md has one heading per code.
+ * The base class of SDK errors. Branch on `code`, because messages may change. docs/protocol.md describes each code.
+ *
+ * @example
+ * ```ts
+ * try {
+ *   await client.withLock('report', { wait: '5s' }, buildReport);
+ * } catch (error) {
+ *   if (!(error instanceof LockdError && error.code === 'LOCKD_WAIT_TIMEOUT')) throw error;
+ * }
+ * ```
  */
 export class LockdError extends Error {
   readonly code: ErrorCode;
-  /** The same call may succeed later. */
+  /** Whether the same call may succeed later. */
   readonly retryable: boolean;
-  /** Whether the operation took effect. `unknown` is honest: it may have. */
+  /** Whether the operation took effect. `unknown` means that it may have. */
   readonly outcome: Outcome;
-  /** LOCKD_BUSY, LOCKD_WAIT_TIMEOUT: who holds the name, where that is known. */
+  /** For LOCKD_BUSY and LOCKD_WAIT_TIMEOUT: the lock's holder, if known. */
   readonly holder: HolderInfo | undefined;
-  /** LOCKD_BUSY, LOCKD_WAIT_TIMEOUT: what stands in the way. */
+  /** For LOCKD_BUSY and LOCKD_WAIT_TIMEOUT: what blocks the request. */
   readonly because: ErrorDetail['because'];
-  /** Milliseconds to wait before trying again. An earlier try is pointless. */
+  /** Milliseconds before a retry can succeed, if known. */
   readonly retryAfterMs: number | undefined;
-  /** LOCKD_DEADLOCK, LOCKD_SELF_DEADLOCK: the names in the cycle. */
+  /** For LOCKD_DEADLOCK and LOCKD_SELF_DEADLOCK: the lock names in the cycle. */
   readonly cycle: readonly string[] | undefined;
 
   constructor(code: ErrorCode, message: string, options: LockdErrorOptions) {
@@ -53,12 +61,17 @@ export class LockdError extends Error {
 shareInstanceof(LockdError, 'LockdError');
 
 /**
- * Why a lock is no longer held, without its holder's release.
- * - `session-expired`: no renewal was acknowledged in time. The SDK's own, earlier, deadline; the service may still keep the lock for a moment.
- * - `lease-expired`, `max-hold`: its own deadline has passed.
- * - `session-ended`: the service ended the session.
- * - `stolen`, `forced`, `revoked`: somebody took it, in so many words.
- * - `client-closed`: `client.close()`.
+ * Why a lock was lost.
+ *
+ * `session-expired`: no renewal was acknowledged in time. The server may keep the lock slightly longer.
+ *
+ * `lease-expired`, `max-hold`: the lock's `lease` or `maxHold` expired.
+ *
+ * `session-ended`: the server ended the session.
+ *
+ * `stolen`, `forced`, `revoked`: another client or an operator took the lock.
+ *
+ * `client-closed`: `client.close()` was called.
  */
 export type LossReason =
   | 'session-expired'
@@ -67,32 +80,33 @@ export type LossReason =
 
 const LOSS_TEXT: Readonly<Record<LossReason, string>> = {
   'session-expired':
-    'no renewal was acknowledged in time (was this process or its network stopped, or the clock set forward, by more than the session TTL allows?)',
-  'lease-expired': 'its own lease ran out: extend() it earlier, or acquire without `lease` to have it renewed',
+    'no renewal was acknowledged in time (the process was paused, the cluster was unreachable, or the clock jumped forward)',
+  'lease-expired': 'its lease expired: call extend() earlier, or omit `lease` to have the lock renewed automatically',
   'max-hold': 'it was held for longer than its `maxHold`',
-  'session-ended': 'the service ended the session',
+  'session-ended': 'the cluster ended the session',
   stolen: 'another client stole it',
   forced: 'an administrator released it',
   revoked: 'it was revoked',
   'client-closed': 'the client was closed',
-  unknown: 'the service no longer knows the grant',
+  unknown: 'the cluster has no record of the grant',
 };
 
-/** Reason of a held lock's `signal`, and what `assertHeld`, `release` and `withLock` fail with after a loss. */
+/**
+ * A lock was lost. It is the reason of the lock's `signal`, and the error of `assertHeld`, `release` and `withLock`.
+ */
 export class LockLost extends LockdError {
   readonly reason: LossReason;
   readonly lockName: string;
   readonly token: number;
 
   /**
-   * `outcome` is `applied` for an acquire whose lock was held for a while, and `not-applied` for a request about a lock
-   * that is gone. `authFailure` is set if the session was lost because nodes did not let this client in. It is what they
-   * said.
+   * `outcome` is `applied` if the lock was held for a while, and `not-applied` for an operation on a lock that was
+   * already lost. `authFailure` is the node's message if the session was lost because its credentials were rejected.
    */
   constructor(reason: LossReason, lockName: string, token: number, outcome: Outcome = 'applied', authFailure?: string) {
     const known = Object.hasOwn(LOSS_TEXT, reason) ? LOSS_TEXT[reason] : reason;
     const text = authFailure === undefined ? known : `its session could not be renewed: ${authFailure}`;
-    super('LOCKD_LOST', `lock ${JSON.stringify(lockName)} (token ${token}) is lost: ${text}`, {
+    super('LOCKD_LOST', `lock ${JSON.stringify(lockName)} (fencing token ${token}) is lost: ${text}`, {
       retryable: false,
       outcome,
     });
@@ -117,7 +131,7 @@ export function withoutStack<Failure extends Error>(make: () => Failure): Failur
   }
 }
 
-/** What a server said about an operation or a request. */
+/** A server's error response to an operation or a request. */
 export interface Refusal {
   readonly code: ErrorCode;
   readonly message: string;
@@ -126,7 +140,7 @@ export interface Refusal {
   readonly detail: ErrorDetail | null;
 }
 
-/** Worth another try by their nature, whatever node said so; a server marks what it could not do just now. */
+/** Codes that are always retryable. For other codes the server sets the flag. */
 const RETRYABLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'LOCKD_BUSY',
   'LOCKD_WAIT_TIMEOUT',
@@ -156,25 +170,25 @@ export function closedError(outcome: Outcome = 'unknown'): LockdError {
 }
 
 export function unacknowledgedError(): LockdError {
-  const message = 'the client was closed before an answer came; what it held is free after the TTL of its session';
+  const message = 'the client was closed before the response arrived; its locks are freed when the session TTL expires';
   return markExpected(new LockdError('LOCKD_OUTCOME_UNKNOWN', message, { retryable: false, outcome: 'unknown' }));
 }
 
 /** The error for calls that the end of the session has cut short. `outcome` is `not-applied` if nothing was sent. */
 export function expiredError(outcome: Outcome = 'unknown'): LockdError {
   const message =
-    'the session ended before an answer came: everything it held is lost; a new session is opened, so try again';
+    'the session ended before the response arrived, and its locks are lost; the client opens a new session, so try again';
   return new LockdError('LOCKD_SESSION_EXPIRED', message, { retryable: true, outcome });
 }
 
-/** The error if nodes do not let this client in. `authFailure` is what a node said. */
+/** The error for rejected credentials. `authFailure` is the node's message. */
 export function unauthorizedError(authFailure: string, outcome: Outcome): LockdError {
   return new LockdError('LOCKD_UNAUTHORIZED', authFailure, { retryable: false, outcome });
 }
 
 /**
- * The error for a feature (`what`) that the cluster level does not know. The client refuses it itself, because nodes
- * would ignore it.
+ * The error for a feature (`what`) that needs a higher cluster level. The client raises it, because older nodes would
+ * ignore the feature.
  */
 export function unsupportedError(what: string, level: number): LockdError {
   const message = `${what} needs a cluster of lockd 0.2 or later, and this one is at level ${level}: upgrade all nodes, then run lockd finish-upgrade`;

@@ -1,6 +1,6 @@
 /**
- * Errors that a program has brought about itself, by closing its client or aborting its signal, or that it was told of in another way.
- * It may have no reason to await the promise that rejects with one, so such a promise counts as handled and does not end the process.
+ * Errors that the program caused itself, by closing its client or aborting a signal, or was notified of in another way.
+ * A promise that rejects with one counts as handled, so it does not crash the process.
  */
 const expected = new WeakSet<object>();
 
@@ -9,7 +9,7 @@ export function markExpected<Failure extends object>(error: Failure): Failure {
   return error;
 }
 
-/** Whether the program knows of `error`, or of its cause: an AbortError has the reason of the abort as its cause. */
+/** Whether `error` or its cause is expected. An AbortError has the abort reason as its cause. */
 export function isExpected(error: unknown): boolean {
   if (typeof error !== 'object' || error === null) return false;
   return expected.has(error) || (error instanceof Error && isExpected(error.cause));

@@ -1,6 +1,6 @@
 /**
- * What users wrote, in the form in which they wrote it. Names and metadata travel well-formed (protocol/names.ts); a
- * string with a lone surrogate, or with U+FDD0, comes back as it was and not as it was sent, and so does a key `__proto__`.
+ * Converts names and metadata between their wire form (protocol/names.ts) and the form in which the user wrote them.
+ * The two differ for lone surrogates, U+FDD0 and the key `__proto__`.
  */
 import { canonicalKey, canonicalName, type HolderInfo, type NameInfo, originalName } from '../protocol/index.ts';
 

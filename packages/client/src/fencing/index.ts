@@ -1,4 +1,6 @@
-/** `@lockd/client/fencing`: keeps holders that have lost their lock from writing to a SQL database. docs/fencing.md. */
+/**
+ * `@lockd/client/fencing`: stops a holder that has lost its lock from writing to a SQL database. See docs/fencing.md.
+ */
 export { FenceConflict, isRetryable, StaleToken } from './errors.ts';
 export {
   type FencedLock,

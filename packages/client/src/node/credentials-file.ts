@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { tokensIn } from '../protocol/index.ts';
 
 /**
- * Returns a function that gives the first token in the file as it is now. While the file cannot be read, or is empty, that function gives
- * the last token it has read. Throws an Error if there is none at the beginning.
+ * Returns a function that reads the first auth token in the file. While the file is unreadable or empty, it returns the
+ * last auth token read. Throws if the first read fails.
  */
 export function credentialsIn(path: string): () => string {
   const read = (): string => tokensIn(readFileSync(path, 'utf8'))[0] as string;
@@ -12,7 +12,7 @@ export function credentialsIn(path: string): () => string {
     try {
       token = read();
     } catch {
-      // A node that does not accept the old token says so.
+      // If the old auth token is no longer valid, the node reports that.
     }
     return token;
   };

@@ -3,8 +3,8 @@ import type { EnvironmentSettings } from '../api/target.ts';
 import { fileFailure, parseSettings, settingIn, variableName } from '../protocol/index.ts';
 
 /**
- * Reads the variables of the `lockd` command, and then the file that LOCKD_CONFIG names. A variable that is empty counts as not given.
- * Throws an Error if a file cannot be read.
+ * Reads the CLI's environment variables, then the file named by LOCKD_CONFIG. Empty variables count as unset. Throws if
+ * a file cannot be read.
  */
 export function settingsOfEnvironment(): EnvironmentSettings {
   const path = process.env['LOCKD_CONFIG'] || undefined;

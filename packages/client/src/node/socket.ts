@@ -35,7 +35,7 @@ const STEADY: Options = { ...OPTIONS, autoSelectFamilyAttemptTimeout: 60_000 };
 const steadyNext = new Set<string>();
 const MAX_REMEMBERED = 256;
 
-/** Begins to connect with the package `ws`. Never throws: `onClose` of the handler tells what goes wrong. */
+/** Starts connecting with the `ws` package. Never throws: failures are reported through `handler.onClose`. */
 export function openSocket(
   endpoint: string,
   subprotocols: readonly string[],
@@ -91,7 +91,7 @@ function tidyTls(tls: TlsOptions): ClientOptions {
   return { ...(tls as ClientOptions), ...files };
 }
 
-/** Node also takes lists, and objects for keys with a password. */
+/** Node also takes arrays, and objects for keys with a password. */
 function tidied(pem: unknown): unknown {
   if (Array.isArray(pem)) return pem.map(tidied);
   if (pem instanceof Uint8Array) return tidyPem(Buffer.from(pem).toString());

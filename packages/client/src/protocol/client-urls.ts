@@ -1,32 +1,32 @@
-/** Addresses at which clients connect: what can be one, and what people type for one. */
+/** Parses and validates client addresses. */
 import { withoutSecrets } from './endpoints.ts';
 import { printable, printableJson } from './printable.ts';
 
-/** All runtimes have this one, and this folder has the types of none. */
+/** Every runtime has `URL`, but this folder compiles without runtime types. */
 interface Runtime {
   readonly URL: new (text: string) => { readonly username: string; readonly password: string };
 }
 
-/** Port at which a node listens for clients, unless it is told another one. */
+/** The default client port of a node. */
 const DEFAULT_CLIENT_PORT = 7101;
 
 const CLIENT_URL = 'give what clients connect to, such as ws://10.0.0.1:7101';
-const PORT_ALONE = 'a number alone is no address: give HOST:PORT, such as 127.0.0.1:7101';
+const PORT_ALONE = 'a number alone is not an address: give HOST:PORT, such as 127.0.0.1:7101';
 const IPV4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
 const SCHEMES: Readonly<Record<string, string>> = { http: 'ws', https: 'wss' };
 
 export interface Endpoints {
-  /** All addresses that were given, in their order, also those that cannot be addresses. */
+  /** All given addresses in order, including invalid ones. */
   readonly urls: readonly string[];
-  /** What is wrong with the first one that cannot be an address, without its secrets. */
+  /** Why the first invalid address is invalid. Secrets are removed. */
   readonly problem: string | undefined;
-  /** Whether at least one can be an address. That is enough, because each node knows the others. */
+  /** Whether at least one address is valid. That is enough, because each node knows the others. */
   readonly isUsable: boolean;
 }
 
 /**
- * Reads the addresses that a program, a command or a variable names: text with commas or spaces between them, or a list. `scheme` is for
- * those without one, whose port is 7101 unless they have another.
+ * Parses addresses from an array, or from a string separated by commas or spaces. Addresses without a scheme get
+ * `scheme`, and port 7101 unless they have one.
  */
 export function readEndpoints(given: string | readonly string[], scheme: 'ws' | 'wss' = 'ws'): Endpoints {
   const parts = (typeof given === 'string' ? split(given) : given.flatMap(partsOf)).map((part) =>
@@ -40,7 +40,7 @@ export function readEndpoints(given: string | readonly string[], scheme: 'ws' | 
   if (wrong === -1) return { urls, problem: undefined, isUsable: urls.length > 0 };
   // A comma in a password has cut it in two, and either part would be shown as an address.
   if (urls.length > 1 && urls.some((url) => url.includes('@')))
-    return { urls, problem: 'one is no address. A comma in a password is written %2C', isUsable: false };
+    return { urls, problem: 'one address is invalid. Write a comma in a password as %2C', isUsable: false };
   return {
     urls,
     problem: `${printableJson(withoutSecrets(parts[wrong] as string))}: ${problems[wrong]}`,
@@ -75,19 +75,19 @@ export function hostProblem(host: string): string | undefined {
   if (host.startsWith('['))
     return /^\[[\da-f:.]+(?:%[^%\]]+)?\]$/i.test(host) && isUrlHost(host.replace(/%.*/, ']'))
       ? undefined
-      : `${printable(host)} is no IPv6 address: give one such as [::1]`;
+      : `${printable(host)} is not an IPv6 address: give one such as [::1]`;
   const odd = Array.from(host).find(
     (character) => /[\s/?#@\\<>[\]^|%",;']/.test(character) || printable(character) !== character,
   );
   if (odd !== undefined) return `a host has no ${printableJson(odd)} in its name: leave it out`;
   const name = host.replace(/\.$/, '');
   if (name.length > 253 || name.split('.').some((part) => part === '' || part.length > 63))
-    return 'the name of a host is parts of 1 to 63 characters with dots between them: correct it';
+    return 'a host name must consist of labels of 1 to 63 characters, separated by dots: correct it';
   // 0 and 127.1 are short for 0.0.0.0 and 127.0.0.1. Three numbers are refused, because one was probably forgotten, and so is 010.0.0.1,
   // which URLs read as 8.0.0.1.
   const isAddress = IPV4.test(name) || (/^(?:0|\d+\.\d+)$/.test(name) && isUrlHost(name));
   return /^[\d.]+$/.test(name) && !isAddress
-    ? `${name} is no IPv4 address: give four numbers from 0 to 255`
+    ? `${name} is not an IPv4 address: give four numbers from 0 to 255`
     : undefined;
 }
 

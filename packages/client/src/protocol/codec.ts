@@ -9,16 +9,16 @@ import { withUint64 } from './uint64.ts';
 /** A decoded message of which only the shape is known: a list that begins with its name. */
 export type RawMessage = [name: string, ...fields: unknown[]];
 
-/** How frames travel: one WebSocket message is one frame is a list of messages. */
+/** Encodes and decodes frames. Each WebSocket message is one frame, which is an array of protocol messages. */
 export interface Codec {
   /** The WebSocket subprotocol that names this codec. */
   readonly subprotocol: string;
   /** Text for JSON, bytes (owned by the caller) for MessagePack. Throws ProtocolError on what has no form on the wire. */
   encode(messages: readonly (readonly unknown[])[]): Uint8Array | string;
   /**
-   * The messages of a frame, at most `maxBytes` long (default LIMITS.maxFrameBytes). Throws ProtocolError, and nothing
-   * else, on anything that is not a list of lists that begin with a name. Fields are unchecked. `maxKeys`: keys of all maps together,
-   * for frames of strangers (default: any number).
+   * Decodes a frame of at most `maxBytes` (default `LIMITS.maxFrameBytes`). Throws only ProtocolError, for anything but
+   * an array of arrays that start with a string. Fields are not validated. `maxKeys` limits the total number of map
+   * keys, for unauthenticated peers.
    */
   decode(frame: Uint8Array | string, maxBytes?: number, maxKeys?: number): RawMessage[];
 }
@@ -33,7 +33,7 @@ const FRAME_RULES: MsgpackRules & { maxKeys: number } = {
   maxValues: MAX_VALUES,
   maxLists: MAX_VALUES,
   maxKeys: MAX_VALUES,
-  // JSON has to be able to say the same, and has no byte strings.
+  // JSON has no byte strings, and both codecs must carry the same values.
   hasBinary: false,
   hasInt64: true,
   isLenient: false,

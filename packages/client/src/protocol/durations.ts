@@ -15,13 +15,13 @@ type Unit =
   | 'day'
   | 'days';
 
-/** Milliseconds, or text with units: `'500ms'`, `'5s'`, `'1.5 hours'`, `'1m30s'`, `'7d'`. */
+/** A number of milliseconds, or a string with units: `'500ms'`, `'5s'`, `'1.5 hours'`, `'1m30s'`, `'7d'`. */
 export type Duration =
   | number
   | `${number}${'' | ' '}${Unit}`
   | `${number}${'d' | 'h' | 'm'}${'' | ' '}${number}${'h' | 'm' | 's'}`;
 
-/** What messages say about durations that they refuse. */
+/** The hint in error messages about invalid durations. */
 export const DURATION_UNITS = "ms, s, m, h, d, such as '5s' or '1m30s'";
 
 const UNITS: readonly (readonly [names: RegExp, ms: number])[] = [
@@ -36,8 +36,8 @@ const PART = /(\d+\.?\d*|\.\d+)\s*([a-z]*)/gi;
 const MAX_LENGTH = 100;
 
 /**
- * Whole milliseconds, rounded up so that a wait is never shorter than asked; undefined if `value` is no duration. A number is milliseconds.
- * Text without a unit is a duration only if `plainMs` says how long 1 is: commands take `10` for ten seconds.
+ * Parses a duration into milliseconds, rounded up. Returns undefined if `value` is not a duration. A number is
+ * milliseconds. A string without a unit is valid only if `plainMs` gives its unit: the CLI reads `10` as ten seconds.
  */
 export function durationMs(value: unknown, plainMs?: number): number | undefined {
   if (typeof value === 'number') return Number.isFinite(value) && value >= 0 ? Math.ceil(value) : undefined;

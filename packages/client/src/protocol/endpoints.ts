@@ -1,6 +1,6 @@
 /**
- * Returns a function that says whether an address named by a node may be used. If all given endpoints are `wss://`,
- * credentials must not be sent without TLS.
+ * Returns a predicate for addresses that nodes advertise. If all configured endpoints use `wss://`, it rejects others,
+ * so that credentials are never sent without TLS.
  */
 export function allowedBeside(given: readonly string[]): (named: string) => boolean {
   const isTlsOnly = given.every((endpoint) => endpoint.startsWith('wss://'));
@@ -26,16 +26,13 @@ export function addressFailure(error: unknown, endpoint: string): string {
   return message.replaceAll(endpoint, () => withoutSecrets(endpoint));
 }
 
-/**
- * Explains errors that come up if only one side uses TLS, or does not know the authority. The texts of OpenSSL and Node
- * do not say what to do. Returns undefined for any other error.
- */
+/** Explains TLS errors: only one side uses TLS, or the CA is unknown. Returns undefined for any other error. */
 export function tlsProblem(message: string, endpoint: string): string | undefined {
-  if (/wrong version number|packet length too long/i.test(message)) return 'no TLS is spoken there: is it ws://?';
+  if (/wrong version number|packet length too long/i.test(message)) return 'the server does not use TLS: try ws://';
   if (/self-signed certificate|unable to (?:get|verify)/i.test(message))
-    return `${message}: give the authority that signs for the nodes (\`tls.ca\`, --tls-ca)`;
+    return `${message}: give the CA certificate that signed the node certificates (\`tls.ca\`, --tls-ca)`;
   if (message === 'socket hang up' && endpoint.startsWith('ws://'))
-    return 'the connection was closed without an answer: is TLS spoken there (wss://)?';
+    return 'the connection was closed without a response: if the server uses TLS, try wss://';
   return undefined;
 }
 
@@ -47,9 +44,9 @@ type LookUp<Options, Answer extends readonly unknown[]> = (
 ) => void;
 
 /**
- * Looks up each name only once at a time. Callers that ask in the meantime get the same answer, so all must use the
- * same options. A process has two threads for all its look-ups. If no name server answers, a look-up takes longer than
- * the attempt to connect. So those for a node that is gone would pile up, and delay every other look-up of the process.
+ * Looks up each name only once at a time. Callers that ask in the meantime get the same response, so all must use the
+ * same options. A process has two threads for all its lookups. If no name server answers, a lookup takes longer than
+ * the attempt to connect. So those for a node that is gone would pile up, and delay every other lookup of the process.
  */
 export function oneAtATime<Options, Answer extends readonly unknown[]>(
   lookUp: LookUp<Options, Answer>,

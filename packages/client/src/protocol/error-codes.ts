@@ -1,4 +1,4 @@
-/** Every code a client can see; one heading each in docs/protocol.md. */
+/** All error codes that a client can receive. docs/protocol.md describes each. */
 export const ERROR_CODES = [
   'LOCKD_BUSY',
   'LOCKD_WAIT_TIMEOUT',
@@ -23,5 +23,5 @@ export const ERROR_CODES = [
 
 export type ErrorCode = (typeof ERROR_CODES)[number];
 
-/** Whether the operation an error speaks of took effect. */
+/** Whether the failed operation took effect. */
 export type Outcome = 'not-applied' | 'applied' | 'unknown';

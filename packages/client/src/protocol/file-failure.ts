@@ -1,6 +1,6 @@
 /**
- * Says that the file at `path` cannot be read, for settings that name a file. People also give what should be in the file: a key, a token, or all settings. Such a
- * text may be secret, so it is left out.
+ * Describes why the file of a setting cannot be read. Users sometimes pass the content instead of a path, such as a
+ * private key or an auth token. Such a value may be secret, so it is omitted.
  */
 export function fileFailure(path: string, error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);

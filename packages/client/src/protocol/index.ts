@@ -1,4 +1,4 @@
-/** `@lockd/client/protocol`: what client and server say to each other, and nothing that does it. docs/protocol.md. */
+/** `@lockd/client/protocol`: the wire protocol, without any I/O. See docs/protocol.md. */
 export {
   clientUrlProblem,
   type Endpoints,

@@ -1,4 +1,4 @@
-/** Bounds of protocol version 1 that both sides know. Those that users meet are in docs/limits.md. */
+/** Limits of protocol version 1. docs/limits.md lists those that affect users. */
 export const LIMITS = {
   /** One WebSocket message in either direction. */
   maxFrameBytes: 4_194_304,
@@ -17,7 +17,7 @@ export const LIMITS = {
   window: 1024,
   /** Sequence numbers and epochs: 2^53 - 2^20. At 2^53 a number plus one is the same number. */
   maxCounter: 9_007_199_253_692_416,
-  /** Session TTL, milliseconds; the server raises the lower bound to four election time-outs. */
+  /** Session TTL, milliseconds; the server raises the lower bound to four election timeouts. */
   minTtlMs: 1000,
   maxTtlMs: 86_400_000,
   /** Waits, own leases and holds, milliseconds. */

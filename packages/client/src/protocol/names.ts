@@ -56,7 +56,7 @@ export function originalName(canonical: string): string {
   });
 }
 
-/** Why a canonical name cannot be used, for people; undefined where it can. `what` is what they call it. */
+/** Returns why a canonical name is invalid, or undefined. `what` names the argument in the message. */
 export function nameProblem(canonical: string, what = 'a name'): string | undefined {
   if (canonical.length === 0) return `${what} must not be empty`;
   // Three bytes a unit is the most UTF-8 takes.

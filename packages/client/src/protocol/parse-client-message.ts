@@ -1,4 +1,7 @@
-/** What a server does to messages before it believes them. Names are checked for type and rough size only: the gateway makes them canonical and then applies `nameProblem`. */
+/**
+ * Validates messages from clients. Names are checked only for type and rough size here: the gateway makes them
+ * canonical and then applies `nameProblem`.
+ */
 import { type RawMessage } from './codec.ts';
 import { bool, choice, counter, fields, isAbsent, list, metadata, text, uint, uints } from './fields.ts';
 import { LIMITS } from './limits.ts';

@@ -1,4 +1,4 @@
-/** What a client does to messages before it believes them. */
+/** Validates messages from servers. */
 import { type RawMessage } from './codec.ts';
 import { ERROR_CODES, type ErrorCode } from './error-codes.ts';
 import { bool, choice, type Fields, fields, isAbsent, list, text, uint, uints } from './fields.ts';
@@ -69,7 +69,7 @@ export function parseServerMessage(raw: RawMessage): ServerMessage | undefined {
       uint(raw[2], 'session');
       uint(raw[3], 'epoch');
       uint(raw[4], 'ttl');
-      // Nodes of version 0.1 do not say it.
+      // Nodes of version 0.1 omit it.
       if (raw[5] !== undefined) uint(raw[5], 'index');
       break;
     case 'leader':

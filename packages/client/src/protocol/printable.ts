@@ -1,6 +1,6 @@
 /**
- * Escapes text that others gave (names, metadata, addresses, reasons) before people see it: on a terminal, in a log, in an error
- * message or on the page. Programs get the text unchanged.
+ * Escapes untrusted text (names, metadata, addresses, reasons) for terminals, logs, error messages and the status page.
+ * Programs get the text unchanged.
  */
 
 /**

@@ -1,6 +1,6 @@
 /**
- * What the other side sent is not this protocol: a frame that cannot be decoded, a message with missing or wrong
- * fields, a bound exceeded. The receiver answers `error` with code LOCKD_PROTOCOL and closes the connection.
+ * The peer violated the protocol: an undecodable frame, a missing or invalid field, or an exceeded limit. The receiver
+ * sends `error` with LOCKD_PROTOCOL and closes the connection.
  */
 export class ProtocolError extends Error {
   readonly code = 'LOCKD_PROTOCOL';

@@ -1,10 +1,10 @@
 import { endOfJson } from './json-end.ts';
 
-const NO_UTF8 = 'the file is no UTF-8 text: save it with that encoding';
+const NO_UTF8 = 'the file is not UTF-8 text: save it with that encoding';
 
 /**
- * Reads the file of `--config` and LOCKD_CONFIG. Returns its settings by their names on the command line. `known`: the names it may have;
- * undefined: any. Throws a SyntaxError, which never quotes the file, because the text may be a token.
+ * Parses the file of `--config` and LOCKD_CONFIG, and returns its settings by flag name. `known` restricts the allowed
+ * names. Throws a SyntaxError that never quotes the file, because it may contain an auth token.
  */
 export function parseSettings(text: string, known?: ReadonlySet<string>): Readonly<Record<string, unknown>> {
   if (text.trim() === '')
@@ -33,12 +33,12 @@ export function parseSettings(text: string, known?: ReadonlySet<string>): Readon
   return settings;
 }
 
-/** Returns the variable that has a setting: LOCKD_DATA_DIR for `data-dir`. */
+/** Returns the environment variable of a setting: LOCKD_DATA_DIR for `data-dir`. */
 export function variableName(setting: string): string {
   return `LOCKD_${setting.toUpperCase().replaceAll('-', '_')}`;
 }
 
-/** Settings that may have quotes of their own. Older nodes know a token with its quotes, and may have a data directory with them. */
+/** Settings whose quotes are kept. Older nodes treat quotes as part of an auth token or a data directory. */
 const QUOTED: ReadonlySet<string> = new Set(['command', 'credentials', 'data-dir', 'reason']);
 
 /**
@@ -73,7 +73,7 @@ function parse(text: string): unknown {
     const [line, column] = [before.length, (before.at(-1) ?? '').length + 1];
     const remedy = /[\u2018-\u201f\u00ab\u00bb'`]/.test(text.charAt(endOfJson(text)))
       ? 'write straight double quotes (")'
-      : 'look there for a missing quote or comma';
+      : 'check for a missing quote or comma';
     throw new SyntaxError(`not JSON at line ${line}, column ${column}: ${remedy}`);
   }
 }

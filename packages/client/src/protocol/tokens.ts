@@ -1,46 +1,46 @@
 /** The longest `credentials` that a hello may carry, in UTF-16 code units. */
 export const MAX_CREDENTIALS_LENGTH: number = 8192;
 
-/** A line of a token file that is not empty. */
+/** A non-empty line of an auth token file. */
 export interface TokenLine {
   /** Counted from 1. */
   readonly number: number;
   readonly text: string;
   /**
-   * A line that begins with `#` is a comment, unless it is a random `secret`. A `label` is a comment of one word, such as
-   * `#payments`, which 0.2 accepted as a token.
+   * A line that starts with `#` is a comment, unless it is a random `secret`. A `label` is a one-word comment, such as
+   * `#payments`, which 0.2 accepted as an auth token.
    */
   readonly kind: 'token' | 'secret' | 'label' | 'comment';
 }
 
-/** Parses a file with one token on each line. Throws an Error that gives the cause, but none of the content. */
+/** Parses a file with one auth token per line. Errors give the cause, but none of the content. */
 export function tokenLinesIn(content: string): TokenLine[] {
   // Editors on Windows prepend a byte order mark.
   const lines = content
     .replace(/^\uFEFF/, '')
     .split(/\r\n?|\n/)
     .flatMap((text, index) => (text.trim() === '' ? [] : [{ number: index + 1, text, kind: kindOf(text.trim()) }]));
-  if (lines.length === 0) throw new Error('the file is empty: write a token into it');
+  if (lines.length === 0) throw new Error('the file is empty: write an auth token into it');
   for (const { text, kind } of lines) {
     if (kind === 'comment') continue;
     // Random bytes may contain line feeds, and the piece between two of them is easy to guess.
     if (kind !== 'label' && !isText(text.trim()))
-      throw new Error('the file holds bytes that are no text: write a token such as `openssl rand -hex 32` prints');
+      throw new Error('the file contains binary data: write an auth token such as `openssl rand -hex 32` prints');
     if (text.length > MAX_CREDENTIALS_LENGTH)
       throw new Error(
-        `a line of the file has more than the ${MAX_CREDENTIALS_LENGTH} characters that a token may have`,
+        `a line of the file has more than the ${MAX_CREDENTIALS_LENGTH} characters that an auth token may have`,
       );
   }
   return lines;
 }
 
-/** Returns the tokens in a client's file, at least one. Throws like {@link tokenLinesIn}. */
+/** Returns the auth tokens in a client's file, at least one. Throws like {@link tokenLinesIn}. */
 export function tokensIn(content: string): string[] {
   const lines = tokenLinesIn(content);
   const tokens = lines.filter(({ kind }) => kind === 'token' || kind === 'secret');
-  // A node may have a token such as `#five` from its settings, where it is no comment.
+  // A node may have an auth token such as `#five` from its settings, where `#` does not start a comment.
   const found = tokens.length > 0 ? tokens : lines.filter(({ kind }) => kind === 'label');
-  if (found.length === 0) throw new Error('the file has only comments: write a token into it');
+  if (found.length === 0) throw new Error('the file has only comments: write an auth token into it');
   return found.map(({ text }) => text);
 }
 

@@ -3,8 +3,9 @@ const UINT64 = 0xcf;
 const TWO_POW_32 = 0x1_0000_0000;
 
 /**
- * Writes whole numbers from 2^32 on as unsigned 64-bit integers, in place, and returns `frame`. The encoder writes them as floats, which
- * a program in another language does not take for a token. `frame` is MessagePack of what JSON can say.
+ * Rewrites integers from 2^32 up as unsigned 64-bit integers, in place, and returns `frame`. The encoder writes them as
+ * floats, which clients in other languages would not accept as a fencing token. `frame` must hold only JSON-compatible
+ * values.
  */
 export function withUint64(frame: Uint8Array): Uint8Array {
   // Almost always the end: before the log has that many entries only text can have this byte.

@@ -1,18 +1,19 @@
 import type { ErrorDetail, HolderInfo } from '../protocol/index.ts';
 import type { Hold } from './hold.ts';
 
-/** Why a try has no lock. */
+/** Why a try did not get the lock. */
 export interface Busy {
-  /** Who holds the name, where it is known. */
+  /** The lock's holder, if known. */
   readonly holder: HolderInfo | undefined;
-  /** What stands in the way: a holder, an earlier waiter, or a period in which the name stays free. */
+  /** What blocks the request: a holder, an earlier waiter, or a reservation. */
   readonly because: ErrorDetail['because'];
+  /** Milliseconds until the reservation ends, if one blocks the request. */
   readonly retryAfterMs: number | undefined;
 }
 
-/** Makes what the caller of a request gets if the request ends well. */
+/** Builds the result of a request for its caller. */
 export interface Answers<Answer> {
   held(hold: Hold): Answer;
-  /** Only for tries. For other requests a busy name is an error. */
+  /** Set only for tries. For other requests a busy lock is an error. */
   readonly busy?: (busy: Busy) => Answer;
 }

@@ -1,4 +1,4 @@
-/** What stands in the way of a request, so that its error can say more than that it has waited in vain. */
+/** Finds out what blocks a request, so that its timeout error can name the cause. */
 import { ownName, shownHolder } from '../errors/shown.ts';
 import {
   type ClientMessage,
@@ -12,9 +12,9 @@ import { timeText } from '../time/clock.ts';
 
 type Query = (build: (id: number) => ClientMessage) => Promise<unknown>;
 
-/** Who holds a name, or what keeps it reserved. */
+/** The holder or reservation that blocks a name. */
 type BlockerInfo = Pick<ErrorDetail, 'because' | 'holder' | 'retryAfterMs'> & {
-  /** How many hold the name besides `holder`. */
+  /** Number of holders besides `holder`. */
   readonly moreCount?: number;
 };
 
@@ -25,19 +25,19 @@ export interface Blocker extends BlockerInfo {
 
 /** An `acquireAll` asks about its first names only. */
 const MAX_NAMES = 10;
-/** At most this many names are asked about at once. A leader that is too slow for its clients gets no more to do. */
+/** Maximum number of concurrent lookups, so that an overloaded leader gets no extra work. */
 const MAX_ASKED = 100;
 /** An error shows at most so much of a holder's metadata. */
 const MAX_METADATA_SHOWN = 200;
 
-/** What keeps a name reserved that nobody holds. */
+/** The causes of a reservation, for error messages. */
 const RESERVED_BY: Readonly<Partial<Record<NonNullable<ErrorDetail['because']>, string>>> = {
   minHold: '`minHold`',
   delay: '`lockDelay`',
   break: 'the theft of another name of the same lock',
 };
 
-/** Asks the service what stands in the way of requests. Those of a client that wait for one name share the answer. */
+/** Looks up what blocks requests. Concurrent lookups of one name share a single read. */
 export class Blockers {
   readonly #query: Query;
   readonly #asked = new Map<string, Promise<BlockerInfo | undefined>>();
@@ -47,8 +47,8 @@ export class Blockers {
   }
 
   /**
-   * Resolves with what is in the way of a request for these names, or with undefined if nothing is found. `ownSession` is that of the
-   * request. Never rejects.
+   * Resolves with what blocks a request for these names, or with undefined. `ownSession` is the request's session.
+   * Never rejects.
    */
   async find(wireNames: string | readonly string[], ownSession: number, prefix: string): Promise<Blocker | undefined> {
     for (const wireName of [wireNames].flat().slice(0, MAX_NAMES)) {
@@ -76,7 +76,7 @@ export class Blockers {
 function blockerIn(info: NameInfo): BlockerInfo | undefined {
   const [first] = info.holders;
   if (first !== undefined) {
-    // What the holder waits for itself is for `inspect`.
+    // `waitsFor` is only reported by `inspect`.
     const { waitsFor: _, ...holder } = first;
     return { because: 'holder', holder: shownHolder(holder), moreCount: info.holderCount - 1 };
   }
@@ -102,7 +102,7 @@ export function describeBlocker(
     const isGone = holder.isDisconnected === true ? ', which is not connected' : '';
     return `held by ${ownerOf(holder, ownSession)}${isGone}${since}${moreCount > 0 ? `, and by ${moreCount} more` : ''}`;
   }
-  return because === 'waiter' ? 'others wait for it' : undefined;
+  return because === 'waiter' ? 'other requests are queued for it' : undefined;
 }
 
 function ownerOf({ session, metadata }: HolderInfo, ownSession: number): string {

@@ -1,7 +1,4 @@
-/**
- * What a process can watch of its locks, through `node:diagnostics_channel`. Where nobody has subscribed, nothing is measured, and the only
- * cost is to see that.
- */
+/** Publishes lock events through `node:diagnostics_channel`. Without subscribers, nothing is measured. */
 import { channel } from '#diagnostics';
 import { type Deferred, settledAs } from '../errors/deferred.ts';
 import { LockdError, type LossReason } from '../errors/errors.ts';
@@ -22,7 +19,7 @@ export interface WaitedMessage {
   readonly outcome: 'granted' | 'busy' | 'done' | 'failed';
   /** The error with which the request failed. */
   readonly error: unknown;
-  /** The token of a granted lock. */
+  /** The fencing token, if the lock was granted. */
   readonly token: number | undefined;
 }
 
@@ -74,7 +71,7 @@ export function traceWait(request: TracedRequest, since: Instant, clock: Pick<Cl
   return settledAs(traced, [spec]);
 }
 
-/** When a hold began, for `publishHoldEnd`; undefined if nobody wants to know. */
+/** Returns the start time of a hold for `publishHoldEnd`, or undefined if there are no subscribers. */
 export function traceHoldStart(clock: Pick<Clock, 'now'>): number | undefined {
   return held?.hasSubscribers === true || lost?.hasSubscribers === true ? clock.now().monotonicMs : undefined;
 }

@@ -1,13 +1,12 @@
 import { warnOnce } from '../errors/warnings.ts';
 import type { Hold } from './hold.ts';
 
-/** More are not watched at once. So it costs nothing where locks come and go quickly. */
+/** Maximum number of locks tracked at once, which bounds the cost under high throughput. */
 const MAX_TRACKED = 1000;
 
 /**
- * Knows which locks are held although the program has no object left to release them with, as after
- * `if (await client.tryAcquire(name))`. They are never released here, because work may rely on them: scripts leave that to `close()`. But a
- * client that asks for such a lock again waits for itself, and is warned.
+ * Detects held locks whose object was garbage-collected, as after `if (await client.tryAcquire(name))`. They are not
+ * released, because scripts may rely on them until `close()`. A client that then waits for such a lock gets a warning.
  */
 export class ForgottenLocks {
   readonly #warn: (message: string) => void;
@@ -33,11 +32,11 @@ export class ForgottenLocks {
     this.#collected.register(lock, hold);
   }
 
-  /** Called if the hold is in the way of a request of its own client. */
+  /** Called if the hold blocks a request of its own client. */
   isInTheWay(hold: Hold): void {
     if (!this.#forgotten.has(hold)) return;
     this.#warn(
-      `lock ${JSON.stringify(hold.spec.name)} is in the way of its own client, which has not kept the object to release it with: use \`withLock\`, or keep what \`acquire\` and tries return`,
+      `lock ${JSON.stringify(hold.spec.name)} blocks its own client, which dropped the lock object without releasing it: use \`withLock\`, or keep the object and release it`,
     );
   }
 }

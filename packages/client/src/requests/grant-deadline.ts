@@ -2,22 +2,22 @@ import type { Instant } from '../time/clock.ts';
 import { elapsedMs, usableMs } from '../time/lease-clock.ts';
 import type { Extension } from './hold-operations.ts';
 
-/** When a grant ends however alive its session is: by its own lease, which extensions restart, or by its `maxHold`. */
+/** The deadline of a grant independent of its session: its own lease, which extensions restart, or its `maxHold`. */
 export class GrantDeadline {
   readonly #maxHoldMs: number | undefined;
   readonly #maxHoldSince: Instant;
   #leaseMs: number | undefined;
   #leaseSince: Instant;
-  /** Whether leaders keep leases longer than they are long; see `usableMs`. */
+  /** Whether leaders add a grace period to leases; see `usableMs`. */
   #hasGrace: boolean;
   /** Number of the last extension that was answered. */
   #leaseSeq = 0;
-  /** Extensions without an answer. The service may already count by any of them. */
+  /** Extensions without a response. The server may already count by any of them. */
   #extensions: readonly Extension[] = [];
-  /** Extensions that were put off, and answered after a later one. The service may count by any of them. */
+  /** Extensions that were put off, and answered after a later one. The server may count by any of them. */
   #late: readonly Extension[] = [];
 
-  /** Each length counts from a moment before the service began to count. Undefined means that there is no such end. */
+  /** Each length counts from a moment before the server began to count. Undefined means that there is no such end. */
   constructor(
     leaseMs: number | undefined,
     leaseSince: Instant,
@@ -48,8 +48,8 @@ export class GrantDeadline {
   }
 
   /**
-   * An extension is about to be sent. If it makes the lease shorter, that counts at once: the service may end the grant
-   * by it, even if the answer is lost.
+   * An extension is about to be sent. If it makes the lease shorter, that counts at once: the server may end the grant
+   * by it, even if the response is lost.
    */
   extending(extension: Extension): void {
     if (this.#leaseMs !== undefined) this.#extensions = [...this.#extensions, extension];

@@ -13,10 +13,9 @@ interface WaitingRequest {
 }
 
 /**
- * Watches a request that waits with a `maxHold`. That time counts from a moment which is known to lie before the grant.
- * So such a moment must be recent whenever the grant comes. On the leader's own connection, each acknowledged renewal
- * gives one. A follower learns of a grant some time after the leader has made it, so a renewal proves nothing there.
- * Instead, a linearizable read has to find the request still waiting.
+ * Keeps a recent lower bound on the grant time of a waiting request with `maxHold`, which counts from that bound. On a
+ * connection to the leader, each acknowledged renewal gives one. A follower learns of grants late, so there a
+ * linearizable read must find the request still waiting.
  */
 export class GrantTimeBound {
   readonly #host: RequestHost;
@@ -39,7 +38,7 @@ export class GrantTimeBound {
     this.#scheduleCheck(now);
   }
 
-  /** Stops watching, because the request waits no more. */
+  /** Called when the request has left the queue. */
   stop(): void {
     this.#renewer.withdrawInterval(this.#intervalMs);
     this.#host.timers.waits.remove(this.#alarm);

@@ -34,7 +34,7 @@ abstract class HoldOperation extends AwaitedOperation<void> {
 
   override refused(refusal: Refusal): 'retry' | undefined {
     if (isWorthRetrying(refusal) && this.hold.isHeld()) return 'retry';
-    // It came too late. The service knows no reason any more, and says only that nothing is held.
+    // The operation came too late. The server no longer knows why the lock ended.
     if (refusal.code === 'LOCKD_NOT_HELD') this.hold.lose('unknown');
     const loss = this.hold.loss('not-applied');
     if (loss === undefined) return super.refused(refusal);
@@ -43,8 +43,7 @@ abstract class HoldOperation extends AwaitedOperation<void> {
   }
 
   override abandoned(error: LockdError): void {
-    // If the lock was lost with the session, there is nothing to extend any more. So the error must not say "try
-    // again".
+    // The lock was lost with the session, so the error must not be retryable.
     const loss = error.code === 'LOCKD_SESSION_EXPIRED' ? this.hold.loss('not-applied') : undefined;
     super.abandoned(loss ?? error);
   }
@@ -109,8 +108,8 @@ interface Confirmed {
 }
 
 /**
- * Tells the service that this client knows of a grant, before its caller hears of it. `leaseMs` is set if this also
- * restarts the lock's own lease, of which an unknown part is over.
+ * Acknowledges a grant before the caller receives it. If `leaseMs` is set, it also restarts the lock's own lease, of
+ * which an unknown part has elapsed.
  */
 export class Confirmation extends Operation {
   readonly #request: Confirmed;

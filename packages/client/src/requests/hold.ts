@@ -30,8 +30,8 @@ export interface GrantedRequest {
 type State = 'granted' | 'held' | 'over';
 
 /**
- * A granted lock: how long it can be relied on, its signals, its loss and its release. Whether it is held is computed when
- * asked. In a heap it stands for the deadline of the grant.
+ * A granted lock: its validity, signals, loss and release. Whether it is held is computed on access. As a heap entry,
+ * it represents the grant's deadline.
  */
 export class Hold implements Deadline, SignalSource {
   dueMs = 0;
@@ -41,7 +41,7 @@ export class Hold implements Deadline, SignalSource {
   readonly session: Session;
   readonly spec: RequestSpec;
   readonly handle: number;
-  /** Token of this grant. A re-entry has that of its root. */
+  /** The fencing token. A re-entry uses that of its root. */
   token: number;
   /** A permit's slot. Undefined for a lock. */
   readonly slot: number | undefined;
@@ -51,20 +51,22 @@ export class Hold implements Deadline, SignalSource {
   /** Whether the grant is shared now. Of a re-entry, ask its root. */
   isShared: boolean;
   isReleased = false;
-  /** Whether the holder was given the signal, which tells of a loss. */
+  /** Whether the program has read the signal, and so is notified of a loss. */
   isSignalGiven = false;
-  /** Called when the lock is lost. The signal does not always tell: `close()` aborts it while the lock is still held. */
+  /**
+   * Called when the lock is lost. The signal is not enough, because `close()` aborts it while the lock is still held.
+   */
   onLost: (() => void) | undefined;
 
   #state: State = 'granted';
-  /** That of a re-entry holds for the re-entry alone, and only this client knows it. */
+  /** A re-entry's deadline applies only to that re-entry, and only the client enforces it. */
   readonly #deadline: GrantDeadline | undefined;
   /** Re-entries that share this hold. */
   #sharers: Set<Hold> | undefined;
   #lossReason: LossReason | undefined;
-  /** What a node had said when it refused this client, if the session expired because of that. */
+  /** The node's message, if the session expired because its credentials were rejected. */
   #authFailureAtLoss: string | undefined;
-  /** Why the service ended the lock while its holder could still rely on it. */
+  /** Why the server ended the lock while its holder could still rely on it. */
   #lossWhileHeld: LossReason | undefined;
   #isDiscarded = false;
   #lost: ListenedSignal | undefined;
@@ -72,7 +74,7 @@ export class Hold implements Deadline, SignalSource {
   #isAskedToStop = false;
   /** Whether the lock counts in `observedCount` of its session. */
   #isObserved = false;
-  /** When the hold began, on the monotonic clock. Undefined if nobody watched then. */
+  /** When the hold began, on the monotonic clock. Undefined if there were no diagnostics subscribers. */
   #heldFromMs: number | undefined;
 
   /** `root` is the hold to share, for a re-entry. */
@@ -98,9 +100,9 @@ export class Hold implements Deadline, SignalSource {
     root.#sharers.add(this);
   }
 
-  // The beginning.
+  // Start of the hold.
 
-  /** The service has restarted the lease, by a message that was sent at `since`. */
+  /** The server has restarted the lease, by a message that was sent at `since`. */
   restarted(since: Instant): void {
     this.#deadline?.restarted(since);
   }
@@ -126,7 +128,7 @@ export class Hold implements Deadline, SignalSource {
     this.released();
   }
 
-  // What is known about it.
+  // State.
 
   /** Whether the hold includes this name. An acquire-all has several. */
   isOn(wireName: string): boolean {
@@ -162,7 +164,7 @@ export class Hold implements Deadline, SignalSource {
     return (this.isReleased ? 0 : 1) + (this.#sharers?.size ?? 0);
   }
 
-  /** Whether the lock is held, and its name must rest if it ends without a release (`lockDelay`). */
+  /** Whether the lock is held and has a `lockDelay`. */
   get wantsDelay(): boolean {
     return this.#state === 'held' && !this.isReleased && (this.root.spec.options?.lockDelayMs ?? 0) > 0;
   }
@@ -171,7 +173,7 @@ export class Hold implements Deadline, SignalSource {
     return this.root.#deadline?.hasLease === true || this.#deadline?.hasLease === true;
   }
 
-  // What its holder does.
+  // Operations of the holder.
 
   /** Restarts the lock's own lease. */
   extend(leaseMs: number, now: Instant): Promise<void> {
@@ -180,7 +182,7 @@ export class Hold implements Deadline, SignalSource {
       this.#scheduleDeadline(now);
       return Promise.resolve();
     }
-    // Whoever shares a hold extends it for all.
+    // An extension by any re-entry applies to the whole hold.
     const extension = new Extension(this, leaseMs, now);
     this.root.#deadline?.extending(extension);
     this.root.#scheduleDeadline(now);
@@ -220,7 +222,7 @@ export class Hold implements Deadline, SignalSource {
     return operation.deferred.promise;
   }
 
-  /** Gives the lock back. Resolves when that is acknowledged. */
+  /** Releases the lock. Resolves when that is acknowledged. */
   release(): Promise<void> {
     const loss = this.loss('not-applied');
     if (loss !== undefined) return rejection(loss);
@@ -228,7 +230,7 @@ export class Hold implements Deadline, SignalSource {
     this.isReleased = true;
     this.#publishEnd(undefined);
     this.#unobserve();
-    // Keep the deadline until the answer, because a re-entry on its way may still share the hold.
+    // Keep the deadline until the response, because a re-entry on its way may still share the hold.
     this.root.#sharers?.delete(this);
     return this.#submit(new Release(this));
   }
@@ -253,10 +255,10 @@ export class Hold implements Deadline, SignalSource {
     if (loss !== undefined || this.isReleased) return loss;
     const what = `the release of ${JSON.stringify(this.spec.name)} was not acknowledged`;
     const released = this.release().catch((error: unknown) => {
-      // `lossWhileHeld` tells the caller of a loss. So a loss is not also reported as a failed release.
+      // The caller gets the loss from `lossWhileHeld`, so it is not also reported as a failed release.
       if (this.lossWhileHeld === undefined) throw error;
     });
-    await releaseTimeout.wait(released, now, what, 'it goes on in the background');
+    await releaseTimeout.wait(released, now, what, 'it continues in the background');
     return this.lossWhileHeld;
   }
 
@@ -268,7 +270,7 @@ export class Hold implements Deadline, SignalSource {
   }
 
   /**
-   * The service had no such grant any more when the release arrived. Returns the loss, unless the lock's own deadline
+   * The server had no such grant any more when the release arrived. Returns the loss, unless the lock's own deadline
    * has passed since the release was sent: then only the release was late.
    */
   releasedBefore(): LockLost | undefined {
@@ -277,7 +279,10 @@ export class Hold implements Deadline, SignalSource {
     return this.#lossWhileHeld === undefined ? undefined : this.#lostError(this.#lossWhileHeld, 'not-applied');
   }
 
-  /** Gives back a lock that was lost here. Does so once, and it is repeated until the service acknowledges it. */
+  /**
+   * Releases a grant that the client already considers lost. Idempotent; the release is retried until it is
+   * acknowledged.
+   */
   discard(): void {
     if (this.#isDiscarded || this.isReleased || this.session.isOver) return;
     this.#isDiscarded = true;
@@ -287,17 +292,17 @@ export class Hold implements Deadline, SignalSource {
 
   // Its loss.
 
-  /** The service has ended the grant. */
+  /** The server has ended the grant. */
   ended(reason: EndReason): void {
     if (this.#state !== 'held') return;
-    // If one of several names was stolen, the service reserves the others until each handle of the hold is given back.
+    // If one of several names was stolen, the server reserves the others until each handle of the hold is given back.
     const isPartlyStolen = reason === 'stolen' && typeof this.root.spec.wireNames !== 'string';
     const handles = isPartlyStolen ? [this, ...(this.#sharers ?? [])] : [];
     this.lose(reason === 'wait-timeout' || reason === 'cancelled' || reason === 'deadlock' ? 'unknown' : reason);
     for (const hold of handles) hold.discard();
   }
 
-  /** Ends the lock for its holder, for good. The signal aborts before this returns. */
+  /** Marks the lock as lost, permanently. The signal aborts before this returns. */
   lose(reason: LossReason): void {
     if (this.#state !== 'held') return;
     if (this.isReleased) this.#noteEnd(reason);
@@ -319,7 +324,7 @@ export class Hold implements Deadline, SignalSource {
     if (this.isReleased) return undefined;
     if (this.#lossReason === undefined && this.#state === 'held' && this.remainingMs(now) === 0) {
       this.host.timers.enforce(now);
-      // The caller may have heard of another lock's loss, before this lock was handled.
+      // This may be called from a listener for another lock's loss, before this lock was processed.
       if (this.session.endReason !== undefined) this.lose(this.session.endReason);
       // Only the wall clock shows that the deadline has passed, and by too little to make the client check every
       // deadline.
@@ -330,9 +335,8 @@ export class Hold implements Deadline, SignalSource {
   }
 
   /**
-   * Set if the service ended the lock while its holder, who has released it since, could rely on it. This happens by a
-   * steal, or if the host was suspended and neither clock showed it. The work under the lock was perhaps not done
-   * alone.
+   * Set if the server ended the lock while its holder still relied on it, and the holder has released it since. This
+   * happens after a steal, or a suspension that neither clock showed. Another holder may have run concurrently.
    */
   get lossWhileHeld(): LockLost | undefined {
     return this.#lossWhileHeld === undefined ? undefined : this.#lostError(this.#lossWhileHeld, 'applied');
@@ -386,7 +390,7 @@ export class Hold implements Deadline, SignalSource {
   #abort(reason: LossReason): void {
     if (this.#lost === undefined) return;
     abortedSignals.keep(this.#lost.signal, this.#now().monotonicMs);
-    // Many may be lost at once, and a stack trace of this place would take most of the time and tell nothing.
+    // Many locks may be lost at once, and capturing a useless stack trace would take most of the time.
     this.#lost.abort(withoutStack(() => this.#lostError(reason, 'applied')));
   }
 
@@ -411,7 +415,7 @@ export class Hold implements Deadline, SignalSource {
     return this.#lostError('client-closed', 'applied');
   }
 
-  /** Aborts when somebody asks for the lock. */
+  /** Aborts when another request announces a steal. */
   get wanted(): AbortSignal {
     this.#wanted ??= new ListenedSignal(this.host.keepContext());
     return this.#wanted.signal;
@@ -433,8 +437,8 @@ export class Hold implements Deadline, SignalSource {
   /** Adds the deadline to the heap. Called again if the wall clock runs ahead of the heap's monotonic clock. */
   #scheduleDeadline(now: Instant): void {
     if (this.#state !== 'held' || this.#deadline === undefined) return;
-    // Never use the present moment. If only rounding keeps the deadline from being over, it would be taken from the
-    // heap again at once, for ever.
+    // Never use the current moment. If only rounding keeps the deadline from being over, it would be taken from the
+    // heap again at once, forever.
     const due = now.monotonicMs + Math.max(this.#deadline.remainingMs(now), 0.001);
     const { timers } = this.host;
     timers.leases.add(this, due);
@@ -447,8 +451,8 @@ export class Hold implements Deadline, SignalSource {
     // After this hold was released, others may still share it.
     const delayed = [this, ...(this.#sharers ?? [])].find((hold) => hold.wantsDelay);
     this.lose(reason);
-    // Do not discard the grant. The service would take that for a release, and no lock-delay would begin. It will end
-    // the grant itself in a moment. But it knows nothing of the deadline of a re-entry, which ends alone.
+    // Do not discard the grant: the server would count that as a release, and skip the lock delay. It will expire the
+    // grant itself shortly. A re-entry is discarded, because the server does not know its deadline.
     if (delayed !== undefined && this.root === this) this.session.lostWithDelay(delayed.handle);
     else this.discard();
   }

@@ -17,7 +17,7 @@ function inNode(action: (node: Events) => void): void {
   }
 }
 
-/** A signal that a program listens to. Its listeners run in the context in which the program has first asked for it. */
+/** A signal for the program. Its listeners run in the async context in which the signal was first read. */
 export class ListenedSignal {
   readonly #controller: AbortController = new AbortController();
   readonly #inContext: InContext;

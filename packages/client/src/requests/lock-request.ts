@@ -30,11 +30,11 @@ import {
 } from './request-spec.ts';
 
 /**
- * After a wait has timed out, the request stays open for this long. The answer to its cancel tells whether the lock was
+ * After a wait has timed out, the request stays open for this long. The response to its cancel tells whether the lock was
  * granted in the meantime.
  */
 const CANCEL_ANSWER_MS = 1000;
-/** So long before the end of its wait a request asks what stands in its way. The answer then comes in time. */
+/** How long before its timeout a request looks up its blocker, so that the response arrives in time. */
 const ASK_BEFORE_MS = 250;
 /**
  * If a semaphore has another limit than the one asked for, the request is sent again at once this many times, and after
@@ -45,16 +45,15 @@ const MAX_QUICK_LIMITS = 3;
 const SETTLED: Deferred<unknown> = new Deferred<unknown>();
 
 /**
- * - `pending`: not answered yet, or not sent.
- * - `waiting`: in the queue of the name.
- * - `confirming`: granted, and the service is told that this is known here before the caller hears of it: where the name is to
- *   stay reserved, and where a push brought an own lease, which is restarted.
- * - `held`: the caller has the lock, and `Hold` does the rest.
- * - `over`: refused or cancelled, or the grant ended before its caller had it.
+ * `pending`: unsent or unanswered. `waiting`: queued. `confirming`: granted, but the client must first acknowledge the
+ * grant or restart its lease. `held`: the caller has the lock, and `Hold` takes over. `over`: rejected or cancelled, or
+ * the grant ended before the caller received it.
  */
 type State = 'pending' | 'waiting' | 'confirming' | 'held' | 'over';
 
-/** A request for a lock until its caller has the lock or an error. In a heap it stands for the end of its patience. */
+/**
+ * A lock request, until its caller has the lock or an error. As a heap entry, it represents the request's next timeout.
+ */
 export class LockRequest extends Acquire implements Deadline, AbortTarget {
   dueMs = 0;
   heapIndex = -1;
@@ -68,21 +67,21 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   #state: State = 'pending';
   /** The lock, from its grant on. */
   #hold: Hold | undefined;
-  /** When the request has waited for long enough, on the monotonic clock. */
+  /** When the wait times out, on the monotonic clock. */
   #timeoutAtMs = 0;
-  /** When the service must have answered, on the monotonic clock. */
+  /** When the server must have answered, on the monotonic clock. */
   #answerUntilMs = Number.POSITIVE_INFINITY;
   /** When waiting for a lock of the request's own caller counts as a deadlock, on the monotonic clock. */
   #stuckFromMs = Number.POSITIVE_INFINITY;
-  /** When the request asks what stands in its way, on the monotonic clock. */
+  /** When the request looks up its blocker, on the monotonic clock. */
   #askFromMs = Number.POSITIVE_INFINITY;
   #blocker: Blocker | undefined;
-  /** The limit with which the semaphore stands, if that is smaller than the one asked for. */
+  /** The semaphore's current limit, if it is smaller than the requested one. */
   #limit: number | undefined;
   #limitsTried = 0;
   #isCancelled = false;
   #isDiscarded = false;
-  /** Whether the wait has timed out, and the answer to the cancel will tell the caller the outcome. */
+  /** Whether the wait has timed out, and the response to the cancel will decide the outcome. */
   #isTimedOut = false;
   /** Set while the request waits with a `maxHold`. */
   #grantTimeBound: GrantTimeBound | undefined;
@@ -156,7 +155,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       : ['acquire-all', session, seq, acked, wireNames, waitMs, leaseMs, options];
   }
 
-  // What the service says.
+  // Messages from the server.
 
   isWaiting(): void {
     if (this.#state !== 'pending') return;
@@ -173,7 +172,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
 
   granted(token: number, detail: GrantDetail | null, isImmediate: boolean, isLeadersPush: boolean): void {
     if (this.#isCancelled || this.#state === 'over') {
-      // Granted at the last moment, and given back.
+      // Granted at the last moment, so release it.
       this.#rejectWithTimeout('unknown');
       this.#discard();
       return;
@@ -186,7 +185,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#session.requests.set(this.seq, this);
     const root = detail?.shares === undefined ? undefined : this.#rootOf(detail.shares);
     if (detail?.shares !== undefined && root === undefined) {
-      // The hold that it was to share has ended here while the answer travelled, and will end at the service in a
+      // The hold that it was to share has ended here while the response travelled, and will end at the server in a
       // moment.
       this.#discard();
       this.#finish();
@@ -208,8 +207,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#hold = new Hold(this, token, detail, deadline, root);
     if (detail?.wanted === true) this.#hold.isWanted();
     this.#leaveQueue();
-    // The grant was made some time ago, so an unknown part of the lease has passed. Restart the lease once, before
-    // the caller hears of the grant.
+    // The grant was made earlier, so an unknown part of the lease has elapsed. Restart the lease before the caller
+    // receives the lock.
     const isRestarted = leaseMs !== undefined && root === undefined && !isImmediate;
     if (isRestarted || detail?.unconfirmed === true) {
       this.#state = 'confirming';
@@ -263,8 +262,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     const { onceKey, latch } = this.spec.options ?? {};
     const mayBeDone = onceKey !== undefined || latch !== undefined;
     if (reason === 'unknown' && this.#state === 'waiting' && !this.#isCancelled && mayBeDone) {
-      // The request's turn came while nobody listened, and the service found the work done or the latch open. Asking again
-      // returns that answer.
+      // The request reached the front while the client was disconnected, and the job was done or the latch open.
+      // Sending it again returns that result.
       this.#leaveQueue();
       this.#session.requests.delete(this.seq);
       this.#askAnew();
@@ -282,7 +281,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       this.deferred.fail(wasConfirming ? endedEarlyError(this.spec) : endError(reason, this.spec, this.#blocker));
   }
 
-  /** Sends the request again with a new number, because the present one has its answer. */
+  /** Sends the request again with a new number, because the current one has its response. */
   #askAnew(): void {
     this.seq = 0;
     this.isRepeated = false;
@@ -291,7 +290,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.host.flushSoon();
   }
 
-  /** The answer `ok` to an acquire: `once` finds a completion record. */
+  /** The response `ok` to an acquire: `once` finds a completion record. */
   override succeeded(_value: unknown): void {
     if (this.#state === 'over' || this.#state === 'held') return;
     this.#finish();
@@ -320,7 +319,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   }
 
   /**
-   * Handles the answer that the semaphore has another limit, for example during a deploy that changes it. The smaller
+   * Handles the response that the semaphore has another limit, for example during a deploy that changes it. The smaller
    * limit counts, and nobody is refused.
    */
   #agreeOn(limit: number): 'retry' | undefined {
@@ -329,7 +328,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (limit > wanted) {
       const name = firstWireName(this.spec.wireNames);
       const lowering = new PlainOperation((session, seq, acked) => ['set-limit', session, seq, acked, name, wanted]);
-      // If this fails, the next answer tells the limit that the semaphore has then.
+      // If this fails, the next response carries the current limit.
       countAsHandled(lowering.deferred.promise);
       this.#session.submitUrgent(lowering);
     }
@@ -356,7 +355,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   }
 
   /**
-   * Rejects with `reason` at once, and takes the request back at the service in the background. Has no effect once the
+   * Rejects with `reason` at once, and takes the request back at the server in the background. Has no effect once the
    * lock is held.
    */
   cancel(reason: unknown): void {
@@ -400,7 +399,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     else this.cancel(error);
   }
 
-  /** Gives back a grant that its caller never had. Does so once, and it is repeated until the service acknowledges it. */
+  /** Releases a grant that its caller never received. Idempotent; the release is retried until it is acknowledged. */
   #discard(): void {
     if (this.#isDiscarded || this.#session.isOver) return;
     this.#isDiscarded = true;
@@ -418,7 +417,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#hold?.neverBegan();
   }
 
-  /** Neither time nor the user's signal can end the request any more. */
+  /** Removes the timeout and the abort listener. */
   #rest(): void {
     this.host.timers.waits.remove(this);
     offAbort(this.spec.signal, this);
@@ -429,7 +428,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#grantTimeBound = undefined;
   }
 
-  // Its patience.
+  // Timeouts.
 
   #scheduleCheck(now: Instant): void {
     const checkTimes = [this.#answerUntilMs, this.#stuckFromMs, this.#askFromMs].filter((ms) => ms > now.monotonicMs);

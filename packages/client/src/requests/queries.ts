@@ -12,25 +12,25 @@ interface Query {
 }
 
 /**
- * At most this many reads are under way at once: a node refuses to open a session on a connection that has 256, and
+ * At most this many reads are pending at once: a node refuses to open a session on a connection that has 256, and
  * reads themselves from 1,024.
  */
 const MAX_UNANSWERED = 200;
 
 export interface QueriesOptions {
-  /** How many reads may be without an answer, sent or not. */
+  /** How many reads may be without a response, sent or not. */
   readonly maxPending: number;
-  /** How long each read waits for its answer, over as many connections as that takes. */
+  /** How long each read waits for its response, over as many connections as that takes. */
   readonly requestTimeoutMs: number;
 }
 
-/** Requests of the connection that only read: without an answer they are asked again on the next one. */
+/** Requests of the connection that only read: without a response they are asked again on the next one. */
 export class Queries {
   readonly #options: QueriesOptions;
   readonly #timers: TimerQueue;
-  /** Reads without an answer, in the order asked. */
+  /** Reads without a response, in the order asked. */
   readonly #pending = new Map<number, Query>();
-  /** Pending reads that have not been sent on the present connection. */
+  /** Pending reads that have not been sent on the current connection. */
   #unsent = new Map<number, Query>();
 
   constructor(options: QueriesOptions, timers: TimerQueue) {
@@ -47,7 +47,7 @@ export class Queries {
     return this.#unsent.size > 0 && this.#pending.size - this.#unsent.size < MAX_UNANSWERED;
   }
 
-  /** Adds a query, which `take` sends. If it has no answer in time, it fails with the error that `noAnswer` makes. */
+  /** Adds a query, which `take` sends. If it has no response in time, it fails with the error that `noAnswer` makes. */
   add(
     id: number,
     build: (id: number) => ClientMessage,
@@ -66,7 +66,7 @@ export class Queries {
     return deferred.promise;
   }
 
-  /** Called when there is a new connection. All reads without an answer are sent again. */
+  /** Called when there is a new connection. All reads without a response are sent again. */
   repeat(): void {
     this.#unsent = new Map(this.#pending);
   }

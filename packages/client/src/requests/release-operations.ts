@@ -1,6 +1,6 @@
 /**
- * Operations that end a wait or a grant. Each is repeated until it is acknowledged or the session is over: nobody else
- * gives back what a client holds.
+ * Operations that end a wait or a grant. Each is retried until it is acknowledged or the session ends, so that no lock
+ * leaks.
  */
 import type { LockdError, LockLost, Refusal } from '../errors/errors.ts';
 import type { ClientMessage } from '../protocol/index.ts';
@@ -39,10 +39,7 @@ export class Cancellation extends Operation {
   abandoned(): void {}
 }
 
-/**
- * Gives back a grant that nobody wants any more. If `wasHeld` is false, its caller never had it, and nothing stays
- * reserved.
- */
+/** Releases an unwanted grant. If `wasHeld` is false, its caller never received it, and it leaves no reservation. */
 export class Discard extends Operation {
   readonly #handle: number;
   readonly #wasHeld: boolean;
@@ -69,7 +66,7 @@ export class Discard extends Operation {
 interface Released {
   readonly handle: number;
   released(): void;
-  /** Called if the service had no such grant any more. Returns the loss, if it was one. */
+  /** Called if the server had no such grant any more. Returns the loss, if it was one. */
   releasedBefore(): LockLost | undefined;
 }
 

@@ -31,6 +31,6 @@ export interface RequestHost {
   onSignalRead(source: SignalSource): void;
   /** Sends everything that was submitted at the end of this turn. */
   flushSoon(): void;
-  /** Sends a read. Rejects if it has no answer in time. */
+  /** Sends a read. Rejects if it has no response in time. */
   query(build: (id: number) => ClientMessage): Promise<unknown>;
 }

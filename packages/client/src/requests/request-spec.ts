@@ -1,21 +1,21 @@
-/** What an acquire is asked for, and the errors with which it fails. */
+/** The parameters of an acquire, and its errors. */
 import { LockdError, type Refusal } from '../errors/errors.ts';
 import { ownName } from '../errors/shown.ts';
 import type { AcquireOptions, EndReason, Outcome } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 import { type Blocker, describeBlocker } from './blockers.ts';
 
-/** What an acquire is asked for, validated. */
+/** The validated parameters of an acquire. */
 export interface RequestSpec {
   /** The name as the user wrote it; the first of several. */
   readonly name: string;
   /** The canonical name, or several for an acquire-all. */
   readonly wireNames: string | readonly string[];
   readonly waitMs: number;
-  /** Whether the request is made again when `waitMs` is over, so that a try must not take that for its answer. */
+  /** Whether the request is made again when `waitMs` is over, so that a try must not take that for its response. */
   readonly isEndless: boolean;
   /**
-   * How long the first answer may take. If undefined, as long as the wait, whose end is then reported like any other.
+   * How long the first response may take. If undefined, as long as the wait, whose end is then reported like any other.
    */
   readonly answerMs: number | undefined;
   readonly leaseMs: number | undefined;
@@ -28,13 +28,13 @@ export interface RequestSpec {
   readonly isInside: boolean;
   /** Set if the calling body holds one of the names itself. */
   readonly ownHold: OwnHold | undefined;
-  /** Called when the request stands in the queue of the name. */
+  /** Called when the request has been queued. */
   readonly onWaiting?: (() => void) | undefined;
 }
 
 /**
- * Locks that stand in the way of a request and are held by the very body that made it. Nothing tells whether that body waits for the
- * request: if it does, this is a deadlock, and if it does not, the request only has to wait. So it is refused after a while.
+ * Locks that block a request and are held by the body that made it. That is a deadlock only if the body awaits the
+ * request, which cannot be detected. So the request is rejected after a timeout.
  */
 export interface OwnHold {
   readonly locks: readonly OwnLock[];
@@ -50,8 +50,8 @@ export interface OwnLock {
 }
 
 /**
- * Returns what a server said about a request, with the names as the user writes them, and with what stands in the way or
- * helps: the server speaks of the protocol, and not of options.
+ * Rewrites a server's error for the user: with the names as the program wrote them, and with the blocker or a remedy in
+ * terms of SDK options.
  */
 export function rewordRefusal(
   refusal: Refusal,
@@ -69,13 +69,13 @@ export function rewordRefusal(
   return { ...refusal, message: blocker === undefined ? message : `${message}: ${blocker}` };
 }
 
-/** What a body can do that asks for a lock which it holds itself. `isShareable`: the request could share the hold. */
+/** The remedies for a self-deadlock. `isShareable` means that the request could re-enter the lock. */
 function waysOut(isShareable: boolean): string {
   const way = isShareable ? '`reentrant: true` shares its hold' : 'release it before';
   return `if it waits for this call, ${way}; if it does not, \`background: true\` waits until it has returned`;
 }
 
-/** The error for a request whose turn did not come in time. `blocker` is what stood in the way at last, if that is known. */
+/** The error for a wait that timed out. `blocker` is the last known blocker. */
 function waitTimeoutError(
   spec: RequestSpec,
   outcome: Outcome,
@@ -86,7 +86,7 @@ function waitTimeoutError(
   return new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: true, outcome, detail: blocker ?? null });
 }
 
-/** What has not come about, with all that the request waits for. */
+/** Describes what the request did not get. */
 function missing({ name, wireNames, options }: RequestSpec): string {
   const first = JSON.stringify(name);
   if (options?.latch !== undefined) return `latch ${first} did not open`;
@@ -94,7 +94,7 @@ function missing({ name, wireNames, options }: RequestSpec): string {
   return others === 0 ? `${first} was not granted` : `${first} and ${others} more were not free together`;
 }
 
-/** What a wait that the service has ended rejects with. */
+/** The error for a wait that the server ended. */
 export function endError(reason: EndReason, spec: RequestSpec, blocker?: Blocker): LockdError {
   const name = JSON.stringify(spec.name);
   switch (reason) {
@@ -103,21 +103,20 @@ export function endError(reason: EndReason, spec: RequestSpec, blocker?: Blocker
     case 'deadlock':
       return new LockdError(
         'LOCKD_DEADLOCK',
-        `waiting for ${name} closes a cycle of waiters: release what is held and try again`,
+        `waiting for ${name} would deadlock: release the locks that you hold and try again`,
         { retryable: true, outcome: 'not-applied' },
       );
-    // These end grants, too: it may have been granted, and seen as held, before that was heard here.
+    // These reasons also end grants, so the lock may have been held briefly without the client knowing.
     case 'session-ended':
       return new LockdError('LOCKD_SESSION_EXPIRED', `the session ended while waiting for ${name}: try again`, {
         retryable: true,
         outcome: 'unknown',
       });
     case 'unknown':
-      return new LockdError(
-        'LOCKD_OUTCOME_UNKNOWN',
-        `the service no longer knows what became of the request for ${name}`,
-        { retryable: true, outcome: 'unknown' },
-      );
+      return new LockdError('LOCKD_OUTCOME_UNKNOWN', `the cluster has no record of the request for ${name}`, {
+        retryable: true,
+        outcome: 'unknown',
+      });
     default:
       return new LockdError('LOCKD_LOST', `the request for ${name} was ended (${reason})`, {
         retryable: true,
@@ -136,7 +135,7 @@ export function endedEarlyError(spec: RequestSpec): LockdError {
   const name = JSON.stringify(spec.name);
   return new LockdError(
     'LOCKD_LOST',
-    `the grant of ${name} ended before this client could hear of it: try again, or ask for a longer lease`,
+    `the grant of ${name} ended before this client received it: try again, or ask for a longer lease`,
     { retryable: true, outcome: 'unknown' },
   );
 }
@@ -148,8 +147,8 @@ export function selfDeadlockError({ name, isShareable }: OwnLock): LockdError {
 }
 
 /**
- * The error for a request that has waited long enough. `silence` says why nothing was heard of it, and is undefined if
- * something was.
+ * The error for a request that timed out. `silence` explains why there was no response, and is undefined if there was
+ * one.
  */
 export function timeoutError(
   spec: RequestSpec,
@@ -159,6 +158,6 @@ export function timeoutError(
 ): LockdError {
   if (silence === undefined || (spec.waitMs > 0 && spec.answerMs === undefined))
     return waitTimeoutError(spec, outcome, blocker, silence);
-  const message = `no answer about ${JSON.stringify(spec.name)}: ${silence}`;
+  const message = `no response to the request for ${JSON.stringify(spec.name)}: ${silence}`;
   return new LockdError('LOCKD_NO_QUORUM', message, { retryable: true, outcome });
 }

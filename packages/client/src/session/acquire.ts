@@ -4,37 +4,36 @@ import { Operation } from './operation.ts';
 import type { Session } from './session.ts';
 
 /**
- * An acquire as its session sees it. It is not over with its first answer: it waits, then holds the lock, and the service
- * goes on telling about it.
+ * An acquire, as its session sees it. Unlike other operations, it receives further messages after its first response.
  */
 export abstract class Acquire extends Operation {
   /** Whether it is to share a hold that this client has. */
   abstract readonly isReentry: boolean;
   /** Whether the lock is held, or was held and is over. */
   abstract readonly hasHold: boolean;
-  /** Whether it matters what the service says about it after a reconnect. */
+  /** Whether its state must be queried after a reconnect. */
   abstract readonly needsUpdates: boolean;
-  /** Whether the lock is held, and its name must rest if it ends without a release (`lockDelay`). */
+  /** Whether the lock is held and has a `lockDelay`. */
   abstract readonly wantsDelay: boolean;
 
   /**
-   * `isImmediate`: this answers an acquire that was sent once. `isLeadersPush`: the leader has just made the grant, and
-   * says so itself.
+   * `isImmediate`: this is the response to an acquire that was sent once. `isLeadersPush`: the leader pushed the grant
+   * as it made it.
    */
   abstract granted(token: number, detail: GrantDetail | null, isImmediate: boolean, isLeadersPush: boolean): void;
-  /** Called when the request stands in the queue of the name. */
+  /** Called when the request has been queued. */
   abstract isWaiting(): void;
   abstract ended(reason: EndReason): void;
-  /** Called when somebody asks for the lock. */
+  /** Called when another request announces a steal. */
   abstract isWanted(): void;
 
-  /** Ends the lock for its holder, for good. Does nothing if the lock is not held. */
+  /** Marks the lock as lost, permanently. Does nothing if it is not held. */
   abstract lose(reason: LossReason): void;
-  /** Gives back what the service has of this acquire. A wait fails with `error`. */
+  /** Releases the grant or cancels the wait on the server. A wait fails with `error`. */
   abstract relinquish(error: LockdError): void;
   /**
-   * The session was lost before it was told of this acquire. Moves it to the next session, unless it names grants: these
-   * are lost, and their numbers would mean others there. Returns whether it was moved.
+   * Moves an unsent acquire from a lost session to the next one. Returns false if it refers to handles, which are valid
+   * only in the old session.
    */
   abstract moveTo(session: Session, error: LockdError): boolean;
 }

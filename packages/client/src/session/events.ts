@@ -2,18 +2,25 @@ import type { LossReason } from '../errors/errors.ts';
 import { warnOnce } from '../errors/warnings.ts';
 import type { InContext, KeepContext } from '../time/context.ts';
 
-/** What happens to a client's connection and session, by name. An `endpoint` is the address as it was given, including any password. */
+/**
+ * The client's connection and session events, by name. An `endpoint` is the address as configured, including any
+ * password.
+ */
 export interface ClientEvents {
-  /** The client is attached to a node, and operations flow. */
+  /** The client has connected to a node, and can send requests. */
   connected: { readonly endpoint: string; readonly node: string; readonly isLeader: boolean };
+  /** The connection has ended. The client reconnects automatically. */
   disconnected: { readonly endpoint: string; readonly reason: string };
-  /** Half of the TTL has passed without an acknowledged renewal: everything is still held, but something is wrong. */
+  /** No renewal was acknowledged for half of the session TTL. All locks are still held. */
   suspect: { readonly session: number; readonly remainingMs: number };
   /** A renewal was acknowledged after `suspect`. */
   recovered: { readonly session: number };
-  /** The session is over and all it held is lost; a new one is opened. The locks' signals have aborted before this. */
+  /**
+   * The session has ended and all its locks are lost. Their signals have already aborted. The client opens a new
+   * session.
+   */
   lost: { readonly session: number; readonly reason: LossReason };
-  /** A session is open: the first one, or the one after a loss. */
+  /** A session was opened: the first one, or a new one after a loss. */
   opened: { readonly session: number };
 }
 
@@ -34,7 +41,7 @@ interface Registration {
   inContext: InContext;
 }
 
-/** Listeners by event name. What a listener throws goes to `onError`, never to whoever emits. */
+/** Listeners by event name. Errors thrown by a listener go to `onError`. */
 export class Emitter {
   readonly #listeners = new Map<keyof ClientEvents, Map<(event: never) => void, Registration>>();
   readonly #onError: (error: unknown) => void;
@@ -47,7 +54,7 @@ export class Emitter {
 
   /** Returns a function that removes the listener, unless others have added the same one. */
   on<Name extends keyof ClientEvents>(name: Name, listener: Listener<Name>): () => void {
-    // Released programs listen for `error`, for example, and go on.
+    // Only warn, because existing programs listen for events such as `error`.
     if (!Object.hasOwn(EVENTS, name))
       warnOnce(`there is no event ${JSON.stringify(name)}: there are ${Object.keys(EVENTS).join(', ')}`);
     if (typeof listener !== 'function') warnOnce(`on(${JSON.stringify(name)}, listener) needs a function to call`);
@@ -71,7 +78,7 @@ export class Emitter {
   emit<Name extends keyof ClientEvents>(name: Name, event: ClientEvents[Name]): void {
     const listeners = this.#listeners.get(name);
     if (listeners === undefined) return;
-    // Take a copy. A listener that adds itself again at each event would otherwise be called for ever.
+    // Take a copy. A listener that adds itself again at each event would otherwise be called forever.
     for (const [listener, { inContext }] of [...listeners]) {
       if (!listeners.has(listener)) continue;
       try {

@@ -6,15 +6,15 @@ const MAX_UNANSWERED = 64;
 
 /**
  * Longest time between two renewals, even if the TTL is long. A client that waits for a lock sends nothing else, and
- * notices a dead connection only by a renewal without an answer.
+ * notices a dead connection only by a renewal without a response.
  */
 const MAX_INTERVAL_MS = 10_000;
 
-/** Time to tell one listener of the loss. Five times what it takes on a quiet machine. */
+/** Time allowed for notifying one listener of a loss: five times what it takes on an idle machine. */
 const NOTIFY_MS = 0.05;
 /**
- * Largest share of the lease that is set aside for telling listeners. If there are very many, the last ones may hear
- * too late.
+ * Largest share of the lease reserved for notifying listeners. With very many listeners, the last may be notified too
+ * late.
  */
 const MAX_NOTIFY_SHARE = 0.25;
 
@@ -26,7 +26,7 @@ export type LeaseState = 'held' | 'suspect' | 'lost';
  */
 export class LeaseRenewer {
   readonly #ttlMs: number;
-  /** Whether leaders kept leases longer than they are long at the last acknowledgement; see `usableMs`. */
+  /** Whether leaders added a grace period to leases at the last acknowledgement; see `usableMs`. */
   #hasGrace: boolean;
   readonly #defaultIntervalMs: number;
   #intervalMs: number;
@@ -35,10 +35,10 @@ export class LeaseRenewer {
   /** When the last message was sent that is known to have (re)started the session's lease. */
   #since: Instant;
   #lastSentAt: Instant;
-  /** When the first renewal since the last answer was sent. */
+  /** When the first renewal since the last response was sent. */
   #unansweredSince: Instant | undefined;
   #stamp = 0;
-  /** How many listeners must be told of the loss, one after the other. The session counts as lost that much earlier. */
+  /** How many listeners must be notified of a loss. The session counts as lost correspondingly earlier. */
   listenerCount = 0;
   readonly #sent = new Map<number, Instant>();
 
@@ -93,14 +93,14 @@ export class LeaseRenewer {
 
   /**
    * Time of the next renewal on the monotonic clock, as seen now. After a suspension there is less time left than that
-   * clock shows. A renewal without an answer is repeated sooner, because its frame may be lost with a connection.
+   * clock shows. A renewal without a response is repeated sooner, because its frame may be lost with a connection.
    */
   dueMs(now: Instant): number {
     const intervalMs = this.#unansweredSince === undefined ? this.#intervalMs : this.#intervalMs / 3;
     return now.monotonicMs + intervalMs - elapsedMs(this.#lastSentAt, now);
   }
 
-  /** Whether a renewal has been without an answer for long enough to be repeated. */
+  /** Whether a renewal has been without a response for long enough to be repeated. */
   isUnanswered(now: Instant): boolean {
     return this.#unansweredSince !== undefined && elapsedMs(this.#unansweredSince, now) >= this.#intervalMs / 3;
   }

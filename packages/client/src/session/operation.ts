@@ -13,14 +13,14 @@ export abstract class Operation {
   firstSentAt: Instant | undefined;
   /** When the operation was last sent, on the monotonic clock. */
   lastSentMs = 0;
-  /** Whether the operation was sent more than once. The answer may then speak of something that happened long ago. */
+  /** Whether the operation was sent more than once. Its response may then describe an old event. */
   isRepeated = false;
   /** Whether the operation was given up before it was sent. The queue skips it then. */
   isWithdrawn = false;
   /** Whether the operation waits in a queue of its session. */
   isQueued = false;
 
-  /** Whether somebody waits for the answer, and nothing but the end of the session bounds that. */
+  /** Whether somebody waits for the response, and nothing but the end of the session bounds that. */
   readonly isAwaited: boolean = false;
 
   abstract message(session: number, seq: number, acked: number): ClientMessage;
@@ -30,7 +30,7 @@ export abstract class Operation {
    * number.
    */
   abstract refused(refusal: Refusal): 'retry' | undefined;
-  /** Called if the session is over, or the client closed, before an answer came. */
+  /** Called if the session is over, or the client closed, before a response came. */
   abstract abandoned(error: LockdError): void;
 }
 

@@ -10,7 +10,7 @@ import type { Emitter } from './events.ts';
 import { type Operation, PlainOperation } from './operation.ts';
 import { Session } from './session.ts';
 
-/** What the keeper needs of the client it belongs to. */
+/** The session manager's interface to its client. */
 export interface SessionManagerHost {
   readonly timers: TimerQueue;
   readonly events: Emitter;
@@ -24,7 +24,7 @@ export interface SessionManagerHost {
   send(message: ClientMessage): void;
   flushSoon(): void;
   arm(now: Instant): void;
-  /** Called if the service refused to open a session. Returns true if that is the end of the client. */
+  /** Called if the server refused to open a session. Returns true if that is the end of the client. */
   onOpenRefused(refusal: Refusal): boolean;
 }
 
@@ -33,7 +33,7 @@ export interface SessionManagerOptions {
   readonly openOptions: OpenOptions | null;
 }
 
-/** An operation, or an attach, without an answer on a connection that is otherwise alive is sent again after this. */
+/** An operation, or an attach, without a response on a connection that is otherwise alive is sent again after this. */
 export const STALL_MS = 5000;
 /** An operation that was refused for now (no leader, overload) is first sent again after this. */
 const RETRY_BASE_MS = 50;
@@ -44,18 +44,18 @@ const RETRY_RESET_MS = 5000;
 const MAX_CLOSING = 16;
 
 /**
- * The life of a client's sessions: opened, attached to each new connection, renewed, lost, ended. There is one that the
- * client works with, and those before it that the service may not know to be over.
+ * Opens, attaches, renews and closes a client's sessions. It has one current session, plus lost ones that may still be
+ * open on the server.
  */
 export class SessionManager {
   readonly #host: SessionManagerHost;
   readonly #options: SessionManagerOptions;
   readonly #random: Random;
   #current: Session;
-  /** Lost sessions that the service may not know to be over. */
+  /** Lost sessions that the server may not know to be over. */
   #closing: Session[] = [];
   #isSuspect = false;
-  /** Settles when the present session has given back everything that it can. */
+  /** Resolves when the current session has released everything that it can. */
   #allReleased: Deferred<void> | undefined;
 
   /** Operations that were refused for now. They are sent again together, so that they keep their order. */
@@ -75,7 +75,7 @@ export class SessionManager {
     return this.#current;
   }
 
-  /** Whether the service has opened the present session, and the session is not over. */
+  /** Whether the server has opened the current session, and the session is not over. */
   get hasSession(): boolean {
     return this.#current.id !== 0 && !this.#current.isOver;
   }
@@ -84,7 +84,7 @@ export class SessionManager {
     return this.#host.connector.link !== undefined;
   }
 
-  /** Whether the link's node says that leaders keep leases longer than they are long; see `usableMs`. */
+  /** Whether the link's node reports that leaders add a grace period to leases; see `usableMs`. */
   get #hasLeaseGrace(): boolean {
     return this.#host.connector.link?.hasLeaseGrace === true;
   }
@@ -135,7 +135,7 @@ export class SessionManager {
     }
   }
 
-  /** Whether an attach or an open has been without an answer for too long on this connection. */
+  /** Whether an attach or an open has been without a response for too long on this connection. */
   isAttachStalled(now: Instant): boolean {
     for (const session of this.all()) {
       if (session.attachSentMs !== undefined && now.monotonicMs - session.attachSentMs >= STALL_MS) return true;
@@ -147,8 +147,8 @@ export class SessionManager {
     const session = this.#current;
     const { renewer } = session;
     if (renewer === undefined || session.isOver) return;
-    // A process that stood still for a while only has to renew. Report the session as suspect only if the renewal stays
-    // without an answer.
+    // After a pause, the process only needs to renew. Report the session as suspect only if that renewal is not
+    // answered.
     const isSuspect =
       renewer.state(now) === 'suspect' && (this.#isSuspect || !session.isAttached || renewer.isUnanswered(now));
     if (isSuspect === this.#isSuspect) return;
@@ -185,10 +185,10 @@ export class SessionManager {
   unlinked(now: Instant): void {
     for (const session of this.all()) session.detached();
     if (!this.#isBound) return;
-    // The service releases everything as soon as it notices.
+    // The server releases everything as soon as it notices.
     for (const session of this.#closing.splice(0)) session.end('session-ended', expiredError());
     if (this.#current.id !== 0) this.ended(this.#current.id, now);
-    // An `open` without an answer may have been carried out. That session ends when its node notices that the
+    // An `open` without a response may have been carried out. That session ends when its node notices that the
     // connection is gone, perhaps after a minute. The next connection must not get this session.
     else if (this.#current.openSentAt !== undefined) this.#startOver();
   }
@@ -228,7 +228,7 @@ export class SessionManager {
     this.#host.send(['open', session.attachId, session.nonce, ttlMs, session.openedAfter, openOptions]);
   }
 
-  /** Attaches the session under its next epoch. Operations without an answer are sent again after that. */
+  /** Attaches the session under its next epoch. Operations without a response are sent again after that. */
   attach(session: Session, now: Instant): void {
     if (this.#isBound) {
       this.#host.connector.link?.fail('its session cannot be attached again, and ends with it');
@@ -241,9 +241,9 @@ export class SessionManager {
     this.#host.send(['attach', session.attachId, session.id, session.nonce, ++session.epoch]);
   }
 
-  // What the service says.
+  // Messages from the server.
 
-  /** Handles the answer to an `open`. Returns whether it answers the present one, and the session can be used. */
+  /** Handles the response to an `open`. Returns whether it answers the current one, and the session can be used. */
   opened(requestId: number, id: number, ttlMs: number, now: Instant): boolean {
     const session = this.#current;
     if (session.id !== 0 || session.attachSentMs === undefined || session.attachId !== requestId) return false;
@@ -251,7 +251,7 @@ export class SessionManager {
     this.#isSuspect = false;
     if (session.state(now) === 'lost') {
       this.#host.connector.noteFailure(
-        `a session of ${ttlMs} ms was over before it was known to be open: \`sessionTtl\` is too short`,
+        `a session of ${ttlMs} ms expired before its opening was acknowledged: \`sessionTtl\` is too short`,
       );
       this.#lose('session-expired', now, false);
       return false;
@@ -260,12 +260,12 @@ export class SessionManager {
     return true;
   }
 
-  /** Handles the answer to an attach. Returns whether it answers the newest one; an earlier one says nothing. */
+  /** Handles the response to an attach. Returns false if it belongs to an earlier attach. */
   attached(id: number, epoch: number, index: number | undefined, now: Instant): boolean {
     const session = this.find(id);
     if (session === undefined || epoch !== session.epoch) return false;
     if (index !== undefined && index < session.attachedAfter) {
-      // An older copy of the log knows this session, and would issue tokens again.
+      // A rolled-back log knows this session, and would reissue fencing tokens.
       this.ended(id, now);
       this.#host.connector.sawRollback(now);
       return false;
@@ -273,7 +273,7 @@ export class SessionManager {
     session.attached();
     this.#retries = 0;
     const { renewer } = session;
-    // The present leader has not heard of renewals that were sent on the old connection.
+    // The current leader has not seen the renewals sent on the old connection.
     if (session === this.#current && renewer !== undefined) this.#host.send(['renew', session.id, renewer.renew(now)]);
     return true;
   }
@@ -284,7 +284,7 @@ export class SessionManager {
     if (this.#isSuspect) this.#checkLease(this.#host.timers.now());
   }
 
-  /** Called when the service says that the session is over. */
+  /** Called when the server reports that the session has ended. */
   ended(id: number, now: Instant): void {
     const session = this.find(id);
     if (session === undefined) return;
@@ -301,8 +301,8 @@ export class SessionManager {
     if (session === undefined) return;
     if (number === 0) this.#attachRefused(session, refusal, now);
     else if (refusal.code === 'LOCKD_SESSION_EXPIRED') {
-      // The session is over, or only not attached here. The answer to an attach tells which. Operations without an
-      // answer go on after it.
+      // The session has either ended or is not attached here. An attach finds out which, and then resends unanswered
+      // operations.
       if (session.isAttached) this.attach(session, now);
     } else {
       const operation = session.refused(number, refusal);
@@ -310,7 +310,7 @@ export class SessionManager {
     }
   }
 
-  /** The service has refused to open or attach a session. */
+  /** The server has refused to open or attach a session. */
   requestRefused(requestId: number, refusal: Refusal, now: Instant): void {
     for (const session of this.all()) {
       if (session.attachSentMs === undefined || session.attachId !== requestId) continue;
@@ -383,8 +383,8 @@ export class SessionManager {
   // The end of a session.
 
   /**
-   * Ends the current session for good. All that it held is lost. Tells the service to end it, unless the service has
-   * said so itself or a lock-delay is to begin. Then opens a new session.
+   * Ends the current session, loses its locks, and opens a new one. It also closes the old session on the server,
+   * unless the server ended it or a lock delay must apply.
    */
   #lose(reason: LossReason, now: Instant, isKnownEnded: boolean): void {
     const lost = this.#current;
@@ -393,7 +393,7 @@ export class SessionManager {
     const isDelayed = lost.holdsWithDelay;
     const unsent = lost.end(reason, expiredError());
     this.#isSuspect = false;
-    // If this client closed the session, its locks would count as released, and no lock-delay would begin. So leave the
+    // If this client closed the session, its locks would count as released, and no lock delay would begin. So leave the
     // session to its deadline, which comes in a moment.
     if (!isKnownEnded && lost.id !== 0 && !isDelayed) this.#endRemotely(lost, wasAttached);
     this.#current = new Session(this.#random.secret(), this.#options.ttlMs);
@@ -402,7 +402,7 @@ export class SessionManager {
     if (this.#isLinked) this.#sendOpen(this.#current, now);
   }
 
-  /** Gives back everything that is held, as after a loss, and goes on with another session. */
+  /** Gives up all locks, as after a loss, and opens another session. */
   startAnew(now: Instant): void {
     if (this.#current.id !== 0) this.#lose('session-ended', now, false);
   }
@@ -427,7 +427,7 @@ export class SessionManager {
     return close.deferred.promise.then(ignore, ignore);
   }
 
-  /** Moves acquires that the old session never sent to the present one. */
+  /** Moves acquires that the old session never sent to the current one. */
   #carryOver(unsent: readonly Acquire[]): void {
     for (const acquire of unsent) {
       if (acquire.moveTo(this.#current, expiredError('not-applied'))) this.#current.submit(acquire);
@@ -436,13 +436,13 @@ export class SessionManager {
 
   // The end of the client.
 
-  /** Acquires of the present session, including those that will be sent again. */
+  /** Acquires of the current session, including those that will be sent again. */
   requests(): readonly Acquire[] {
     const retrying = this.#retrying.flatMap(({ operation }) => (operation instanceof Acquire ? [operation] : []));
     return [...new Set([...this.#current.allRequests(), ...retrying])];
   }
 
-  /** Loses the session's locks and fails its new requests. Operations that give something back go on. */
+  /** Loses the session's locks and fails its pending requests. Releases and cancels continue. */
   dropRequests(): void {
     const error = closedError();
     if (this.#current.isEndingWithDelay) this.#current.relinquishRequests('client-closed', error);
@@ -456,18 +456,18 @@ export class SessionManager {
     });
   }
 
-  /** Resolves when everything is given back after `dropRequests`, as far as that is ours to do. Never rejects. */
+  /** Call after `dropRequests`. Resolves when the client has released everything that it should. Never rejects. */
   finish(): Promise<void> {
     const session = this.#current;
     if (!session.isEndingWithDelay) return this.close(session);
-    // A `close` would count as a release of the lost locks, and no lock-delay would begin. So the session is left to
+    // A `close` would count as a release of the lost locks, and no lock delay would begin. So the session is left to
     // its deadline.
     this.#allReleased = new Deferred<void>();
     this.checkAllReleased();
     return this.#allReleased.promise;
   }
 
-  /** Checks whether everything is given back. Called after each frame of answers. */
+  /** Checks whether everything is released. Called after each frame. */
   checkAllReleased(): void {
     if (this.#current.isIdle && this.#retrying.length === 0) this.#allReleased?.resolve();
   }
@@ -478,7 +478,7 @@ export class SessionManager {
   }
 }
 
-/** When the session's attach, or its oldest operation, has been without an answer for too long. */
+/** When the session's attach, or its oldest operation, has been without a response for too long. */
 function stallsAtMs(session: Session, now: Instant): number {
   const attachMs = session.attachSentMs === undefined ? Number.POSITIVE_INFINITY : session.attachSentMs + STALL_MS;
   if (!session.isAttached || session.unansweredCount === 0) return attachMs;

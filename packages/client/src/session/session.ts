@@ -27,7 +27,7 @@ const FIRST_ASK = 64;
  * Invariant: `acked < every unanswered seq < nextSeq <= acked + WINDOW + 1`.
  */
 export class Session {
-  /** Id that the service gave the session; 0 until it is open. */
+  /** Id that the server gave the session; 0 until it is open. */
   id = 0;
   readonly nonce: string;
   /** Epoch of the newest attachment that was asked for. Opening is the first. */
@@ -36,29 +36,26 @@ export class Session {
   /** Log index that the client had seen when it first sent `open`. Every repetition of that `open` has the same one. */
   openedAfter: number | undefined;
   openSentAt: Instant | undefined;
-  /** Whether the session is open or attached on the present connection, so that operations may be sent. */
+  /** Whether the session is open or attached on the current connection, so that operations may be sent. */
   isAttached = false;
-  /**
-   * Whether listeners have heard that the session is open. If the opening was answered too late, the session is
-   * replaced without telling them.
-   */
+  /** Whether `opened` was emitted. A session whose response came too late is replaced without any event. */
   isAnnounced = false;
-  /** When the attach or open that is under way was sent. */
+  /** When the attach or open that is pending was sent. */
   attachSentMs: number | undefined;
   /** Highest log index that the client had seen when it sent the attach. The attach comes after it in the log. */
   attachedAfter = 0;
-  /** Request id of the attach or open that is under way; 0 for an attach in the hello. */
+  /** Request id of the attach or open that is pending; 0 for an attach in the hello. */
   attachId = 0;
   /** Why the grants of this session were lost. Undefined until the session is over. */
   endReason: LossReason | undefined;
-  /** Whether the service ended the session at a time when this client could still rely on it. */
+  /** Whether the server ended the session at a time when this client could still rely on it. */
   isEndedByService = false;
   /** The session's own `close`, the one operation that is sent after its end. */
   closing: Operation | undefined;
   renewer: LeaseRenewer | undefined;
   /** Acquires that were answered and are not over: waiters and grants by handle. */
   readonly requests: Map<number, Acquire> = new Map<number, Acquire>();
-  /** Lost grants whose names must rest (`lockDelay`), until the service has said that it ended them. */
+  /** Lost grants with a `lockDelay`, until the server reports that it has ended them. */
   readonly #endingWithDelay = new Set<number>();
 
   #observedCount = 0;
@@ -74,7 +71,7 @@ export class Session {
   /** Operations to be sent again, in order. */
   readonly #repeats: Set<Operation> = new Set<Operation>();
   #asks: number[] = [];
-  /** Whether an `ask` of this attachment has no answer yet. */
+  /** Whether an `ask` of this attachment has no response yet. */
   #isAsking = false;
   #handlesPerAsk = FIRST_ASK;
   readonly #queue = new OperationQueue();
@@ -110,7 +107,7 @@ export class Session {
     );
   }
 
-  /** Whether somebody waits for an answer to something that is sent or about to be, or for the news of a loss. */
+  /** Whether a caller awaits a response, or may be listening for a loss. */
   get isAwaited(): boolean {
     return this.#observedCount > 0 || this.#awaitedCount > 0 || this.#urgent.awaitedCount > 0;
   }
@@ -119,7 +116,7 @@ export class Session {
     return this.#nextSeq <= this.#acked + WINDOW;
   }
 
-  /** Held locks whose signal somebody may listen to. All of them have to abort before the service ends the session. */
+  /** Held locks whose signal somebody may listen to. All of them have to abort before the server ends the session. */
   get observedCount(): number {
     return this.#observedCount;
   }
@@ -165,8 +162,8 @@ export class Session {
   }
 
   /**
-   * Sends operations without an answer again, in order. Asks about requests that were answered, because later news of
-   * them may be lost.
+   * Resends unanswered operations in order, and queries the state of answered requests, whose pushes may have been
+   * lost.
    */
   attached(): void {
     this.isAttached = true;
@@ -178,7 +175,7 @@ export class Session {
     }
     this.#isAsking = false;
     this.#handlesPerAsk = FIRST_ASK;
-    // Those that wait come first. If the news of a grant was lost, everybody waits for that lock.
+    // Query waiters first, because a grant whose push was lost blocks everyone else.
     const waiting: number[] = [];
     const held: number[] = [];
     for (const request of this.requests.values())
@@ -224,21 +221,21 @@ export class Session {
     }
   }
 
-  /** Called when the answer to an `ask` has come in full. */
+  /** Called when the response to an `ask` has come in full. */
   askAnswered(): void {
     this.#isAsking = false;
     this.#handlesPerAsk = Math.min(2 * this.#handlesPerAsk, LIMITS.maxHandlesPerAsk);
   }
 
   /**
-   * Whether an `ask` may be sent. There is one at a time, and the first ones are short: after a failover, the answers
+   * Whether an `ask` may be sent. There is one at a time, and the first ones are short: after a failover, the responses
    * about a hundred thousand locks would delay the grants of all clients, and a new leader is slow at first.
    */
   get #mayAsk(): boolean {
     return this.#asks.length > 0 && !this.#isAsking;
   }
 
-  /** How long the oldest unanswered operation has been without an answer since it was last sent; 0 if there is none. */
+  /** How long the oldest unanswered operation has been without a response since it was last sent; 0 if there is none. */
   stalledMs(now: Instant): number {
     const oldest = this.#unanswered[(this.#acked + 1) & MASK];
     return oldest === undefined ? 0 : now.monotonicMs - oldest.lastSentMs;
@@ -269,9 +266,9 @@ export class Session {
   refused(seq: number, refusal: Refusal): Operation | undefined {
     const unanswered = this.#unanswered[seq & MASK];
     if (unanswered?.seq === seq && isWorthRetrying(refusal)) {
-      // Only the answer to a first and only sending can say that nothing happened. What was sent before, on a connection
-      // that broke, may have been applied: under another number it would be applied twice, and an acquire would wait
-      // behind a grant that nobody knows of. The number stays until the state machine itself has answered.
+      // Only the response to an operation that was sent once proves that it had no effect. An earlier copy on a broken
+      // connection may have been applied. Under a new number it would be applied twice, and an acquire would wait
+      // behind its own unknown grant. So keep the number until the state machine responds.
       if (unanswered.isRepeated || refusal.outcome !== 'not-applied') return unanswered;
     }
     const operation = this.#answer(seq);
@@ -285,7 +282,7 @@ export class Session {
     return operation;
   }
 
-  /** Sends the operation again under its number, unless it has its answer by now or the session is detached. */
+  /** Sends the operation again under its number, unless it has its response by now or the session is detached. */
   repeat(operation: Operation): void {
     if (this.isAttached && this.#unanswered[operation.seq & MASK] === operation) this.#repeats.add(operation);
   }
@@ -297,7 +294,7 @@ export class Session {
       token,
       detail,
       isAnswer && !operation.isRepeated,
-      // A push follows its grant. The answer to a repeated acquire may come long after it.
+      // A push follows its grant. The response to a repeated acquire may come long after it.
       !isAnswer && isLeader,
     );
   }
@@ -311,14 +308,14 @@ export class Session {
     this.#endingWithDelay.delete(handle);
   }
 
-  /** Returns the acquire with this handle. `operation` is what was just answered, if the message was an answer. */
+  /** Returns the acquire with this handle. `operation` is what was just answered, if the message was a response. */
   #acquireOf(handle: number, operation: Operation | undefined): Acquire | undefined {
     if (operation === undefined) return this.requests.get(handle);
     if (operation instanceof Acquire) return operation;
     throw new ProtocolError('the answer to an acquire is given to something else');
   }
 
-  /** Handles the answer to an `ask`, unless the request has ended or was given back in the meantime. */
+  /** Handles one entry of the response to an `ask`, unless the request has ended meanwhile. */
   updateRequest(state: RequestState): void {
     const handle = state[REQUEST_STATE.handle];
     if (state[STATE] !== 'granted') this.#endingWithDelay.delete(handle);
@@ -336,17 +333,17 @@ export class Session {
     }
   }
 
-  /** Notes a grant that is lost here. When the service ends it, the name must rest (`lockDelay`). */
+  /** Records a lost grant with a `lockDelay`, which the server has yet to end. */
   lostWithDelay(handle: number): void {
     this.#endingWithDelay.add(handle);
   }
 
-  /** Whether the service has still to end a lost grant whose name must rest then (`lockDelay`). */
+  /** Whether the server has yet to end a lost grant with a `lockDelay`. */
   get isEndingWithDelay(): boolean {
     return this.#endingWithDelay.size > 0;
   }
 
-  /** Whether the service may still have a grant of this session whose name must rest if it ends without a release. */
+  /** Whether the server may still have a grant of this session with a `lockDelay`. */
   get holdsWithDelay(): boolean {
     if (this.isEndingWithDelay) return true;
     for (const request of this.requests.values()) if (request.wantsDelay) return true;
@@ -365,7 +362,7 @@ export class Session {
     }
   }
 
-  /** All acquires that are not over, also those that have no answer yet or were not sent. */
+  /** All acquires that are not over, also those that have no response yet or were not sent. */
   allRequests(): Acquire[] {
     const operations = new Set<Operation>(this.requests.values());
     for (let seq = this.#acked + 1; seq < this.#nextSeq; seq++) {
@@ -377,8 +374,7 @@ export class Session {
   }
 
   /**
-   * Does the same as `dropRequests`, and also gives back each grant and each wait. For a session that the client leaves
-   * open.
+   * Like `dropRequests`, but also releases each grant and cancels each wait. For a session that the client leaves open.
    */
   relinquishRequests(reason: LossReason, error: LockdError): void {
     const requests = [...this.requests.values()];
@@ -390,7 +386,7 @@ export class Session {
     for (const request of requests) request.relinquish(error);
   }
 
-  /** Whether everything that gives something back is sent, and every operation that was sent has its answer. */
+  /** Whether all releases and cancels were sent, and every sent operation was answered. */
   get isIdle(): boolean {
     return this.isOver || (this.#unansweredCount === 0 && this.#urgent.length === 0);
   }
@@ -424,7 +420,7 @@ export class Session {
   #answer(seq: number): Operation | undefined {
     const slot = seq & MASK;
     const operation = this.#unanswered[slot];
-    // A second answer to the same number, which is what a push for a waiter is, finds no operation.
+    // A second response to the same number, which is what a push for a waiter is, finds no operation.
     if (operation === undefined || operation.seq !== seq) return undefined;
     this.#unanswered[slot] = undefined;
     this.#unansweredCount--;

@@ -1,15 +1,15 @@
-/** A moment on both of the machine's clocks, because neither tells the whole truth: the monotonic one stands still while the host is suspended, the wall clock jumps. */
+/** A time on both system clocks. The monotonic clock stops while the host is suspended, and the wall clock can jump. */
 export interface Instant {
   readonly monotonicMs: number;
   readonly wallMs: number;
 }
 
-/** Time and turns of the event loop, as the SDK sees them. Tests and the simulator have their own. */
+/** The SDK's source of time and event-loop turns. Tests and the simulator replace it. */
 export interface Clock {
   now(): Instant;
   /**
-   * Calls `callback` once, not before `delayMs` has passed on the monotonic clock. Returns a function that cancels it.
-   * `keepsAlive`: somebody awaits what comes of it, so the process must not end before.
+   * Calls `callback` once after at least `delayMs` on the monotonic clock, and returns a function that cancels it. If
+   * `keepsAlive`, the timer keeps the process alive.
    */
   after(delayMs: number, callback: () => void, keepsAlive: boolean): () => void;
   /** Calls `callback` once this turn's sockets have been read and its microtasks have run. */
@@ -36,7 +36,7 @@ type SetImmediate = ((callback: () => void) => unknown) & {
   readonly clock?: { readonly _setImmediate?: SetImmediate };
 };
 
-/** Node's timers can be told not to keep the process alive; a browser's are numbers. */
+/** Node's timers have `unref`. A browser's timers are numbers. */
 interface MaybeUnref {
   readonly unref?: () => void;
 }
@@ -62,7 +62,7 @@ export const realClock: Clock = {
  * messages.
  */
 function browserEndOfTurn(): (callback: () => void) => void {
-  // Jest's imitation of a page has neither, and a module that throws where it is loaded fails every test that reaches it.
+  // Jest's jsdom environment has neither, and throwing at load time would fail every test that imports the SDK.
   if (typeof MessageChannel === 'undefined') return (callback) => void setTimeout(callback, 0);
   const channel = new MessageChannel();
   const waiting: (() => void)[] = [];

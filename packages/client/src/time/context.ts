@@ -1,8 +1,8 @@
 /**
- * Runs an action of the program in the asynchronous context that was kept: `AsyncLocalStorage` has there what it had then. Timers and
- * sockets of a client run in the context of whichever call has made them, and would give a listener the data of another request.
+ * Runs an action in a captured async context. Without it, a listener would see the `AsyncLocalStorage` data of
+ * whichever call created the client's timer or socket.
  */
 export type InContext = <Value>(action: () => Value) => Value;
 
-/** Keeps the present context. */
+/** Captures the current async context. */
 export type KeepContext = () => InContext;

@@ -1,6 +1,6 @@
 /**
- * How a client counts a deadline that a server keeps: from when it sent the message that started it, so before the
- * server can have begun, and less than the server gives, so that it ends earlier (docs/protocol.md, "Counting leases").
+ * Lease timing. The client counts a lease from when it sent the message that started it, and subtracts a margin, so
+ * that its lease always ends before the server's (docs/protocol.md, "Counting leases").
  */
 import type { Instant } from './clock.ts';
 

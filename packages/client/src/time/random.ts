@@ -1,4 +1,4 @@
-/** Chance, as the SDK uses it. Tests and the simulator have their own. */
+/** The SDK's source of randomness. Tests and the simulator replace it. */
 export interface Random {
   /** Uniform in [0, 1): jitter of back-offs. */
   next(): number;

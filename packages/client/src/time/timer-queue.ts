@@ -1,9 +1,9 @@
 import type { Clock, Instant } from './clock.ts';
 import { Alarm, DeadlineHeap } from './deadline-heap.ts';
 
-/** What a timetable needs of the client it belongs to. */
+/** The timer queue's interface to its client. */
 export interface TimerQueueOwner {
-  /** Ends what is overdue and stands in no heap: the session itself. */
+  /** Expires the session if it is overdue. Its deadline is not in a heap. */
   enforce(now: Instant): void;
   /** The timer has fired, and the sockets have been read since. So waits may time out now. */
   onTime(now: Instant): void;
@@ -18,13 +18,13 @@ export interface TimerQueueOwner {
 /** If the two clocks drift apart by more than this, every deadline is checked again with the wall clock. */
 const SKEW_TOLERANCE_MS = 20;
 /**
- * The timers of a suspended host stand still with it, and only the wall clock shows that. So the client looks at it
- * this often while it has something to lose. Together with the tolerance above, this is less than the margin of the
- * shortest lease (lease-clock.ts).
+ * Timers stop while the host is suspended, and only the wall clock shows that. So the client polls the wall clock at
+ * this interval while it has locks or waits. This plus the tolerance above is less than the margin of the shortest
+ * lease (lease-clock.ts).
  */
 const POLL_MS = 75;
 
-/** Everything of a client that happens at a time, on one timer. */
+/** Runs all deadlines of a client on one timer. */
 export class TimerQueue {
   /** Deadlines at which held locks are lost. */
   readonly leases: DeadlineHeap = new DeadlineHeap();
@@ -74,7 +74,7 @@ export class TimerQueue {
   /** Makes the timer fire at this time of the monotonic clock, or before. */
   wakeAt(dueMs: number): void {
     if (this.#isStopped) return;
-    // A connection keeps the process alive by itself. Without one, whoever awaits something must get an answer.
+    // A connection keeps the process alive. Without one, the timer must do so while a call is pending.
     const keepsAlive = this.#owner.isAlone && (this.waits.size > 0 || this.#owner.isAwaited);
     const isEnough = (this.#timerKeepsAlive || !keepsAlive) && (this.#isPolling || !this.#mustPoll);
     if (dueMs >= this.#timerDueMs && isEnough) return;
@@ -121,7 +121,7 @@ export class TimerQueue {
     }
     this.#timerDueMs = Number.POSITIVE_INFINITY;
     this.enforce(now);
-    // After a stall, the timer fires before the answers in the socket are read. Read them before any wait times out.
+    // After a stall, the timer fires before the responses in the socket are read. Read them before any wait times out.
     this.#clock.endOfTurn(this.#afterTimer);
   };
 

@@ -45,7 +45,7 @@ describe('endpoints as people write them', () => {
 
   test('the error shows what was typed', () => {
     expect(readEndpoints('7101').problem).toBe(
-      '"7101": a number alone is no address: give HOST:PORT, such as 127.0.0.1:7101',
+      '"7101": a number alone is not an address: give HOST:PORT, such as 127.0.0.1:7101',
     );
     expect(readEndpoints('"a;b"').problem).toMatch(/^"a;b": a host has no ";"/);
   });

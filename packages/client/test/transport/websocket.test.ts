@@ -125,7 +125,7 @@ describe('over real WebSockets', () => {
   test('wss:// to a node without a proxy for TLS fails with the reason', async () => {
     const { endpoint } = await listen();
     await expect(connect({ endpoints: [endpoint.replace('ws:', 'wss:')], connectTimeout: 1000 })).rejects.toMatchObject(
-      { code: 'LOCKD_NO_QUORUM', message: expect.stringMatching(/no TLS is spoken there/) },
+      { code: 'LOCKD_NO_QUORUM', message: expect.stringMatching(/does not use TLS/) },
     );
   });
 

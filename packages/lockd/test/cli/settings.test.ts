@@ -86,8 +86,8 @@ describe('where a setting comes from', () => {
     ['{"name": \'hunter2\'}', /line 1, column 10: write straight double quotes/],
     ['{"client-token": 12345678901234567890}', /"client-token" is a number that JSON rounds: put it in quotes/],
     [' \n', /lockd\.json: the file is empty: write a JSON object/],
-    ['{"client-token": "hunter2 na\uFFFDve"}', /no UTF-8 text/],
-    ['\uFFFD\uFFFD{\0"\0n\0a\0m\0e\0"\0', /no UTF-8 text/],
+    ['{"client-token": "hunter2 na\uFFFDve"}', /not UTF-8 text/],
+    ['\uFFFD\uFFFD{\0"\0n\0a\0m\0e\0"\0', /not UTF-8 text/],
   ])('the error for the file %j does not quote it, because it may contain an auth token', (text, message) => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
     const config = join(directory, 'lockd.json');
@@ -282,7 +282,7 @@ describe('node configuration', () => {
     expect(() => parseInitialCluster('n1=a:1,n1=b:2')).toThrow(/twice/);
     expect(() => parseInitialCluster('n1=a:1,n2=a:1')).toThrow(/same address/);
     expect(() => parseInitialCluster('n1')).toThrow(/NAME=HOST:PORT/);
-    expect(() => parseInitialCluster('n1=10.0.0.256:7201')).toThrow(/--initial-cluster n1.*no IPv4 address/);
+    expect(() => parseInitialCluster('n1=10.0.0.256:7201')).toThrow(/--initial-cluster n1.*not an IPv4 address/);
     expect(() => parseInitialCluster('n1=db?1:7201')).toThrow(/--initial-cluster n1.*no "\?" in its name/);
     expect(() => parseInitialCluster('n1=ws://user:SEC=RET@a:1')).toThrow(/^--initial-cluster(?!.*(SEC|RET))/);
   });

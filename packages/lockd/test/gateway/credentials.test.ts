@@ -173,7 +173,7 @@ describe('the tokens of a node', () => {
     ['is missing', undefined, /ENOENT/],
     ['is empty', '', /is empty/],
     ['holds nothing but line ends', '\n \r\n', /is empty/],
-    ['holds random bytes', Uint8Array.of(0x41, 0x0a, 0xff, 0x80), /no text/],
+    ['holds random bytes', Uint8Array.of(0x41, 0x0a, 0xff, 0x80), /binary data/],
     ['holds more than a token', 'x'.repeat(8193), /8192 characters/],
     ['holds too many', Array.from({ length: 101 }, (_, i) => `token ${i}`).join('\n'), /at most 100/],
   ])('a file that %s is refused at the start, and changes nothing later', (_what, content, problem) => {

@@ -71,7 +71,7 @@ describe.skipIf(!canSign)('a cluster with mTLS on both ports', () => {
     });
 
     const plain = endpoints.map((endpoint) => endpoint.replace('wss', 'ws'));
-    await expect(connect({ endpoints: plain, connectTimeout: 500 })).rejects.toThrow(/is TLS spoken there/);
+    await expect(connect({ endpoints: plain, connectTimeout: 500 })).rejects.toThrow(/if the server uses TLS/);
 
     const tls = { ca: String(ca), cert: String(shown.cert), key: String(shown.key) };
     await until('the command to reach all nodes from one', async () => {

@@ -73,7 +73,7 @@ test('a steal that could not take place is refused', async () => {
   await using cluster = await testCluster();
   const [holder, thief] = [await cluster.connect(), await cluster.connect()];
   const lock = await holder.acquire('x');
-  await expect(thief.tryLock('x', { steal: '30s', wait: 0 })).rejects.toThrow(/leave out `wait: 0`/);
-  await expect(thief.acquireAll(['x', 'y'], { steal: true })).rejects.toThrow(/acquireAll does not steal/);
+  await expect(thief.tryLock('x', { steal: '30s', wait: 0 })).rejects.toThrow(/remove `wait: 0`/);
+  await expect(thief.acquireAll(['x', 'y'], { steal: true })).rejects.toThrow(/acquireAll does not support `steal`/);
   expect([lock.held, lock.wanted.aborted]).toEqual([true, false]);
 });
