@@ -16,6 +16,7 @@ test('a name of a client with a prefix is another lock than the same name withou
   await world.settle();
   const [own, , several] = await all;
   expect([own.name, own.names, several.names]).toEqual(['a', ['a'], ['b', 'c']]);
+  expect(own.toJSON()).toMatchObject({ name: 'a', prefix: PREFIX });
   const trying = other.tryAcquire(`${PREFIX}a`);
   await world.settle();
   expect(await trying).toMatchObject({ ok: false });

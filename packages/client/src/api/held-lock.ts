@@ -18,6 +18,8 @@ export interface HeldLockInfo {
   readonly name: string;
   /** All names, if there are several. */
   readonly names?: readonly string[];
+  /** The client's `prefix`, if it has one. */
+  readonly prefix?: string;
   readonly token: number;
   /** The slots of permits. */
   readonly slots?: readonly number[];
@@ -63,6 +65,11 @@ export class HeldLock implements AsyncDisposable {
   get names(): readonly string[] {
     const { spec, host } = this.#hold;
     return [spec.wireNames].flat().map((name) => ownName(name, host.prefix));
+  }
+
+  /** The client's `prefix`, or an empty string. The cluster knows the lock as `prefix + name`. */
+  get prefix(): string {
+    return this.#hold.host.prefix;
   }
 
   /** Fencing token: for a name, a later grant has a larger one, for ever. Below 2^53. */
@@ -132,8 +139,15 @@ export class HeldLock implements AsyncDisposable {
 
   /** What logs show of the lock. A fence takes it for the lock itself, also in another thread or process. */
   toJSON(): HeldLockInfo {
-    const { name, names, token, slots, state } = this;
-    return { name, ...(names.length > 1 && { names }), token, ...(slots.length > 0 && { slots }), state };
+    const { name, names, prefix, token, slots, state } = this;
+    return {
+      name,
+      ...(names.length > 1 && { names }),
+      ...(prefix !== '' && { prefix }),
+      token,
+      ...(slots.length > 0 && { slots }),
+      state,
+    };
   }
 
   /** Throws unless the lock is held: `LockLost` with the reason, or LOCKD_NOT_HELD after a release. */

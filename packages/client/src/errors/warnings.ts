@@ -17,10 +17,10 @@ export function warnOfLoss(error: unknown): void {
 const MAX_REMEMBERED = 100;
 const warned = new Set<string>();
 
-/** Warns of a mistake in the program, the first time that it is made (Node). Says nothing more after 100 different ones. */
-export function warnOnce(message: string): void {
-  if (warned.has(message) || warned.size >= MAX_REMEMBERED) return;
-  warned.add(message);
+/** Warns of a mistake in the program, once for each `key` and for at most 100 keys. Does nothing outside Node. */
+export function warnOnce(message: string, key: string = message): void {
+  if (warned.has(key) || warned.size >= MAX_REMEMBERED) return;
+  warned.add(key);
   // The stack of an error has several lines.
   const lines = message.split('\n').map((line) => printable(line));
   (globalThis as Runtime).process?.emitWarning?.(lines.join('\n'), { type: 'LockdWarning', code: 'LOCKD_INVALID' });

@@ -80,18 +80,18 @@ export function isRetryable(error: unknown): boolean {
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Returns `error`, or the error inside it that has the database's code, if the transaction is worth repeating. */
-function passingError(error: unknown, depth: number = INNER_ERRORS_MAX): Fields | undefined {
-  if (typeof error !== 'object' || error === null) return undefined;
+function passingError(error: unknown): Fields | undefined {
+  return nestedErrors(error).find((fields) => {
+    const codes = [fields['code'], fields['errno'], fields['originalCode']];
+    return codes.some((code) => PASSING_CODES.has(String(code))) || isBusySqlite(fields) || isClosedPg(fields);
+  });
+}
+
+/** Returns `error` and the errors that libraries have wrapped in it, outermost first. */
+export function nestedErrors(error: unknown, depth: number = INNER_ERRORS_MAX): readonly Fields[] {
+  if (typeof error !== 'object' || error === null) return [];
   const fields = error as Fields;
-  const codes = [fields['code'], fields['errno'], fields['originalCode']];
-  if (codes.some((code) => PASSING_CODES.has(String(code))) || isBusySqlite(fields) || isClosedPg(fields))
-    return fields;
-  if (depth === 0) return undefined;
-  for (const name of INNER_ERRORS) {
-    const inner = passingError(fields[name], depth - 1);
-    if (inner !== undefined) return inner;
-  }
-  return undefined;
+  return depth === 0 ? [fields] : [fields, ...INNER_ERRORS.flatMap((name) => nestedErrors(fields[name], depth - 1))];
 }
 
 /**

@@ -1,13 +1,17 @@
 import { invalid } from '../errors/errors.ts';
+import { warnOnce } from '../errors/warnings.ts';
+import { WatchedPromise } from '../errors/watched-promise.ts';
 import { canonicalName, nameProblem } from '../protocol/index.ts';
-import { FenceConflict, isRetryable, StaleToken } from './errors.ts';
-import { type SqlDialect, STATEMENTS, type Statement } from './statements.ts';
+import { FenceConflict, isRetryable, nestedErrors, StaleToken } from './errors.ts';
+import { type Raise, type SqlDialect, STALE_ROW, STATEMENTS, type Statement } from './statements.ts';
 
-/** What the guard needs of a lock: a `HeldLock`, or what another process was told of one. */
+/** The fields of a lock that the guard uses. A `HeldLock` has them, and so does its JSON form in another process. */
 export interface FencedLock {
   readonly name: string;
   /** All names of the lock, if it has several. */
   readonly names?: readonly string[] | undefined;
+  /** The `prefix` of the client that holds the lock. Each name is then fenced both with and without it. */
+  readonly prefix?: string | undefined;
   readonly token: number;
   /** The slot of a permit. Each slot has a fence of its own. */
   readonly slot?: number | undefined;
@@ -16,12 +20,12 @@ export interface FencedLock {
 }
 
 /**
- * Runs one statement in the caller's transaction, and returns what the driver does: rows, `{ rows }` or `[rows, fields]`, or a promise
- * of these. A row is an object.
+ * Runs one statement in the caller's transaction, and returns the driver's result: rows, `{ rows }` or `[rows, fields]`,
+ * or a promise of these. A row is an object.
  */
 export type Query<Result = unknown> = (sql: string, values: string[]) => Result;
 
-/** A promise if the driver gives promises. Where the types do not say what it gives, it has to be awaited. */
+/** A promise if the driver returns promises. If the driver's result has no known type, it must be awaited. */
 export type Guarded<Result> = unknown extends Result
   ? Promise<void> | undefined
   : Result extends PromiseLike<unknown>
@@ -29,80 +33,148 @@ export type Guarded<Result> = unknown extends Result
     : undefined;
 
 export interface SqlFenceOptions {
-  /**
-   * Name of the table, `lockd_fences` by default. Letters, digits and `_`; a schema may stand before it, as in
-   * `app.fences`.
-   */
+  /** Name of the table, `lockd_fences` by default. Letters, digits and `_`, optionally with a schema: `app.fences`. */
   readonly table?: string;
+  /**
+   * Makes a guard that runs outside a transaction fail with LOCKD_INVALID. By default it only warns, once. Only for
+   * PostgreSQL: the guard cannot detect this in the other databases.
+   */
+  readonly requireTransaction?: boolean;
 }
 
 export interface SqlFence {
-  /** The statement that creates the table if it is not there, for a migration. */
+  /** The statement that creates the table if it does not exist, for a migration. */
   readonly createTable: string;
   /**
-   * Lets the transaction go on if no larger token of this lock has been seen, and keeps transactions with other tokens out until it ends.
-   * Call it first in every transaction under the lock, also in one that only reads, and wait for it. Whatever it throws, roll back.
+   * Checks that the database has seen no larger fencing token of this lock, and blocks other transactions under the lock
+   * until this one ends. Await it first in every transaction under the lock, also in one that only reads. Roll back on
+   * any error.
    *
-   * Throws `StaleToken` if the lock was lost, `FenceConflict` if the whole transaction should be repeated, LOCKD_INVALID for what is
-   * not a lock, and other errors of the database as they are. Rejects with these if the driver gives promises.
+   * Throws `StaleToken` if the lock was lost, `FenceConflict` if the whole transaction should be retried, LOCKD_INVALID
+   * for a wrong call, and other errors of the database unchanged. Rejects with these if the driver returns promises.
    */
   guard<Result>(lock: FencedLock, query: Query<Result>): Guarded<Result>;
 }
 
-/** The fence in a SQL database. It keeps nothing in memory: make one wherever it is needed. */
+/** Creates a fence for a SQL database. It keeps no state, so it can be created wherever it is needed. */
 export function sqlFence(dialect: SqlDialect, options: SqlFenceOptions = {}): SqlFence {
   if (!Object.hasOwn(STATEMENTS, dialect))
     throw invalid(`sqlFence(dialect) knows ${Object.keys(STATEMENTS).join(', ')}, not ${JSON.stringify(dialect)}`);
   const table = options.table ?? 'lockd_fences';
   if (!/^[a-z_]\w*(\.[a-z_]\w*)?$/i.test(table))
     throw invalid(`\`table\` is a name like lockd_fences or app.lockd_fences, not ${JSON.stringify(table)}`);
-  const { createTable, raise } = STATEMENTS[dialect](table);
+  const { createTable, raise, transactionId } = STATEMENTS[dialect](table);
+  const requireTransaction = options.requireTransaction ?? false;
+  if (typeof requireTransaction !== 'boolean') throw invalid('`requireTransaction` is true or false');
+  if (requireTransaction && transactionId === undefined)
+    throw invalid(`\`requireTransaction\` needs PostgreSQL: with ${dialect}, the guard cannot detect a transaction`);
 
-  function* steps(lock: FencedLock): Steps {
-    const { token, slot, slots = [] } = checkLock(lock);
-    const names = [lock.name, ...(lock.names ?? [])];
-    const places = slots.length === 0 ? [slot] : slots;
-    const rows = new Map(places.flatMap((place) => names.map((name) => [rowName(name, place), name])));
-    // In one order for everybody, or two transactions could wait for each other.
-    for (const [row, name] of [...rows].toSorted(([a], [b]) => (a < b ? -1 : 1))) {
-      let result: unknown;
-      for (const statement of raise(row, String(token))) result = yield { ...statement, name };
-      // Above 2^53 the number is rounded, but it is still larger than every token of a lock.
-      const highest = Number(firstRow(result)?.token ?? Number.NaN);
-      if (highest > token) throw new StaleToken(name, token, highest);
-      if (highest !== token) throw invalid('`query` has to return the rows of its statement, as objects');
+  function* guardSteps(lock: FencedLock, isAwaited: () => boolean): Steps<void> {
+    const rows = rowsOf(checkLock(lock));
+    const statements = raise(
+      rows.map(({ key }) => key),
+      String(lock.token),
+    );
+    let raised: ResultRow | undefined;
+    try {
+      for (const statement of statements) raised = yield* raiseStep(statement, rows, lock.token);
+    } finally {
+      if (!isAwaited()) warn(lock, 'await', 'was not awaited, so it cannot stop a former holder in time: add `await`');
     }
+    // Without `await` the transaction may be over by now, and its connection in use elsewhere.
+    if (transactionId !== undefined && raised?.txid !== undefined && (isAwaited() || requireTransaction))
+      yield* checkTransaction(lock, transactionId, raised.txid);
+  }
+
+  /** Outside a transaction, each statement has its own transaction id. */
+  function* checkTransaction(lock: FencedLock, statement: Statement, raisedIn: unknown): Steps<void> {
+    let problem =
+      "ran outside a transaction, so it protects no write: run it on the transaction's connection, not on the pool";
+    try {
+      if (firstRow(yield statement)?.txid === raisedIn) return;
+    } catch (error) {
+      if (isRetryable(error)) throw new FenceConflict(lock.name, error);
+      if (requireTransaction) throw error;
+      // The fence is raised, and the program's next statement reports a lost connection. Failing here would crash a
+      // program that calls the guard through a function which it does not await.
+      problem = `outlasted its transaction or connection (${String(error)}): await it before the next statement`;
+    }
+    if (requireTransaction) throw invalid(`the guard of lock ${JSON.stringify(lock.name)} ${problem}`);
+    warn(lock, 'transaction', problem);
+  }
+
+  function warn({ name }: FencedLock, kind: string, problem: string): void {
+    warnOnce(`the guard of lock ${JSON.stringify(name)} ${problem}`, `fence ${dialect} ${table} ${kind}`);
   }
 
   return {
     createTable,
     guard: <Result>(lock: FencedLock, query: Query<Result>) => {
       if (typeof query !== 'function') throw invalid('guard(lock, query) needs a function that runs a statement');
-      return run(steps(lock), query) as Guarded<Result>;
+      let guarded: WatchedPromise<void> | undefined;
+      const steps = guardSteps(lock, () => guarded?.isAwaited ?? true);
+      const running = run(steps, query, steps.next());
+      if (running !== undefined) guarded = new WatchedPromise((resolve) => resolve(running));
+      return guarded as Guarded<Result>;
     },
   };
 }
 
-/** Statements to run, each with the lock's name for errors. Takes the result of each. */
-type Steps = Generator<Statement & { readonly name: string }, void, unknown>;
+/** Yields statements, and receives the result or the error of each. */
+type Steps<Value> = Generator<Statement, Value, unknown>;
 
-/** Runs all steps: at once if `query` returns results, as drivers of SQLite do, and behind a promise if it returns promises. */
-function run(steps: Steps, query: Query, result?: unknown): Promise<void> | undefined {
-  let answer = result;
-  for (;;) {
-    const step = steps.next(answer);
-    if (step.done) return undefined;
-    const { sql, values, name } = step.value;
-    const fail = (error: unknown): never => {
-      throw isRetryable(error) ? new FenceConflict(name, error) : error;
-    };
-    try {
-      answer = query(sql, values);
-    } catch (error) {
-      fail(error);
-    }
-    if (isPromise(answer)) return Promise.resolve(answer).then((settled) => run(steps, query, settled), fail);
+/** A row of the fence table, with the name of its lock for errors. */
+interface FenceRow {
+  readonly key: string;
+  readonly lockName: string;
+}
+
+interface ResultRow {
+  readonly token?: unknown;
+  readonly txid?: unknown;
+}
+
+function* raiseStep(statement: Raise, rows: readonly FenceRow[], token: number): Steps<ResultRow | undefined> {
+  const { lockName } = rows[statement.rowIndex] as FenceRow;
+  let result: ResultRow | undefined;
+  try {
+    result = firstRow(yield statement);
+  } catch (error) {
+    const messages = nestedErrors(error).map(({ message }) => (typeof message === 'string' ? message : ''));
+    const stale = STALE_ROW.exec(messages.join('\n'))?.groups;
+    if (stale === undefined) throw isRetryable(error) ? new FenceConflict(lockName, error) : error;
+    throw new StaleToken(rows[Number(stale['position']) - 1]?.lockName ?? lockName, token, Number(stale['highest']));
   }
+  if (!statement.returnsToken) return undefined;
+  // Above 2^53 the number is rounded, but it is still larger than every token of a lock.
+  const highest = Number(result?.token ?? Number.NaN);
+  if (highest > token) throw new StaleToken(lockName, token, highest);
+  if (highest !== token) throw invalid('`query` has to return the rows of its statement, as objects');
+  return result;
+}
+
+/** Runs the remaining steps: synchronously if `query` returns results, as SQLite drivers do, and otherwise in a promise. */
+function run(steps: Steps<void>, query: Query, first: IteratorResult<Statement>): Promise<void> | undefined {
+  let step = first;
+  while (step.done !== true) {
+    let result: unknown;
+    try {
+      result = query(step.value.sql, [...step.value.values]);
+    } catch (error) {
+      step = steps.throw(error);
+      continue;
+    }
+    if (isPromise(result)) {
+      const pending = result;
+      // Many libraries send a statement only when `then` is called. It must be sent before the program's next one.
+      return new Promise((resolve, reject) => void pending.then(resolve, reject)).then(
+        (value) => run(steps, query, steps.next(value)),
+        (error: unknown) => run(steps, query, steps.throw(error)),
+      );
+    }
+    step = steps.next(result);
+  }
+  return undefined;
 }
 
 function isPromise(value: unknown): value is PromiseLike<unknown> {
@@ -112,14 +184,30 @@ function isPromise(value: unknown): value is PromiseLike<unknown> {
 function checkLock(lock: FencedLock): FencedLock {
   if (typeof lock?.name !== 'string' || !Number.isSafeInteger(lock.token) || lock.token < 1)
     throw invalid('guard(lock, query) needs a held lock, or its { name, token } with the token as a number');
+  if (typeof (lock.prefix ?? '') !== 'string') throw invalid("a lock's `prefix` is a string");
   return lock;
 }
 
-/** The first row in what a driver returned, if that is a row at all. */
-function firstRow(result: unknown): { readonly token?: unknown } | undefined {
+/** Returns the first row of a driver's result, if it has one. */
+function firstRow(result: unknown): ResultRow | undefined {
   const rows = Array.isArray(result) ? result : (result as { readonly rows?: unknown } | undefined)?.rows;
   const first: unknown = Array.isArray(rows) ? rows[0] : undefined;
-  return (Array.isArray(first) ? first[0] : first) as { readonly token?: unknown } | undefined;
+  return (Array.isArray(first) ? first[0] : first) as ResultRow | undefined;
+}
+
+/**
+ * Returns the rows of a lock, sorted so that two guards cannot deadlock. A name with a prefix has two rows: clients
+ * without the prefix use the full name, and clients before 0.3 only the short one.
+ */
+function rowsOf({ name, names, prefix, slot, slots = [] }: FencedLock): readonly FenceRow[] {
+  const rows = new Map<string, FenceRow>();
+  for (const lockName of [name, ...(names ?? [])]) {
+    for (const place of slots.length === 0 ? [slot] : slots) {
+      for (const key of [rowName(lockName, place), rowName(`${prefix ?? ''}${lockName}`, place)])
+        rows.set(key, { key, lockName });
+    }
+  }
+  return [...rows.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
 /**

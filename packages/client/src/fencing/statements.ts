@@ -8,15 +8,28 @@ export interface Statement {
   readonly values: string[];
 }
 
+/** One statement of a guard. */
+export interface Raise extends Statement {
+  /** Index of the row that the statement is about. For several rows, that of the first. */
+  readonly rowIndex: number;
+  /** Whether the result has the highest fencing token of those rows, as text in the column `token`. */
+  readonly returnsToken: boolean;
+}
+
 export interface Statements {
   readonly createTable: string;
   /**
-   * Raises the fence to `token`, unless it is higher, and answers with the row's `token`, as text, in the last result. Keeps the row locked
-   * until the transaction ends. Always writes to the row: this is how databases notice a transaction that began to read too early
-   * (REPEATABLE READ and SERIALIZABLE), or that runs on another writable server.
+   * Raises each row to `token` unless it is higher, in the given order. The rows stay locked until the transaction ends.
+   * Every row is written even if its token stays the same. This makes the database detect a transaction whose snapshot
+   * is too old (REPEATABLE READ and SERIALIZABLE), or that runs on another writable server.
    */
-  readonly raise: (row: string, token: string) => readonly Statement[];
+  readonly raise: (rows: readonly string[], token: string) => readonly Raise[];
+  /** Returns the id of the current transaction in the column `txid`, as `raise` does. Absent if the database has none. */
+  readonly transactionId?: Statement;
 }
+
+/** Matches the error that PostgreSQL's statement causes for a stale token. Rows are counted from 1. */
+export const STALE_ROW: RegExp = /lockd: stale fencing token, row (?<position>\d+) has seen (?<highest>\d+)/;
 
 export const STATEMENTS: Readonly<Record<SqlDialect, (table: string) => Statements>> = {
   postgresql: (table) => ({
@@ -25,21 +38,35 @@ export const STATEMENTS: Readonly<Record<SqlDialect, (table: string) => Statemen
   token bigint NOT NULL,
   used_at timestamptz NOT NULL
 );`,
-    // By default PostgreSQL waits for a lock without end. `patience` sets a bound for this statement, unless the program has one.
-    // Parameters are cast from text, or some drivers send them in another type's binary form.
-    raise: (row, token) => [
+    // A single statement covers all rows, and fails for a stale token. The transaction then cannot commit, even if the
+    // program does not await the guard. Plain SQL has no RAISE, so an invalid cast produces the error.
+    // By default PostgreSQL waits for a row lock for ever. `timeout` sets a limit for this statement, unless one is set.
+    // Parameters are cast from text, or some drivers send them in another type's binary form. Each appears once and in
+    // order, because the documented lines for Knex and Drizzle replace them by position.
+    raise: (rows, token) => [
       {
-        sql: `WITH patience AS (
+        sql: `WITH timeout AS (
   SELECT current_setting('lock_timeout') AS own, set_config('lock_timeout',
     CASE current_setting('lock_timeout') WHEN '0' THEN '30s' ELSE current_setting('lock_timeout') END, true)
+), wanted AS (
+  SELECT * FROM unnest(string_to_array(CAST($1 AS text), chr(10))) WITH ORDINALITY AS names (name, place)
+), raised AS (
+  INSERT INTO ${table} AS fence (name, token, used_at)
+  SELECT name, CAST(CAST($2 AS text) AS bigint), now() FROM timeout, wanted ORDER BY place
+  ON CONFLICT (name) DO UPDATE SET used_at = excluded.used_at, token = CASE
+    WHEN fence.token <= excluded.token THEN excluded.token
+    ELSE CAST('lockd: stale fencing token, row ' || (SELECT min(place) FROM wanted WHERE name = excluded.name)
+      || ' has seen ' || fence.token AS bigint) END
+  RETURNING fence.token
 )
-INSERT INTO ${table} AS fence (name, token, used_at)
-SELECT CAST($1 AS text), CAST(CAST($2 AS text) AS bigint), now() FROM patience
-ON CONFLICT (name) DO UPDATE SET token = greatest(fence.token, excluded.token), used_at = excluded.used_at
-RETURNING CAST(fence.token AS text) AS token, (SELECT set_config('lock_timeout', own, true) FROM patience)`,
-        values: [row, token],
+SELECT CAST(max(token) AS text) AS token, CAST(txid_current() AS text) AS txid,
+  set_config('lock_timeout', (SELECT own FROM timeout), true) FROM raised`,
+        values: [rows.join('\n'), token],
+        rowIndex: 0,
+        returnsToken: true,
       },
     ],
+    transactionId: { sql: 'SELECT CAST(txid_current() AS text) AS txid', values: [] },
   }),
 
   mysql: (table) => ({
@@ -48,17 +75,25 @@ RETURNING CAST(fence.token AS text) AS token, (SELECT set_config('lock_timeout',
   token bigint NOT NULL,
   used_at datetime(6) NOT NULL
 ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC;`,
-    raise: (row, token) => [
-      {
-        // MySQL does not write a row whose values stay the same, so `used_at` moves on even where the clock does not.
-        sql: `INSERT INTO ${table} (name, token, used_at) VALUES (?, CAST(? AS SIGNED), utc_timestamp(6))
+    raise: (rows, token) =>
+      rows.flatMap((row, rowIndex) => [
+        {
+          // MySQL does not write a row whose values stay the same, so `used_at` advances even if the clock does not.
+          sql: `INSERT INTO ${table} (name, token, used_at) VALUES (?, CAST(? AS SIGNED), utc_timestamp(6))
 ON DUPLICATE KEY UPDATE token = greatest(token, CAST(? AS SIGNED)),
   used_at = greatest(utc_timestamp(6), used_at + INTERVAL 1 MICROSECOND)`,
-        values: [row, token, token],
-      },
-      // FOR UPDATE reads the newest row at every isolation level. Proxies send other reads to replicas, which may be behind.
-      { sql: `SELECT CAST(token AS CHAR) AS token FROM ${table} WHERE name = ? FOR UPDATE`, values: [row] },
-    ],
+          values: [row, token, token],
+          rowIndex,
+          returnsToken: false,
+        },
+        {
+          // FOR UPDATE reads the newest row at every isolation level. Proxies send other reads to replicas, which may lag.
+          sql: `SELECT CAST(token AS CHAR) AS token FROM ${table} WHERE name = ? FOR UPDATE`,
+          values: [row],
+          rowIndex,
+          returnsToken: true,
+        },
+      ]),
   }),
 
   sqlite: (table) => ({
@@ -67,13 +102,15 @@ ON DUPLICATE KEY UPDATE token = greatest(token, CAST(? AS SIGNED)),
   token integer NOT NULL,
   used_at text NOT NULL
 );`,
-    raise: (row, token) => [
-      {
-        sql: `INSERT INTO ${table} AS fence (name, token, used_at) VALUES (?, CAST(? AS integer), CURRENT_TIMESTAMP)
+    // TypeORM and Sequelize return no rows for a statement that begins with INSERT, so it begins with a comment.
+    raise: (rows, token) =>
+      rows.map((row, rowIndex) => ({
+        sql: `/* lockd */ INSERT INTO ${table} AS fence (name, token, used_at) VALUES (?, CAST(? AS integer), CURRENT_TIMESTAMP)
 ON CONFLICT (name) DO UPDATE SET token = max(fence.token, excluded.token), used_at = excluded.used_at
 RETURNING CAST(token AS text) AS token`,
         values: [row, token],
-      },
-    ],
+        rowIndex,
+        returnsToken: true,
+      })),
   }),
 };

@@ -18,6 +18,8 @@ export interface Session {
 
 export interface Database {
   readonly dialect: SqlDialect;
+  /** The server's socket, or the file of a SQLite database. */
+  readonly place: string;
   connect(): Promise<Session>;
   stop(): Promise<void>;
 }
@@ -49,6 +51,7 @@ function openSqlite(): Database {
   const file = join(tmpdir(), `lockd-fence-${process.pid}.db`);
   return {
     dialect: 'sqlite',
+    place: file,
     connect() {
       const connection = new sqlite.Database(file);
       return Promise.resolve({
@@ -65,6 +68,7 @@ async function openPostgresql(program: ServerProgram): Promise<Database> {
   const server = await startServer(program);
   return {
     dialect: 'postgresql',
+    place: server.socket,
     async connect() {
       const client = new pg.Client({ host: server.socket, user: 'postgres', database: 'postgres' });
       // A connection that the server ends says so here, too.
@@ -88,6 +92,7 @@ async function openMysql(program: ServerProgram): Promise<Database> {
   await first.end();
   return {
     dialect: 'mysql',
+    place: server.socket,
     async connect() {
       const connection = await mysql.createConnection({ ...options, database: 'test' });
       connection.on('error', () => {});

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { FenceConflict, isRetryable, type SqlDialect, StaleToken, sqlFence } from '@lockd/client/fencing';
 import { describe, expect, test } from 'vitest';
+import { recordWarnings } from './warnings.ts';
 
 const lock = { name: 'seat:12', token: 7 };
 const failing = (error: unknown) => (): never => {
@@ -28,6 +29,14 @@ describe('the guard understands what drivers return', () => {
       expect(() => sqlFence('sqlite').guard(lock, () => result)).toThrow('has to return the rows');
     },
   );
+});
+
+test('a guard whose transaction has ended before its second statement warns, and does not reject', async () => {
+  const warnings = recordWarnings();
+  const results = [[{ token: '7', txid: '1' }]];
+  const query = async () => results.shift() ?? failing(new Error('transaction is complete'))();
+  await sqlFence('postgresql', { table: 'ended' }).guard(lock, query);
+  expect(warnings).toEqual([expect.stringContaining('transaction is complete')]);
 });
 
 describe('what is worth repeating', () => {
@@ -80,6 +89,11 @@ describe('a mistake is told before anything is written', () => {
   ])('%s', (_, mistaken) => {
     const guard = () => sqlFence('sqlite').guard(mistaken as never, failing(new Error('was asked')));
     expect(guard).toThrow(expect.objectContaining({ code: 'LOCKD_INVALID' }));
+  });
+
+  test('requireTransaction for a database in which it cannot work', () => {
+    expect(() => sqlFence('mysql', { requireTransaction: true })).toThrow('needs PostgreSQL');
+    expect(() => sqlFence('postgresql', { requireTransaction: 'no' as never })).toThrow('true or false');
   });
 
   test('an unknown database, and a table whose name would need quotes', () => {

@@ -1,7 +1,8 @@
-import { FenceConflict, type FencedLock, isRetryable, StaleToken } from '@lockd/client/fencing';
+import { FenceConflict, type FencedLock, isRetryable, StaleToken, sqlFence } from '@lockd/client/fencing';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type Database, type DatabaseName, levelsOf, MISSING, openDatabase, rowsOf, SERVERS } from './databases.ts';
 import { Shop } from './shop.ts';
+import { recordWarnings } from './warnings.ts';
 
 /** Near the end of what a number has exactly. */
 const TOKEN = 9_007_199_254_740_000;
@@ -69,13 +70,40 @@ describe.each(['SQLite', ...SERVERS] as const)('in %s', (name) => {
     const longest = '\u{10ffff}'.repeat(128);
     const spaces = ['a', 'A', 'a ', ' a', ' ', '%20', 'a\0', '\0'];
     const names = [...spaces, '\u00e1', 'a\u0301', 'ß', 'ss', '\ud800', '\ud801', '\ufffd', "'", '\\', longest];
-    await one.begin(levelsOf(name)[0] as string);
-    for (const [index, lock] of names.entries()) await shop.guard(one, { name: lock, token: 100 - index });
-    for (const [index, lock] of names.entries()) await shop.guard(one, { name: lock, token: 100 - index });
-    for (const [index, lock] of names.entries()) {
-      await expect(shop.guard(one, { name: lock, token: 99 - index })).rejects.toMatchObject({ highest: 100 - index });
-    }
-    await one.query('ROLLBACK');
+    const under = (lock: string, token: number) =>
+      shop.under({ name: lock, token }, one, levelsOf(name)[0] as string, () => {});
+    for (const [index, lock] of names.entries()) await under(lock, 100 - index);
+    for (const [index, lock] of names.entries()) await under(lock, 100 - index);
+    for (const [index, lock] of names.entries())
+      await expect(under(lock, 99 - index)).rejects.toMatchObject({ highest: 100 - index });
+  });
+
+  test('a lock with a prefix shares its fence with its full name, and with its short name', async () => {
+    const under = (lock: FencedLock) => shop.under(lock, shop.one, levelsOf(name)[0] as string, () => {});
+    const prefixed = (token: number): FencedLock => ({ name: 'import', prefix: 'shop:', token, slots: [1, 2] });
+    await under(prefixed(5));
+    for (const other of ['import', 'shop:import'])
+      await expect(under({ name: other, slot: 2, token: 4 })).rejects.toMatchObject({ highest: 5 });
+    await under({ name: 'shop:import', slot: 2, token: 6 });
+    await expect(under(prefixed(5))).rejects.toMatchObject({ lockName: 'import', highest: 6 });
+    await under({ name: 'import', slot: 1, token: 8 });
+    await expect(under(prefixed(7))).rejects.toMatchObject({ lockName: 'import', highest: 8 });
+  });
+
+  test('a guard that is not awaited warns once', async () => {
+    const warnings = recordWarnings();
+    const fence = sqlFence(shop.database.dialect, { table: 'unawaited' });
+    const query = async (sql: string, values: string[]) => shop.one.query(sql, values);
+    await shop.one.query(fence.createTable);
+    await shop.one.begin(levelsOf(name)[0] as string);
+    await fence.guard(older, query);
+    await Promise.all([fence.guard(older, query), (async () => fence.guard(older, query))()]);
+    expect(warnings).toEqual([]);
+    const unawaited = [fence.guard(older, query), fence.guard(older, query)];
+    await expect.poll(() => warnings).not.toEqual([]);
+    await Promise.all(unawaited);
+    expect(warnings).toEqual([expect.stringContaining('"seat" was not awaited')]);
+    await shop.one.query('ROLLBACK');
   });
 
   test('each name of a lock has a fence, and each slot of a semaphore', async () => {
@@ -235,9 +263,29 @@ describe.each(SERVERS.filter((name) => name === 'PostgreSQL'))('in %s', (name) =
       $$ BEGIN INSERT INTO seen VALUES (current_setting('lock_timeout')); RETURN NEW; END $$`);
     await one.query('CREATE TRIGGER see BEFORE INSERT ON lockd_fences FOR EACH ROW EXECUTE FUNCTION see()');
     await one.begin('READ COMMITTED');
-    await shop.guard(one, older);
+    await shop.guard(one, { ...older, prefix: 'shop:' });
     expect(await rowsOf(one.query('SHOW lock_timeout'))).toEqual([{ lock_timeout: '0' }]);
-    expect(await rowsOf(one.query('SELECT bound FROM seen'))).toEqual([{ bound: '30s' }]);
+    expect(await rowsOf(one.query('SELECT bound FROM seen'))).toEqual([{ bound: '30s' }, { bound: '30s' }]);
+    await one.query('ROLLBACK');
+  });
+
+  test('a stale token in the last row fails the transaction before the guard has returned', async () => {
+    const { one, two } = shop;
+    await shop.under({ name: 'z', token: 9 }, two, 'READ COMMITTED', () => {});
+    await one.begin('READ COMMITTED');
+    const guarded = shop.guard(one, { name: 'a', names: ['a', 'z'], token: 8 });
+    const [guard] = await Promise.allSettled([guarded, one.query('UPDATE shop SET stock = 7'), one.query('COMMIT')]);
+    expect(guard).toMatchObject({ reason: { code: 'LOCKD_STALE_TOKEN', lockName: 'z', token: 8, highest: 9 } });
+    expect(await shop.stock(two)).toBe(1);
+  });
+
+  test('requireTransaction accepts a savepoint, and rejects a guard outside a transaction', async () => {
+    const { one } = shop;
+    const fence = sqlFence('postgresql', { requireTransaction: true });
+    await expect(fence.guard(older, one.query)).rejects.toThrow('outside a transaction');
+    await one.begin('SERIALIZABLE');
+    await one.query('SAVEPOINT inner_work');
+    await fence.guard(older, one.query);
     await one.query('ROLLBACK');
   });
 

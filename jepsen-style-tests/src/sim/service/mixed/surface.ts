@@ -91,6 +91,7 @@ members<sdk.HeldLock>()({
   handle: READ,
   name: READ,
   names: READ,
+  prefix: DESCRIPTIVE,
   toJSON: skipped('repeats the properties above'),
 });
 
