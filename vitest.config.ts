@@ -9,7 +9,7 @@ const conditions = ['lockd-source', 'module', 'node', 'development|production'];
 /** Tests that load modules anew, or change what their process cannot take back. Each gets its own. */
 const isolated = [
   'packages/client/test/{api,clock,kinship,known-options,older-copy,web-locks}.test.ts',
-  'packages/lockd/test/embedded/*.test.ts',
+  'packages/lockd/test/{embed,embedded}/*.test.ts',
   'packages/lockd/test/node/disk-handover.test.ts',
   'packages/lockd/test/testing/test-cluster.test.ts',
   'packages/raft/test/storage/{directory-claim,real-syncs}.test.ts',

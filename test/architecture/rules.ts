@@ -56,12 +56,17 @@ const areas: readonly Area[] = [
   },
   {
     path: 'packages/lockd/src/cli/',
-    workspace: ['@lockd/raft', '@lockd/raft/node', '@lockd/client', '@lockd/client/protocol'],
+    workspace: ['@lockd/raft', '@lockd/raft/node', '@lockd/client', '@lockd/client/protocol', '@lockd/client/node'],
     external: 'any',
   },
   {
     path: 'packages/lockd/src/embedded/',
     workspace: ['@lockd/raft', '@lockd/client', '@lockd/client/fencing', '@lockd/client/protocol'],
+    external: 'any',
+  },
+  {
+    path: 'packages/lockd/src/embed/',
+    workspace: ['@lockd/raft', '@lockd/client', '@lockd/client/protocol', '@lockd/client/node'],
     external: 'any',
   },
   {
@@ -71,7 +76,7 @@ const areas: readonly Area[] = [
   },
   {
     path: 'packages/lockd/src/',
-    workspace: ['@lockd/raft', '@lockd/raft/clock', '@lockd/raft/node', '@lockd/client/protocol'],
+    workspace: ['@lockd/raft', '@lockd/raft/clock', '@lockd/raft/node', '@lockd/client/protocol', '@lockd/client/node'],
     external: 'any',
   },
   { path: 'packages/lockd/bin/', workspace: [], external: [] },

@@ -1,7 +1,11 @@
-/** Runs a lockd node inside your own process. To run nodes as separate processes, use the `lockd` command. */
+/** Runs lockd inside your own process. To run nodes as separate processes, use the `lockd` command. */
 export type { HostPort } from './config/addresses.ts';
 export { ConfigurationError } from './config/config.ts';
 export type { NodeConfiguration } from './config/settings.ts';
+export type { EmbeddedCluster } from './embed/cluster.ts';
+export { type EmbeddedClient, embed } from './embed/embed.ts';
+export type { InstanceStatus, SettledState } from './embed/instance.ts';
+export type { EmbedOptions } from './embed/options.ts';
 export { createNode } from './embedded/create-node.ts';
 export type { EmbeddedNode, EmbeddingOptions } from './embedded/embedded-node.ts';
 export { NodeStartError, NodeStoppedError, type StartErrorCode } from './storage/node-error.ts';

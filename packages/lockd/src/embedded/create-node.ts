@@ -1,11 +1,10 @@
 import { newPathProblem } from '../config/new-path.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
 import { NODE_SETTINGS, withOptionNames } from '../config/settings.ts';
-import { LockNode } from '../node/lock-node.ts';
 import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
+import { warn } from '../support/log.ts';
 import type { EmbeddedNode, EmbeddingOptions } from './embedded-node.ts';
 import { localTransport } from './local-transport.ts';
-import { NodeThread } from './node-thread.ts';
 import { PortSocket, portSocketEnds } from './port-socket.ts';
 
 const OPTIONS: Readonly<Record<keyof EmbeddingOptions, true>> = { log: true, onFatal: true, thread: true };
@@ -30,10 +29,11 @@ export async function createNode(
 ): Promise<EmbeddedNode> {
   const given = options ?? {};
   warnOfMistakes(configuration, given);
+  // The node is imported only now, because most processes that call `embed` host none.
   try {
     return await (given.thread === 'caller'
       ? startInCallersThread(configuration, given)
-      : NodeThread.start(configuration, given));
+      : (await import('./node-thread.ts')).NodeThread.start(configuration, given));
   } catch (error) {
     if (!(error instanceof NodeStartError)) throw error;
     const message = withOptionNames(error.message);
@@ -45,6 +45,7 @@ async function startInCallersThread(
   configuration: NodeConfiguration,
   { log, onFatal }: EmbeddingOptions,
 ): Promise<EmbeddedNode> {
+  const { LockNode } = await import('../node/lock-node.ts');
   const node = await LockNode.start(configuration, { log, onFatal, isEmbedded: true });
   const { name, clientUrl, peerAddress } = node;
   let isStopping = false;
@@ -72,7 +73,6 @@ async function startInCallersThread(
 
 /** Warns about unknown options, which have no effect, and about a data directory whose name is probably a mistake. */
 function warnOfMistakes(configuration: NodeConfiguration, { thread }: EmbeddingOptions): void {
-  const warn = (message: string): void => process.emitWarning(message, { type: 'LockdWarning' });
   if (thread !== undefined && thread !== 'own' && thread !== 'caller')
     warn("`thread` must be 'own' or 'caller': using 'own'");
   const problem =

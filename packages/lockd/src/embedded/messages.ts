@@ -1,6 +1,7 @@
 /** Messages between the application's thread and the node's thread. */
 import type { NodeStatus } from '@lockd/client/protocol';
 import type { NodeConfiguration } from '../config/settings.ts';
+import type { NodeMode } from '../node/lock-node.ts';
 import type { StartErrorCode } from '../storage/node-error.ts';
 import type { LogFields, LogLevel } from '../support/log.ts';
 import type { PortSocketEnd } from './port-socket.ts';
@@ -10,6 +11,7 @@ export interface ThreadData {
   readonly configuration: NodeConfiguration;
   /** Whether the application wants the log. */
   readonly isLogged: boolean;
+  readonly mode: NodeMode;
 }
 
 export type MessageToNode =
@@ -22,7 +24,14 @@ export type MessageToNode =
 export type MessageFromNode =
   | { readonly type: 'started'; readonly clientUrl: string; readonly peerAddress: string }
   /** The node could not be started. The thread sends this instead of `started`. */
-  | { readonly type: 'refused'; readonly code: StartErrorCode; readonly message: string; readonly cause: unknown }
+  | {
+      readonly type: 'refused';
+      readonly code: StartErrorCode;
+      readonly message: string;
+      readonly cause: unknown;
+      /** The `code` of `cause`, which is lost when an error is copied to another thread. */
+      readonly causeCode: string | undefined;
+    }
   | { readonly type: 'status'; readonly status: NodeStatus }
   | {
       readonly type: 'log';

@@ -3,7 +3,8 @@ import type { Transport, WebSocketTransportOptions } from '@lockd/client';
 import type { NodeStatus } from '@lockd/client/protocol';
 import { assertNever } from '@lockd/raft';
 import { checkConfiguration, DEFAULTS, type NodeConfiguration } from '../config/settings.ts';
-import { claimDataDirectory } from '../storage/data-directory.ts';
+import type { NodeMode } from '../node/lock-node.ts';
+import { claimDataDirectory } from '../storage/directory-claim.ts';
 import { NodeStartError, NodeStoppedError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
 import { type Logger, silentLogger } from '../support/log.ts';
@@ -43,13 +44,18 @@ export class NodeThread implements EmbeddedNode {
 
   readonly #releaseDirectory: () => void;
 
-  private constructor(configuration: NodeConfiguration, options: EmbeddingOptions, releaseDirectory: () => void) {
+  private constructor(
+    configuration: NodeConfiguration,
+    options: EmbeddingOptions,
+    mode: NodeMode,
+    releaseDirectory: () => void,
+  ) {
     this.name = configuration.name;
     this.#releaseDirectory = releaseDirectory;
     this.#configuration = configuration;
     this.#log = options.log ?? silentLogger;
     this.#onFatal = options.onFatal;
-    const data: ThreadData = { configuration, isLogged: options.log !== undefined };
+    const data: ThreadData = { configuration, isLogged: options.log !== undefined, mode };
     this.#worker = new Worker(new URL('./node-worker.js', import.meta.url), {
       name: `lockd ${this.name}`,
       workerData: data,
@@ -66,14 +72,18 @@ export class NodeThread implements EmbeddedNode {
   /**
    * Starts a node. Rejects with a {@link NodeStartError} if it cannot run as configured, and then leaves nothing open.
    */
-  static async start(configuration: NodeConfiguration, options: EmbeddingOptions): Promise<NodeThread> {
+  static async start(
+    configuration: NodeConfiguration,
+    options: EmbeddingOptions,
+    mode: NodeMode = {},
+  ): Promise<NodeThread> {
     checked(() => checkConfiguration(configuration));
     // Claim the directory in this thread, because two threads that open it at the same time know nothing of each other.
     const release = await claimDataDirectory(configuration.dataDir);
     let thread: NodeThread;
     try {
       // Some values cannot be copied to another thread, such as functions.
-      thread = checked(() => new NodeThread(configuration, options, release));
+      thread = checked(() => new NodeThread(configuration, options, mode, release));
     } catch (error) {
       release();
       throw error;
@@ -130,6 +140,7 @@ export class NodeThread implements EmbeddedNode {
         this.#unrefIfIdle();
         break;
       case 'refused':
+        if (message.causeCode !== undefined) Object.assign(message.cause as object, { code: message.causeCode });
         this.#starting?.reject(new NodeStartError(message.code, message.message, message.cause));
         this.#terminate();
         break;

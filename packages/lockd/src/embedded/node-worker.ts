@@ -9,7 +9,7 @@ import { PortSocket } from './port-socket.ts';
 
 const port = parentPort;
 invariant(port !== null, 'this file is run by createNode');
-const { configuration, isLogged } = workerData as ThreadData;
+const { configuration, isLogged, mode } = workerData as ThreadData;
 
 const post = (message: MessageFromNode): void => port.postMessage(message);
 
@@ -41,6 +41,7 @@ function serve(node: LockNode, message: MessageToNode): void {
 
 try {
   const node = await LockNode.start(configuration, {
+    ...mode,
     isEmbedded: true,
     log: isLogged ? log : silentLogger,
     onFatal: (reason) => post({ type: 'fatal', reason }),
@@ -50,5 +51,6 @@ try {
 } catch (error) {
   // Any other error is a bug, and ends the thread.
   if (!(error instanceof NodeStartError)) throw error;
-  post({ type: 'refused', code: error.code, message: error.message, cause: error.cause });
+  const { code, message, cause } = error;
+  post({ type: 'refused', code, message, cause, causeCode: (cause as NodeJS.ErrnoException | undefined)?.code });
 }

@@ -33,7 +33,13 @@ import { NodeService } from './node-service.ts';
 import { connectionShares, openFilesLimit, rejectionLog } from './open-files.ts';
 import { tableBudgetBytes } from './table-budget.ts';
 
-export interface NodeEnvironment {
+/** How `embed` runs a node. It contains only data, because it is copied to the node's thread. */
+export interface NodeMode {
+  /** Makes the node the only member for good. It has no peer port, dials no peers, and bootstraps with this cluster ID. */
+  readonly singleNode?: { readonly clusterId: string } | undefined;
+}
+
+export interface NodeEnvironment extends NodeMode {
   /** Receives the node's log. Default: silent. */
   readonly log?: Logger | undefined;
   readonly clock?: Clock | undefined;
@@ -54,7 +60,7 @@ export class LockNode {
   readonly #log: Logger;
   readonly #service: NodeService;
   readonly #clientListener: Listener;
-  readonly #peerListener: Listener;
+  readonly #peerListener: Listener | undefined;
   readonly #addresses: { readonly client: string; readonly peer: string };
   readonly #stopRenewing: () => void;
   #stopping: Promise<void> | undefined;
@@ -63,7 +69,7 @@ export class LockNode {
     configuration: NodeConfiguration,
     log: Logger,
     service: NodeService,
-    listeners: { readonly client: Listener; readonly peer: Listener },
+    listeners: { readonly client: Listener; readonly peer: Listener | undefined },
     stopRenewing: () => void,
   ) {
     this.name = configuration.name;
@@ -91,6 +97,7 @@ export class LockNode {
   static async #open(configuration: NodeConfiguration, environment: NodeEnvironment): Promise<LockNode> {
     const log = environment.log ?? silentLogger;
     const clock = environment.clock ?? realClock;
+    const { singleNode } = environment;
     const clientTls = certificatesIn(configuration.clientTls, '--client-tls');
     const peerTls = certificatesIn(configuration.peerTls, '--peer-tls');
     const clientTokens = ClientTokens.of(configuration, clock, log);
@@ -102,8 +109,8 @@ export class LockNode {
       clock,
       random: environment.random ?? ((bound: number) => randomInt(bound)),
       storage: levelStorage(logDirectory(configuration.dataDir), clock, { latestFormat: LATEST_LEVEL }),
-      dialPeer: (address) => dialPeer(address, peerTls?.current),
-      newClusterId: randomUUID,
+      dialPeer: singleNode === undefined ? (address) => dialPeer(address, peerTls?.current) : refusePeer,
+      newClusterId: () => singleNode?.clusterId ?? randomUUID(),
       tuning: { firstIndex: () => bootstrapIndex(clock, log) },
       firstIndexMin: FIRST_INDEX_MIN,
       clientTokens,
@@ -136,23 +143,26 @@ export class LockNode {
         scarceFromHandle: shares.scarceFromHandle,
         tls: clientTls === undefined ? undefined : { pem: clientTls.current, isCertificateNeeded: false },
       });
-      const peer = await listenForPeers(configuration, service, {
-        ...boundOf(shares.peers),
-        tls:
-          peerTls === undefined
-            ? undefined
-            : { pem: peerTls.current, isCertificateNeeded: true, onFailure: tlsLog(log) },
-      });
+      const peer =
+        singleNode !== undefined
+          ? undefined
+          : await listenForPeers(configuration, service, {
+              ...boundOf(shares.peers),
+              tls:
+                peerTls === undefined
+                  ? undefined
+                  : { pem: peerTls.current, isCertificateNeeded: true, onFailure: tlsLog(log) },
+            });
       const listeners = { client, peer };
-      for (const [what, { loopbackOfName }] of Object.entries(listeners))
-        if (loopbackOfName !== undefined)
+      for (const [what, listener] of Object.entries(listeners))
+        if (listener?.loopbackOfName !== undefined)
           log.warn(
             `the ${what} port is unreachable from other machines, because its host name resolves to loopback: use an IP address, or correct /etc/hosts`,
-            { address: loopbackOfName },
+            { address: listener.loopbackOfName },
           );
       const renewals = [
         clientTls?.keepFresh(clock, log, (pem) => listeners.client.renew(pem)),
-        peerTls?.keepFresh(clock, log, (pem) => listeners.peer.renew(pem)),
+        peerTls?.keepFresh(clock, log, (pem) => listeners.peer?.renew(pem)),
         clientTokens?.keepFresh(),
       ];
       const node = new LockNode(configuration, log, service, listeners, () => {
@@ -205,15 +215,15 @@ export class LockNode {
     try {
       await this.#service.stop(reason);
     } finally {
-      await Promise.all([this.#clientListener.close(), this.#peerListener.close()]);
+      await Promise.all([this.#clientListener.close(), this.#peerListener?.close()]);
     }
     this.#log.info('stopped');
   }
 
   #reachablePeer(): string {
-    const { advertisePeer, initialCluster } = this.#configuration;
+    const { advertisePeer, initialCluster, listenPeer } = this.#configuration;
     // The listener may use a wildcard address or port 0, so prefer the address that the other nodes were given.
-    return advertisePeer ?? initialCluster.get(this.name) ?? formatHostPort(this.#peerListener.address);
+    return advertisePeer ?? initialCluster.get(this.name) ?? formatHostPort(this.#peerListener?.address ?? listenPeer);
   }
 
   #reachableUrl(): string {
@@ -246,6 +256,10 @@ export class LockNode {
 
 /** Default port of a `ws://` URL. */
 const WEB_PORT = 80;
+
+function refusePeer(): never {
+  throw new Error('this node is the only member of its cluster, and has no peers');
+}
 
 function certificatesIn(files: TlsFiles | undefined, flags: string): Certificates | undefined {
   return files === undefined ? undefined : new Certificates(files, flags);

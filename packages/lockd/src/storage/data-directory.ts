@@ -1,7 +1,7 @@
 import { realpathSync, statSync } from 'node:fs';
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { claimDirectory, StorageError } from '@lockd/raft/node';
+import type { StorageError } from '@lockd/raft/node';
 import { NodeStartError } from './node-error.ts';
 
 /** Only the owner may read the directory. The log has the names of all locks, and the nonces that prove sessions. */
@@ -65,17 +65,6 @@ export function restrictUmask(): void {
 export async function isOpenToAll(dataDir: string): Promise<boolean> {
   const directories = await Promise.all([dataDir, logDirectory(dataDir)].map((directory) => stat(directory)));
   return directories.every(({ mode }) => (mode & ENTERED_BY_ALL) !== 0);
-}
-
-/**
- * Claims the data directory for one node of this process. Call the returned function when the node has stopped. Rejects
- * with a {@link NodeStartError} if another node of this process uses the directory.
- */
-export async function claimDataDirectory(dataDir: string): Promise<() => void> {
-  await makeDataDirectory(dataDir);
-  return claimDirectory(logDirectory(dataDir)).catch((error: unknown) => {
-    throw error instanceof StorageError ? dataDirectoryError(dataDir, error) : error;
-  });
 }
 
 export function dataDirectoryError(dataDir: string, error: StorageError): NodeStartError {

@@ -27,6 +27,11 @@ export interface LogOptions {
 /** A logger that discards everything. */
 export const silentLogger: Logger = { debug() {}, info() {}, warn() {}, error() {} };
 
+/** Emits a process warning, for mistakes that the application should see even without a logger. */
+export function warn(message: string): void {
+  process.emitWarning(printable(message), { type: 'LockdWarning' });
+}
+
 /** Creates a logger that writes one line per entry, as text or JSON, and drops entries below `options.level`. */
 export function createLogger(options: LogOptions): Logger {
   const { clock = realClock } = options;

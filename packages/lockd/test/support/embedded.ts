@@ -3,14 +3,17 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import type { createNode, NodeConfiguration } from '../../src/index.ts';
+import type { createNode, embed, NodeConfiguration } from '../../src/index.ts';
 import { freePorts } from './ports.ts';
 import { LOCKD } from './processes.ts';
 
 /** The module of the package as users get it: a thread cannot run the sources. */
 export const PACKAGE: string = new URL('../dist/esm/index.js', pathToFileURL(LOCKD)).href;
 
-export async function builtPackage(): Promise<{ readonly createNode: typeof createNode }> {
+export async function builtPackage(): Promise<{
+  readonly createNode: typeof createNode;
+  readonly embed: typeof embed;
+}> {
   return (await import(PACKAGE)) as never;
 }
 

@@ -28,6 +28,7 @@ import type { TurnReporter } from './turn-report.ts';
 /** Delay before a node starts again if its log lacks entries that it acknowledged. Doubles each time. Milliseconds. */
 const BEGIN_AGAIN_MS = 100;
 const BEGIN_AGAIN_MAX_MS = 60_000;
+const REPLAY_POLL_MS = 5;
 
 export interface LifecycleOptions {
   readonly options: CompleteDriverOptions;
@@ -317,7 +318,9 @@ export class Lifecycle {
     intake.begin();
     if (!recovered.isEmpty) {
       if (recovered.isInDoubt === true) await this.#receiveInDoubt();
-      if (begun === epoch.current) this.#startNode(recovered);
+      if (begun !== epoch.current) return;
+      this.#startNode(recovered);
+      this.#campaignIfSoleVoter(0);
       return;
     }
     joining.begin(this.#now());
@@ -383,6 +386,20 @@ export class Lifecycle {
     if (recovered.snapshot !== undefined) probes.announceBeginning();
     // One node campaigns at once: with random timeouts a new cluster would wait for up to two of them.
     if (voters[0] === options.id) this.#campaignFirst(voters.length === 1 ? 0 : raftOptions.heartbeatMs);
+  }
+
+  /** Skips the election timeout after a restart if no other node can lead. Waits until the log has been replayed. */
+  #campaignIfSoleVoter(delayMs: number): void {
+    const { options, dependencies, epoch, loop } = this.#parts;
+    const begun = epoch.current;
+    dependencies.clock.after(delayMs, () => {
+      const { node } = loop;
+      if (begun !== epoch.current || node === undefined) return;
+      const { role, leader, appliedIndex, commitIndex } = node.status();
+      if (role !== 'follower' || leader !== undefined) return;
+      if (appliedIndex < commitIndex) this.#campaignIfSoleVoter(REPLAY_POLL_MS);
+      else if (node.possibleVoters.size === 1 && node.possibleVoters.has(options.id)) loop.input({ type: 'campaign' });
+    });
   }
 
   /** Campaigns until the new cluster has had a candidate. The first attempts may come before the others have the beginning. */

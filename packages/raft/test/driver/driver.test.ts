@@ -33,6 +33,19 @@ async function alone(options: Parameters<typeof openNode>[2] = {}): Promise<{
   return { clock, disk, storage, node };
 }
 
+test('a sole voter leads after a restart without waiting for the election timeout', async () => {
+  const id = nodeId('n1');
+  const cluster = new Cluster({ initialCluster: [id] });
+  await cluster.start(id);
+  propose(await cluster.leader(), 'a');
+  await cluster.clock.advance(500);
+  cluster.end(id, 'kill');
+  await cluster.start(id);
+  await cluster.clock.advance(30);
+  expect(cluster.nodes[0]?.driver.status()).toMatchObject({ role: 'leader', isReady: true });
+  expect(cluster.nodes[0]?.machine.texts).toEqual(['a']);
+});
+
 describe('a turn', () => {
   test('an idle node adds no delay: proposed, stored, sent, committed and applied at the same instant', async () => {
     const cluster = new Cluster();

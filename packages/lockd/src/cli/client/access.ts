@@ -1,18 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { fileFailure, passwordIn, tokensIn } from '@lockd/client/protocol';
+import type { Access } from '../../support/node-connection.ts';
 import { pemProblem, readPem } from '../../tls/pem-files.ts';
 import { endpointsOf, type Settings, usage } from '../common/settings.ts';
 
-/** The credentials and TLS settings with which a command connects. */
-export interface Access {
-  readonly credentials: string | undefined;
-  /** The file that `credentials` came from. A command that runs for long reads it again for each connection. */
-  readonly credentialsFile?: string | undefined;
-  /** Nodes of another cluster refuse this id. Undefined if any cluster will do. */
-  readonly clusterId?: string | undefined;
-  /** PEM contents. Without `ca`, the default CAs of Node.js are trusted. */
-  readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string } | undefined;
-}
+export type { Access };
 
 export function accessOf(settings: Settings): Access {
   const [ca, cert, key] = (['tls-ca', 'tls-cert', 'tls-key'] as const).map((name) => pemFile(settings, name));

@@ -2,10 +2,10 @@ import { hostname, userInfo } from 'node:os';
 import { type AdminAnswer, allowedBeside, shortened, withoutSecrets } from '@lockd/client/protocol';
 import { QUORUM_LOSS_REMEDY } from '../../node/remedies.ts';
 import { type Clock, realClock } from '../../support/clock.ts';
+import { askNode, NodeConnection } from '../../support/node-connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { endpointsOf, type Settings } from '../common/settings.ts';
 import { type Access, accessOf } from './access.ts';
-import { askNode, NodeConnection } from './node-connection.ts';
 
 const ANSWER_TIMEOUT_MS = 1200;
 /** A node truncates longer reasons. */

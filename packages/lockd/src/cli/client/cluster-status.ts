@@ -1,8 +1,8 @@
 import { allowedBeside, type Member, type NodeStatus, withoutSecrets } from '@lockd/client/protocol';
 import type { Clock } from '../../support/clock.ts';
+import { askNode, type NodeAnswer } from '../../support/node-connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import type { Access } from './access.ts';
-import { askNode, type NodeAnswer } from './node-connection.ts';
 
 /** One node in `lockd status -o json`. Fields that only the node itself knows are null if it is unreachable. */
 export interface StatusRow {

@@ -12,8 +12,18 @@ import {
   type Welcome,
 } from '@lockd/client/protocol';
 import { type RawData, WebSocket } from 'ws';
-import { type Clock, pause, realClock } from '../../support/clock.ts';
-import type { Access } from './access.ts';
+import { type Clock, pause, realClock } from './clock.ts';
+
+/** The credentials and TLS settings of a connection. */
+export interface Access {
+  readonly credentials: string | undefined;
+  /** The file that `credentials` came from. A command that runs for long reads it again for each connection. */
+  readonly credentialsFile?: string | undefined;
+  /** Nodes of another cluster refuse this id. Undefined if any cluster will do. */
+  readonly clusterId?: string | undefined;
+  /** PEM contents. Without `ca`, the default CAs of Node.js are trusted. */
+  readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string } | undefined;
+}
 
 interface FailureDetails {
   /** Whether the connection closed without a reason. */

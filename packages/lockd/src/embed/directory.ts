@@ -1,0 +1,86 @@
+/** The data directory of `embed`: its default location, and the small files beside the node's log. */
+import { randomBytes, randomUUID } from 'node:crypto';
+import { closeSync, fsyncSync, linkSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { isAbsolute, join } from 'node:path';
+import { ConfigurationError } from '../config/config.ts';
+import type { Peers } from './peers.ts';
+
+/** Gives the processes of `'this-machine'` access to their node, and keeps other users of the machine out. */
+export interface LocalIdentity {
+  readonly token: string;
+  readonly clusterId: string;
+}
+
+const FILES = { token: 'token', clusterId: 'cluster-id' } as const;
+
+/** Depends only on the user and the arguments, so that a restarted process finds it. */
+export function defaultDataDir(peers: Peers, port: number, host?: string): string {
+  const mode = peers.type === 'this-machine' ? peers.type : 'cluster';
+  const name = [mode, port, ...(host === undefined ? [] : [host.toLowerCase().replace(/[^\w.-]/g, '_')])].join('-');
+  return join(stateDirectory(), 'lockd', name);
+}
+
+function stateDirectory(): string {
+  const given = process.env['XDG_STATE_HOME'];
+  if (given !== undefined && isAbsolute(given)) return given;
+  let home = '';
+  try {
+    home = homedir();
+  } catch {
+    // In a container, the user id may have no entry in the password file.
+  }
+  if (!isAbsolute(home)) throw new ConfigurationError('this user has no home directory: set `dataDir`');
+  return process.platform === 'darwin' ? join(home, 'Library', 'Application Support') : join(home, '.local', 'state');
+}
+
+/** Returns undefined if the directory has no identity. Throws file system errors. */
+export function readIdentity(dataDir: string): LocalIdentity | undefined {
+  const token = readRecord(dataDir, FILES.token);
+  const clusterId = readRecord(dataDir, FILES.clusterId);
+  return token === undefined || clusterId === undefined ? undefined : { token, clusterId };
+}
+
+/** Returns the directory's identity, and generates it if there is none. Throws file system errors. */
+export function ensureIdentity(dataDir: string): LocalIdentity {
+  return {
+    token: recordOnce(dataDir, FILES.token, randomBytes(32).toString('hex')),
+    clusterId: recordOnce(dataDir, FILES.clusterId, randomUUID()),
+  };
+}
+
+/** Writes `value` to a private file unless that exists, and returns the file's value. Of concurrent callers, one wins. */
+export function recordOnce(dataDir: string, name: string, value: string): string {
+  const recorded = readRecord(dataDir, name);
+  if (recorded !== undefined) return recorded;
+  const temporary = join(dataDir, `${name}.${randomUUID()}.tmp`);
+  const file = openSync(temporary, 'wx', 0o600);
+  try {
+    writeSync(file, `${value}\n`);
+    fsyncSync(file);
+    // Unlike a rename, a link never replaces a file.
+    linkSync(temporary, join(dataDir, name));
+    return value;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+    const winner = readRecord(dataDir, name);
+    if (winner === undefined) throw error;
+    return winner;
+  } finally {
+    closeSync(file);
+    rmSync(temporary, { force: true });
+  }
+}
+
+function readRecord(dataDir: string, name: string): string | undefined {
+  const path = join(dataDir, name);
+  let text: string;
+  try {
+    text = readFileSync(path, 'utf8').trim();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
+  if (text === '') throw new Error(`${path} is empty: restore it, or stop all processes and delete the directory`);
+  return text;
+}

@@ -1,0 +1,75 @@
+import { AsyncResource } from 'node:async_hooks';
+import { mkdir, realpath } from 'node:fs/promises';
+import { type CloseOptions, connect, type LockClient } from '@lockd/client';
+import { ConfigurationError } from '../config/config.ts';
+import { NodeStartError } from '../storage/node-error.ts';
+import { realClock } from '../support/clock.ts';
+import { clusterOf, type EmbeddedCluster } from './cluster.ts';
+import { type Instance, type InstanceReference, referenceInstance } from './instance.ts';
+import { refuseOrchestrator } from './local-checks.ts';
+import { type EmbedOptions, type InstanceSettings, parseOptions } from './options.ts';
+import { ThisMachine } from './this-machine.ts';
+
+/** The client that `embed` returns. Its `close()` also stops this process's node, unless another client shares that. */
+export type EmbeddedClient = LockClient & { readonly cluster: EmbeddedCluster };
+
+/**
+ * Returns a lock client whose cluster runs inside the application's own processes. Installs no signal handlers: call
+ * `close()` before the process exits. Calls with the same data directory share one node.
+ *
+ * Rejects with a `NodeStartError` for a local fault: an invalid option, an unusable data directory, or a port that another
+ * program uses. Invalid session options are rejected as by `connect`.
+ *
+ * @example
+ * const locks = await embed({ peers: 'this-machine' });
+ * await locks.withLock('invoice:7', charge);
+ */
+export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
+  let reference: InstanceReference | undefined;
+  try {
+    const { settings: given, session } = parseOptions(options);
+    if (given.peers.type === 'this-machine') refuseOrchestrator(given);
+    const settings = { ...given, dataDir: await makeDirectory(given.dataDir) };
+    reference = await referenceInstance(settings, () => startInstance(settings));
+    return withCluster(await connect({ ...session, ...reference.instance.target }), reference);
+  } catch (error) {
+    await reference?.release();
+    throw error instanceof ConfigurationError ? new NodeStartError('configuration', error.message, error) : error;
+  }
+}
+
+async function startInstance(settings: InstanceSettings): Promise<Instance> {
+  if (settings.peers.type === 'this-machine') return ThisMachine.start(settings, realClock);
+  throw new ConfigurationError("this version supports only peers: 'this-machine'");
+}
+
+/** Resolves to the real path, so that two paths of one directory share an instance. */
+async function makeDirectory(dataDir: string): Promise<string> {
+  try {
+    await mkdir(dataDir, { recursive: true, mode: 0o700 });
+    return await realpath(dataDir);
+  } catch (error) {
+    const message = `${dataDir} cannot be created (${(error as Error).message}): set \`dataDir\` to a writable directory`;
+    throw new NodeStartError('data-directory', message, error);
+  }
+}
+
+function withCluster(client: LockClient, reference: InstanceReference): EmbeddedClient {
+  const closeClient = client.close.bind(client);
+  // Inside a lock's body, `close` resolves before that body has ended. The node must run until the body's lock is released.
+  const closeOutsideBodies = AsyncResource.bind((options: CloseOptions | undefined) => closeClient(options));
+  let isClosing = false;
+  async function close(options?: CloseOptions): Promise<void> {
+    await closeClient(options);
+    isClosing = true;
+    let isClosed = false;
+    const released = closeOutsideBodies(options).then(() => {
+      isClosed = true;
+      return reference.release();
+    });
+    await new Promise<void>((resolve) => realClock.endOfTurn(resolve));
+    if (isClosed) await released;
+  }
+  const cluster = clusterOf(client, reference.instance, { clock: realClock, isClosing: () => isClosing });
+  return Object.assign(client, { cluster, close });
+}

@@ -1,0 +1,268 @@
+import { existsSync } from 'node:fs';
+import { connect } from 'node:net';
+import {
+  type Connection,
+  type ConnectionHandler,
+  type LockClient,
+  type NodeStatus,
+  type Transport,
+  webSocketTransport,
+} from '@lockd/client';
+import type { EmbeddedNode } from '../embedded/embedded-node.ts';
+import { logDirectory } from '../storage/data-directory.ts';
+import { NodeStartError } from '../storage/node-error.ts';
+import { type Clock, pause } from '../support/clock.ts';
+import { askNode } from '../support/node-connection.ts';
+import { ensureIdentity, type LocalIdentity, readIdentity } from './directory.ts';
+import type { Instance, InstanceStatus } from './instance.ts';
+import { warnOfContainer, warnOfOtherApplication } from './local-checks.ts';
+import type { InstanceSettings } from './options.ts';
+import { StartTurn } from './start-turn.ts';
+
+const HOST = '127.0.0.1';
+const NODE_NAME = 'this-machine';
+/** Interval at which a process checks whether another one has started the node. */
+const POLL_MS = 20;
+/** Timeout for a response from the node. */
+const RESPONSE_MS = 2000;
+/** After a failed attempt to start the node, this process makes no other for this long. */
+const RETRY_MS = 1000;
+/** A node that has no leader for this long needs an operator. */
+const NO_QUORUM_MS = 30_000;
+/** Every takeover replays the log since the last snapshot, so keep that short. */
+const SNAPSHOT_MIN_BYTES = 4 * 1024 * 1024;
+
+/**
+ * `peers: 'this-machine'`. Every process is a client of one node on loopback. A process that finds the port closed tries to
+ * start that node, and succeeds if it gets both the directory lock and the port. A frozen host keeps both.
+ */
+export class ThisMachine implements Instance {
+  readonly target: Instance['target'];
+  readonly #settings: InstanceSettings;
+  readonly #identity: LocalIdentity;
+  readonly #clock: Clock;
+  readonly #url: string;
+  readonly #turn: StartTurn;
+  readonly #sockets: Transport = webSocketTransport();
+  /** The node, while this process hosts it. */
+  #node: EmbeddedNode | undefined;
+  /** The running search for the node. All dials share it. */
+  #search: Promise<void> | undefined;
+  /** Why the last attempt to start the node failed, until a node runs. */
+  #failure: { readonly error: Error; readonly atMs: number } | undefined;
+  /** Whether this process has reached the cluster. It must then never bootstrap another. */
+  #hasSeenCluster = false;
+  #leaderlessSinceMs: number | undefined;
+  #isStopped = false;
+
+  private constructor(settings: InstanceSettings, identity: LocalIdentity, clock: Clock) {
+    this.#settings = settings;
+    this.#identity = identity;
+    this.#clock = clock;
+    this.#url = `ws://${HOST}:${settings.port}`;
+    this.#turn = new StartTurn(settings.dataDir, clock);
+    this.target = {
+      clusterId: identity.clusterId,
+      transport: {
+        takesUrls: true,
+        defaults: { endpoints: [this.#url], credentials: identity.token },
+        open: (_endpoint, handler) => this.#open(handler),
+      },
+    };
+  }
+
+  /** Hosts the node unless another process does. Rejects with a {@link NodeStartError} for a local fault. */
+  static async start(settings: InstanceSettings, clock: Clock): Promise<ThisMachine> {
+    let identity: LocalIdentity;
+    try {
+      identity = ensureIdentity(settings.dataDir);
+      warnOfOtherApplication(settings);
+    } catch (error) {
+      throw new NodeStartError('data-directory', `${settings.dataDir}: ${(error as Error).message}`, error);
+    }
+    warnOfContainer();
+    const instance = new ThisMachine(settings, identity, clock);
+    try {
+      // Another program may listen on the port. An attempt to start the node reveals that.
+      await instance.#findOrHost(() => instance.#isOwnNodeResponding());
+    } catch (error) {
+      // The directory has a host, which may be frozen or stopping.
+      if (!isLocked(error)) throw error;
+    }
+    return instance;
+  }
+
+  async status(client: LockClient): Promise<InstanceStatus> {
+    let node: NodeStatus | null = null;
+    let problem: string | undefined;
+    try {
+      node = await client.status({ timeout: RESPONSE_MS });
+      if (node.isReady !== true) problem = node.reason ?? 'the node is starting';
+      else if (client.session === 0) problem = 'the client has no session yet';
+    } catch (error) {
+      problem =
+        this.#failure?.error.message ??
+        `${(error as Error).message}. Check whether the process that listens on port ${this.#settings.port} is frozen`;
+    }
+    const nowMs = this.#clock.nowMs();
+    this.#leaderlessSinceMs = node?.leader === null ? (this.#leaderlessSinceMs ?? nowMs) : undefined;
+    const isDown = nowMs - (this.#leaderlessSinceMs ?? nowMs) >= NO_QUORUM_MS;
+    return {
+      state: problem === undefined ? 'ready' : isDown ? 'no-quorum' : 'pending',
+      reason: problem ?? null,
+      clusterId: this.#identity.clusterId,
+      isHost: this.#node !== undefined,
+      dataDir: this.#settings.dataDir,
+      node,
+    };
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#search?.catch(() => {});
+    await this.#stopNode('the hosting process has closed its last client');
+  }
+
+  /** Connects as soon as a node runs. Failing at once would add the backoff of the SDK to every takeover. */
+  #open(handler: ConnectionHandler): Connection {
+    let connection: Connection | undefined;
+    let isClosed = false;
+    this.#search ??= this.#findOrHost(() => isListening(this.#settings.port)).finally(() => {
+      this.#search = undefined;
+    });
+    this.#search.then(
+      () => {
+        if (isClosed) handler.onClose('the connection was closed');
+        else connection = (this.#node?.localTransport() ?? this.#sockets).open(this.#url, handler);
+      },
+      (error: unknown) => handler.onClose((error as Error).message),
+    );
+    return {
+      send: (frame) => connection?.send(frame),
+      close() {
+        isClosed = true;
+        connection?.close();
+      },
+      unref: () => connection?.unref?.(),
+    };
+  }
+
+  /** Resolves when this process hosts the node, or `isRunning` finds it in another. Rejects if the node cannot start. */
+  async #findOrHost(isRunning: () => Promise<boolean>): Promise<void> {
+    while (!this.#isStopped && this.#node === undefined && !(await isRunning())) {
+      if (this.#failure !== undefined && this.#clock.nowMs() < this.#failure.atMs + RETRY_MS) throw this.#failure.error;
+      try {
+        if (await this.#hostInTurn(isRunning)) break;
+      } catch (error) {
+        this.#failure = { error: error as Error, atMs: this.#clock.nowMs() };
+        throw error;
+      }
+      await pause(POLL_MS);
+    }
+    this.#turn.reset();
+    this.#failure = undefined;
+    this.#hasSeenCluster ||= existsSync(logDirectory(this.#settings.dataDir));
+  }
+
+  /** Resolves to false if another process is starting the node. */
+  async #hostInTurn(isRunning: () => Promise<boolean>): Promise<boolean> {
+    this.#refuseOtherDirectory();
+    const endTurn = this.#turn.take();
+    if (endTurn === undefined) return false;
+    try {
+      // The previous turn may have ended just now, with success.
+      if (!(await isRunning())) await this.#startNode();
+      return true;
+    } finally {
+      endTurn();
+    }
+  }
+
+  /** A new cluster would grant the locks that the clients of the old one still hold. */
+  #refuseOtherDirectory(): void {
+    const { dataDir } = this.#settings;
+    const isSame = readIdentity(dataDir)?.clusterId === this.#identity.clusterId;
+    if (isSame && (!this.#hasSeenCluster || existsSync(logDirectory(dataDir)))) return;
+    throw new NodeStartError(
+      'data-directory',
+      `the data directory ${dataDir} was deleted or replaced while this process was running: restart all processes that use it`,
+      undefined,
+    );
+  }
+
+  async #startNode(): Promise<void> {
+    const { dataDir, port, log } = this.#settings;
+    const { token, clusterId } = this.#identity;
+    // Only the hosting process loads the node.
+    const { NodeThread } = await import('../embedded/node-thread.ts');
+    const configuration = {
+      name: NODE_NAME,
+      dataDir,
+      listenClient: { host: HOST, port },
+      listenPeer: { host: HOST, port: 0 },
+      initialCluster: new Map([[NODE_NAME, `${HOST}:0`]]),
+      clientToken: token,
+      snapshotMinBytes: SNAPSHOT_MIN_BYTES,
+    };
+    const onFatal = (reason: string): void => void this.#stopNode(reason);
+    try {
+      this.#node = await NodeThread.start(configuration, { log, onFatal }, { singleNode: { clusterId } });
+    } catch (error) {
+      throw explained(error, this.#settings);
+    }
+  }
+
+  /** The clients then dial again, and one of their processes starts the node. */
+  async #stopNode(reason: string): Promise<void> {
+    const node = this.#node;
+    this.#node = undefined;
+    await node?.stop(reason).catch((error: unknown) => {
+      this.#settings.log?.error('the node did not stop cleanly', { reason: (error as Error).message });
+    });
+  }
+
+  async #isOwnNodeResponding(): Promise<boolean> {
+    const { token, clusterId } = this.#identity;
+    const answer = await askNode(
+      this.#url,
+      { credentials: token, clusterId, tls: undefined },
+      RESPONSE_MS,
+      this.#clock,
+    );
+    return answer.isReachable;
+  }
+}
+
+function isListening(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host: HOST, port });
+    const end = (result: boolean): void => {
+      socket.destroy();
+      resolve(result);
+    };
+    // The accept queue of a frozen host may be full.
+    socket.setTimeout(RESPONSE_MS, () => end(true));
+    socket.on('connect', () => end(true));
+    socket.on('error', () => end(false));
+  });
+}
+
+function isLocked(error: unknown): boolean {
+  return (
+    error instanceof NodeStartError && (error.cause as NodeJS.ErrnoException | undefined)?.code === 'STORAGE_LOCKED'
+  );
+}
+
+/** Replaces remedies that are meant for the operator of a standalone node. */
+function explained(error: unknown, { dataDir, port }: InstanceSettings): unknown {
+  if (!(error instanceof NodeStartError)) return error;
+  if (isLocked(error))
+    return new NodeStartError(
+      error.code,
+      `another process uses ${dataDir}, but does not respond on port ${port}: it is frozen, or has another \`port\``,
+      error.cause,
+    );
+  if (error.code !== 'listen') return error;
+  const remedy = `Choose another \`port\`. Processes that share a port must have the same \`dataDir\`, and this one has ${dataDir}`;
+  return new NodeStartError(error.code, `${error.message}. ${remedy}`, error.cause);
+}

@@ -1,0 +1,69 @@
+import { describe, expect, test, vi } from 'vitest';
+import { type EmbedOptions, parseOptions } from '../../src/embed/options.ts';
+
+const secret = 'a'.repeat(32);
+const settingsOf = (options: object) => parseOptions({ secret, ...options } as EmbedOptions).settings;
+
+describe('the options of embed', () => {
+  test('a list takes hosts, ports and IPv6 addresses, and drops duplicates', () => {
+    const addresses = [
+      { host: 'a', port: 8000 },
+      { host: '10.0.0.5', port: 9000 },
+      { host: '::1', port: 8000 },
+    ];
+    for (const peers of ['a, 10.0.0.5:9000,[::1],a:8000,', ['a', '10.0.0.5:9000', '[::1]:8000']])
+      expect(settingsOf({ peers, port: '8000' }).peers).toEqual({ type: 'list', addresses });
+  });
+
+  test('dns:NAME is a name, and dns:PORT is the host "dns"', () => {
+    expect(settingsOf({ peers: ' dns:shop ' })).toMatchObject({ peers: { type: 'dns', name: 'shop' }, port: 7101 });
+    expect(settingsOf({ peers: 'dns:8000' }).peers).toMatchObject({ addresses: [{ host: 'dns', port: 8000 }] });
+  });
+
+  test('the result of a function is parsed at each call', async () => {
+    const { peers } = settingsOf({
+      peers: vi.fn<() => Promise<string[]>>().mockResolvedValueOnce(['a']).mockResolvedValueOnce([]),
+    });
+    if (peers.type !== 'function') throw new Error(peers.type);
+    expect(await peers.list()).toEqual([{ host: 'a', port: 7101 }]);
+    expect(await peers.list()).toEqual([]);
+    await expect(peers.list()).rejects.toThrow('the result of `peers` must be a string or an array');
+  });
+
+  test('the default directory is named by mode, port and host', () => {
+    vi.stubEnv('XDG_STATE_HOME', '/state');
+    expect(settingsOf({ peers: 'this-machine', host: 'ignored', secret: 'ignored' })).toMatchObject({
+      dataDir: '/state/lockd/this-machine-7100',
+      host: undefined,
+      secrets: [],
+    });
+    expect(settingsOf({ peers: 'a' }).dataDir).toBe('/state/lockd/cluster-7101');
+    expect(settingsOf({ peers: 'a', port: 9, host: '[fd00::1]' }).dataDir).toBe('/state/lockd/cluster-9-fd00__1');
+  });
+
+  test.each<[object, string]>([
+    [{ peers: undefined }, '`peers` is missing, and has no default'],
+    [{ peers: [] }, '`peers` is empty'],
+    [{ peers: 3 }, '`peers` must be a string or an array of strings'],
+    [{ peers: 'This Machine' }, 'must be spelled like this'],
+    [{ peers: 'dns:a,dns:b' }, 'cannot be part of a list'],
+    [{ peers: 'dns:' }, 'expected dns:NAME'],
+    [{ peers: 'dns:a:7101' }, 'set the port with `port`'],
+    [{ peers: 'ws://user:password@a:7101' }, '`peers` "ws://a:7101": expected HOST or HOST:PORT'],
+    [{ peers: 'n1=a:7201' }, 'expected HOST or HOST:PORT'],
+    [{ peers: 'fd00::1' }, 'expected [HOST]:PORT'],
+    [{ peers: 'a:65436' }, 'from 1 to 65435'],
+    [{ port: 0 }, '`port` must be a whole number from 1 to 65435'],
+    [{ port: 'tcp://10.0.0.1:7101' }, '`port` must be a whole number'],
+    [{ host: '0.0.0.0' }, 'wildcard'],
+    [{ host: 'a:7101' }, 'set the port with `port`'],
+    [{ secret: undefined }, '`secret` is required'],
+    [{ secret: 'short' }, '`secret` has 5 characters, but needs 32'],
+    [{ secret: `,${secret}` }, 'its entry 1 has 0 characters'],
+    [{ dataDir: '~/locks' }, 'only a shell expands ~'],
+    [{ endpoints: ['a'] }, 'embed has no option `endpoints`'],
+    [{ log: () => {} }, '`log` must have the methods'],
+  ])('%j is rejected', (options, message) => {
+    expect(() => settingsOf({ peers: 'a', ...options })).toThrow(message);
+  });
+});

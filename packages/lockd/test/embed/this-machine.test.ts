@@ -1,0 +1,184 @@
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { warnOfOtherApplication } from '../../src/embed/local-checks.ts';
+import { parseOptions } from '../../src/embed/options.ts';
+import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../src/index.ts';
+import { builtPackage, PACKAGE } from '../support/embedded.ts';
+import { neighbouringPorts } from '../support/ports.ts';
+import { until } from '../support/until.ts';
+
+const cleanups: (() => unknown)[] = [];
+let options: EmbedOptions & { readonly dataDir: string; readonly port: number };
+let warnings: string[];
+
+beforeEach(async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'lockd-embed-'));
+  cleanups.push(() => rmSync(directory, { recursive: true, force: true }));
+  options = { peers: 'this-machine', dataDir: join(directory, 'data'), port: await neighbouringPorts(101) };
+  warnings = [];
+  vi.spyOn(process, 'emitWarning').mockImplementation((warning) => void warnings.push(String(warning)));
+});
+
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
+});
+
+async function embed(more: Partial<EmbedOptions> = {}): Promise<EmbeddedClient> {
+  const client = await (await builtPackage()).embed({ ...options, releaseTimeout: 500, ...more });
+  cleanups.push(() => client.close());
+  return client;
+}
+
+interface Worker {
+  readonly child: ChildProcess;
+  call<Result>(command: string, argument?: string): Promise<Result>;
+}
+
+async function startWorker(): Promise<Worker> {
+  const program = fileURLToPath(new URL('worker.mjs', import.meta.url));
+  const child = fork(program, [PACKAGE, JSON.stringify(options)], { execArgv: ['--no-warnings'] });
+  cleanups.push(() => child.kill('SIGKILL'));
+  await once(child, 'message');
+  return {
+    child,
+    async call(command, argument) {
+      child.send([command, argument]);
+      return (await once(child, 'message'))[0].result;
+    },
+  };
+}
+
+async function hostsAmong(workers: readonly Worker[]): Promise<Worker[]> {
+  const statuses = await Promise.all(workers.map((worker) => worker.call<InstanceStatus>('status')));
+  return workers.filter((_, position) => statuses[position]?.isHost);
+}
+
+describe("embed({ peers: 'this-machine' })", { timeout: 60_000 }, () => {
+  test('one of several processes hosts the node, and the others keep their locks when it exits or is killed', async () => {
+    let workers = await Promise.all(Array.from({ length: 3 }, startWorker));
+    const tokens = await Promise.all(workers.map((worker, index) => worker.call<number>('acquire', `lock ${index}`)));
+    const names = new Map(workers.map((worker, index) => [worker, `lock ${index}`]));
+    const hosts = await hostsAmong(workers);
+    expect(await Promise.all(workers.map((worker) => worker.call('hasLevelDb')))).toEqual(
+      workers.map((worker) => hosts.includes(worker)),
+    );
+    for (const end of ['close', 'kill']) {
+      const [host, ...others] = (await hostsAmong(workers)) as [Worker, ...Worker[]];
+      expect(others).toEqual([]);
+      const exited = once(host.child, 'exit');
+      if (end === 'close') await host.call('close');
+      else host.child.kill('SIGKILL');
+      await exited;
+      workers = workers.filter((worker) => worker !== host);
+      for (const worker of workers) {
+        const token = await worker.call<number>('acquire', `${names.get(worker)} after ${end}`);
+        expect(token).toBeGreaterThan(Math.max(...tokens));
+        tokens.push(token);
+        expect(await worker.call('isHeld', names.get(worker))).toBe(true);
+        expect(await worker.call('isFree', names.get(worker))).toBe(false);
+        expect(await worker.call('isFree', names.get(host))).toBe(end === 'close');
+      }
+    }
+  });
+
+  test('clients of one directory share a node, which has no peer port and stops with the last of them', async () => {
+    const [first, second] = await Promise.all([embed(), embed({ dataDir: `${options.dataDir}/../data` })]);
+    expect(await first.cluster.settled()).toBe('ready');
+    const status = await second.cluster.status();
+    expect(status).toMatchObject({ state: 'ready', reason: null, isHost: true, node: { clusterId: status.clusterId } });
+    await expect(fetch(`http://127.0.0.1:${options.port + 100}/`)).rejects.toThrow('fetch failed');
+    expect(statSync(join(options.dataDir, 'token')).mode & 0o777).toBe(0o600);
+    await expect(embed({ port: options.port + 1 })).rejects.toThrow('already uses');
+    await first.once('job', { key: 'k' }, () => {});
+    await Promise.all([first.close(), first.close()]);
+    await expect(first.cluster.settled()).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
+    expect((await second.status()).term).toBe(status.node?.term);
+
+    // A hot reload does not wait for the old client.
+    void second.close();
+    const third = await embed();
+    expect(await third.once('job', { key: 'k' }, () => {})).toEqual({ ran: false });
+    await third.close();
+    await second.close();
+    await expect(fetch(`http://127.0.0.1:${options.port}/livez`)).rejects.toThrow('fetch failed');
+  });
+
+  test('close() inside a body keeps the node until the lock is released', async () => {
+    const client = await embed({ releaseTimeout: '10s' });
+    await client.withLock('name', () => client.close());
+    await client.close();
+    expect(await (await embed()).tryAcquire('name')).toMatchObject({ ok: true });
+  });
+
+  test('rejects if another program, or an application with another directory, has the port', async () => {
+    const server = createServer((_request, response) => response.end()).listen(options.port, '127.0.0.1');
+    await once(server, 'listening');
+    const inUse = { code: 'listen', message: expect.stringContaining('Choose another `port`') };
+    await expect(embed()).rejects.toMatchObject(inUse);
+    await new Promise((resolve) => server.close(resolve));
+    await embed();
+    await expect(embed({ dataDir: `${options.dataDir}2` })).rejects.toMatchObject(inUse);
+  });
+
+  test('rejects if the directory cannot be created, or a session option is invalid', async () => {
+    writeFileSync(`${options.dataDir}.file`, '');
+    await expect(embed({ dataDir: `${options.dataDir}.file/a` })).rejects.toMatchObject({ code: 'data-directory' });
+    await expect(embed({ sessionTtl: 1 })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+    await expect(fetch(`http://127.0.0.1:${options.port}/livez`)).rejects.toThrow('fetch failed');
+  });
+
+  test('a process that died while it started the node does not block the others', async () => {
+    const worker = await startWorker();
+    worker.child.kill('SIGKILL');
+    await once(worker.child, 'exit');
+    symlinkSync(String(worker.child.pid), join(options.dataDir, 'starting'));
+    expect(await (await embed()).cluster.settled()).toBe('ready');
+  });
+
+  test('a frozen host keeps the node, and a deleted directory is reported instead of bootstrapped again', async () => {
+    const host = await startWorker();
+    const client = await embed();
+    host.child.kill('SIGSTOP');
+    const frozen = { state: 'pending', isHost: false, reason: expect.stringContaining('is frozen') };
+    await until('the host to freeze', async () => (await client.cluster.status()).state !== 'ready');
+    expect(await client.cluster.status()).toMatchObject(frozen);
+    rmSync(options.dataDir, { recursive: true });
+    host.child.kill('SIGKILL');
+    await until('the reason', async () => (await client.cluster.status()).reason?.includes('was deleted'));
+    await expect(client.acquire('name', { wait: 200 })).rejects.toMatchObject({
+      retryable: true,
+      message: expect.stringContaining('restart all processes'),
+    });
+  });
+
+  test('under an orchestrator, it requires an explicit directory and still warns', async () => {
+    vi.stubEnv('KUBERNETES_SERVICE_HOST', 'set');
+    await expect(embed({ dataDir: undefined })).rejects.toMatchObject({
+      code: 'configuration',
+      message: expect.stringContaining('KUBERNETES_SERVICE_HOST is set'),
+    });
+    await embed();
+    expect(warnings).toEqual([expect.stringContaining('runs in a container')]);
+  });
+
+  test('warns if a second application uses the default port', () => {
+    const directory = join(options.dataDir, '..');
+    vi.spyOn(process, 'cwd').mockReturnValue(join(directory, 'src'));
+    const startAs = (name: string, port?: number): void => {
+      writeFileSync(join(directory, 'package.json'), JSON.stringify({ name }));
+      warnOfOtherApplication(parseOptions({ peers: 'this-machine', dataDir: directory, port }).settings);
+    };
+    startAs('shop');
+    startAs('shop');
+    startAs('blog', 8000);
+    expect(warnings).toEqual([]);
+    startAs('blog');
+    expect(warnings).toEqual([expect.stringContaining('"blog" shares its locks and `once` records with "shop"')]);
+  });
+});

@@ -1,0 +1,26 @@
+// A process that calls embed(). Its arguments are the module of `lockd` and the options. Its parent sends it commands.
+const [lockd, options] = process.argv.slice(2);
+const { embed } = await import(lockd);
+const locks = await embed(JSON.parse(options));
+const held = new Map();
+
+const commands = {
+  settled: () => locks.cluster.settled(),
+  status: () => locks.cluster.status(),
+  async acquire(name) {
+    held.set(name, await locks.acquire(name));
+    return held.get(name).token;
+  },
+  isHeld: (name) => held.get(name).held,
+  isFree: async (name) => (await locks.inspect(name)).holders.length === 0,
+  hasLevelDb: () => process.report.getReport().sharedObjects.some((file) => file.includes('classic-level')),
+  close: () => locks.close(),
+};
+
+async function run([command, argument]) {
+  process.send({ result: await commands[command](argument) });
+  if (command === 'close') process.disconnect();
+}
+
+process.on('message', (message) => void run(message));
+process.send({});
