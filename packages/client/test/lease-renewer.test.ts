@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { LeaderRouting } from '../src/connection/leader-routing.ts';
-import { withGrace } from '../src/protocol/index.ts';
+import { usableMs, withGrace } from '../src/protocol/index.ts';
 import { LeaseRenewer } from '../src/session/lease-renewer.ts';
 import { DeadlineHeap } from '../src/time/deadline-heap.ts';
-import { elapsedMs, MIN_LEASE_MS, usableMs } from '../src/time/lease-clock.ts';
+import { elapsedMs, MIN_LEASE_MS } from '../src/time/lease-clock.ts';
 
 const at = (ms: number, wallMs = ms): { monotonicMs: number; wallMs: number } => ({ monotonicMs: ms, wallMs });
 

@@ -323,6 +323,10 @@ export class Truth implements TableSink {
 
   wanted(): void {}
 
+  keyedAnswered(): void {}
+
+  keyedExtended(): void {}
+
   deadlineStarted(): void {}
 
   deadlineEnded(): void {}

@@ -14,7 +14,7 @@ export { addressFailure, allowedBeside, oneAtATime, tlsProblem, withoutSecrets }
 export { ERROR_CODES, type ErrorCode, type Outcome } from './error-codes.ts';
 export { fileFailure } from './file-failure.ts';
 export { readJson } from './json-reader.ts';
-export { withGrace } from './lease-grace.ts';
+export { usableMs, withGrace } from './lease-grace.ts';
 export { LIMITS } from './limits.ts';
 export {
   type AcquireOptions,
@@ -26,11 +26,14 @@ export {
   type GrantDetail,
   type Hello,
   type HolderInfo,
+  type KeyedGrant,
+  type KeyedOptions,
   type Member,
   type NameInfo,
   type NodeStatus,
   type OpenOptions,
   PROTOCOL_VERSION,
+  type RedisEntry,
   type RequestState,
   type ReservationInfo,
   type ServerMessage,

@@ -3,8 +3,22 @@
  *
  * chrony, which most Linux distributions ship, slews a clock by up to a twelfth. If the holder's clock runs slow and
  * the leader's runs fast, 13 seconds on the leader are 11 on the holder. A holder gives up after 98% of the lease minus
- * 100 ms (lease-clock.ts). On the leader's clock that is 1.158 times the lease, minus 118 ms.
+ * 100 ms (`usableMs`). On the leader's clock that is 1.158 times the lease, minus 118 ms.
  */
 export function withGrace(leaseMs: number): number {
   return Math.ceil((leaseMs * 7) / 6);
+}
+
+/** Share of a lease that the client's event loop may take to notice the end. */
+const MARGIN = 0.02;
+const MARGIN_MS = 100;
+/** A leader without grace (see `withGrace`) ends leases earlier, by this factor. */
+const WITHOUT_GRACE = 6 / 7;
+
+/**
+ * Returns how long a lease of `leaseMs` may be relied on, counted from the sending of the message that started it.
+ * `hasGrace` says whether every member that may lead ends leases only after one sixth more than their length.
+ */
+export function usableMs(leaseMs: number, hasGrace: boolean): number {
+  return (hasGrace ? leaseMs : leaseMs * WITHOUT_GRACE) * (1 - MARGIN) - MARGIN_MS;
 }

@@ -26,6 +26,13 @@ export const LIMITS = {
   maxKeepMs: 31_622_400_000,
   /** Locks held or waited for by one session. */
   maxRequestsPerSession: 200_000,
+  /** Keyed locks: characters of a key, the shortest lease, and the longest wait of one request. */
+  minKeyLength: 16,
+  maxKeyLength: 256,
+  minKeyedLeaseMs: 250,
+  maxKeyedWaitMs: 300_000,
+  /** Value of a lock of the Redis adapter, in UTF-16 code units. */
+  maxRedisValueLength: 1024,
   /** Slots of a semaphore. */
   maxPermits: 100_000,
   /** Sessions on one connection; handles of one `ask`; rows of one `list`. */

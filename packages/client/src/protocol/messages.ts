@@ -204,6 +204,64 @@ export type ClientMessage =
   | readonly ['close', session: number, seq: number, acked: number]
   /** Answer: `requests`; none if the session is not attached to this connection. */
   | readonly ['ask', session: number, handles: readonly number[]]
+  /**
+   * Acquires a lock that belongs to `key` instead of a session. Safe to repeat. Answer: `result` with a
+   * {@link KeyedGrant}, LOCKD_BUSY (also after `waitMs`), or LOCKD_NOT_HELD if the key's lock has ended. Level 3.
+   */
+  | readonly [
+      'keyed-acquire',
+      id: number,
+      names: readonly string[],
+      key: string,
+      waitMs: number,
+      leaseMs: number,
+      options: KeyedOptions | null,
+    ]
+  /** Makes the lease last at least `leaseMs` from now. Answer: `result` with a {@link KeyedGrant}, or LOCKD_NOT_HELD. Level 3. */
+  | readonly ['keyed-extend', id: number, names: readonly string[], key: string, leaseMs: number]
+  /** Ends the key's lock or wait. Answer: `result` with `{"released": …}`, true if this request ended a hold. Level 3. */
+  | readonly ['keyed-release', id: number, names: readonly string[], key: string]
+  /**
+   * Acquires a keyed lock that `value` identifies, without waiting. A lock without a lease never expires. Answer: `ok`
+   * with `{"token": …}`, which is 0 if a name is taken. Level 3.
+   */
+  | readonly [
+      'redis-acquire',
+      session: number,
+      seq: number,
+      acked: number,
+      names: readonly string[],
+      value: string,
+      leaseMs: number | null,
+    ]
+  /**
+   * Restarts the lease if `value` holds all names, with the fencing token `token` unless that is null. Answer: `ok` with
+   * `{"count": …}`, the number of names or 0. Level 3.
+   */
+  | readonly [
+      'redis-extend',
+      session: number,
+      seq: number,
+      acked: number,
+      names: readonly string[],
+      value: string,
+      token: number | null,
+      leaseMs: number,
+    ]
+  /** Releases the names that `value` holds. Answer: `ok` with `{"count": …}`. Level 3. */
+  | readonly [
+      'redis-release',
+      session: number,
+      seq: number,
+      acked: number,
+      names: readonly string[],
+      value: string,
+      token: number | null,
+    ]
+  /** The same for any value. Answer: `ok` with `{"count": …}`, or LOCKD_CONFLICT for other kinds of locks. Level 3. */
+  | readonly ['redis-delete', session: number, seq: number, acked: number, names: readonly string[]]
+  /** Answer: `result` with a {@link RedisEntry}, or null if the name is free. Linearizable. Level 3. */
+  | readonly ['redis-get', id: number, name: string]
   /** Answer: `result` with a {@link NameInfo}, linearizable. */
   | readonly ['inspect', id: number, name: string]
   /** Answer: `result` with up to `limit` of them in order of names, those after `after` (null: from the start). */
@@ -225,6 +283,23 @@ export type EndReason =
   | 'revoked'
   | 'deadlock'
   | 'unknown';
+
+export type KeyedOptions = Pick<AcquireOptions, 'mode' | 'permits' | 'metadata'>;
+
+/** Value of `keyed-acquire` and `keyed-extend`. */
+export interface KeyedGrant {
+  readonly token: number;
+  /** How long the lock may be relied on, in milliseconds from when the request was sent. */
+  readonly validMs: number;
+  /** A permit's slot, 1 to limit. */
+  readonly slot?: number;
+}
+
+/** Value of `redis-get`. `value` is null if the name is held or reserved by anything but a lock of the Redis adapter. */
+export interface RedisEntry {
+  readonly value: string | null;
+  readonly token: number;
+}
 
 export interface GrantDetail {
   /** A permit's slot, 1 to limit. */
@@ -268,6 +343,10 @@ export interface HolderInfo {
   /** How many permits the holder has, if several. */
   readonly permits?: number;
   readonly waitsFor?: readonly BlockedBy[];
+  /** Whether this is a keyed lock. It has no session: `session` is then the lock's own id, and `handle` is 0. */
+  readonly isKeyed?: boolean;
+  /** Milliseconds until a keyed lock expires, or some seconds less. Absent if it has no expiry, and in errors. */
+  readonly restMs?: number;
 }
 
 export interface ErrorDetail {
@@ -340,6 +419,10 @@ export interface ReservationInfo {
   readonly token: number;
   /** Milliseconds until the reservation is over, or some seconds less. */
   readonly restMs: number;
+  /** Whether recovery from a backup has made this reservation from a keyed lock. */
+  readonly isRecovered?: boolean;
+  /** Whether that lock had no expiry. The reservation then lasts until `unreserve`. */
+  readonly isPermanent?: boolean;
   /** Metadata of the request that left the reservation, if it has the key `by`. Absent in `list`, and below level 3. */
   readonly metadata?: Readonly<Record<string, string>> | undefined;
 }
@@ -355,6 +438,7 @@ export interface NameInfo {
     readonly handle: number;
     readonly mode: 'exclusive' | 'shared' | 'permit';
     readonly position: number;
+    readonly isKeyed?: boolean;
     readonly metadata?: Readonly<Record<string, string>>;
     readonly since?: number;
   }[];

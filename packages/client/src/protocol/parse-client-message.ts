@@ -47,14 +47,38 @@ export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
       name(raw[4]);
       acquisition(raw);
       break;
-    case 'acquire-all': {
+    case 'acquire-all':
       operation(raw);
-      const names = list(raw[4], 'names', LIMITS.maxNamesPerAcquire);
-      if (names.length === 0) throw new ProtocolError('names is empty');
-      for (const item of names) name(item);
+      names(raw[4]);
       acquisition(raw);
       break;
-    }
+    case 'keyed-acquire':
+      keyed(raw);
+      uint(raw[4], 'wait');
+      uint(raw[5], 'lease');
+      raw[6] = isAbsent(raw[6]) ? null : parseAcquireOptions(raw[6]);
+      break;
+    case 'keyed-extend':
+      keyed(raw);
+      uint(raw[4], 'lease');
+      break;
+    case 'keyed-release':
+      keyed(raw);
+      break;
+    case 'redis-acquire':
+      valued(raw);
+      raw[6] = isAbsent(raw[6]) ? null : uint(raw[6], 'lease');
+      break;
+    case 'redis-extend':
+    case 'redis-release':
+      valued(raw);
+      raw[6] = isAbsent(raw[6]) ? null : uint(raw[6], 'token');
+      if (kind === 'redis-extend') uint(raw[7], 'lease');
+      break;
+    case 'redis-delete':
+      operation(raw);
+      names(raw[4]);
+      break;
     case 'release':
     case 'cancel':
     case 'confirm':
@@ -114,6 +138,7 @@ export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
       raw[5] = isAbsent(raw[5]) ? null : parseOpenOptions(raw[5]);
       break;
     case 'inspect':
+    case 'redis-get':
       uint(raw[1], 'id');
       name(raw[2]);
       break;
@@ -202,6 +227,26 @@ function acquisition(raw: RawMessage): void {
   if (!isAbsent(raw[6])) uint(raw[6], 'lease');
   else raw[6] = null;
   raw[7] = isAbsent(raw[7]) ? null : parseAcquireOptions(raw[7]);
+}
+
+/** Checks the first fields of every keyed request: id, names, key. */
+function keyed(raw: RawMessage): void {
+  uint(raw[1], 'id');
+  names(raw[2]);
+  text(raw[3], 'key', LIMITS.maxFrameBytes);
+}
+
+/** Checks an operation that continues with names and a value. */
+function valued(raw: RawMessage): void {
+  operation(raw);
+  names(raw[4]);
+  text(raw[5], 'value', LIMITS.maxFrameBytes);
+}
+
+function names(value: unknown): void {
+  const items = list(value, 'names', LIMITS.maxNamesPerAcquire);
+  if (items.length === 0) throw new ProtocolError('names is empty');
+  for (const item of items) name(item);
 }
 
 function name(value: unknown): void {

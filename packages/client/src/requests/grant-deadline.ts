@@ -1,5 +1,6 @@
+import { usableMs } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
-import { elapsedMs, usableMs } from '../time/lease-clock.ts';
+import { elapsedMs } from '../time/lease-clock.ts';
 import type { Extension } from './hold-operations.ts';
 
 /** The deadline of a grant independent of its session: its own lease, which extensions restart, or its `maxHold`. */

@@ -1,5 +1,6 @@
+import { usableMs } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
-import { elapsedMs, usableMs } from '../time/lease-clock.ts';
+import { elapsedMs } from '../time/lease-clock.ts';
 
 /** Renewals on their way whose sending is remembered; older ones cannot matter any more. */
 const MAX_UNANSWERED = 64;

@@ -4,15 +4,17 @@ import { durationText } from '../support/duration-text.ts';
 
 /** Sessions opened after the backup may have a longer TTL than any that the backup knows. */
 const PAUSE_MIN_MS = 60_000;
-/** Cap for TTLs of sessions that have ended. One session with a TTL of a day must not delay every later recovery by a day. */
+/** Cap for keyed leases, and for TTLs of sessions that have ended. One session with a TTL of a day must not delay every later recovery by a day. */
 const PAUSE_CAP_MS = 600_000;
 
 /** Which leases of a lost cluster a pause outlasts. */
 export interface PauseCoverage {
-  /** The pause outlasts sessions with a TTL up to this. */
+  /** The pause outlasts session TTLs and keyed leases up to this. */
   readonly coveredTtlMs: number;
   /** Longest TTL that the source knows. Below cluster level 3, it knows only sessions that were open. */
   readonly longestTtlMs: number;
+  /** Longest lease that a keyed lock ever had. Absent if there never was one. */
+  readonly longestKeyedLeaseMs?: number;
 }
 
 /**
@@ -20,7 +22,7 @@ export interface PauseCoverage {
  * leases of old clients have expired. `table` is the state of the lost cluster.
  */
 export function pauseAfter(table: LockTable): number {
-  const everMs = Math.min(PAUSE_CAP_MS, withGrace(table.longestTtlMs));
+  const everMs = Math.min(PAUSE_CAP_MS, withGrace(Math.max(table.longestTtlMs, table.longestKeyedLeaseMs)));
   return Math.max(PAUSE_MIN_MS, everMs, withGrace(longestOpenTtlMs(table)));
 }
 
@@ -28,20 +30,38 @@ export function pauseCoverage(table: LockTable, pauseMs: number): PauseCoverage 
   return {
     coveredTtlMs: Math.floor((pauseMs * 6) / 7),
     longestTtlMs: Math.max(table.longestTtlMs, longestOpenTtlMs(table)),
+    ...(table.longestKeyedLeaseMs > 0 ? { longestKeyedLeaseMs: table.longestKeyedLeaseMs } : {}),
   };
 }
 
-/** Returns the lines that tell an operator what the pause assumes, and how to extend it if the source knows a longer TTL. */
-export function pauseAssumptions({ coveredTtlMs, longestTtlMs }: PauseCoverage): readonly string[] {
+/** Returns the lines that tell an operator what the pause assumes, and how to extend it if the source knows a longer TTL or lease. */
+export function pauseAssumptions(coverage: PauseCoverage): readonly string[] {
+  return [...sessionAssumptions(coverage), ...keyedAssumptions(coverage)];
+}
+
+function keyedAssumptions({ coveredTtlMs, longestKeyedLeaseMs }: PauseCoverage): readonly string[] {
+  if (longestKeyedLeaseMs === undefined) return [];
+  const assumption = `Assumption: no keyed lock was acquired or extended after the backup with a lease above ${Math.floor(coveredTtlMs / 1000)} s.`;
+  if (longestKeyedLeaseMs <= coveredTtlMs) return [assumption];
+  return [
+    assumption,
+    `Warning: the old cluster granted a keyed lease of ${durationText(longestKeyedLeaseMs)}. If such a holder may still be working, stop it first, or use ${pauseFlag(longestKeyedLeaseMs)}.`,
+  ];
+}
+
+function pauseFlag(leaseMs: number): string {
+  return `--pause ${Math.ceil(withGrace(leaseMs) / 1000)}s`;
+}
+
+function sessionAssumptions({ coveredTtlMs, longestTtlMs }: PauseCoverage): readonly string[] {
   const assumption =
     coveredTtlMs < 1000
       ? 'Assumption: the leases of all clients of the old cluster have expired.'
       : `Assumption: all old nodes are stopped, and no client has a session TTL above ${Math.floor(coveredTtlMs / 1000)} s.`;
   if (longestTtlMs <= coveredTtlMs) return [assumption];
-  const fullPause = `${Math.ceil(withGrace(longestTtlMs) / 1000)}s`;
   return [
     assumption,
-    `Warning: the old cluster granted a session TTL of ${durationText(longestTtlMs)}. If such a client may still hold locks, stop it first, or use --pause ${fullPause}.`,
+    `Warning: the old cluster granted a session TTL of ${durationText(longestTtlMs)}. If such a client may still hold locks, stop it first, or use ${pauseFlag(longestTtlMs)}.`,
   ];
 }
 

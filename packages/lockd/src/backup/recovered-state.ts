@@ -1,5 +1,7 @@
+import { withGrace } from '@lockd/client/protocol';
 import { LockTable, type TableCounters } from '../lock-table/lock-table.ts';
-import { FLAG, LockRequest, partsOf, RequestExtra } from '../lock-table/state/lock-request.ts';
+import { KeyedLock } from '../lock-table/state/keyed-lock.ts';
+import { FLAG, LockRequest, NO_EXPIRY_MS, partsOf, RequestExtra } from '../lock-table/state/lock-request.ts';
 import {
   completionRecord,
   globalsRecord,
@@ -15,7 +17,8 @@ import { restMs } from '../lock-table/state/steps.ts';
 /**
  * Returns the table with which a recovered cluster starts at `index` and `term`. It has the `once` records, latches and reservations
  * of `table`, but no sessions, holders or waiters: locks released after the backup would be held for ever. A held lock counts as
- * lost by its holder, so its `minHold` and `lockDelay` become reservations. Every reservation restarts with its full duration.
+ * lost by its holder, so its `minHold` and `lockDelay` become reservations. So does the lease of a keyed lock, because its holder does
+ * not notice the loss. Every reservation restarts with its full duration.
  */
 export function recoveredState(table: LockTable, index: number, term: number): LockTable {
   return table.derive((state) => recoveredRecords(state, index, term));
@@ -40,7 +43,7 @@ function* recoveredRecords(state: TableState, index: number, term: number): Gene
 
 /** Yields every grant and reservation once for each of its names. Re-entries are part of the hold that they share. */
 function* holdersOf(state: TableState): Generator<LockRequest, void, void> {
-  for (const session of state.sessions.values()) {
+  for (const session of state.owners()) {
     for (const request of session.requests.values()) {
       if (request.isGranted && request.hold === request) yield* partsOf(request);
     }
@@ -59,7 +62,9 @@ function reservationOf(state: TableState, holder: LockRequest): LockRequest | un
   const hasDelayEnded = holder.isReservation && (flags & FLAG.delayPending) === 0;
   // As in `endHold`, the `minHold` of a re-entry is served as a delay.
   const innerMinHoldMs = restMs(state, extra.innerMinHoldMs, extra.innerStep) > 0 ? extra.innerMinHoldMs : 0;
-  const delayMs = hasDelayEnded ? 0 : Math.max(extra.lockDelayMs, innerMinHoldMs);
+  const isKeyed = holder.session instanceof KeyedLock;
+  const leaseMs = !isKeyed ? 0 : extra.leaseMs === 0 ? NO_EXPIRY_MS : withGrace(extra.leaseMs);
+  const delayMs = hasDelayEnded ? 0 : Math.max(extra.lockDelayMs, innerMinHoldMs, leaseMs);
   const pending = (flags & FLAG.minHoldPending) | (delayMs > 0 ? FLAG.delayPending : 0);
   if (pending === 0) return undefined;
   const { slot, moreSlots, count, limit, askedAt, minHoldMs } = extra;
@@ -68,7 +73,8 @@ function reservationOf(state: TableState, holder: LockRequest): LockRequest | un
   reservationExtra.lockDelayMs = delayMs;
   reservationExtra.grantedStep = state.steps;
   reservationExtra.countedStep = state.steps;
-  const reservationFlags = holder.mode | FLAG.granted | FLAG.reservation | pending;
+  const recovered = isKeyed ? FLAG.recovered : flags & FLAG.recovered;
+  const reservationFlags = holder.mode | FLAG.granted | FLAG.reservation | pending | recovered;
   const reservation = new LockRequest(
     NOBODY,
     holder.handle,

@@ -3,10 +3,12 @@ import { BLOCK_HEADER_BYTES, decodeBlock, encodeBlock, MAX_BLOCK_BYTES } from '.
 import { FIELD, KIND, RECORD, type StateRecord } from '../lock-table/state/records.ts';
 import { BackupFileError, type BackupHeader, backupOf, verified } from './backup-file.ts';
 
-/** Position of the secret in each kind of record that has one. Recovery never uses these fields. */
-const SECRET_FIELDS: ReadonlyMap<unknown, number> = new Map([
-  [RECORD.session, FIELD.session.nonce],
-  [RECORD.nonce, FIELD.nonce.nonce],
+/** Positions of the secrets in each kind of record that has some. Recovery never uses these fields. */
+const SECRET_FIELDS: ReadonlyMap<unknown, readonly number[]> = new Map<unknown, readonly number[]>([
+  [RECORD.session, [FIELD.session.nonce]],
+  [RECORD.nonce, [FIELD.nonce.nonce]],
+  [RECORD.keyed, [FIELD.keyed.key, FIELD.keyed.value]],
+  [RECORD.endedKey, [FIELD.endedKey.key]],
 ]);
 
 /** A snapshot starts with Raft's registry, which is preceded by its length (little-endian). */
@@ -14,7 +16,7 @@ const REGISTRY_LENGTH_BYTES = 4;
 
 /**
  * Yields the backup file for a node's snapshot, with every secret replaced by an empty string. Whoever knows the nonce of a live
- * session can take over its locks.
+ * session can take over its locks, and the same holds for the value of a Redis lock.
  *
  * `download` is called twice, because the first line of the file has the size and hash of the result, and a snapshot can be too large
  * to keep in memory. `onHeader` receives that first line. Throws a {@link BackupFileError} if the content does not match `snapshot`.
@@ -64,7 +66,9 @@ function redactedBlock(block: Buffer): Uint8Array {
   }
   if (!records.some(([kind]) => SECRET_FIELDS.has(kind))) return block;
   return encodeBlock(
-    records.map((record) => record.map((field, place) => (place === SECRET_FIELDS.get(record[KIND]) ? '' : field))),
+    records.map((record) =>
+      record.map((field, place) => (SECRET_FIELDS.get(record[KIND])?.includes(place) === true ? '' : field)),
+    ),
   );
 }
 

@@ -12,7 +12,7 @@ import {
   TYPE,
   type Welcome,
 } from '@lockd/client/protocol';
-import type { NodeId, ProposeResult, RaftStatus, ReadRound, Refusal } from '@lockd/raft';
+import type { NodeId, ProposeResult, RaftStatus, Random, ReadRound, Refusal } from '@lockd/raft';
 import type { NodeCondition, Succession, TurnSchedule } from '@lockd/raft/node';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
@@ -21,6 +21,7 @@ import type { AppPayload, AppSender, GatewayPayload } from '../peers/app-payload
 import { Audit, COMMAND_CLIENT } from '../requests/audit.ts';
 import { CommandRoute } from '../requests/command-route.ts';
 import { Dispatcher } from '../requests/dispatcher.ts';
+import { KeyedRequests } from '../requests/keyed-requests.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import { MemoryGuard } from '../requests/memory-guard.ts';
 import { type OperatorRequests, Queries, type StatusSource } from '../requests/queries.ts';
@@ -51,6 +52,7 @@ const WRONG_CREDENTIALS = 'this node does not accept the given auth token (`cred
 export interface GatewayDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
+  readonly random: Random;
   readonly log: Logger;
   readonly metrics: MetricsRegistry;
   readonly electionTimeoutMs: number;
@@ -87,6 +89,7 @@ export interface GatewayDependencies {
 export class Gateway {
   /** The lock table reports here what happens to sessions. Only those connected to this node matter. */
   readonly sessions: Sessions;
+  readonly keyed: KeyedRequests;
   readonly route: CommandRoute;
   readonly memory: MemoryGuard;
   readonly #dependencies: GatewayDependencies;
@@ -134,7 +137,10 @@ export class Gateway {
       metrics,
       timeoutMs: electionTimeoutMs,
       mayGather: dependencies.mayGather,
-      onMayBeLost: () => this.sessions.notifyPossibleLoss(),
+      onMayBeLost: () => {
+        this.sessions.notifyPossibleLoss();
+        this.keyed.notifyPossibleLoss();
+      },
     });
     this.memory = new MemoryGuard({ self, clock, table, log: dependencies.log, budgetOf: dependencies.tableBudgetOf });
     this.memory.update(driver.status());
@@ -146,6 +152,18 @@ export class Gateway {
       lowestTtlMs: Math.max(LIMITS.minTtlMs, 4 * electionTimeoutMs),
     });
     this.#reads = new Reads({ ...common, table, timeoutMs: electionTimeoutMs * 2 });
+    this.keyed = new KeyedRequests({
+      clock,
+      turns,
+      table,
+      random: dependencies.random,
+      route: this.route,
+      reads: this.#reads,
+      memory: this.memory,
+      // Long enough for a failover with a split vote.
+      timeoutMs: electionTimeoutMs * 6,
+      refusalOf: (responder, command, bytes) => this.#dispatcher.keyedRefusal(responder, command, bytes),
+    });
     this.#renewals = new Renewals({ ...common, leases, sessions: this.sessions });
     this.#cluster = new ClusterView(driver.status(), {
       clientAddressOf: (node) => addresses.clientAddressOf(node),
@@ -172,6 +190,7 @@ export class Gateway {
       memory: this.memory,
       sessions: this.sessions,
       renewals: this.#renewals,
+      keyed: this.keyed,
       queries: this.#queries,
       metrics,
     });
@@ -200,6 +219,7 @@ export class Gateway {
       'bytes for the log': this.route.waitingBytes,
       reads: this.#reads.underWay,
       renewals: this.#renewals.underWay,
+      'keyed requests': this.keyed.underWay,
       ...this.sessions.underWay(),
     };
   }
@@ -238,7 +258,9 @@ export class Gateway {
     this.#reads.onStatus(status);
     this.#renewals.onStatus(status);
     this.#cluster.update(status, this.route.leader);
-    if (this.route.leader !== undefined) this.sessions.leaderKnown();
+    if (this.route.leader === undefined) return;
+    this.sessions.leaderKnown();
+    this.keyed.leaderKnown();
   }
 
   onReadsConfirmed(round: ReadRound): void {
@@ -248,6 +270,7 @@ export class Gateway {
 
   /** First in a turn: hands on what clients have sent since the last one, to this node's Raft or to the leader. */
   propose(): void {
+    this.keyed.send();
     this.route.flush();
     this.#renewals.send();
     this.#reads.send();
@@ -464,6 +487,7 @@ export class Gateway {
       this.#closed.delete(connection);
       this.#detachedInTurn += connection.sessions.size;
       this.sessions.connectionClosed(connection);
+      this.keyed.connectionClosed(connection);
     }
   }
 

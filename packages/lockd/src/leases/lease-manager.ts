@@ -2,6 +2,7 @@ import { withGrace } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import { type Command, OP } from '../lock-table/commands/definitions.ts';
 import { MINUTE_MS } from '../lock-table/state/completions.ts';
+import { KEYED_HANDLE } from '../lock-table/state/keyed-lock.ts';
 import { ShardedMap } from '../lock-table/state/sharded-map.ts';
 import type { DeadlineKind } from '../lock-table/state/sink.ts';
 import { STEP_MS } from '../lock-table/state/steps.ts';
@@ -47,6 +48,8 @@ export class LeaseManager {
   #term: number | undefined;
   #isTransferring = false;
   #sessions = new ShardedMap<number, SessionLease>();
+  /** When the lease of each keyed lock ends, by id. An extend never moves it back. */
+  #keyedDueMs = new ShardedMap<number, number>();
   /** Sessions for which a new leader has not started a deadline yet. */
   #unarmed: ReturnType<LeaseTable['sessions']> | undefined;
   /** Deadlines, other than those of sessions, that a new leader has not started yet. */
@@ -153,6 +156,7 @@ export class LeaseManager {
     this.#unarmed = undefined;
     this.#unvisited = undefined;
     this.#sessions = new ShardedMap();
+    this.#keyedDueMs = new ShardedMap();
     for (const heap of this.#allHeaps) heap.clear();
     this.#renewals.clear();
     this.#freed = [];
@@ -233,10 +237,23 @@ export class LeaseManager {
     if (kind === 'lease' && generation > 0) this.#heaps.lease.noteEnded();
     const keptMs = kind === 'lease' || kind === 'max-hold' ? withGrace(lengthMs) : lengthMs;
     this.#heaps[kind].add({ kind, dueMs: nowMs + keptMs, session, handle, key, generation });
+    if (kind === 'lease' && handle === KEYED_HANDLE) this.#keyedDueMs.set(session, nowMs + keptMs);
   }
 
-  deadlineEnded(kind: DeadlineKind): void {
-    if (this.#term !== undefined) this.#heaps[kind].noteEnded();
+  keyedExtended(lock: number, key: string, lengthMs: number, restMs: number, generation: number, nowMs: number): void {
+    if (this.#term === undefined) return;
+    // A new leader may not have started the earlier deadline yet.
+    const earlierMs = this.#keyedDueMs.get(lock) ?? nowMs + withGrace(restMs);
+    const dueMs = Math.max(earlierMs, nowMs + withGrace(lengthMs));
+    this.#keyedDueMs.set(lock, dueMs);
+    this.#heaps.lease.noteEnded();
+    this.#heaps.lease.add({ kind: 'lease', dueMs, session: lock, handle: KEYED_HANDLE, key, generation });
+  }
+
+  deadlineEnded(kind: DeadlineKind, session: number, handle: number): void {
+    if (this.#term === undefined) return;
+    this.#heaps[kind].noteEnded();
+    if (kind === 'lease' && handle === KEYED_HANDLE) this.#keyedDueMs.delete(session);
   }
 
   // Renewals.
@@ -445,6 +462,7 @@ function grantExpiry(deadline: GrantDeadline, table: LeaseTable, term: number): 
   if (!table.deadlineStands(kind, session, handle, key, generation)) return undefined;
   switch (kind) {
     case 'wait':
+      if (handle === KEYED_HANDLE) return [OP.endKeyedWait, session, term, generation];
       return [OP.endWait, session, handle, term];
     case 'steal':
       return [OP.endAsking, session, handle, term];

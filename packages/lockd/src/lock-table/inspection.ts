@@ -1,11 +1,20 @@
-import type { BlockedBy, HolderInfo, NameInfo, RequestState, ReservationInfo } from '@lockd/client/protocol';
-import { limitInUse, metadataOf } from './apply/acquire.ts';
+import {
+  type BlockedBy,
+  type HolderInfo,
+  type NameInfo,
+  type RequestState,
+  type ReservationInfo,
+  withGrace,
+} from '@lockd/client/protocol';
+import { keyedMark, limitInUse, metadataOf } from './apply/acquire.ts';
 import { grantDetail } from './apply/grants.ts';
 import { reservationInfo } from './apply/reservation-info.ts';
+import { KeyedLock } from './state/keyed-lock.ts';
 import { LATCH_QUEUE_PREFIX } from './state/latches.ts';
 import { type LockRequest, modeName, partsOf } from './state/lock-request.ts';
 import { type NameRecord, POSITIONS_COUNTED } from './state/name-record.ts';
 import type { TableState } from './state/state.ts';
+import { restMs } from './state/steps.ts';
 
 /** Most holders, and most waiters, that are shown of one name. A list of names shows fewer of each. */
 const SHOWN = 1000;
@@ -117,6 +126,7 @@ function nameInfo(state: TableState, record: NameRecord, shown: number, room: Ro
       handle,
       mode: modeName(waiter.mode),
       position: waiters.length + 1,
+      ...keyedMark(waiter),
       ...shownMetadata(waiter, room),
       ...(waiters.length === 0 || !room.isList ? shownSince(state, Math.abs(waiter.order), room) : {}),
     });
@@ -161,12 +171,19 @@ function shownHolder(state: TableState, holder: LockRequest, room: Room, isFirst
     handle,
     token,
     mode: modeName(mode),
+    ...keyedMark(holder),
+    ...shownLease(state, holder),
     ...shownMetadata(holder, room),
     ...(isFirst || !room.isList ? shownSince(state, holder.extra?.grantedAt || holder.token, room) : {}),
     ...((holder.extra?.count ?? 1) > 1 ? { permits: holder.extra?.count as number } : {}),
     ...(holder.session.isDetached && !room.isList ? { isDisconnected: true } : {}),
     ...(waitsFor.length > 0 ? { waitsFor } : {}),
   };
+}
+
+function shownLease(state: TableState, { session, extra }: LockRequest): Pick<HolderInfo, 'restMs'> {
+  if (!(session instanceof KeyedLock) || extra === undefined || extra.leaseMs === 0) return {};
+  return { restMs: restMs(state, withGrace(extra.leaseMs), extra.countedStep) };
 }
 
 /** Joins the metadata of the session and of the request. If both have the same key, the request's value is shown. */

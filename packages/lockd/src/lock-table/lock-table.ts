@@ -1,4 +1,4 @@
-import type { HolderInfo, NameInfo, RequestState } from '@lockd/client/protocol';
+import type { ErrorDetail, HolderInfo, NameInfo, RedisEntry, RequestState } from '@lockd/client/protocol';
 import { acquire, acquireAll } from './apply/acquire.ts';
 import {
   type DeadlineVisitor,
@@ -12,6 +12,7 @@ import {
   standingDeadlines,
 } from './apply/deadlines.ts';
 import { settleDue } from './apply/grants.ts';
+import { blockerOf, expireKeyedWait, keyedAcquire, keyedDetach, keyedExtend, keyedRelease } from './apply/keyed.ts';
 import { awaitLatch, countDown } from './apply/latch-operations.ts';
 import {
   cancel,
@@ -24,6 +25,7 @@ import {
   unreserve,
   upgrade,
 } from './apply/operations.ts';
+import { redisAcquire, redisDelete, redisEntry, redisExtend, redisRelease } from './apply/redis-operations.ts';
 import { admit, attach, detach, endSession, expireSession, liveSession, open } from './apply/session-commands.ts';
 import { continueWork } from './apply/work-left.ts';
 import { decodeCommand } from './commands/command.ts';
@@ -47,6 +49,7 @@ import { hashOf, quickHashOf, StateSum, stateLines } from './snapshot/state-hash
 import { TableSnapshotWriter } from './snapshot/writer.ts';
 import { completionKey } from './state/completions.ts';
 import { MAX_OVERTAKING_STEPS, TABLE_LIMITS, type TableLimits } from './state/limits.ts';
+import { NO_EXPIRY_MS } from './state/lock-request.ts';
 import type { StateRecord } from './state/records.ts';
 import type { Session } from './state/session.ts';
 import type { DeadlineKind, TableSink } from './state/sink.ts';
@@ -215,6 +218,33 @@ export class LockTable {
           command[COMMAND.endOnce.key],
           command[COMMAND.endOnce.generation],
           command[COMMAND.endOnce.term],
+        );
+        return;
+      case OP.keyedAcquire:
+        this.#hasNewOperations = true;
+        keyedAcquire(state, command);
+        return;
+      case OP.keyedExtend:
+        keyedExtend(
+          state,
+          command[COMMAND.keyedExtend.key],
+          command[COMMAND.keyedExtend.attempt],
+          command[COMMAND.keyedExtend.leaseMs],
+        );
+        return;
+      case OP.keyedRelease:
+        this.#hasNewOperations = true;
+        keyedRelease(state, command[COMMAND.keyedRelease.key], command[COMMAND.keyedRelease.attempt]);
+        return;
+      case OP.keyedDetach:
+        keyedDetach(state, command[COMMAND.keyedDetach.key], command[COMMAND.keyedDetach.attempt]);
+        return;
+      case OP.endKeyedWait:
+        expireKeyedWait(
+          state,
+          command[COMMAND.endKeyedWait.lock],
+          command[COMMAND.endKeyedWait.term],
+          command[COMMAND.endKeyedWait.generation],
         );
         return;
       case OP.continueWork:
@@ -430,6 +460,35 @@ export class LockTable {
     return this.#state.longestTtlMs;
   }
 
+  /** Longest lease that a keyed lock ever had. */
+  get longestKeyedLeaseMs(): number {
+    return this.#state.longestKeyedLeaseMs;
+  }
+
+  /** Whether a keyed lock with this hash holds or waits. An acquire with it adds nothing. */
+  hasKey(key: string): boolean {
+    return this.#state.byKey.has(key);
+  }
+
+  /** Describes what blocks the keyed lock with this id. Null if it does not wait. */
+  keyedBlocker(id: number): ErrorDetail | null {
+    const request = this.#state.keyedLocks.get(id)?.request;
+    return request?.isGranted === false ? blockerOf(this.#state, request).detail : null;
+  }
+
+  /** Returns what holds or reserves a name, for the Redis adapter. Null if the name is free. */
+  redisEntry(name: string): RedisEntry | null {
+    return redisEntry(this.#state, name);
+  }
+
+  /** Names of keyed locks without expiry, also of those that an earlier recovery has turned into reservations. Visits all of them. */
+  namesWithoutExpiry(): string[] {
+    const { keyedLocks, reserved } = this.#state;
+    const held = [...keyedLocks.values()].flatMap(({ request }) => (request?.extra?.leaseMs === 0 ? [request] : []));
+    const recovered = [...reserved.values()].filter(({ extra }) => extra?.lockDelayMs === NO_EXPIRY_MS);
+    return [...held, ...recovered].map(({ name }) => name).sort();
+  }
+
   /** Estimated heap bytes of the state: see footprint.ts. Takes constant time. */
   get estimatedBytes(): number {
     return this.#state.estimatedBytes;
@@ -527,6 +586,18 @@ function operate(state: TableState, session: Session, command: SessionCommand): 
         command[COMMAND.countDown.key],
         command[COMMAND.countDown.keepMs],
       );
+      return;
+    case OP.redisAcquire:
+      redisAcquire(state, session, seq, command);
+      return;
+    case OP.redisExtend:
+      redisExtend(state, session, seq, command);
+      return;
+    case OP.redisRelease:
+      redisRelease(state, session, seq, command);
+      return;
+    case OP.redisDelete:
+      redisDelete(state, session, seq, command[COMMAND.redisDelete.names]);
       return;
     case OP.unreserve:
       unreserve(state, session, seq, command[COMMAND.unreserve.name]);

@@ -221,6 +221,7 @@ export async function openParts(
   const gateway = new Gateway({
     self,
     clock,
+    random,
     log,
     metrics,
     electionTimeoutMs,
@@ -238,6 +239,7 @@ export async function openParts(
   });
   // Set only now, because no client needs the events from replaying the log.
   sink.sessions = gateway.sessions;
+  sink.keyed = gateway.keyed;
   return {
     environment,
     software,

@@ -1,7 +1,9 @@
 import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
 import type { LeaseManager } from '../leases/lease-manager.ts';
-import type { DeadlineKind, TableSink } from '../lock-table/state/sink.ts';
+import { KEYED_HANDLE } from '../lock-table/state/keyed-lock.ts';
+import type { DeadlineKind, KeyedAnswer, TableSink } from '../lock-table/state/sink.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
+import type { KeyedRequests } from '../requests/keyed-requests.ts';
 import type { Sessions } from '../requests/sessions.ts';
 import type { StateMachineEvents } from '../storage/lock-state-machine.ts';
 import type { Clock } from '../support/clock.ts';
@@ -13,6 +15,7 @@ import type { Clock } from '../support/clock.ts';
 export class NodeSink implements TableSink, StateMachineEvents {
   /** Undefined during recovery, when no client is connected. */
   sessions: Sessions | undefined;
+  keyed: KeyedRequests | undefined;
   /** Time of the turn. Deadlines that begin in this turn count from it. */
   nowMs = 0;
   readonly #grants: Counter;
@@ -31,6 +34,7 @@ export class NodeSink implements TableSink, StateMachineEvents {
 
   onReplaced(): void {
     this.sessions?.stateReplaced();
+    this.keyed?.stateReplaced();
   }
 
   sessionOpened(session: number, nonce: string, ttlMs: number): void {
@@ -73,7 +77,8 @@ export class NodeSink implements TableSink, StateMachineEvents {
 
   granted(session: number, handle: number, token: number, detail: GrantDetail | null): void {
     this.#grants.add();
-    this.sessions?.granted(session, handle, token, detail);
+    if (handle === KEYED_HANDLE) this.keyed?.granted(session);
+    else this.sessions?.granted(session, handle, token, detail);
   }
 
   waiting(session: number, handle: number, position: number): void {
@@ -88,6 +93,14 @@ export class NodeSink implements TableSink, StateMachineEvents {
     this.sessions?.wanted(session, handle);
   }
 
+  keyedAnswered(lock: number, attempt: number, answer: KeyedAnswer): void {
+    this.keyed?.answered(lock, attempt, answer);
+  }
+
+  keyedExtended(lock: number, name: string, lengthMs: number, restMs: number, generation: number): void {
+    this.#leases.keyedExtended(lock, name, lengthMs, restMs, generation, this.nowMs);
+  }
+
   deadlineStarted(
     kind: DeadlineKind,
     session: number,
@@ -99,8 +112,8 @@ export class NodeSink implements TableSink, StateMachineEvents {
     this.#leases.deadlineStarted(kind, session, handle, key, lengthMs, generation, this.nowMs);
   }
 
-  deadlineEnded(kind: DeadlineKind): void {
-    this.#leases.deadlineEnded(kind);
+  deadlineEnded(kind: DeadlineKind, session: number, handle: number): void {
+    this.#leases.deadlineEnded(kind, session, handle);
   }
 
   /** The lease manager checks the table itself when it computes its next deadline. */

@@ -78,6 +78,13 @@ export class Dispatcher {
     return problem;
   }
 
+  /** Returns why a new keyed lock, which adds `bytes` to the table, cannot be acquired now, or undefined. */
+  keyedRefusal(responder: Responder, command: Command, bytes: number): string | undefined {
+    const problem = this.#overload ?? this.#memoryRefusal(responder, command, bytes);
+    if (problem !== undefined) this.#overloaded.add();
+    return problem;
+  }
+
   #operate(responder: Responder, entry: OperationEntry<ClientMessage>, message: OperationMessage): void {
     const { memory, route, table } = this.#dependencies;
     const id = message[OPERATION.session];
@@ -120,7 +127,8 @@ export class Dispatcher {
   /** Returns why this operation should be sent again later, or undefined. The load of others delays only requests for more locks. */
   #refusal(session: LocalSession, seq: number, command: Command): string | undefined {
     const op = command[OPCODE];
-    if (this.#overload !== undefined && (op === OP.acquire || op === OP.acquireAll)) return this.#overload;
+    const isAcquire = op === OP.acquire || op === OP.acquireAll || op === OP.redisAcquire;
+    if (this.#overload !== undefined && isAcquire) return this.#overload;
     if (command[OPCODE] === OP.acquire) {
       const options = command[COMMAND.acquire.options];
       const problem = options && this.#optionsRefusal(command[COMMAND.acquire.name], options);

@@ -26,6 +26,12 @@ export const GATEWAY_LIMITS = {
    * refused.
    */
   maxRequestsPerConnection: 1024,
+  /**
+   * Keyed acquires without an answer, on one connection and on this node. The next one is refused. Extends and
+   * releases are refused at twice these numbers, so that waits cannot block them.
+   */
+  maxKeyedPerConnection: 10_000,
+  maxKeyedPerNode: 50_000,
   /** Rows shown in answers to reads in one turn. A `list` counts as this many, because it visits every name. */
   maxRowsPerTurn: 1000,
   /**

@@ -42,7 +42,7 @@ export class MemoryGuard {
   #smallest: { readonly member: NodeId; readonly bytes: number } | undefined;
   #memberCount = 1;
   readonly #pending = new Map<LocalSession, Pending>();
-  /** Sum over `#pending`. It includes applied commands until `#settle` runs. */
+  /** Sum over `#pending` and the keyed acquires in flight. It includes applied commands until `#settle` runs. */
   #pendingBytes = 0;
   #settleAtSize = FEW_SESSIONS;
   #isSettled = true;
@@ -113,6 +113,11 @@ export class MemoryGuard {
     this.#dropAnswered(pending, session.answeredSeq);
     pending.laterSeq = Math.max(pending.laterSeq, seq);
     pending.laterBytes += bytes;
+  }
+
+  /** Counts the bytes of a keyed acquire as used. Call it with the negative number once the acquire is applied. */
+  noteKeyed(bytes: number): void {
+    this.#pendingBytes += bytes;
   }
 
   #dropAnswered(pending: Pending, answeredSeq: number): void {

@@ -65,6 +65,11 @@ export class Queries {
     this.#read(responder, id, this.#inspect(responder, id, message[REQUEST.inspect.name]));
   }
 
+  redisGet(responder: Responder, message: RequestOf<'redis-get'>): void {
+    const id = message[REQUEST['redis-get'].id];
+    this.#read(responder, id, this.#redisGet(responder, id, message[REQUEST['redis-get'].name]));
+  }
+
   list(responder: Responder, message: RequestOf<'list'>): void {
     this.#read(responder, message[REQUEST.list.id], this.#list(responder, message));
   }
@@ -142,6 +147,12 @@ export class Queries {
     const walked = info.reservationCount === undefined ? 0 : info.holderCount + info.reservationCount;
     const waits = info.holders.filter(({ waitsFor }) => waitsFor !== undefined).length * ROWS_OF_WAITS;
     return 1 + info.holders.length + info.waiters.length + waits + Math.floor(walked / WALKED_PER_ROW);
+  }
+
+  // oxlint-disable-next-line require-yield -- one name takes a single slice
+  *#redisGet(responder: Responder, id: number, name: string): Answering {
+    responder.send(['result', id, this.#dependencies.table.redisEntry(storedName(name))]);
+    return 1;
   }
 
   /** Each slice takes a whole turn: a `list` examines every name, however few it returns. */

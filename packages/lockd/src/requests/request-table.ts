@@ -4,6 +4,7 @@ import { type Command, MODE, OP, OPTION } from '../lock-table/commands/definitio
 import { isCount } from '../lock-table/commands/shape.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Audit } from './audit.ts';
+import { KEYED_LEVEL, type KeyedMessage, type KeyedRequests } from './keyed-requests.ts';
 import type { Queries } from './queries.ts';
 import type { Renewals } from './renewals.ts';
 import type { Caller, Responder } from './responder.ts';
@@ -14,6 +15,8 @@ import {
   Invalid,
   isOperation,
   keepTime,
+  keyedLease,
+  keyedNamesOf,
   lease,
   nameOf,
   namesOf,
@@ -23,6 +26,7 @@ import {
   positive,
   problemOf,
   type RequestProblem,
+  redisValueOf,
 } from './validation.ts';
 
 /**
@@ -37,6 +41,7 @@ export interface Services {
   readonly table: LockTable;
   readonly sessions: Sessions;
   readonly renewals: Renewals;
+  readonly keyed: KeyedRequests;
   readonly queries: Queries;
   readonly audit: Audit;
 }
@@ -58,9 +63,12 @@ export interface OperationEntry<Message> extends Rule<Message> {
   audit?(services: Services, caller: Caller, message: Message): void;
 }
 
-/** A request with a handler of its own. A `query` needs no session, so the node answers it even beyond its connection limit. */
+/**
+ * A request with a handler of its own. A `query` needs no session, so the node answers it even beyond its connection limit. A `keyed` request needs
+ * none either, but it changes locks.
+ */
 interface HandledEntry<Message> extends Rule<Message> {
-  readonly kind: 'session' | 'query';
+  readonly kind: 'session' | 'query' | 'keyed';
   handle(services: Services, responder: Responder, message: Message): void;
 }
 
@@ -83,6 +91,25 @@ function onHandle(
       [op, session, epoch, seq, acked, handleOf(message[REQUEST.release.handle], seq)] as Command,
   };
 }
+
+function keyedEntry(access: Access): HandledEntry<KeyedMessage> {
+  return {
+    kind: 'keyed',
+    level: KEYED_LEVEL,
+    access: () => access,
+    names: (message) => message[REQUEST['keyed-release'].names],
+    handle: ({ keyed }, responder, message) => keyed.handle(responder, message),
+  };
+}
+
+/** A value may be a constant, so it does not prove that the lock is the caller's own. */
+const REDIS = {
+  kind: 'operation',
+  level: KEYED_LEVEL,
+  access: (): Access => 'use',
+  names: (message: RequestOf<'redis-acquire' | 'redis-extend' | 'redis-release' | 'redis-delete'>) =>
+    message[REQUEST['redis-delete'].names],
+} as const;
 
 export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Type>> } = {
   hello: {
@@ -241,6 +268,54 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
       return [OP.unreserve, session, epoch, seq, acked, nameOf(message[REQUEST.unreserve.name])];
     },
     audit: ({ audit }, caller, message) => audit.unreserved(message[REQUEST.unreserve.name], caller),
+  },
+
+  'keyed-acquire': keyedEntry('use'),
+  'keyed-extend': keyedEntry('own'),
+  'keyed-release': keyedEntry('own'),
+
+  'redis-acquire': {
+    ...REDIS,
+    command(message, session, epoch, seq, acked) {
+      const at = REQUEST['redis-acquire'];
+      const names = keyedNamesOf(message[at.names]);
+      const leaseMs = message[at.leaseMs] === null ? 0 : keyedLease(message[at.leaseMs]);
+      if (leaseMs === 0 && names.length > 1) throw new Invalid('a lock without expiry has only one name');
+      return [OP.redisAcquire, session, epoch, seq, acked, names, redisValueOf(message[at.value]), leaseMs];
+    },
+  },
+  'redis-extend': {
+    ...REDIS,
+    command(message, session, epoch, seq, acked) {
+      const at = REQUEST['redis-extend'];
+      const names = keyedNamesOf(message[at.names]);
+      const value = redisValueOf(message[at.value]);
+      const leaseMs = keyedLease(message[at.leaseMs]);
+      return [OP.redisExtend, session, epoch, seq, acked, names, value, message[at.token] ?? 0, leaseMs];
+    },
+  },
+  'redis-release': {
+    ...REDIS,
+    command(message, session, epoch, seq, acked) {
+      const at = REQUEST['redis-release'];
+      const names = keyedNamesOf(message[at.names]);
+      const value = redisValueOf(message[at.value]);
+      return [OP.redisRelease, session, epoch, seq, acked, names, value, message[at.token] ?? 0];
+    },
+  },
+  'redis-delete': {
+    ...REDIS,
+    command(message, session, epoch, seq, acked) {
+      return [OP.redisDelete, session, epoch, seq, acked, keyedNamesOf(message[REQUEST['redis-delete'].names])];
+    },
+  },
+  'redis-get': {
+    kind: 'query',
+    level: KEYED_LEVEL,
+    // The value lets its reader release the lock.
+    access: () => 'use',
+    names: (message) => [message[REQUEST['redis-get'].name]],
+    handle: ({ queries }, responder, message) => queries.redisGet(responder, message),
   },
 
   inspect: {

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import {
   type AcquireOptions,
   type ErrorCode,
@@ -157,6 +158,38 @@ function nonce(value: unknown): string {
   if (typeof value !== 'string' || value.length === 0 || value.length > MAX_NONCE_LENGTH) {
     throw new Invalid(`a nonce must be a string of 1 to ${MAX_NONCE_LENGTH} characters`);
   }
+  return escapeLoneSurrogates(value);
+}
+
+/** The names of a keyed lock or of a Redis command. */
+export function keyedNamesOf(value: readonly string[]): readonly string[] {
+  if (value.length === 0 || value.length > LIMITS.maxNamesPerAcquire)
+    throw new Invalid(`a keyed lock has 1 to ${LIMITS.maxNamesPerAcquire} names`);
+  const names = value.map(nameOf);
+  if (new Set(names).size !== names.length) throw new Invalid('the names of a keyed lock must be distinct');
+  return names;
+}
+
+/** Returns the hash that identifies a keyed lock: 128 bits from its names, in any order, and its secret key. */
+export function keyHashOf(names: readonly string[], key: string): string {
+  if (key.length < LIMITS.minKeyLength || key.length > LIMITS.maxKeyLength) {
+    const range = `${LIMITS.minKeyLength} to ${LIMITS.maxKeyLength} characters`;
+    throw new Invalid(`key must have ${range}: use a new random key, such as a UUID, for each acquisition`);
+  }
+  const identity = JSON.stringify([key, names.length === 1 ? names : [...names].sort()]);
+  // A slice of the text would keep the whole digest in memory.
+  return createHash('sha256').update(identity).digest().toString('base64url', 0, 16);
+}
+
+export function keyedLease(value: unknown): number {
+  if (duration(value, 'leaseMs') < LIMITS.minKeyedLeaseMs)
+    throw new Invalid(`leaseMs must be at least ${LIMITS.minKeyedLeaseMs} ms`);
+  return value as number;
+}
+
+export function redisValueOf(value: string): string {
+  if (value.length > LIMITS.maxRedisValueLength)
+    throw new Invalid(`the value of a lock must have at most ${LIMITS.maxRedisValueLength} characters`);
   return escapeLoneSurrogates(value);
 }
 

@@ -38,7 +38,7 @@ export class LeaseNode {
       sessionEnded: (session) => leases.sessionEnded(session),
       deadlineStarted: (kind, session, handle, key, lengthMs, generation) =>
         leases.deadlineStarted(kind, session, handle, key, lengthMs, generation, this.nowMs),
-      deadlineEnded: (kind) => leases.deadlineEnded(kind),
+      deadlineEnded: (kind, session, handle) => leases.deadlineEnded(kind, session, handle),
     };
   }
 

@@ -185,7 +185,8 @@ export class Model {
       case 42:
         break;
       default:
-        this.operation(command);
+        // Keyed locks have tests of their own.
+        this.operation(command as Parameters<typeof this.operation>[0]);
     }
     this.grantAll();
     this.forgetEmptyNames();

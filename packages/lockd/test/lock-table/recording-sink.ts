@@ -21,6 +21,8 @@ const METHODS: readonly (keyof TableSink)[] = [
   'waiting',
   'ended',
   'wanted',
+  'keyedAnswered',
+  'keyedExtended',
   'deadlineStarted',
   'deadlineEnded',
   'workLeft',

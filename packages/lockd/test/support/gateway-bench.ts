@@ -98,6 +98,8 @@ export class BenchNode {
     this.gateway = new Gateway({
       ...{ self: name, clock, table, leases, turns, driver },
       log: createLogger({ level: 'info', format: 'human', clock, write: (line) => this.lines.push(line) }),
+      // Each node has its own range of attempts.
+      random: () => bench.nextRandom++,
       metrics: this.metrics,
       electionTimeoutMs: 500,
       mayGather: false,
@@ -131,6 +133,7 @@ export class BenchNode {
     // Nobody was connected who could hear what the log says so far.
     bench.applyTo(table, this.#sink);
     this.#sink.sessions = this.gateway.sessions;
+    this.#sink.keyed = this.gateway.keyed;
     turns.start(() => {
       this.gateway.propose();
       this.#leaseDriver.proposeExpiries();
@@ -227,6 +230,7 @@ export class GatewayBench {
   readonly views = new Map<string, Partial<View>>();
   /** Bytes that each connected node has for the table. Nodes read them in `follow`. */
   readonly budgets = new Map<string, number>();
+  nextRandom = 1;
   /** Of reads. */
   round = 1;
   leader: NodeId | undefined;

@@ -3,6 +3,7 @@ import { MODE, OPTION, type Options } from '../commands/definitions.ts';
 import { LIVE } from '../state/answers.ts';
 import { completionKey } from '../state/completions.ts';
 import { requestBytes } from '../state/footprint.ts';
+import { KeyedLock } from '../state/keyed-lock.ts';
 import { FLAG, LockRequest, limitOf, modeName, partsOf, RequestExtra } from '../state/lock-request.ts';
 import { NameRecord } from '../state/name-record.ts';
 import type { Session } from '../state/session.ts';
@@ -365,9 +366,7 @@ function extraOf(state: TableState, session: Session, leaseMs: number, options: 
  */
 function fixLimit(state: TableState, session: Session, seq: number, record: NameRecord, limit: number): boolean {
   if (record.isEmpty) {
-    // The name is empty and not dropped yet. Its former limit no longer counts.
-    if (record.sharing !== undefined) state.touchLimit(record, record.sharing);
-    record.sharing = undefined;
+    forgetLimit(state, record);
     if (limit > 0 && state.level < 2) record.sharingOf(limit).stamp = state.freshStamp;
     return true;
   }
@@ -379,6 +378,12 @@ function fixLimit(state: TableState, session: Session, seq: number, record: Name
   const message = `${JSON.stringify(record.name)} is a semaphore of ${record.limit}, not ${limit}`;
   state.refuse(session, seq, 'LOCKD_CONFLICT', message, { limit: record.limit });
   return false;
+}
+
+/** Call this for a name that is empty and not dropped yet. Its former limit no longer counts. */
+export function forgetLimit(state: TableState, record: NameRecord): void {
+  if (record.sharing !== undefined) state.touchLimit(record, record.sharing);
+  record.sharing = undefined;
 }
 
 /** The smallest limit of those who hold permits, or the first waiter's if nobody holds the name. Undefined if the name is no semaphore now. */
@@ -429,7 +434,7 @@ function refuseTaken(state: TableState, session: Session, seq: number, { name }:
 }
 
 /** Describes what blocks a request that does not wait: a waiter, a holder or a reservation. */
-function describeBlocker(
+export function describeBlocker(
   state: TableState,
   record: NameRecord,
   mode: number,
@@ -441,13 +446,18 @@ function describeBlocker(
   if (holder !== undefined) return { because: 'holder', holder: holderInfo(holder) };
   const reservation = record.holder;
   if (reservation === undefined) return {};
-  const { why, restMs } = reservationInfo(state, reservation);
-  return state.level < 2 ? { because: why } : { because: why, retryAfterMs: restMs };
+  const { why, restMs, isPermanent } = reservationInfo(state, reservation);
+  return state.level < 2 || isPermanent === true ? { because: why } : { because: why, retryAfterMs: restMs };
+}
+
+export function keyedMark({ session }: LockRequest): Pick<HolderInfo, 'isKeyed'> {
+  return session instanceof KeyedLock ? { isKeyed: true } : {};
 }
 
 export function holderInfo(holder: LockRequest): HolderInfo {
   const metadata = holder.extra?.metadata ?? [];
-  const info = { session: holder.session.id, handle: holder.handle, token: holder.token, mode: modeName(holder.mode) };
+  const { session, handle, token, mode } = holder;
+  const info = { session: session.id, handle, token, mode: modeName(mode), ...keyedMark(holder) };
   return metadata.length === 0 ? info : { ...info, metadata: metadataOf(metadata) };
 }
 

@@ -1,12 +1,12 @@
 import { dropCompletion, restMs as restOfCompletion } from '../state/completions.ts';
-import { FLAG, type LockRequest } from '../state/lock-request.ts';
+import { FLAG, type LockRequest, NO_EXPIRY_MS } from '../state/lock-request.ts';
 import type { DeadlineKind } from '../state/sink.ts';
 import type { TableState } from '../state/state.ts';
 import { restMs, restOfLeaseMs } from '../state/steps.ts';
 import { endHold, endPending, endWaiting, RESERVE, reserveGeneration } from './grants.ts';
 
 /** Whether to ignore an expiry that a leader proposed. It is void in another term, because the next leader restarts the count. */
-function isVoid(state: TableState, term: number, isCurrent: boolean): boolean {
+export function isVoid(state: TableState, term: number, isCurrent: boolean): boolean {
   if (term === state.term && isCurrent) return false;
   state.refusedEnds++;
   return true;
@@ -14,7 +14,7 @@ function isVoid(state: TableState, term: number, isCurrent: boolean): boolean {
 
 /** Returns the hold of `handle`, even if its owner has released it and only re-entries still share it. */
 function holdOf(state: TableState, session: number, handle: number): LockRequest | undefined {
-  const owner = state.sessions.get(session);
+  const owner = state.ownerOf(session);
   const request = owner?.requests.get(handle);
   if (request !== undefined) return request.isGranted && request.hold === request ? request : undefined;
   return owner?.orphans?.get(handle);
@@ -82,8 +82,10 @@ export function deadlineStands(
   generation: number,
 ): boolean {
   switch (kind) {
-    case 'wait':
-      return state.sessions.get(session)?.requests.get(handle)?.isGranted === false;
+    case 'wait': {
+      const request = state.ownerOf(session)?.requests.get(handle);
+      return request?.isGranted === false && (request.extra?.generation ?? 0) === generation;
+    }
     case 'steal':
       return ((state.sessions.get(session)?.requests.get(handle)?.flags ?? 0) & FLAG.asks) !== 0;
     case 'lease': {
@@ -115,7 +117,7 @@ export type DeadlineVisitor = (
  * knows. There may be a million, so each step visits one request, and entries may be applied between steps. Deadlines that begin meanwhile may be visited too.
  */
 export function* standingDeadlines(state: TableState, visit: DeadlineVisitor): Generator<void, void, void> {
-  for (const session of state.sessions.values()) {
+  for (const session of state.owners()) {
     yield;
     // Most sessions hold only plain locks, without deadlines. There may be a million locks, and a new leader has no time to visit each.
     if (session.isDead || (session.waitingCount === 0 && session.requests.timedCount === 0)) continue;
@@ -123,7 +125,8 @@ export function* standingDeadlines(state: TableState, visit: DeadlineVisitor): G
       yield;
       if ((request.flags & FLAG.asks) !== 0) visitAsking(state, request, visit);
       if (request.isGranted) visitHold(state, request, visit);
-      else if (request.waitMs > 0) visit('wait', session.id, request.handle, request.name, request.waitMs, 0);
+      else if (request.waitMs > 0)
+        visit('wait', session.id, request.handle, request.name, request.waitMs, request.extra?.generation ?? 0);
     }
   }
   for (const orphan of state.orphans) yield visitHold(state, orphan, visit);
@@ -147,7 +150,7 @@ function visitReservations(state: TableState, request: LockRequest, visit: Deadl
     const leftMs = restMs(state, extra.minHoldMs, extra.grantedStep);
     visit('reserve', session, handle, name, leftMs, reserveGeneration(order, RESERVE.minHold));
   }
-  if ((flags & FLAG.delayPending) !== 0) {
+  if ((flags & FLAG.delayPending) !== 0 && extra.lockDelayMs !== NO_EXPIRY_MS) {
     const leftMs = restMs(state, extra.lockDelayMs, extra.countedStep);
     visit('reserve', session, handle, name, leftMs, reserveGeneration(order, RESERVE.delay));
   }

@@ -3,6 +3,7 @@ import { MODE } from '../commands/definitions.ts';
 import { endedAnswer } from '../state/answers.ts';
 import { completionKey } from '../state/completions.ts';
 import { requestBytes, reservationBytes } from '../state/footprint.ts';
+import { KeyedLock } from '../state/keyed-lock.ts';
 import { isOpenFor } from '../state/latches.ts';
 import { LimitTally } from '../state/limit-tally.ts';
 import {
@@ -18,7 +19,7 @@ import type { NameRecord } from '../state/name-record.ts';
 import type { Session } from '../state/session.ts';
 import { Slots } from '../state/slots.ts';
 import type { TableState } from '../state/state.ts';
-import { restMs } from '../state/steps.ts';
+import { restMs, restOfLeaseMs } from '../state/steps.ts';
 import { shareIfEnough } from './hold-modes.ts';
 import { overtakers, overtakingOf } from './overtaking.ts';
 
@@ -341,6 +342,7 @@ export function endWaiting(state: TableState, request: LockRequest, reason: EndR
   }
   // The requests behind it may now be first.
   for (const part of partsOf(request)) state.markDue(part.record);
+  if (session instanceof KeyedLock) state.dropKeyedLock(session);
 }
 
 /** Call this when a request begins to wait, in the order of arrival. */
@@ -434,7 +436,8 @@ export function addOrphan(state: TableState, request: LockRequest): void {
  * grant that its owner never confirmed leaves no reservation.
  *
  * From level 2 on, an owner that loses one of several names gets time to learn of it. The other names stay reserved until its client has acknowledged the loss,
- * or for the TTL of its session and a grace period. From level 3 on each name waits for every handle that holds it, re-entries included.
+ * or for the TTL of its session and a grace period. From level 3 on each name waits for every handle that holds it, re-entries included. The other names
+ * of a keyed lock stay reserved until it is released or its lease is over.
  */
 export function endHold(
   state: TableState,
@@ -475,10 +478,12 @@ export function endHold(
   if (extra.maxHoldMs > 0) state.sink.deadlineEnded('max-hold', session.id, handle, request.name);
   const isUnconfirmed = (request.flags & FLAG.unconfirmed) !== 0;
   const ownDelayMs = Math.max(isUnclean ? extra.lockDelayMs : 0, restMs(state, extra.innerMinHoldMs, extra.innerStep));
+  const isKeyed = session instanceof KeyedLock;
+  const noticeMs = isKeyed ? restOfLeaseMs(state, extra.leaseMs, extra.countedStep) : session.ttlMs;
   for (const part of partsOf(request)) {
     const handles = believers?.get(part.name);
     const isRevoked = mayBelieve && handles?.length !== 0;
-    const delayMs = Math.max(ownDelayMs, isRevoked ? withGrace(session.ttlMs) : 0);
+    const delayMs = Math.max(ownDelayMs, isRevoked ? withGrace(noticeMs) : 0);
     const isFreed = isUnconfirmed || part.name === stolen;
     if (delayMs > 0 && !isFreed) part.flags |= FLAG.delayPending;
     if (!isFreed && (part.flags & (FLAG.minHoldPending | FLAG.delayPending)) !== 0) {
@@ -491,6 +496,10 @@ export function endHold(
       }
       removeFromHolders(state, part);
     }
+  }
+  if (isKeyed) {
+    state.rememberEndedKey(session.key);
+    state.dropKeyedLock(session);
   }
 }
 
@@ -543,7 +552,7 @@ function becomeReservation(
 
 /** Registers a reservation that ends as soon as the client of its former holder has acknowledged the revocation. */
 export function addRevoked(state: TableState, part: LockRequest): void {
-  const session = state.sessions.get(part.extra?.revokedFrom ?? 0);
+  const session = state.ownerOf(part.extra?.revokedFrom ?? 0);
   if (session === undefined) return;
   session.revoked ??= new Map();
   for (const handle of revokedHandles(part)) addTo(session.revoked, handle, part);
@@ -584,8 +593,10 @@ export function endPending(state: TableState, request: LockRequest, flag: number
 function forgetRevoked(state: TableState, request: LockRequest): void {
   const { extra } = request;
   if (extra === undefined || extra.revokedFrom === 0) return;
-  const revoked = state.sessions.get(extra.revokedFrom)?.revoked;
+  const owner = state.ownerOf(extra.revokedFrom);
+  const revoked = owner?.revoked;
   if (revoked !== undefined) for (const handle of revokedHandles(request)) deleteFrom(revoked, handle, request);
+  if (owner instanceof KeyedLock) state.dropKeyedLock(owner);
   extra.revokedFrom = 0;
   extra.holding = [];
 }

@@ -1,5 +1,5 @@
 import type { ReservationInfo } from '@lockd/client/protocol';
-import { FLAG, type LockRequest, modeName } from '../state/lock-request.ts';
+import { FLAG, type LockRequest, modeName, NO_EXPIRY_MS } from '../state/lock-request.ts';
 import type { TableState } from '../state/state.ts';
 import { restMs } from '../state/steps.ts';
 
@@ -15,5 +15,7 @@ export function reservationInfo(state: TableState, reservation: LockRequest): Re
     mode: modeName(reservation.mode),
     token: reservation.token,
     restMs: Math.max(delayMs, minHoldMs),
+    ...((flags & FLAG.recovered) !== 0 ? { isRecovered: true } : {}),
+    ...(extra?.lockDelayMs === NO_EXPIRY_MS ? { isPermanent: true } : {}),
   };
 }

@@ -64,6 +64,38 @@ const DEFINITIONS = {
   endAsking: { op: 41, level: 2, fields: ['session: count', 'handle: count', 'term: count'] },
   /** `waits` has the session and the handle of each wait, beginning with the one to end. */
   breakDeadlock: { op: 42, level: 2, fields: ['term: count', 'waits: counts'] },
+
+  // Keyed locks. `key` is the hash of the names and the secret key. `attempt` identifies the command for the node that waits for its answer.
+  keyedAcquire: {
+    op: 50,
+    level: 3,
+    fields: [
+      'key: string',
+      'attempt: count',
+      'names: strings',
+      'waitMs: count',
+      'leaseMs: count',
+      'mode: count',
+      'permits: count',
+      'metadata: strings',
+    ],
+  },
+  keyedExtend: { op: 51, level: 3, fields: ['key: string', 'attempt: count', 'leaseMs: count'] },
+  keyedRelease: { op: 52, level: 3, fields: ['key: string', 'attempt: count'] },
+  /** The connection that sent the acquire `attempt` is closed. */
+  keyedDetach: { op: 53, level: 3, fields: ['key: string', 'attempt: count'] },
+  endKeyedWait: { op: 54, level: 3, fields: ['lock: count', 'term: count', 'generation: count'] },
+
+  // Keyed locks of the Redis adapter. A `leaseMs` of 0 means no expiry, and a `token` of 0 means any fencing token.
+  redisAcquire: { op: 55, level: 3, isOperation: true, fields: ['names: strings', 'value: string', 'leaseMs: count'] },
+  redisExtend: {
+    op: 56,
+    level: 3,
+    isOperation: true,
+    fields: ['names: strings', 'value: string', 'token: count', 'leaseMs: count'],
+  },
+  redisRelease: { op: 57, level: 3, isOperation: true, fields: ['names: strings', 'value: string', 'token: count'] },
+  redisDelete: { op: 58, level: 3, isOperation: true, fields: ['names: strings'] },
 } as const;
 
 /** The client has the answers to its operations up to `acked`. */

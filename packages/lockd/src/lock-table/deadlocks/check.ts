@@ -19,7 +19,7 @@ const MAX_CYCLE_NAMES = 100;
 export function breakDeadlock(state: TableState, term: number, pairs: readonly number[]): void {
   const waits = new Set<LockRequest>();
   for (let place = 0; place + 1 < pairs.length; place += 2) {
-    const request = state.sessions.get(pairs[place] as number)?.requests.get(pairs[place + 1] as number);
+    const request = state.ownerOf(pairs[place] as number)?.requests.get(pairs[place + 1] as number);
     if (request?.isGranted === false) waits.add(request);
   }
   const [first] = waits;

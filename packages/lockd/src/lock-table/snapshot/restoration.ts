@@ -2,6 +2,7 @@ import { assertNever } from '@lockd/raft';
 import { addOrphan, addRevoked, indexWaiter } from '../apply/grants.ts';
 import { MODE } from '../commands/definitions.ts';
 import { completionBytes, reservationBytes } from '../state/footprint.ts';
+import { type EndedKey, KEYED_HANDLE, KeyedLock } from '../state/keyed-lock.ts';
 import { LimitTally } from '../state/limit-tally.ts';
 import type { TableLimits } from '../state/limits.ts';
 import { FLAG, LockRequest, limitOf, partsOf, type RequestExtra, slotsOf } from '../state/lock-request.ts';
@@ -47,6 +48,7 @@ export class Restoration {
   /** Reservations that wait for their former holder to acknowledge the revocation. */
   readonly #revoked: LockRequest[] = [];
   readonly #nonces: { readonly nonce: string; readonly endedAt: number }[] = [];
+  readonly #endedKeys: EndedKey[] = [];
   readonly #work: RecordOf<'work'>[] = [];
   readonly #remaining: Generator<void, void, void> = this.#join();
   #hasGlobals = false;
@@ -67,6 +69,7 @@ export class Restoration {
         state.minutes = record[FIELD.globals.minutes] ?? 0;
         state.steps = record[FIELD.globals.steps] ?? 0;
         state.longestTtlMs = record[FIELD.globals.longestTtlMs] ?? 0;
+        state.longestKeyedLeaseMs = record[FIELD.globals.longestKeyedLeaseMs] ?? 0;
         this.#watermark = record[FIELD.globals.watermark];
         this.#hasGlobals = true;
         return;
@@ -81,7 +84,7 @@ export class Restoration {
       }
       case RECORD.request: {
         const id = record[FIELD.request.session];
-        const session = id === 0 ? NOBODY : state.sessions.get(id);
+        const session = id === 0 ? NOBODY : state.ownerOf(id);
         if (session === undefined) this.#early.push(record);
         else this.#addRequest(session, record);
         return;
@@ -98,6 +101,12 @@ export class Restoration {
         return;
       case RECORD.nonce:
         this.#nonces.push({ nonce: record[FIELD.nonce.nonce], endedAt: record[FIELD.nonce.endedAt] });
+        return;
+      case RECORD.keyed:
+        this.#addKeyedLock(record);
+        return;
+      case RECORD.endedKey:
+        this.#endedKeys.push({ key: record[FIELD.endedKey.key], number: record[FIELD.endedKey.number], stamp: 0 });
         return;
       case RECORD.work:
         this.#work.push(record);
@@ -145,6 +154,8 @@ export class Restoration {
     for (const { nonce, endedAt } of yield* sortedInSteps(this.#nonces, (a, b) => a.endedAt - b.endedAt))
       yield void state.endedNonces.add(nonce, endedAt);
     state.endedNonces.watermark = this.#watermark;
+    for (const ended of yield* sortedInSteps(this.#endedKeys, (a, b) => a.number - b.number))
+      yield void state.endedKeys.add(ended);
     const { position } = FIELD.work;
     for (const record of yield* sortedInSteps(this.#work, (a, b) => a[position] - b[position]))
       yield this.#addWork(record);
@@ -176,7 +187,8 @@ export class Restoration {
   #addSession(record: RecordOf<'session'>): void {
     const id = record[FIELD.session.id];
     const nonce = record[FIELD.session.nonce];
-    if (id === NOBODY.id || this.#state.sessions.has(id)) throw new InvalidRecord(record, `duplicate session ${id}`);
+    if (id === NOBODY.id || this.#state.ownerOf(id) !== undefined)
+      throw new InvalidRecord(record, `duplicate session ${id}`);
     const session = new Session(
       id,
       nonce,
@@ -195,6 +207,18 @@ export class Restoration {
     if (session.isDead) return;
     this.#state.byNonce.set(nonce, session);
     this.#state.liveSessionCount++;
+  }
+
+  #addKeyedLock(record: RecordOf<'keyed'>): void {
+    const state = this.#state;
+    const at = FIELD.keyed;
+    const id = record[at.id];
+    if (id === NOBODY.id || state.ownerOf(id) !== undefined || state.byKey.has(record[at.key]))
+      throw new InvalidRecord(record, `duplicate keyed lock ${id}`);
+    const lock = new KeyedLock(id, record[at.key], record[at.value], record[at.metadata], state.footprint);
+    lock.attempt = record[at.attempt];
+    lock.isDetached = record[at.isDetached] === 1;
+    state.addKeyedLock(lock);
   }
 
   #addRequest(session: Session, record: RecordOf<'request'>): void {
@@ -339,6 +363,8 @@ function problemOf(
   if (isReservation !== (session === NOBODY)) return 'a request must have a session, and a reservation must not';
   if (!isGranted && (flags & HELD) !== 0) return 'a waiting request has the flags of a grant';
   if (extra === undefined && (flags & HELD) !== 0) return 'fields are missing';
+  if (session instanceof KeyedLock && (handle !== KEYED_HANDLE || extra === undefined || (flags & HELD) !== 0))
+    return 'a keyed lock cannot have this request';
   // A re-entry needs no slot of its own: it shares that of its permit.
   const needsSlot = isGranted && (flags & FLAG.mode) === MODE.permit && (flags & FLAG.reentry) === 0;
   if (needsSlot && (extra?.slot ?? 0) === 0) return 'a permit needs a slot';

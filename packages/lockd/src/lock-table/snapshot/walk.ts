@@ -3,6 +3,7 @@ import { type LockRequest, partsOf } from '../state/lock-request.ts';
 import { NameRecord } from '../state/name-record.ts';
 import {
   completionRecord,
+  endedKeyRecord,
   globalsRecord,
   levelRecord,
   limitRecord,
@@ -31,7 +32,7 @@ export function* walk(state: TableState, visits: Visits): Generator<StateRecord 
   if (state.level > FIRST_LEVEL) first.push(levelRecord(state.level));
   if (!state.times.isEmpty) first.push(timesRecord(state.times));
   yield* first;
-  for (const session of state.sessions.values()) {
+  for (const session of state.owners()) {
     if (visits.take(session)) yield* sessionRecords(session);
     else yield undefined;
     for (const request of session.requests.values()) {
@@ -54,6 +55,7 @@ export function* walk(state: TableState, visits: Visits): Generator<StateRecord 
   for (const completion of state.completions.values()) {
     yield visits.take(completion) ? completionRecord(completion) : undefined;
   }
+  for (const ended of state.endedKeys.values()) yield visits.take(ended) ? endedKeyRecord(ended) : undefined;
   for (const [nonce, endedAt] of state.endedNonces.entries()) {
     yield visits.takeNonce(endedAt) ? nonceRecord(nonce, endedAt) : undefined;
   }

@@ -25,6 +25,12 @@ interface SizedRequest {
     | undefined;
 }
 
+interface SizedKeyedLock {
+  readonly key: string;
+  readonly value: string;
+  readonly metadata: readonly string[];
+}
+
 /** Bytes on 64-bit V8, with the unused share of hash tables. */
 export const BYTES = {
   name: 56,
@@ -41,6 +47,8 @@ export const BYTES = {
   reservation: 680,
   /** With its lease and its attachment to a connection. */
   session: 1400,
+  /** A `KeyedLock` without its request, in both maps and among the leader's leases. */
+  keyedLock: 700,
   completion: 300,
   latch: 200,
   latchKey: 40,
@@ -107,6 +115,17 @@ export function sessionBytes({
   return BYTES.session + textBytes(nonce) + textsBytes(metadata, BYTES.metadataEntry);
 }
 
+/** Without its request. */
+export function keyedLockBytes({ key, value, metadata }: SizedKeyedLock): number {
+  return BYTES.keyedLock + textBytes(key) + textBytes(value) + textsBytes(metadata, BYTES.metadataEntry);
+}
+
+/** A keyed lock with its request, at most. */
+function keyedAcquireBytes(lock: SizedKeyedLock, names: readonly string[], mode: number): number {
+  const requestBytes = BYTES.request + BYTES.wait + BYTES.options + 2 * BYTES.deadline + permitBytes(mode, 1);
+  return keyedLockBytes(lock) + requestBytes + textsBytes(names, BYTES.name + BYTES.part);
+}
+
 export function completionBytes({
   key,
   keys,
@@ -129,6 +148,15 @@ export function commandBytes(command: Command): number {
   switch (command[OPCODE]) {
     case OP.open:
       return sessionBytes({ nonce: command[COMMAND.open.nonce], metadata: command[COMMAND.open.metadata] });
+    case OP.keyedAcquire: {
+      const at = COMMAND.keyedAcquire;
+      const lock = { key: command[at.key], value: '', metadata: command[at.metadata] };
+      return keyedAcquireBytes(lock, command[at.names], command[at.mode]);
+    }
+    case OP.redisAcquire: {
+      const lock = { key: '', value: command[COMMAND.redisAcquire.value], metadata: [] };
+      return BYTES.result + keyedAcquireBytes(lock, command[COMMAND.redisAcquire.names], MODE.exclusive);
+    }
     case OP.countDown:
       return (
         BYTES.refusal +

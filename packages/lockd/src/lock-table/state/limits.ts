@@ -13,7 +13,9 @@ export interface TableLimits {
   readonly maxReentries: number;
   /** Completion records of `once`. */
   readonly maxCompletions: number;
-  /** Nonces of ended sessions that are remembered one by one. */
+  /** Keyed locks that are held or waited for. */
+  readonly maxKeyedLocks: number;
+  /** Nonces of ended sessions that are remembered one by one, and as many keys of ended keyed locks. */
   readonly maxEndedNonces: number;
   /** Sequence numbers past the acknowledged one for which answers are kept. */
   readonly window: number;
@@ -31,6 +33,7 @@ export const TABLE_LIMITS: TableLimits = {
   maxWaitersPerName: 100_000,
   maxReentries: 1000,
   maxCompletions: 1_000_000,
+  maxKeyedLocks: 1_000_000,
   maxEndedNonces: 100_000,
   window: LIMITS.window,
   maxWorkPerEntry: 1000,

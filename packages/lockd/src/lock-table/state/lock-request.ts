@@ -25,7 +25,12 @@ export const FLAG = {
   asks: 2048,
   /** A shared grant that bypassed the queue, because its caller already shared the name. From cluster level 3 on. */
   bypassed: 4096,
+  /** A reservation into which recovery from a backup has turned a keyed lock. From cluster level 3 on. */
+  recovered: 65_536,
 } as const;
+
+/** `lockDelayMs` of a recovered lock without expiry. Only `unreserve` or a steal ends such a reservation. */
+export const NO_EXPIRY_MS: number = 100 * 365 * 24 * 3600 * 1000;
 
 const NO_SLOTS: readonly number[] = [];
 
@@ -33,7 +38,7 @@ const NO_SLOTS: readonly number[] = [];
 export class RequestExtra {
   /** Own lease in milliseconds. 0 means that the lock lasts as long as the session. */
   leaseMs = 0;
-  /** Identifies the own lease. An expiry that was proposed for an earlier one is void. */
+  /** Identifies the own lease, or the wait of a keyed lock. An expiry that was proposed for an earlier one is void. */
   generation = 0;
   /** Highest seq of this session in the log at the grant. An own lease and `maxHoldMs` count from when that operation was sent. */
   after = 0;

@@ -9,6 +9,7 @@ import { type EndReason, type ErrorCode, type ErrorDetail, type Positions, posit
 import { type Field, shapeOf, type Values } from '../commands/definitions.ts';
 import { beginsWithShape, hasShape } from '../commands/shape.ts';
 import { type Answer, DONE, endedAnswer, LIVE } from './answers.ts';
+import { type EndedKey, KeyedLock } from './keyed-lock.ts';
 import { type LockRequest, partsOf, RequestExtra } from './lock-request.ts';
 import type { SharingState } from './name-record.ts';
 import type { Session } from './session.ts';
@@ -93,11 +94,17 @@ const DEFINITIONS = {
   globals: {
     kind: 8,
     fields: ['index: count', 'term: count', 'grantCount: count', 'watermark: count'],
-    optional: [['minutes: count'], ['steps: count'], ['longestTtlMs: count']],
+    optional: [['minutes: count'], ['steps: count'], ['longestTtlMs: count'], ['longestKeyedLeaseMs: count']],
   },
   // From cluster level 2 on.
   level: { kind: 9, fields: ['level: count'] },
   times: { kind: 10, fields: [], tail: ['notes'] },
+  // From cluster level 3 on. The request of a keyed lock has a `request` record, with the lock's id as its session.
+  keyed: {
+    kind: 20,
+    fields: ['id: count', 'key: string', 'value: string', 'metadata: strings', 'attempt: count', 'isDetached: count'],
+  },
+  endedKey: { kind: 21, fields: ['key: string', 'number: count'] },
 } as const;
 
 interface Definition {
@@ -180,6 +187,10 @@ export function checkRecord(record: StateRecord): asserts record is RecordOf<Rec
 }
 
 export function sessionRecords(session: Session): StateRecord[] {
+  if (session instanceof KeyedLock) {
+    const { id, key, value, metadata, attempt, isDetached } = session;
+    return [[RECORD.keyed, id, key, value, metadata, attempt, isDetached ? 1 : 0]];
+  }
   const records: StateRecord[] = [
     [
       RECORD.session,
@@ -323,6 +334,10 @@ export function nonceRecord(nonce: string, endedAt: number): StateRecord {
   return [RECORD.nonce, nonce, endedAt];
 }
 
+export function endedKeyRecord({ key, number }: EndedKey): StateRecord {
+  return [RECORD.endedKey, key, number];
+}
+
 /** `position` is that of the item in the work queue. */
 export function workRecord(position: number, item: WorkItem): StateRecord {
   switch (item.type) {
@@ -368,6 +383,8 @@ export function globalsRecord(
 ): StateRecord {
   const { index, term } = start ?? state;
   const record = [RECORD.globals, index, term, state.grantCount, (start ?? state.endedNonces).watermark];
+  if (state.longestKeyedLeaseMs > 0)
+    return [...record, state.minutes, state.steps, state.longestTtlMs, state.longestKeyedLeaseMs];
   if (state.longestTtlMs > 0) return [...record, state.minutes, state.steps, state.longestTtlMs];
   if (state.steps > 0) return [...record, state.minutes, state.steps];
   return withMinutes(record, state.minutes);

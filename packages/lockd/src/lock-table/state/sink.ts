@@ -29,6 +29,17 @@ export interface TableSink {
   /** Another request asks the holder to release the lock, and will take it away later. */
   wanted(session: number, handle: number): void;
 
+  /**
+   * Answers the command `attempt` of a keyed lock, or ends the wait that it began. `lock` is the lock's id, or 0 if there is none. A waiter's grant is reported
+   * by `granted`, with the lock's id as session and `KEYED_HANDLE` as handle.
+   */
+  keyedAnswered(lock: number, attempt: number, answer: KeyedAnswer): void;
+  /**
+   * The lease of a keyed lock now lasts at least `lengthMs`, and no shorter than before. A leader that does not know the earlier deadline uses `restMs`, which
+   * covers both.
+   */
+  keyedExtended(lock: number, name: string, lengthMs: number, restMs: number, generation: number): void;
+
   /** A deadline that the leader tracks was started, or restarted with another length. {@link DeadlineKind} describes what identifies it. */
   deadlineStarted(
     kind: DeadlineKind,
@@ -42,6 +53,18 @@ export interface TableSink {
   /** The entry had more work than one entry may do. The leader proposes another entry to continue. */
   workLeft(): void;
 }
+
+/** `timeout` and `detached` are about the wait that the attempt began. `isHeld` says whether a release ended a hold. */
+export type KeyedAnswer =
+  | { readonly type: 'held'; readonly token: number; readonly slot: number }
+  | { readonly type: 'waiting' | 'detached' }
+  | { readonly type: 'released'; readonly isHeld: boolean }
+  | {
+      readonly type: 'refused' | 'timeout';
+      readonly code: ErrorCode;
+      readonly message: string;
+      readonly detail: ErrorDetail | null;
+    };
 
 /**
  * - `wait`: how long a request waits. `lease`, `max-hold`: how long a grant lasts. They are named by session and handle.

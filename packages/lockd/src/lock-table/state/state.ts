@@ -2,13 +2,15 @@ import type { ErrorCode, ErrorDetail } from '@lockd/client/protocol';
 import { FIRST_LEVEL } from '../commands/levels.ts';
 import { DONE } from './answers.ts';
 import { EndedNonces } from './ended-nonces.ts';
-import { BYTES, type Footprint, sessionBytes } from './footprint.ts';
+import { BYTES, type Footprint, keyedLockBytes, sessionBytes } from './footprint.ts';
+import { EndedKeys, type KeyedLock } from './keyed-lock.ts';
 import type { TableLimits } from './limits.ts';
 import { LockRequest } from './lock-request.ts';
 import { NameMap } from './name-map.ts';
 import type { NameRecord, SharingState } from './name-record.ts';
 import {
   completionRecord,
+  endedKeyRecord,
   limitRecord,
   nonceRecord,
   requestRecord,
@@ -77,6 +79,8 @@ export const SILENT_SINK: TableSink = {
   waiting: noop,
   ended: noop,
   wanted: noop,
+  keyedAnswered: noop,
+  keyedExtended: noop,
   deadlineStarted: noop,
   deadlineEnded: noop,
   workLeft: noop,
@@ -93,6 +97,11 @@ export class TableState {
   /** Live sessions only. */
   readonly byNonce: ShardedMap<string, Session> = new ShardedMap();
   readonly endedNonces: EndedNonces;
+  /** By id. */
+  readonly keyedLocks: ShardedMap<number, KeyedLock> = new ShardedMap();
+  /** Without the locks of the Redis adapter, which have no key. */
+  readonly byKey: ShardedMap<string, KeyedLock> = new ShardedMap();
+  readonly endedKeys: EndedKeys;
   /** For each name with holders or waiters its record, or the request that holds it alone. `recordOf` hides the difference. */
   readonly names: NameMap<NameRecord | LockRequest> = new NameMap();
   /** Grants with a reservation that the leader has yet to end, by number of the grant. Includes what remains of released grants. */
@@ -123,6 +132,8 @@ export class TableState {
   times: TimeNotes = new TimeNotes();
   /** Longest session TTL ever granted. It decides how long a recovery pauses. From cluster level 3 on. */
   longestTtlMs = 0;
+  /** The same for the leases of keyed locks. */
+  longestKeyedLeaseMs = 0;
   /** Counts sessions that are alive. The next two count handles. */
   liveSessionCount = 0;
   heldCount = 0;
@@ -154,6 +165,7 @@ export class TableState {
   constructor(limits: TableLimits) {
     this.limits = limits;
     this.endedNonces = new EndedNonces(limits.maxEndedNonces);
+    this.endedKeys = new EndedKeys(limits.maxEndedNonces);
   }
 
   /** Returns the holders and waiters of a name, or undefined if it has none. Makes the record if one request has held the name alone until now. */
@@ -191,6 +203,41 @@ export class TableState {
     this.sessions.delete(session.id);
     this.footprint.bytes -= sessionBytes(session);
     session.answers.clear();
+  }
+
+  /** Returns the session or keyed lock with this id. */
+  ownerOf(id: number): Session | undefined {
+    return this.sessions.get(id) ?? this.keyedLocks.get(id);
+  }
+
+  /** Yields all sessions, then all keyed locks. The table may change meanwhile: see `ShardedMap.values`. */
+  *owners(): Generator<Session, void, void> {
+    yield* this.sessions.values();
+    yield* this.keyedLocks.values();
+  }
+
+  addKeyedLock(lock: KeyedLock): void {
+    this.keyedLocks.set(lock.id, lock);
+    if (lock.key !== '') this.byKey.set(lock.key, lock);
+    this.footprint.bytes += keyedLockBytes(lock);
+  }
+
+  /** Deletes a keyed lock whose request has ended, unless names are still reserved for it. */
+  dropKeyedLock(lock: KeyedLock): void {
+    if ((lock.revoked?.size ?? 0) > 0) return;
+    this.touchSession(lock);
+    this.keyedLocks.delete(lock.id);
+    this.byKey.delete(lock.key);
+    this.footprint.bytes -= keyedLockBytes(lock);
+  }
+
+  /** From now on this key cannot acquire. May forget the oldest ended key for it. */
+  rememberEndedKey(key: string): void {
+    const { endedKeys, copyOnWrite } = this;
+    if (key === '' || endedKeys.has(key)) return;
+    const forgotten = endedKeys.add({ key, number: endedKeys.lastNumber + 1, stamp: this.freshStamp });
+    if (forgotten !== undefined && copyOnWrite !== undefined && forgotten.stamp !== copyOnWrite.id)
+      copyOnWrite.save(endedKeyRecord(forgotten));
   }
 
   noteReturning(session: Session): void {

@@ -7,7 +7,7 @@ import type { TableState } from './state.ts';
 export const STEP_MS = 2000;
 
 /** Steps that do not count towards an age: the one in which it begins, and the one that may be proposed already. */
-const UNCERTAIN_STEPS = 2;
+export const UNCERTAIN_STEPS = 2;
 
 /**
  * Milliseconds left of a lease that a client relies on. The clock of the leader that counted the steps may run fast by a twelfth. So only 6/7 of the counted

@@ -1,0 +1,138 @@
+/**
+ * Operations of the Redis adapter. Its locks are keyed locks that a value identifies. Equal values do not mean the same acquisition, so these are operations of
+ * a session: ordered, and applied at most once. The locks outlive that session.
+ */
+import type { RedisEntry } from '@lockd/client/protocol';
+import { COMMAND, type CommandOf, MODE } from '../commands/definitions.ts';
+import { KEYED_HANDLE, KeyedLock } from '../state/keyed-lock.ts';
+import { LockRequest, partsOf, type RequestExtra } from '../state/lock-request.ts';
+import type { Session } from '../state/session.ts';
+import type { TableState } from '../state/state.ts';
+import { begin, end, noteLease } from './keyed.ts';
+
+/** Answers with the fencing token, or with 0 if a name is taken. Never waits. */
+export function redisAcquire(
+  state: TableState,
+  session: Session,
+  seq: number,
+  command: CommandOf<'redisAcquire'>,
+): void {
+  const at = COMMAND.redisAcquire;
+  const result = begin(
+    state,
+    { names: command[at.names], leaseMs: command[at.leaseMs], mode: MODE.exclusive, limit: 0, waitMs: 0, metadata: [] },
+    () => new KeyedLock(state.index, '', command[at.value], session.metadata, state.footprint),
+  );
+  if (result instanceof LockRequest) state.done(session, seq, { token: result.token });
+  else if (result.code === 'LOCKD_BUSY') state.done(session, seq, { token: 0 });
+  else state.refuse(session, seq, result.code, result.message);
+}
+
+/** Restarts the leases if the value holds all names. As in Redis, this can shorten a lease. Answers with the number of names, or 0. */
+export function redisExtend(state: TableState, session: Session, seq: number, command: CommandOf<'redisExtend'>): void {
+  const at = COMMAND.redisExtend;
+  const names = new Set(command[at.names]);
+  const leaseMs = command[at.leaseMs];
+  const locks = [...names].map((name) => matchingLock(state, name, command[at.value], command[at.token]));
+  const held = locks.flatMap((lock) => (lock?.request === undefined ? [] : [lock]));
+  if (leaseMs === 0 || held.length < names.size) {
+    state.done(session, seq, { count: 0 });
+    return;
+  }
+  if (!areWhole(state, session, seq, held, names)) return;
+  for (const lock of new Set(held)) restartLease(state, lock, lock.request as LockRequest, leaseMs);
+  state.done(session, seq, { count: names.size });
+}
+
+function restartLease(state: TableState, lock: KeyedLock, request: LockRequest, leaseMs: number): void {
+  const extra = request.extra as RequestExtra;
+  state.touchRequest(request);
+  // The map counts the requests that have a lease, and this one may get its first.
+  lock.requests.delete(request);
+  extra.leaseMs = leaseMs;
+  lock.requests.add(request);
+  extra.countedStep = state.steps;
+  extra.generation++;
+  noteLease(state, leaseMs);
+  state.sink.deadlineStarted('lease', lock.id, KEYED_HANDLE, request.name, leaseMs, extra.generation);
+}
+
+/** Ends the locks that have the value. Answers with the number of names that they held. */
+export function redisRelease(
+  state: TableState,
+  session: Session,
+  seq: number,
+  command: CommandOf<'redisRelease'>,
+): void {
+  const at = COMMAND.redisRelease;
+  const names = new Set(command[at.names]);
+  const locks = [...names].flatMap((name) => matchingLock(state, name, command[at.value], command[at.token]) ?? []);
+  endAll(state, session, seq, locks, names);
+}
+
+/** Like `redisRelease`, for any value. Refused if a name is held or reserved in another way. */
+export function redisDelete(state: TableState, session: Session, seq: number, given: readonly string[]): void {
+  const names = new Set(given);
+  const locks: KeyedLock[] = [];
+  for (const name of names) {
+    const holder = state.recordOf(name)?.holder;
+    if (holder === undefined) continue;
+    const lock = adapterLockOf(holder.session);
+    if (lock === undefined) {
+      const message = `${JSON.stringify(name)} is not a lock of the Redis adapter: use lockd release --force`;
+      state.refuse(session, seq, 'LOCKD_CONFLICT', message);
+      return;
+    }
+    locks.push(lock);
+  }
+  endAll(state, session, seq, locks, names);
+}
+
+/** `locks` has one entry for each name. */
+function endAll(
+  state: TableState,
+  session: Session,
+  seq: number,
+  locks: readonly KeyedLock[],
+  names: ReadonlySet<string>,
+): void {
+  if (!areWhole(state, session, seq, locks, names)) return;
+  const count = locks.filter((lock) => lock.request !== undefined).length;
+  for (const lock of new Set(locks)) end(state, lock);
+  state.done(session, seq, { count });
+}
+
+/** Whether `names` has every name of the locks. If not, refuses the operation. */
+function areWhole(
+  state: TableState,
+  session: Session,
+  seq: number,
+  locks: readonly KeyedLock[],
+  names: ReadonlySet<string>,
+): boolean {
+  for (const { request, revoked } of new Set(locks)) {
+    const parts = request === undefined ? [...(revoked?.get(KEYED_HANDLE) ?? [])] : partsOf(request);
+    if (parts.every(({ name }) => names.has(name))) continue;
+    state.refuse(session, seq, 'LOCKD_CONFLICT', 'the lock was acquired with further names: give all of its names');
+    return false;
+  }
+  return true;
+}
+
+/** Returns the lock with this value that holds the name, or for which the name is reserved after a steal. */
+function matchingLock(state: TableState, name: string, value: string, token: number): KeyedLock | undefined {
+  const holder = state.recordOf(name)?.holder;
+  if (holder === undefined || (token !== 0 && holder.token !== token)) return undefined;
+  const lock = adapterLockOf(holder.isReservation ? state.ownerOf(holder.extra?.revokedFrom ?? 0) : holder.session);
+  return lock?.value === value ? lock : undefined;
+}
+
+function adapterLockOf(owner: Session | undefined): KeyedLock | undefined {
+  return owner instanceof KeyedLock && owner.key === '' ? owner : undefined;
+}
+
+/** Returns what holds or reserves the name, or null if it is free. */
+export function redisEntry(state: TableState, name: string): RedisEntry | null {
+  const holder = state.recordOf(name)?.holder;
+  return holder === undefined ? null : { value: adapterLockOf(holder.session)?.value ?? null, token: holder.token };
+}

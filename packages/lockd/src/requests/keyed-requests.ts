@@ -1,0 +1,418 @@
+import {
+  type ErrorCode,
+  type ErrorDetail,
+  type KeyedGrant,
+  LIMITS,
+  type Outcome,
+  REQUEST,
+  type RequestOf,
+  TYPE,
+  usableMs,
+} from '@lockd/client/protocol';
+import type { Random } from '@lockd/raft';
+import type { TurnSchedule } from '@lockd/raft/node';
+import { type Command, MODE, OP, OPTION } from '../lock-table/commands/definitions.ts';
+import type { LockTable } from '../lock-table/lock-table.ts';
+import { commandBytes } from '../lock-table/state/footprint.ts';
+import type { KeyedAnswer } from '../lock-table/state/sink.ts';
+import type { Clock } from '../support/clock.ts';
+import type { CommandOwner } from './command-batch.ts';
+import type { CommandRoute } from './command-route.ts';
+import { GATEWAY_LIMITS } from './limits.ts';
+import { NO_LEADER } from './local-session.ts';
+import type { MemoryGuard } from './memory-guard.ts';
+import type { Reads } from './reads.ts';
+import type { Responder } from './responder.ts';
+import { Invalid, keyedLease, keyedNamesOf, keyHashOf, optionsOf, problemOf } from './validation.ts';
+
+export const KEYED_LEVEL = 3;
+
+export type KeyedMessage = RequestOf<'keyed-acquire' | 'keyed-extend' | 'keyed-release'>;
+
+export interface KeyedDependencies {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly turns: Pick<TurnSchedule, 'wake'>;
+  readonly table: LockTable;
+  readonly route: CommandRoute;
+  readonly reads: Reads;
+  readonly memory: MemoryGuard;
+  /** How long a request waits for an answer from the log. */
+  readonly timeoutMs: number;
+  /** Returns why a new lock cannot be acquired now, or undefined. */
+  readonly refusalOf: (responder: Responder, command: Command, bytes: number) => string | undefined;
+}
+
+/** Number of a request's attempts that are detached when its connection closes. Usually there is only one. */
+const ATTEMPTS_KEPT = 4;
+
+/** The fields of an acquire that other keyed requests lack. */
+interface Acquisition {
+  readonly names: readonly string[];
+  readonly waitMs: number;
+  readonly mode: number;
+  readonly permits: number;
+  readonly metadata: readonly string[];
+}
+
+/** A validated request. `leaseMs` is 0 for a release. */
+interface Validated {
+  readonly key: string;
+  readonly leaseMs: number;
+  /** Undefined for an extend or a release, and once an acquire has been granted. */
+  acquisition: Acquisition | undefined;
+}
+
+/** One command that was proposed for a request. */
+interface Attempt extends CommandOwner {
+  readonly number: number;
+  /** Time from the arrival of the request to this attempt. */
+  readonly waitedMs: number;
+  isStale: boolean;
+}
+
+/** A request without an answer. */
+interface Pending extends Validated {
+  readonly responder: Responder;
+  readonly id: number;
+  readonly arrivedMs: number;
+  /** The latest attempts that may be in the log. Only the last one is answered. */
+  attempts: Attempt[];
+  /** Id of the lock that it waits as, or 0. */
+  lock: number;
+  /** Whether a repeat has taken over the wait. */
+  isSuperseded: boolean;
+  /** What the memory guard counts for it. */
+  bytes: number;
+  /** Whether its timer bounds the wait for the log. Otherwise it bounds the wait for the lock. */
+  isInFlight: boolean;
+  cancelTimer: () => void;
+}
+
+/**
+ * The requests for keyed locks at this node. They need no session. Each becomes a command, which is proposed again if it may have been lost.
+ *
+ * A client counts `validMs` from when it sent its request. After a wait, this node cannot know when the lease began. So it extends the lease before it answers,
+ * by the time since the request arrived and a sixth of that for clock drift (docs/protocol.md, "Keyed locks").
+ */
+export class KeyedRequests {
+  readonly #dependencies: KeyedDependencies;
+  readonly #byResponder = new Map<Responder, Set<Pending>>();
+  readonly #byAttempt = new Map<number, Pending>();
+  /** Acquires that wait, by the id of their lock. Duplicates wait together. */
+  readonly #byLock = new Map<number, Set<Pending>>();
+  /** Requests whose next attempt is proposed in the next turn. The table and the route must not be called from their own callbacks. */
+  readonly #due = new Set<Pending>();
+  #count = 0;
+  /** Starts at a random number, so that the attempts of all nodes and of their restarts differ. */
+  #lastAttempt: number | undefined;
+
+  constructor(dependencies: KeyedDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Number of requests without an answer. */
+  get underWay(): number {
+    return this.#count;
+  }
+
+  // From clients -----------------------------------------------------------------------------------------------------
+
+  /** Sends one `result` or `error` to `responder`, now or later, unless `connectionClosed` is called first. */
+  handle(responder: Responder, message: KeyedMessage): void {
+    const id = message[REQUEST['keyed-release'].id];
+    let request: Validated;
+    try {
+      request = validated(message);
+    } catch (error) {
+      const problem = problemOf(error);
+      responder.sendError(0, id, problem.code, problem.message, 'not-applied', false);
+      return;
+    }
+    const { table, reads } = this.#dependencies;
+    if (table.level >= KEYED_LEVEL) {
+      this.#admit(responder, id, request);
+      return;
+    }
+    // This node may only be behind the log.
+    reads.add({
+      answer: () => {
+        const text = `keyed locks need cluster level ${KEYED_LEVEL}, and this cluster is at level ${table.level}: upgrade all nodes, then run lockd finish-upgrade`;
+        if (table.level < KEYED_LEVEL) responder.sendError(0, id, 'LOCKD_UNSUPPORTED', text, 'not-applied', false);
+        else if (!responder.isClosed) this.#admit(responder, id, request);
+      },
+      fail: () => responder.sendError(0, id, 'LOCKD_NO_QUORUM', NO_LEADER, 'not-applied', true),
+    });
+  }
+
+  #admit(responder: Responder, id: number, request: Validated): void {
+    const { clock, table, memory, refusalOf } = this.#dependencies;
+    const { key, leaseMs, acquisition } = request;
+    const own = this.#byResponder.get(responder) ?? new Set();
+    const factor = acquisition === undefined ? 2 : 1;
+    const isFull =
+      own.size >= factor * GATEWAY_LIMITS.maxKeyedPerConnection ||
+      this.#count >= factor * GATEWAY_LIMITS.maxKeyedPerNode;
+    let problem = isFull ? 'too many keyed requests without an answer' : undefined;
+    let bytes = 0;
+    // A repeat adds nothing to the table, and its lock may depend on it.
+    if (acquisition !== undefined && !table.hasKey(key)) {
+      const command = commandOf(request, 0, 0);
+      bytes = commandBytes(command);
+      problem ??= refusalOf(responder, command, bytes);
+    }
+    if (problem !== undefined) {
+      responder.sendError(0, id, 'LOCKD_OVERLOADED', problem, 'not-applied', true);
+      return;
+    }
+    const pending: Pending = {
+      key,
+      leaseMs,
+      acquisition,
+      responder,
+      id,
+      arrivedMs: clock.nowMs(),
+      attempts: [],
+      lock: 0,
+      isSuperseded: false,
+      bytes,
+      isInFlight: false,
+      cancelTimer: () => {},
+    };
+    this.#byResponder.set(responder, own.add(pending));
+    this.#count++;
+    memory.noteKeyed(bytes);
+    this.#setTimeout(pending);
+    this.#propose(pending, 0);
+  }
+
+  /** Every transport must call this. The client's waiters are then skipped, and keep their places. */
+  connectionClosed(responder: Responder): void {
+    for (const pending of this.#byResponder.get(responder) ?? []) {
+      // An extend or a release should take effect even if its client does not wait for the answer.
+      this.#forget(pending, pending.acquisition !== undefined);
+      this.#detach(pending);
+    }
+  }
+
+  // From the node ----------------------------------------------------------------------------------------------------
+
+  /** Called at the beginning of each turn. */
+  send(): void {
+    const { clock, route } = this.#dependencies;
+    // A command that waits in the route for a leader would restart its wait too late.
+    if (this.#due.size === 0 || route.leader === undefined) return;
+    for (const pending of [...this.#due]) {
+      if (route.waitingBytes > GATEWAY_LIMITS.overloadedBytes) return;
+      this.#propose(pending, Math.floor(clock.nowMs() - pending.arrivedMs));
+    }
+  }
+
+  leaderKnown(): void {
+    if (this.#due.size > 0) this.#dependencies.turns.wake();
+  }
+
+  /** Commands may never be applied, or the next leader restarts waits at their full length. */
+  notifyPossibleLoss(): void {
+    for (const own of this.#byResponder.values()) for (const each of own) if (!each.isSuperseded) this.#retry(each);
+  }
+
+  /** The table was replaced by a snapshot, so the events in between were never reported. */
+  stateReplaced(): void {
+    for (const own of this.#byResponder.values()) for (const each of own) this.#retry(each);
+  }
+
+  // From the table, in log order (see TableSink) -----------------------------------------------------------------------
+
+  granted(lock: number): void {
+    for (const pending of this.#byLock.get(lock) ?? []) {
+      this.#stopWaiting(pending);
+      this.#abandonAttempt(pending);
+      pending.acquisition = undefined;
+      this.#retry(pending);
+    }
+  }
+
+  answered(lock: number, attempt: number, answer: KeyedAnswer): void {
+    const pending = this.#byAttempt.get(attempt);
+    for (const other of this.#byLock.get(lock) ?? []) if (other !== pending) this.#onOtherAnswer(other, answer);
+    if (pending === undefined) return;
+    switch (answer.type) {
+      case 'held': {
+        const { token, slot } = answer;
+        const validMs = (pending.attempts.at(-1)?.waitedMs ?? 0) + Math.floor(usableMs(pending.leaseMs, true));
+        this.#succeed(pending, slot === 0 ? { token, validMs } : { token, validMs, slot });
+        return;
+      }
+      case 'released':
+        this.#succeed(pending, { released: answer.isHeld });
+        return;
+      case 'refused':
+      case 'timeout':
+        this.#fail(pending, answer.code, answer.message, 'not-applied', answer.detail);
+        return;
+      case 'waiting':
+        this.#startWaiting(pending, lock);
+        return;
+      default:
+    }
+  }
+
+  /** Another request with the same key has changed the wait of `pending`. */
+  #onOtherAnswer(pending: Pending, answer: KeyedAnswer): void {
+    if (answer.type === 'waiting') pending.isSuperseded = true;
+    else if (answer.type === 'detached' || answer.type === 'timeout') this.#retry(pending);
+    else if (answer.type === 'released')
+      this.#fail(pending, 'LOCKD_NOT_HELD', 'the key was released while it waited', 'not-applied');
+  }
+
+  // --------------------------------------------------------------------------------------------------------------------
+
+  #retry(pending: Pending): void {
+    this.#setTimeout(pending);
+    this.#due.add(pending);
+    this.#dependencies.turns.wake();
+  }
+
+  #propose(pending: Pending, waitedMs: number): void {
+    const { random, route } = this.#dependencies;
+    this.#due.delete(pending);
+    this.#lastAttempt = (this.#lastAttempt ?? random(2 ** 26) * 2 ** 26 + random(2 ** 26)) + 1;
+    // Only the first copy of a release reports that it ended a hold, so all copies have one number.
+    const number = (pending.leaseMs === 0 ? pending.attempts.at(-1)?.number : undefined) ?? this.#lastAttempt;
+    const attempt: Attempt = {
+      number,
+      waitedMs,
+      isStale: false,
+      notProposed: () => {
+        this.#byAttempt.delete(number);
+        pending.attempts = pending.attempts.filter((other) => other !== attempt);
+        this.#retry(pending);
+      },
+    };
+    this.#abandonAttempt(pending);
+    pending.attempts = [...pending.attempts.slice(1 - ATTEMPTS_KEPT), attempt];
+    pending.isSuperseded = false;
+    this.#byAttempt.set(number, pending);
+    route.add(commandOf(pending, number, waitedMs), attempt, 0);
+  }
+
+  /** Ignores the answer to the latest attempt. If `isDropped`, its command is not sent any more. */
+  #abandonAttempt({ attempts }: Pending, isDropped = true): void {
+    const attempt = attempts.at(-1);
+    if (attempt === undefined) return;
+    this.#byAttempt.delete(attempt.number);
+    if (isDropped) attempt.isStale = true;
+    else attempt.notProposed = () => {};
+  }
+
+  #detach({ key, acquisition, attempts }: Pending): void {
+    if (acquisition === undefined || acquisition.waitMs === 0) return;
+    for (const { number } of attempts) this.#dependencies.route.add([OP.keyedDetach, key, number], undefined, 0);
+  }
+
+  #startWaiting(pending: Pending, lock: number): void {
+    const { clock } = this.#dependencies;
+    this.#stopWaiting(pending);
+    this.#settleBytes(pending);
+    pending.lock = lock;
+    this.#byLock.set(lock, (this.#byLock.get(lock) ?? new Set<Pending>()).add(pending));
+    if (this.#due.has(pending)) return;
+    const restMs = pending.arrivedMs + (pending.acquisition?.waitMs ?? 0) - clock.nowMs();
+    pending.isInFlight = false;
+    pending.cancelTimer();
+    pending.cancelTimer = clock.after(Math.max(0, restMs), () => this.#onWaitOver(pending));
+  }
+
+  /** The leader ends the wait, unless a repeat has restarted it. */
+  #onWaitOver(pending: Pending): void {
+    if (!pending.isSuperseded) {
+      this.#setTimeout(pending);
+      return;
+    }
+    const detail = this.#dependencies.table.keyedBlocker(pending.lock);
+    const message = 'the wait has timed out, and a repeat with the same key still waits';
+    this.#fail(pending, 'LOCKD_BUSY', message, 'not-applied', detail);
+  }
+
+  #setTimeout(pending: Pending): void {
+    const { clock, timeoutMs } = this.#dependencies;
+    if (pending.isInFlight) return;
+    pending.isInFlight = true;
+    pending.cancelTimer();
+    pending.cancelTimer = clock.after(timeoutMs, () => {
+      const message = `no answer from a leader within ${timeoutMs} ms: send the same request again, to any node`;
+      this.#fail(pending, 'LOCKD_NO_QUORUM', message, pending.attempts.length === 0 ? 'not-applied' : 'unknown');
+      this.#detach(pending);
+    });
+  }
+
+  #succeed(pending: Pending, value: KeyedGrant | { readonly released: boolean }): void {
+    this.#forget(pending);
+    pending.responder.send(['result', pending.id, value]);
+  }
+
+  #fail(pending: Pending, code: ErrorCode, message: string, outcome: Outcome, detail: ErrorDetail | null = null): void {
+    this.#forget(pending);
+    pending.responder.sendError(0, pending.id, code, message, outcome, code === 'LOCKD_NO_QUORUM', detail);
+  }
+
+  #forget(pending: Pending, isDropped = true): void {
+    deleteFrom(this.#byResponder, pending.responder, pending);
+    this.#count--;
+    this.#due.delete(pending);
+    this.#abandonAttempt(pending, isDropped);
+    this.#stopWaiting(pending);
+    this.#settleBytes(pending);
+    pending.cancelTimer();
+  }
+
+  #stopWaiting(pending: Pending): void {
+    deleteFrom(this.#byLock, pending.lock, pending);
+    pending.lock = 0;
+    pending.isSuperseded = false;
+  }
+
+  #settleBytes(pending: Pending): void {
+    this.#dependencies.memory.noteKeyed(-pending.bytes);
+    pending.bytes = 0;
+  }
+}
+
+function deleteFrom<Key>(groups: Map<Key, Set<Pending>>, key: Key, pending: Pending): void {
+  const group = groups.get(key);
+  if (group?.delete(pending) === true && group.size === 0) groups.delete(key);
+}
+
+/** Returns the command for an attempt that is made `waitedMs` after its request arrived. */
+function commandOf({ key, leaseMs, acquisition }: Validated, attempt: number, waitedMs: number): Command {
+  if (leaseMs === 0) return [OP.keyedRelease, key, attempt];
+  const lengthMs = leaseMs + Math.ceil(waitedMs / 6);
+  if (acquisition === undefined) return [OP.keyedExtend, key, attempt, lengthMs];
+  const { names, waitMs, mode, permits, metadata } = acquisition;
+  // With 0 the attempt would not end an earlier attempt's wait.
+  const restMs = waitMs === 0 ? 0 : Math.max(1, waitMs - waitedMs);
+  return [OP.keyedAcquire, key, attempt, names, restMs, lengthMs, mode, permits, metadata];
+}
+
+/** Throws `Invalid`. */
+function validated(message: KeyedMessage): Validated {
+  const names = keyedNamesOf(message[REQUEST['keyed-release'].names]);
+  const key = keyHashOf(names, message[REQUEST['keyed-release'].key]);
+  if (message[TYPE] === 'keyed-release') return { key, leaseMs: 0, acquisition: undefined };
+  if (message[TYPE] === 'keyed-extend')
+    return { key, leaseMs: keyedLease(message[REQUEST['keyed-extend'].leaseMs]), acquisition: undefined };
+  const at = REQUEST['keyed-acquire'];
+  const waitMs = message[at.waitMs];
+  if (waitMs > LIMITS.maxKeyedWaitMs)
+    throw new Invalid(`waitMs must be at most ${LIMITS.maxKeyedWaitMs} ms: repeat the request to wait longer`);
+  const given = message[at.options] ?? {};
+  const unsupported = Object.keys(given).find((name) => name !== 'mode' && name !== 'permits' && name !== 'metadata');
+  if (unsupported !== undefined) throw new Invalid(`keyed locks do not support ${unsupported}`);
+  const options = optionsOf(given, 0, KEYED_LEVEL);
+  const mode = options[OPTION.mode];
+  if (names.length > 1 && mode !== MODE.exclusive)
+    throw new Invalid('a keyed lock with several names supports only the exclusive mode');
+  const acquisition = { names, waitMs, mode, permits: options[OPTION.permits], metadata: options[OPTION.metadata] };
+  return { key, leaseMs: keyedLease(message[at.leaseMs]), acquisition };
+}
