@@ -2,19 +2,19 @@ import { LockdError } from '../errors/errors.ts';
 import { printable } from '../protocol/index.ts';
 
 /**
- * The database has seen a larger token for this lock: the lock was lost, and somebody else has had it since. Roll back, and do not
- * repeat the transaction with this token. To go on, acquire the lock again.
+ * The database has seen a larger fencing token for this lock, so the lock was lost and has had another holder. Roll
+ * back, and do not retry with this fencing token. To continue, acquire the lock again.
  */
 export class StaleToken extends LockdError {
   readonly lockName: string;
   readonly token: number;
-  /** The largest token that the database has seen for this name. */
+  /** The largest fencing token that the database has seen for this name. */
   readonly highest: number;
 
   constructor(lockName: string, token: number, highest: number) {
     super(
       'LOCKD_STALE_TOKEN',
-      `token ${token} of lock ${JSON.stringify(lockName)} is too old, the database has seen ${highest}: the lock was lost, so roll back; to go on, acquire it again`,
+      `fencing token ${token} of lock ${JSON.stringify(lockName)} is stale, the database has seen ${highest}: the lock was lost, so roll back; to continue, acquire it again`,
       { retryable: false, outcome: 'not-applied' },
     );
     this.name = 'StaleToken';
@@ -25,16 +25,13 @@ export class StaleToken extends LockdError {
 }
 
 /**
- * Another transaction was in the way of the guard: a deadlock, a serialization failure, or a wait that took too long. Roll back, and
- * repeat the whole transaction with the same lock. `cause` is the error of the database driver.
+ * The guard conflicted with another transaction: a deadlock, a serialization failure or a lock timeout. Roll back, and
+ * retry the whole transaction with the same lock. `cause` is the driver's error.
  */
 export class FenceConflict extends Error {
   readonly lockName: string;
   readonly retryable = true;
-  /**
-   * `code` and `errno` are those of the driver's error, so that a program which repeats transactions by these codes
-   * repeats this one, too.
-   */
+  /** `code` and `errno` are copied from the driver's error, so that existing retry logic also handles this error. */
   readonly code: unknown;
   readonly errno: unknown;
 
@@ -43,7 +40,7 @@ export class FenceConflict extends Error {
     const reason = String(code ?? errno ?? message);
     super(
       printable(
-        `another transaction was in the way at the fence of ${JSON.stringify(lockName)} (${reason}): roll back and repeat the whole transaction. If this goes on, a former holder may be frozen in an open transaction: limit how long transactions may be idle`,
+        `another transaction conflicted with the fence of ${JSON.stringify(lockName)} (${reason}): roll back and retry the whole transaction. If this persists, a former holder may be frozen in an open transaction: limit how long transactions may be idle`,
       ),
       { cause },
     );
@@ -54,11 +51,11 @@ export class FenceConflict extends Error {
   }
 }
 
-/** What databases say when the same transaction may well succeed the next time. */
+/** Database error codes after which a retry of the transaction may succeed. */
 const PASSING_CODES: ReadonlySet<unknown> = new Set([
-  // PostgreSQL: serialization failure, deadlock, lock time-out, ended while idle in a transaction.
+  // PostgreSQL: serialization failure, deadlock, lock timeout, ended while idle in a transaction.
   ...['40001', '40P01', '55P03', '25P03'],
-  // MySQL and MariaDB: record has changed since last read, lock time-out, deadlock, deadlock of XA, NOWAIT.
+  // MySQL and MariaDB: record has changed since last read, lock timeout, deadlock, deadlock of XA, NOWAIT.
   ...['1020', '1205', '1213', '1614', '3572'],
   // Prisma's own name for serialization failures and deadlocks.
   'P2034',
@@ -69,9 +66,9 @@ const INNER_ERRORS = ['cause', 'original', 'driverError', 'meta', 'driverAdapter
 const INNER_ERRORS_MAX = 5;
 
 /**
- * Whether the whole transaction that failed with `error` is worth repeating: the database ended it for a deadlock, a serialization
- * failure, a wait that took too long, or for being idle. Takes the errors of the usual drivers and libraries, from any statement or from COMMIT.
- * False for {@link StaleToken}.
+ * Whether the transaction that failed with `error` should be retried: after a deadlock, a serialization failure, a lock
+ * timeout or an idle timeout. Accepts errors of the common drivers and libraries, from any statement or from COMMIT.
+ * Returns false for {@link StaleToken}.
  */
 export function isRetryable(error: unknown): boolean {
   return passingError(error) !== undefined;

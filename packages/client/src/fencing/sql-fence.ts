@@ -62,7 +62,7 @@ export function sqlFence(dialect: SqlDialect, options: SqlFenceOptions = {}): Sq
     throw invalid(`sqlFence(dialect) knows ${Object.keys(STATEMENTS).join(', ')}, not ${JSON.stringify(dialect)}`);
   const table = options.table ?? 'lockd_fences';
   if (!/^[a-z_]\w*(\.[a-z_]\w*)?$/i.test(table))
-    throw invalid(`\`table\` is a name like lockd_fences or app.lockd_fences, not ${JSON.stringify(table)}`);
+    throw invalid(`\`table\` must be a name such as lockd_fences or app.lockd_fences, not ${JSON.stringify(table)}`);
   const { createTable, raise, transactionId } = STATEMENTS[dialect](table);
   const requireTransaction = options.requireTransaction ?? false;
   if (typeof requireTransaction !== 'boolean') throw invalid('`requireTransaction` is true or false');
@@ -146,7 +146,7 @@ function* raiseStep(statement: Raise, rows: readonly FenceRow[], token: number):
     throw new StaleToken(rows[Number(stale['position']) - 1]?.lockName ?? lockName, token, Number(stale['highest']));
   }
   if (!statement.returnsToken) return undefined;
-  // Above 2^53 the number is rounded, but it is still larger than every token of a lock.
+  // Above 2^53 the number is rounded, but it is still larger than every fencing token.
   const highest = Number(result?.token ?? Number.NaN);
   if (highest > token) throw new StaleToken(lockName, token, highest);
   if (highest !== token) throw invalid('`query` has to return the rows of its statement, as objects');
@@ -183,7 +183,7 @@ function isPromise(value: unknown): value is PromiseLike<unknown> {
 
 function checkLock(lock: FencedLock): FencedLock {
   if (typeof lock?.name !== 'string' || !Number.isSafeInteger(lock.token) || lock.token < 1)
-    throw invalid('guard(lock, query) needs a held lock, or its { name, token } with the token as a number');
+    throw invalid('guard(lock, query) needs a held lock, or its { name, token } with the fencing token as a number');
   if (typeof (lock.prefix ?? '') !== 'string') throw invalid("a lock's `prefix` is a string");
   return lock;
 }

@@ -40,7 +40,7 @@ export const STATEMENTS: Readonly<Record<SqlDialect, (table: string) => Statemen
 );`,
     // A single statement covers all rows, and fails for a stale token. The transaction then cannot commit, even if the
     // program does not await the guard. Plain SQL has no RAISE, so an invalid cast produces the error.
-    // By default PostgreSQL waits for a row lock for ever. `timeout` sets a limit for this statement, unless one is set.
+    // By default PostgreSQL waits for a row lock forever. `timeout` sets a limit for this statement, unless one is set.
     // Parameters are cast from text, or some drivers send them in another type's binary form. Each appears once and in
     // order, because the documented lines for Knex and Drizzle replace them by position.
     raise: (rows, token) => [
