@@ -6,9 +6,9 @@ import { Bench } from './bench-client.ts';
 const namesOf = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, n) => `${prefix}${n}`);
 
 /** Measures work without a clock: every loop over names or waiters reads one of these properties. */
-function stepsOf(action: () => void): number {
+function stepsOf(action: () => void, properties: readonly (keyof LockRequest)[] = ['name', 'record']): number {
   let steps = 0;
-  const spies = (['name', 'record'] as const).map((property) => {
+  const spies = properties.map((property) => {
     const original = Object.getOwnPropertyDescriptor(LockRequest.prototype, property) as PropertyDescriptor;
     Object.defineProperty(LockRequest.prototype, property, {
       configurable: true,
@@ -59,6 +59,21 @@ describe.each([2, 3])('at level %i, the work grows linearly with the names', (le
     a.acquireAll(namesOf('n', 64));
     for (let count = 0; count < 1000; count++) b.acquireAll(namesOf('n', 64), 60_000);
     expect(bench.table.mayDeadlock).toBe(false);
+  });
+
+  test.each(['detach', 'close'] as const)('for the %s of a session with many waiting acquire-alls', (action) => {
+    const { bench, a, b, c } = start();
+    const names = namesOf('n', 50);
+    a.acquire('n49');
+    for (let count = 0; count < 1000; count++) b.acquireAll(names, 60_000);
+    c.acquire('n0', 60_000);
+    const steps = stepsOf(() => {
+      b[action]();
+      c.acquireAll(names, 0);
+    }, ['session']);
+    expect(steps).toBeLessThan(10_000);
+    bench.finishWork();
+    expect(bench.holders('n0')).toEqual([`${c.id}/1`]);
   });
 
   test('for a deadlock search under 400 re-entries with 400 waits', () => {

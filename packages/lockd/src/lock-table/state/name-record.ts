@@ -1,6 +1,7 @@
 import { MODE } from '../commands/definitions.ts';
 import type { LimitTally } from './limit-tally.ts';
 import type { LockRequest } from './lock-request.ts';
+import { INDEXED_LENGTH, QueueIndex } from './queue-index.ts';
 import { Slots } from './slots.ts';
 
 /** Places in a queue are counted up to this bound. A waiter further back learns only that it is behind so many. The last one always learns its place. */
@@ -17,6 +18,8 @@ export class WaitQueue {
   candidate: LockRequest | undefined = undefined;
   /** `TableState.returnCount` when `candidate` was last searched from the head. */
   searchedAt = 0;
+  /** Undefined until the queue has been long. */
+  index: QueueIndex | undefined = undefined;
 }
 
 /** Extra state of a name that several can hold at once. */
@@ -91,7 +94,8 @@ export class NameRecord {
       waiter = queue.head;
       queue.searchedAt = returnCount;
     }
-    while (waiter !== undefined && !waiter.session.isEligible) waiter = waiter.next;
+    while (waiter !== undefined && !waiter.session.isEligible)
+      waiter = queue.index === undefined ? waiter.next : queue.index.eligibleFrom(waiter);
     queue.candidate = waiter;
     return waiter;
   }
@@ -190,10 +194,13 @@ export class NameRecord {
       queue.tail = request;
       queue.candidate ??= request;
     }
+    if (queue.index !== undefined) queue.index.add(request);
+    else if (queue.count >= INDEXED_LENGTH) queue.index = new QueueIndex(queue.head);
   }
 
   removeWaiter(request: LockRequest): void {
     const queue = this.queue as WaitQueue;
+    queue.index?.remove(request);
     if (queue.candidate === request) queue.candidate = request.next;
     if (request.prev === undefined) queue.head = request.next;
     else request.prev.next = request.next;
@@ -207,10 +214,11 @@ export class NameRecord {
 
   /** Place of a waiter, 1 for the first. Counting stops after POSITIONS_COUNTED, so that a question never costs more. */
   positionOf(request: LockRequest): number {
-    if (request.next === undefined && this.queue !== undefined) return this.queue.count;
+    const queue = this.queue as WaitQueue;
+    if (request.next === undefined) return queue.count;
+    if (queue.index !== undefined) return 1 + queue.index.countBefore(request, POSITIONS_COUNTED);
     let position = 1;
-    for (let before = request.prev; before !== undefined && position <= POSITIONS_COUNTED; before = before.prev)
-      position++;
+    for (let before = request.prev; before !== undefined; before = before.prev) position++;
     return position;
   }
 }
