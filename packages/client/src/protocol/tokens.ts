@@ -54,6 +54,8 @@ function kindOf(line: string): TokenLine['kind'] {
 function isRandom(text: string): boolean {
   if (!/^[!-~]{11,}$/.test(text) || new Set(text).size < 8 || URL_OR_RULER.test(text)) return false;
   if (/^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i.test(text)) return true;
+  // Hex digits are often adjacent numbers and syllables by chance.
+  if (!/[\da-f]{16}/i.test(text) && naturalShare(text) >= (text.length < 24 ? 0.4 : 0.5)) return false;
   // Hex and base32 have long runs of one kind of character, but alternate far more often than a name does.
   if (/^[\da-z]{20,}$/i.test(text) && (text.match(/\d(?=\D)|\D(?=\d)/g)?.length ?? 0) >= 6) return true;
   // People write few, long pieces: words, numbers, and short parts between separators, such as `k8s`.
@@ -64,6 +66,15 @@ function isRandom(text: string): boolean {
   return parts.some((part) => part.length > 5) && pieces.length >= 8 && pieces.length >= 0.45 * text.length;
 }
 
+/** Share of the adjacent characters that are a `NATURAL_PAIR`. It is about 0.2 in random text, and above 0.4 in a name such as `myAppV2Prod`. */
+function naturalShare(text: string): number {
+  const pairs = Array.from(text.slice(1), (character, place) => `${text[place]}${character}`);
+  return pairs.filter((pair) => NATURAL_PAIR.test(pair) && !/[a-z][A-Z]/.test(pair)).length / pairs.length;
+}
+
+/** Two characters of a syllable, a number, a version or a quarter, or a separator and the character after it. */
+const NATURAL_PAIR =
+  /[aeiouy][b-df-hk-npr-tvw]|[b-df-hj-npr-tvw][aeiou]|[lmrt]y|e[aeuxy]|o[ou]|a[iy]|io|[bcfp][lr]|[dgt]r|[cpst]h|c[kt]|db|ft|l[dlt]|mp|n[cdgt]|p[pt]|r[dkmstv]|s[kpst]|t[st]|w[ns]|[\dqv]\d|[-_.]\w/i;
 /** `://`, or one symbol three times in a row. */
 const URL_OR_RULER = /:\/\/|(\W)\1\1/;
 /** A word of three or more letters with a vowel, a number, or any other character. */

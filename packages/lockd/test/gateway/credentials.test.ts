@@ -93,6 +93,13 @@ describe('the tokens of a node', () => {
     '#payments-team-production-2024',
     '#PaymentsTeam2024Token',
     '#prod-k8s-eu-west-1a-v2',
+    '#myAppV2ProdEU2024Q1',
+    '#app1prod2eu3west4v5key',
+    '#node1node2node3node4node5',
+    '#k8sProdEU1Team42v3',
+    '#JIRA-1234:fixV2EUq1',
+    '#TODO(jb):rmBy2025Q1!',
+    '#v2.1.0-rc1+build5EU',
     '#created=2024-01-15T10:30:00Z',
     '#https://wiki.example/x/a8Bc9Qz7',
     '#++++payments++++',
@@ -112,6 +119,8 @@ describe('the tokens of a node', () => {
     '#9f86d081884c7d659a2feaa0c55ad015',
     '#Zk3v+Qm8Tt1/x0LbR7yHcw==',
     '#k9$Lq2!vX7@pW4z',
+    '#9f86d081884c7d65',
+    '#t7GmQ2xRbN8cLw4ZsYh0PdK5uVe3JaF6',
     '#0b9c1f52-7d1e-4c8a-9a55-3e2f6b7c8d90',
   ])('the random secret %s stays a token, with a warning that names its line', (secret) => {
     const { tokens, lines } = tokensOf({ clientTokenFiles: [write('tokens', `# team\n\n${secret}\n`)] });
