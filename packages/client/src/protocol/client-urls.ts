@@ -61,7 +61,7 @@ export function passwordIn(urls: readonly string[]): string | undefined {
 /** Returns undefined if clients can use `text` as a WebSocket URL, and otherwise what is wrong and how to correct it. */
 export function clientUrlProblem(text: string): string | undefined {
   const [, authority = '', path = ''] = /^wss?:\/\/([^/?#\\]*)(.*)$/s.exec(text) ?? [];
-  const [, host, port] = /^(?:.*@)?(\[[^\]]*\]|[^:]+)(:\d*)?$/s.exec(authority) ?? [];
+  const [, host, port] = /^(\[[^\]]*\]|[^:]+)(:\d*)?$/s.exec(withoutUser(authority)) ?? [];
   if (host === undefined) return CLIENT_URL;
   const problem = hostProblem(host) ?? urlProblem(host);
   if (problem !== undefined) return problem;
@@ -96,6 +96,10 @@ export function urlProblem(host: string): string | undefined {
   return isUrlHost(host) ? undefined : `no URL can have the host ${host}: give its IP address`;
 }
 
+function withoutUser(authority: string): string {
+  return authority.slice(authority.lastIndexOf('@') + 1);
+}
+
 function isUrlHost(host: string): boolean {
   return parsed(`ws://${host}`) !== undefined;
 }
@@ -124,7 +128,8 @@ function urlOf(text: string, scheme: 'ws' | 'wss'): string {
   const url = webSocketUrl(text);
   if (url !== undefined) return url;
   const [authority = '', path = ''] = /^([^/?#\\]*)(.*)$/s.exec(text)?.slice(1) ?? [];
-  const hasPort = /:[^\]@]*$/.test(authority);
+  const address = withoutUser(authority);
+  const hasPort = address.lastIndexOf(':') > address.lastIndexOf(']');
   return `${scheme}://${authority}${hasPort ? '' : `:${DEFAULT_CLIENT_PORT}`}${path}`;
 }
 

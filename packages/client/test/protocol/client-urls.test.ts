@@ -73,3 +73,10 @@ test.each([
 ])('the password in %j is %s', (urls, password) => {
   expect(passwordIn(urls)).toBe(password);
 });
+
+test.each([`ws://${'a@'.repeat(200_000)}host:x`, `${':'.repeat(400_000)}]`])(
+  'a long endpoint that is no address is refused in linear time (%#)',
+  (endpoint) => {
+    expect(readEndpoints([endpoint]).isUsable).toBe(false);
+  },
+);
