@@ -137,3 +137,23 @@ test('rejects options of the wrong type with a clear error', async () => {
     });
   }
 });
+
+test('a bootstrap logs its assumption, and a restart does not', async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  const counts: number[] = [];
+  for (let start = 0; start < 2; start++) {
+    const lines: string[] = [];
+    const log = createLogger({ level: 'info', format: 'human', write: (line) => lines.push(line) });
+    const address = { host: '127.0.0.1', port: 0 };
+    const initialCluster = new Map([['n1', '127.0.0.1:1']]);
+    const node = await LockNode.start(
+      { name: 'n1', dataDir, listenClient: address, listenPeer: address, initialCluster },
+      { log },
+    );
+    await until('the node to serve', () => node.isServing);
+    await node.stop();
+    counts.push(lines.filter((line) => line.includes('assuming that no client holds a lock')).length);
+  }
+  expect(counts).toEqual([1, 0]);
+});
