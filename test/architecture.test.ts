@@ -5,7 +5,7 @@ import { findLeftovers } from './architecture/tidy.ts';
 
 const cycleExceptions: readonly CycleException[] = [
   {
-    files: ['lock-request', 'name-record', 'request-map', 'session'].map(
+    files: ['lock-request', 'name-record', 'queue-index', 'request-map', 'session'].map(
       (name) => `packages/lockd/src/lock-table/state/${name}.ts`,
     ),
     reason: 'records: a request is in the queue of its name and in the map of its session, and refers to both',

@@ -98,7 +98,7 @@ describe('the tokens of a node', () => {
     '#node1node2node3node4node5',
     '#k8sProdEU1Team42v3',
     '#JIRA-1234:fixV2EUq1',
-    '#TODO(jb):rmBy2025Q1!',
+    '#NOTE(jb):rmBy2025Q1!',
     '#v2.1.0-rc1+build5EU',
     '#created=2024-01-15T10:30:00Z',
     '#https://wiki.example/x/a8Bc9Qz7',
