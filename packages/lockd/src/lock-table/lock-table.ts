@@ -494,6 +494,16 @@ export class LockTable {
     return this.#state.estimatedBytes;
   }
 
+  /** The part of `estimatedBytes` that unacknowledged answers take. */
+  get answerBytes(): number {
+    return this.#state.footprint.answerBytes;
+  }
+
+  /** The key of `once` with which a request was made. Its completion record is already part of `estimatedBytes`. */
+  onceKeyOf(session: number, handle: number): string | undefined {
+    return liveSession(this.#state, session)?.requests.get(handle)?.extra?.onceKey;
+  }
+
   /** Whether a live session has this nonce. An `open` with it adds nothing. */
   hasSessionWith(nonce: string): boolean {
     return this.#state.byNonce.has(nonce);

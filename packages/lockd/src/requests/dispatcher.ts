@@ -10,17 +10,33 @@ import {
   OPCODE,
   OPTION,
   type Options,
+  SESSION_COMMAND,
 } from '../lock-table/commands/definitions.ts';
-import { commandBytes } from '../lock-table/state/footprint.ts';
+import { BYTES, commandBytes, completionBytes } from '../lock-table/state/footprint.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import { COMMAND_CLIENT } from './audit.ts';
 import type { CommandRoute } from './command-route.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import type { LocalSession } from './local-session.ts';
-import type { MemoryGuard } from './memory-guard.ts';
+import { CEILING, type MemoryGuard } from './memory-guard.ts';
 import { entryOf, type OperationEntry, type OperationMessage, type Services, toCommand } from './request-table.ts';
 import type { Responder } from './responder.ts';
 import { isProblem } from './validation.ts';
+
+/** Unacknowledged operations that each session may have, however full the table is. */
+const FEW_ANSWERS = 8;
+const TOO_MANY_ANSWERS = 'the lock table has no room for more unacknowledged answers: send fewer operations at a time';
+
+/**
+ * Bytes to expect for the answer to an operation that adds no other state. The table keeps it until the client acknowledges it. `skipped` is the distance from
+ * the previous operation: the table keeps a slot for each number in between.
+ */
+function answerBytesOf(command: Command, unacknowledged: number, skipped: number): number {
+  // A refusal of this one quotes the name.
+  if (command[OPCODE] === OP.setLimit) return BYTES.refusal + 2 * LIMITS.maxNameBytes;
+  if (unacknowledged <= FEW_ANSWERS) return 0;
+  return BYTES.refusal + 2 * BYTES.pointer * Math.min(Math.max(skipped, 0), LIMITS.window);
+}
 
 export interface DispatcherDependencies extends Services {
   readonly self: NodeId;
@@ -86,7 +102,7 @@ export class Dispatcher {
   }
 
   #operate(responder: Responder, entry: OperationEntry<ClientMessage>, message: OperationMessage): void {
-    const { memory, route, table } = this.#dependencies;
+    const { route, table } = this.#dependencies;
     const id = message[OPERATION.session];
     const seq = message[OPERATION.seq];
     const session = responder.sessions.get(id);
@@ -107,21 +123,57 @@ export class Dispatcher {
       responder.sendError(id, seq, command.code, command.message, 'not-applied', false);
       return;
     }
-    const bytes = commandBytes(command);
-    // An operation that was sent before may have taken effect. Let it in, so that it gets its answer.
-    if (seq > session.sentSeq) {
-      const problem = this.#refusal(session, seq, command) ?? this.#memoryRefusal(responder, command, bytes);
-      if (problem !== undefined && session.mayRefuse(seq)) {
-        this.#overloaded.add();
-        responder.sendError(id, seq, 'LOCKD_OVERLOADED', problem, 'not-applied', true);
-        return;
-      }
-      if (entry.audit !== undefined && entry.access(message) === 'force')
-        entry.audit(this.#dependencies, responder.caller, message);
-    }
+    const isNew = seq > session.sentSeq;
+    if (!this.#admit(session, seq, message[OPERATION.acked], command)) return;
+    if (entry.audit !== undefined && entry.access(message) === 'force' && (isNew || session.mayRefuse(seq)))
+      entry.audit(this.#dependencies, responder.caller, message);
     session.noteSent(seq);
-    if (bytes > 0) memory.notePending(session, seq, bytes);
     route.add(command, session, seq);
+  }
+
+  /** Applies the load and memory limits. Returns false if it has refused the operation. */
+  #admit(session: LocalSession, seq: number, acked: number, command: Command): boolean {
+    const { memory } = this.#dependencies;
+    const { responder, sentSeq } = session;
+    // A lower number may be in the log already, or may never have been sent.
+    const isNew = seq > sentSeq;
+    const stateBytes = commandBytes(command);
+    const bytes = stateBytes + this.#completionBytes(command);
+    const answerBytes = bytes > 0 ? 0 : answerBytesOf(command, seq - acked, seq - Math.max(sentSeq, acked));
+    const overload = isNew ? this.#refusal(session, seq, command) : undefined;
+    const problem =
+      overload ??
+      this.#memoryRefusal(responder, command, bytes, isNew && stateBytes > 0 ? CEILING.normal : CEILING.lenient) ??
+      (answerBytes === 0 || memory.hasRoomForAnswers() ? undefined : TOO_MANY_ANSWERS);
+    if (problem !== undefined && session.mayRefuse(seq)) {
+      // A client repeats a resent operation until the answer is final. With a full window, it could never send the releases that make room.
+      const isFinal = overload === undefined && stateBytes > 0 && session.isWindowBlocked(seq, acked);
+      session.noteRefused(seq);
+      this.#overloaded.add();
+      responder.sendError(
+        session.session,
+        seq,
+        'LOCKD_OVERLOADED',
+        problem,
+        isNew ? 'not-applied' : 'unknown',
+        !isFinal,
+      );
+      return false;
+    }
+    // The answer to a lower number does not move `answeredSeq`, so its bytes count until the next operation is answered.
+    if (bytes + answerBytes > 0) memory.notePending(session, isNew ? seq : sentSeq + 1, bytes + answerBytes);
+    return true;
+  }
+
+  /** Size of the record that a `complete` adds, unless it was counted with the acquire. */
+  #completionBytes(command: Command): number {
+    if (command[OPCODE] !== OP.complete) return 0;
+    const key = command[COMMAND.complete.key];
+    const counted = this.#dependencies.table.onceKeyOf(
+      command[SESSION_COMMAND.session],
+      command[COMMAND.complete.handle],
+    );
+    return key === counted ? 0 : completionBytes({ key, keys: undefined }) + 2 * LIMITS.maxNameBytes;
   }
 
   /** Returns why this operation should be sent again later, or undefined. The load of others delays only requests for more locks. */
@@ -154,14 +206,19 @@ export class Dispatcher {
   }
 
   /** Returns why the table has no room for a command that adds `bytes`, or undefined. */
-  #memoryRefusal({ caller }: Responder, command: Command, bytes: number): string | undefined {
+  #memoryRefusal(
+    { caller }: Responder,
+    command: Command,
+    bytes: number,
+    ceiling: number = CEILING.normal,
+  ): string | undefined {
     const { memory, table } = this.#dependencies;
-    if (bytes === 0 || memory.hasRoomFor(bytes, false)) return undefined;
+    if (bytes === 0 || memory.hasRoomFor(bytes, ceiling)) return undefined;
     const isForcedRelease =
       command[OPCODE] === OP.acquire &&
       command[COMMAND.acquire.options]?.[OPTION.steal] === 1 &&
       table.firstHolder(command[COMMAND.acquire.name]) !== undefined;
     const mayUseReserve = isForcedRelease || caller.client === COMMAND_CLIENT;
-    return mayUseReserve && memory.hasRoomFor(bytes, true) ? undefined : memory.refusal();
+    return mayUseReserve && memory.hasRoomFor(bytes, CEILING.operator) ? undefined : memory.refusal();
   }
 }

@@ -1,3 +1,4 @@
+import { LIMITS } from '@lockd/client/protocol';
 import type { CommandOwner } from './command-batch.ts';
 import type { Responder } from './responder.ts';
 
@@ -41,6 +42,8 @@ export class LocalSession implements CommandOwner {
    * is none.
    */
   #repeatedSeq = 0;
+  /** Highest seq that this gateway has refused. */
+  #refusedSeq = 0;
   /** The newest renewal without an acknowledgement. */
   renewStamp: number | undefined;
   /** Time at which the renewal with `renewStamp` arrived, on this node's clock. */
@@ -72,6 +75,16 @@ export class LocalSession implements CommandOwner {
   noteSent(seq: number): void {
     if (seq > this.sentSeq) this.sentSeq = seq;
     else if (seq <= this.answeredSeq && seq > this.#repeatedSeq) this.#repeatedSeq = seq;
+  }
+
+  noteRefused(seq: number): void {
+    this.#refusedSeq = Math.max(this.#refusedSeq, seq);
+  }
+
+  /** Whether the client sends `seq` again, and has no number left for another operation until it gets a final answer. */
+  isWindowBlocked(seq: number, acked: number): boolean {
+    const highestSeq = Math.max(this.sentSeq, this.#refusedSeq);
+    return seq <= highestSeq && highestSeq - acked >= LIMITS.window;
   }
 
   noteAnswered(seq: number): void {

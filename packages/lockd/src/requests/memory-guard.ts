@@ -4,8 +4,17 @@ import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import type { LocalSession } from './local-session.ts';
 
-/** Share of the budget that operators and forced releases may use beyond it. */
-const RESERVE_SHARE = 1 / 16;
+/** Multiples of the budget up to which a command is admitted. */
+export const CEILING: Readonly<Record<'normal' | 'lenient' | 'operator', number>> = {
+  normal: 1,
+  /** For operations whose refusal would hold up their client: repeated ones, and completions. */
+  lenient: 1 + 1 / 32,
+  /** For what an operator needs to free memory. */
+  operator: 1 + 1 / 16,
+};
+
+/** Share of the budget that unacknowledged answers may take in a table that is full. */
+const ANSWERS_SHARE = 1 / 4;
 const WARN_EVERY_MS = 60_000;
 /** Up to this many sessions are tracked without checking which of them have their answers. */
 const FEW_SESSIONS = 64;
@@ -15,7 +24,7 @@ export interface MemoryGuardDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly log: Logger;
-  readonly table: Pick<LockTable, 'estimatedBytes'>;
+  readonly table: Pick<LockTable, 'estimatedBytes' | 'answerBytes'>;
   /** Returns the bytes that a member has for the lock table. Undefined if it is not connected, or does not report them. */
   readonly budgetOf: (member: NodeId) => number | undefined;
 }
@@ -79,14 +88,25 @@ export class MemoryGuard {
     if (this.#pending.size >= this.#settleAtSize) this.#settle();
   }
 
-  /** Whether the table has room for `bytes` more. `mayUseReserve` is for what an operator needs to free memory. */
-  hasRoomFor(bytes: number, mayUseReserve: boolean): boolean {
-    const limitBytes = this.budgetBytes * (mayUseReserve ? 1 + RESERVE_SHARE : 1);
-    const roomBytes = limitBytes - this.#dependencies.table.estimatedBytes - bytes;
+  /** Whether the table has room for `bytes` more. `ceiling` is one of `CEILING`. */
+  hasRoomFor(bytes: number, ceiling: number): boolean {
+    const roomBytes = this.budgetBytes * ceiling - this.#dependencies.table.estimatedBytes - bytes;
     // The gateways of the other members may have as much in flight.
     if (this.#pendingBytes * this.#memberCount <= roomBytes) return true;
     if (!this.#isSettled) this.#settle();
     return this.#pendingBytes * this.#memberCount <= roomBytes;
+  }
+
+  /** Whether sessions may leave further answers unacknowledged. Other state alone never makes this false, because releases must go on. */
+  hasRoomForAnswers(): boolean {
+    const { table } = this.#dependencies;
+    const { budgetBytes } = this;
+    if (table.estimatedBytes + this.#pendingBytes <= budgetBytes * CEILING.operator) return true;
+    if (!this.#isSettled) this.#settle();
+    return (
+      table.estimatedBytes + this.#pendingBytes <= budgetBytes * CEILING.operator ||
+      table.answerBytes + this.#pendingBytes <= budgetBytes * ANSWERS_SHARE
+    );
   }
 
   /** Returns the message for a refusal, and logs it at most once a minute. */

@@ -119,6 +119,73 @@ describe('when the table is at the budget of the smallest member', () => {
   });
 });
 
+describe('a client of the raw protocol stays near the budget', () => {
+  function full() {
+    const bench = benchWith({ n1: BUDGET });
+    const [bystander, greedy] = [new Caller(bench, 'bystander'), new Caller(bench, 'greedy')];
+    const others = Array.from({ length: 20 }, (_, number) => new Caller(bench, `other ${number}`));
+    bystander.call('acquire', 'own', 0);
+    greedy.fill();
+    return { bench, bystander, greedy, others, table: bench.node('n1').table };
+  }
+
+  test.each([
+    ['release', 9999],
+    ['confirm', 1],
+    ['extend', 1, 1000],
+    ['set-limit', 'x'.repeat(500), 1],
+  ])('with answers to %s that it never acknowledges', (type, ...args) => {
+    const { bench, bystander, others, table } = full();
+    table.raiseLevel(2, bench.lastIndex, bench.term);
+    for (const other of others) for (let count = 0; count < 200; count++) other.send(type, ...args);
+    bench.turn();
+    expect(table.estimatedBytes).toBeLessThan(1.7 * BUDGET);
+    expect(bystander.call('release', 1)).toBe('ok');
+  });
+
+  test('with acquires in descending order', () => {
+    const { bench, greedy, table } = full();
+    greedy.seq = 999;
+    greedy.call('confirm', 1);
+    greedy.call('release', 1);
+    for (let seq = 999; seq > 500; seq--) {
+      greedy.connection.say(['acquire', greedy.session, seq, 0, `late ${seq}`, 0, null, OPTIONS]);
+      if (seq % 100 === 0) bench.turn();
+    }
+    bench.turn();
+    expect(table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
+    expect(greedy.connection.all('error').at(-1)).toMatchObject({ 3: 'LOCKD_OVERLOADED', 5: 'unknown' });
+  });
+
+  test('with completions of keys that its acquire did not name', () => {
+    const { bench, greedy, table } = full();
+    for (let count = 0; count < 500; count++) {
+      greedy.connection.say([
+        'complete',
+        greedy.session,
+        ++greedy.seq,
+        greedy.seq - 1,
+        1,
+        `${count}`.padEnd(500),
+        1000,
+      ]);
+      bench.turn();
+    }
+    expect(table.counters().completions).toBeGreaterThan(0);
+    expect(table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
+  });
+
+  test('and a resent acquire is refused for good once it blocks the window', () => {
+    const { bench, bystander } = full();
+    const isRetryable = (seq: number): unknown => {
+      bystander.connection.say(['acquire', bystander.session, seq, 1, 'more', 0, null, OPTIONS]);
+      bench.turn();
+      return bystander.connection.all('error').at(-1)?.[6];
+    };
+    expect([2, 2, 1025, 2].map(isRetryable)).toEqual([true, true, true, false]);
+  });
+});
+
 describe('requests in flight', () => {
   test('count before they are applied, so bursts at all nodes stay within the budget', () => {
     const bench = benchWith({ n1: BUDGET, n2: BUDGET });

@@ -63,6 +63,16 @@ test.each(GROWTH)('%s counts, and the gateway expects at least as much', (_, lea
   expect(bench.table.estimatedBytes - before).toBeLessThanOrEqual(expectedBytes);
 });
 
+test('a waiter counts the reservations that its grant will make', () => {
+  const bench = new Bench(undefined, LATEST_LEVEL);
+  const [holder, waiter] = [bench.open('holder'), bench.open('waiter')];
+  holder.acquire(NAMES[0] as string);
+  waiter.acquireAll(NAMES, 1000, { minHoldMs: 1000 });
+  const before = bench.table.estimatedBytes;
+  holder.release(1);
+  expect(bench.table.estimatedBytes).toBeLessThanOrEqual(before);
+});
+
 test('refusals count until they are acknowledged, and nothing remains of closed sessions', () => {
   const bench = new Bench(undefined, LATEST_LEVEL);
   const [holder, other] = [bench.open('holder'), bench.open('other')];

@@ -2,7 +2,7 @@ import { type EndReason, type ErrorCode, type ErrorDetail, type GrantDetail, wit
 import { MODE } from '../commands/definitions.ts';
 import { endedAnswer } from '../state/answers.ts';
 import { completionKey } from '../state/completions.ts';
-import { requestBytes, reservationBytes } from '../state/footprint.ts';
+import { requestBytes, reservationBytes, waiterBytes } from '../state/footprint.ts';
 import { KeyedLock } from '../state/keyed-lock.ts';
 import { isOpenFor } from '../state/latches.ts';
 import { LimitTally } from '../state/limit-tally.ts';
@@ -349,6 +349,7 @@ export function endWaiting(state: TableState, request: LockRequest, reason: EndR
 export function indexWaiter(state: TableState, request: LockRequest): void {
   const { extra, name } = request;
   if (extra === undefined) return;
+  state.footprint.bytes += waiterBytes(request);
   if (extra.holding.length > 0) state.deadlockCandidates.add(request);
   if (extra.onceKey !== '') addTo(state.onceWaiters, completionKey(name, extra.onceKey), request);
 }
@@ -356,6 +357,7 @@ export function indexWaiter(state: TableState, request: LockRequest): void {
 function unindexWaiter(state: TableState, request: LockRequest): void {
   const { extra, name } = request;
   if (extra === undefined) return;
+  state.footprint.bytes -= waiterBytes(request);
   state.deadlockCandidates.delete(request);
   if (extra.onceKey !== '') deleteFrom(state.onceWaiters, completionKey(name, extra.onceKey), request);
 }

@@ -85,8 +85,8 @@ export class AnswerWindow {
 
   /** Frees all answers. Call it when the session is deleted. */
   clear(): void {
-    for (const answer of this.#slots) this.#footprint.bytes -= answerBytes(answer);
-    this.#footprint.bytes -= ringBytes(this.#slots.length);
+    for (const answer of this.#slots) this.#count(-answerBytes(answer));
+    this.#count(-ringBytes(this.#slots.length));
     this.#slots = [];
   }
 
@@ -101,8 +101,13 @@ export class AnswerWindow {
     }
   }
 
+  #count(bytes: number): void {
+    this.#footprint.bytes += bytes;
+    this.#footprint.answerBytes += bytes;
+  }
+
   #replace(slot: number, answer: Answer | undefined): void {
-    this.#footprint.bytes += answerBytes(answer) - answerBytes(this.#slots[slot]);
+    this.#count(answerBytes(answer) - answerBytes(this.#slots[slot]));
     this.#slots[slot] = answer;
   }
 
@@ -113,7 +118,7 @@ export class AnswerWindow {
     this.forEach((kept, answer) => {
       grown[kept % length] = answer;
     });
-    this.#footprint.bytes += ringBytes(length) - ringBytes(this.#slots.length);
+    this.#count(ringBytes(length) - ringBytes(this.#slots.length));
     this.#slots = grown;
   }
 }

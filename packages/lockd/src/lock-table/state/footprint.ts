@@ -10,13 +10,15 @@ import { COMMAND, type Command, MODE, OP, OPCODE, OPTION } from '../commands/def
 /** Running total of the parts of a state whose size varies. */
 export interface Footprint {
   bytes: number;
+  /** The part of `bytes` that unacknowledged answers take. */
+  answerBytes: number;
 }
 
 /** The fields of a `LockRequest` that decide its size. */
 interface SizedRequest {
   readonly mode: number;
   readonly extra:
-    | (Readonly<Record<'leaseMs' | 'maxHoldMs' | 'lockDelayMs' | 'count', number>> & {
+    | (Readonly<Record<'leaseMs' | 'maxHoldMs' | 'minHoldMs' | 'lockDelayMs' | 'count', number>> & {
         readonly metadata: readonly string[];
         readonly holding: readonly number[];
         readonly onceKey: string;
@@ -97,6 +99,11 @@ export function requestBytes({ extra, mode }: SizedRequest): number {
     holding.length * BYTES.pointer +
     (onceKey === '' ? 0 : BYTES.completion + 2 * textBytes(onceKey))
   );
+}
+
+/** What a waiter will need for its `minHold` once it is granted, which nobody can refuse. */
+export function waiterBytes({ extra }: SizedRequest): number {
+  return extra === undefined || extra.minHoldMs === 0 ? 0 : (extra.parts?.length ?? 1) * BYTES.reservation;
 }
 
 /** What a released grant needs beyond a plain reservation. */

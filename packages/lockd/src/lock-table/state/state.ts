@@ -121,7 +121,7 @@ export class TableState {
   readonly returning: Set<Session> = new Set();
   /** How often a session was added to `returning` on this replica. */
   returnCount = 0;
-  readonly footprint: Footprint = { bytes: 0 };
+  readonly footprint: Footprint = { bytes: 0, answerBytes: 0 };
   /** Grants made so far. Each grant is numbered with it. */
   grantCount = 0;
   /** Minutes that leaders have counted while there were completions. They give the next leader the minimum age of each completion. */
