@@ -302,7 +302,7 @@ describe('a process that was frozen', () => {
     await soon(world, client.inspect('x'));
     expect(signal.aborted).toBe(true);
     // A clock that was corrected looks the same from here.
-    expect(String(signal.reason)).toMatch(/or the clock jumped forward/);
+    expect(String(signal.reason)).toMatch(/the clock jumped forward, or the machine was suspended/);
   });
 
   test('a wall clock that steps back takes nothing and gives nothing', async () => {

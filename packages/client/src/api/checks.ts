@@ -21,9 +21,15 @@ export function checkIsObject(options: unknown, example: string): void {
     throw invalid(`options must be an object, such as ${example}`);
 }
 
+const DAY_MS = 24 * 3600 * 1000;
+
+function daysText(ms: number): string {
+  return ms === DAY_MS ? '1 day' : `${ms / DAY_MS} days`;
+}
+
 /**
  * Returns a duration in milliseconds, or throws LOCKD_INVALID if it is out of bounds. `orElse` names other valid
- * values.
+ * values, and `advice` ends the message for a duration that is too long.
  */
 export function checkDuration(
   value: unknown,
@@ -31,12 +37,15 @@ export function checkDuration(
   minMs: number,
   maxMs: number = LIMITS.maxDurationMs,
   orElse = '',
+  advice = '',
 ): number {
   const ms = typeof value === 'number' && value < 0 ? value : durationMs(value);
   if (ms === undefined)
     throw invalid(
       `${what} must be a number of milliseconds, or a string with units (${DURATION_UNITS}), not ${shown(value)}`,
     );
+  if (ms > maxMs && maxMs % DAY_MS === 0)
+    throw invalid(`${what} must be at most ${daysText(maxMs)} (${maxMs} ms)${orElse}, not ${shown(value)}${advice}`);
   if (ms < minMs || ms > maxMs) throw invalid(`${what} must be from ${minMs} to ${maxMs} ms${orElse}, not ${ms}`);
   return ms;
 }

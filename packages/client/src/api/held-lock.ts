@@ -1,18 +1,31 @@
-import { rejection } from '../errors/deferred.ts';
+import { isReasonOf, rejection } from '../errors/deferred.ts';
 import { invalid, LockdError, type LockLost } from '../errors/errors.ts';
+import { isExpected } from '../errors/expected-errors.ts';
 import { ownName } from '../errors/shown.ts';
+import { WatchedPromise } from '../errors/watched-promise.ts';
 import type { Duration } from '../protocol/index.ts';
 import type { Hold } from '../requests/hold.ts';
 import type { Instant } from '../time/clock.ts';
 import { MIN_LEASE_MS } from '../time/lease-clock.ts';
 import { boundedOrRejected, type CallOptions } from './bounded-call.ts';
-import { checkDuration } from './checks.ts';
+import { checkDuration, shown } from './checks.ts';
 import { lossesFirst } from './public-calls.ts';
 
 /** What a caller of `withLock` runs while it holds the lock. */
 export type LockBody<Value> = (lock: HeldLock) => Value | PromiseLike<Value>;
 
 export type LockState = 'held' | 'suspect' | 'lost' | 'released';
+
+/** Options of `release`. */
+export interface ReleaseOptions extends CallOptions {
+  /**
+   * Permits are always released together. If this is not the number of held permits, the call rejects with
+   * LOCKD_INVALID and releases nothing.
+   *
+   * @defaultValue all held permits
+   */
+  readonly permits?: number | undefined;
+}
 
 export interface HeldLockInfo {
   readonly name: string;
@@ -158,14 +171,44 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the release is acknowledged. Rejects with LOCKD_LOST where the lock was lost before, LOCKD_NOT_HELD where it
-   * was released before, and LOCKD_SESSION_EXPIRED (outcome `unknown`) where the session ended first; it is free in each case.
+   * Resolves when the release is acknowledged. Rejects with LOCKD_LOST if the lock was already lost, LOCKD_NOT_HELD if it
+   * was already released, and LOCKD_SESSION_EXPIRED (outcome `unknown`) if the session ended first. The lock is free in
+   * each case. If the call is not awaited, a lost lock or session goes to `onReleaseError` instead.
    */
-  release(options: CallOptions | undefined): Promise<void>;
+  release(options: ReleaseOptions | undefined): Promise<void>;
   release(): Promise<void>;
-  release(options?: CallOptions): Promise<void> {
+  release(given?: ReleaseOptions): Promise<void> {
+    let options: CallOptions | undefined = given;
+    if (given?.permits !== undefined) {
+      const { permits, ...others } = given;
+      const count = Math.max(1, this.slots.length);
+      if (permits !== count) {
+        const message = `cannot release ${shown(permits)} of the ${count} held permits of ${JSON.stringify(this.name)}: they are released together. To release some earlier, acquire them separately`;
+        return rejection(invalid(message));
+      }
+      options = others;
+    }
     this.#isLossReported = true;
-    return this.#bounded(options, () => this.#hold.release());
+    const pending = this.#bounded(options, () => this.#hold.release());
+    const released: WatchedPromise<void> = new WatchedPromise((resolve, reject) => {
+      pending.then(resolve, (error: unknown) => {
+        this.#handleIfUnawaited(released, error, options);
+        reject(error);
+      });
+    });
+    return released;
+  }
+
+  /** Keeps a release that nobody awaits from crashing the process, unless it fails for a mistake of the program. */
+  #handleIfUnawaited(released: WatchedPromise<void>, error: unknown, options: CallOptions | undefined): void {
+    if (isExpected(error) || isReasonOf(options, error)) released.markHandled();
+    else if (error instanceof LockdError && (error.code === 'LOCKD_LOST' || error.code === 'LOCKD_SESSION_EXPIRED')) {
+      released.markHandled();
+      // If the release failed immediately, `await` has not called `then` yet.
+      queueMicrotask(() => {
+        if (!released.isAwaited) this.#hold.host.releaseTimeout.report(error);
+      });
+    }
   }
 
   /** Restarts the lock's own lease with this length; it counts from now. Rejects with LOCKD_LOST when it was too late. */

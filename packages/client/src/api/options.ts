@@ -15,7 +15,8 @@ export interface AcquireLockOptions {
   readonly wait?: Duration | undefined;
   /**
    * How long to wait for the cluster's first response to the request. After that the call rejects with LOCKD_NO_QUORUM,
-   * even if `wait` is longer.
+   * even if `wait` is longer. Without this option, a wait during an outage rejects with LOCKD_WAIT_TIMEOUT, whose
+   * `cause` is the LOCKD_NO_QUORUM.
    *
    * @defaultValue `wait`, or the client's `requestTimeout` if `wait` is 0
    */
@@ -123,6 +124,11 @@ export function checkLease(lease: Duration | undefined): number | undefined {
   return lease === undefined ? undefined : checkDuration(lease, '`lease`', MIN_LEASE_MS);
 }
 
+function checkHold(duration: Duration, what: string, minMs: number): number {
+  const advice = '. To run a job once in a longer period, use `cronJob` with that period as its `key`';
+  return checkDuration(duration, what, minMs, LIMITS.maxDurationMs, '', advice);
+}
+
 /** Returns the options map of the wire message, or null if it is empty. */
 export function wireOptions(
   options: AcquireLockOptions,
@@ -136,8 +142,8 @@ export function wireOptions(
   const stealAfterMs = stealAfterOf(steal);
   const wire: AcquireOptions = {
     ...(mode === 'shared' ? { mode } : undefined),
-    ...(maxHold === undefined ? undefined : { maxHoldMs: checkDuration(maxHold, '`maxHold`', MIN_LEASE_MS) }),
-    ...(minHold === undefined ? undefined : { minHoldMs: checkDuration(minHold, '`minHold`', 0) }),
+    ...(maxHold === undefined ? undefined : { maxHoldMs: checkHold(maxHold, '`maxHold`', MIN_LEASE_MS) }),
+    ...(minHold === undefined ? undefined : { minHoldMs: checkHold(minHold, '`minHold`', 0) }),
     ...(lockDelay === undefined ? undefined : { lockDelayMs: checkDuration(lockDelay, '`lockDelay`', 0) }),
     ...(metadata === undefined ? undefined : { metadata: checkMetadata(metadata) }),
     ...(steal === true || stealAfterMs > 0 ? { steal: true } : undefined),

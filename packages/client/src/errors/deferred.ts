@@ -60,7 +60,7 @@ export function settledAs<Value>(
 }
 
 /** Whether `error` is the reason of an aborted signal among the options. */
-function isReasonOf(options: unknown, error: unknown): boolean {
+export function isReasonOf(options: unknown, error: unknown): boolean {
   const signal = (options as { readonly signal?: Partial<AbortSignal> | null } | null | undefined)?.signal;
   return signal?.aborted === true && signal.reason === error;
 }

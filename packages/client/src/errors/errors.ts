@@ -41,7 +41,7 @@ export class LockdError extends Error {
   readonly because: ErrorDetail['because'];
   /** Milliseconds before a retry can succeed, if known. */
   readonly retryAfterMs: number | undefined;
-  /** For LOCKD_DEADLOCK and LOCKD_SELF_DEADLOCK: the lock names in the cycle. */
+  /** For LOCKD_DEADLOCK, LOCKD_SELF_DEADLOCK, and LOCKD_WAIT_TIMEOUT in a possible deadlock: the names in the cycle. */
   readonly cycle: readonly string[] | undefined;
 
   constructor(code: ErrorCode, message: string, options: LockdErrorOptions) {
@@ -80,7 +80,7 @@ export type LossReason =
 
 const LOSS_TEXT: Readonly<Record<LossReason, string>> = {
   'session-expired':
-    'no renewal was acknowledged in time (the process was paused, the cluster was unreachable, or the clock jumped forward)',
+    'no renewal was acknowledged in time (the cluster was unreachable or without a quorum, or this process was overloaded)',
   'lease-expired': 'its lease expired: call extend() earlier, or omit `lease` to have the lock renewed automatically',
   'max-hold': 'it was held for longer than its `maxHold`',
   'session-ended': 'the cluster ended the session',
@@ -90,6 +90,22 @@ const LOSS_TEXT: Readonly<Record<LossReason, string>> = {
   'client-closed': 'the client was closed',
   unknown: 'the cluster has no record of the grant',
 };
+
+/** Explains a loss that an interruption of this process has caused. */
+function interruptedText(reason: LossReason, { kind, ms }: Interruption): string {
+  const isSession = reason === 'session-expired';
+  const option = isSession ? '`sessionTtl`' : reason === 'max-hold' ? '`maxHold`' : '`lease`';
+  const effect = isSession ? 'its session expired' : `its ${option} expired`;
+  if (kind === 'clock')
+    return `${effect} because the clock jumped forward, or the machine was suspended, by ${ms} ms. In tests, advance time with lockd/testing instead of setting the date`;
+  return `${effect} while the event loop was blocked, or the process paused, for ${ms} ms. Raise ${option}, move synchronous work to a worker thread, or start the program with \`lockd run\``;
+}
+
+/** A time in which this process could not run its timers (`blocked`), or a forward jump of the wall clock. */
+export interface Interruption {
+  readonly kind: 'blocked' | 'clock';
+  readonly ms: number;
+}
 
 /**
  * A lock was lost. It is the reason of the lock's `signal`, and the error of `assertHeld`, `release` and `withLock`.
@@ -101,11 +117,19 @@ export class LockLost extends LockdError {
 
   /**
    * `outcome` is `applied` if the lock was held for a while, and `not-applied` for an operation on a lock that was
-   * already lost. `authFailure` is the node's message if the session was lost because its credentials were rejected.
+   * already lost. `why` is the node's message if the session was lost because its credentials were rejected, or the
+   * interruption during which the lock expired.
    */
-  constructor(reason: LossReason, lockName: string, token: number, outcome: Outcome = 'applied', authFailure?: string) {
-    const known = Object.hasOwn(LOSS_TEXT, reason) ? LOSS_TEXT[reason] : reason;
-    const text = authFailure === undefined ? known : `its session could not be renewed: ${authFailure}`;
+  constructor(
+    reason: LossReason,
+    lockName: string,
+    token: number,
+    outcome: Outcome = 'applied',
+    why?: string | Interruption,
+  ) {
+    let text = Object.hasOwn(LOSS_TEXT, reason) ? LOSS_TEXT[reason] : reason;
+    if (typeof why === 'string') text = `its session could not be renewed: ${why}`;
+    else if (why !== undefined) text = interruptedText(reason, why);
     super('LOCKD_LOST', `lock ${JSON.stringify(lockName)} (fencing token ${token}) is lost: ${text}`, {
       retryable: false,
       outcome,
@@ -156,6 +180,11 @@ export function refusalError(refusal: Refusal): LockdError {
     outcome: refusal.outcome,
     detail: refusal.detail,
   });
+}
+
+/** The error for a call that the cluster did not respond to. */
+export function noQuorumError(message: string, outcome: Outcome): LockdError {
+  return new LockdError('LOCKD_NO_QUORUM', message, { retryable: true, outcome });
 }
 
 export function invalid(message: string): LockdError {

@@ -10,7 +10,7 @@ interface Runtime {
 /** The default for `onReleaseError`. Warns only of losses, which the program hears of in no other way. */
 export function warnOfLoss(error: unknown): void {
   if (!(error instanceof LockLost)) return;
-  const message = `${error.message}. What was done in its block was perhaps not done alone.`;
+  const message = `${error.message}. Another holder may have run at the same time.`;
   (globalThis as Runtime).process?.emitWarning?.(message, { type: 'LockdWarning', code: error.code });
 }
 

@@ -14,6 +14,11 @@ export class WatchedPromise<Value> extends Promise<Value> {
     return this.#isAwaited;
   }
 
+  /** Prevents an unhandled rejection, without counting as `await`. */
+  markHandled(): void {
+    void super.then(undefined, () => {});
+  }
+
   // oxlint-disable-next-line unicorn/no-thenable -- this is a promise
   override then<Fulfilled = Value, Rejected = never>(
     onFulfilled?: ((value: Value) => Fulfilled | PromiseLike<Fulfilled>) | null,

@@ -18,7 +18,9 @@ type BlockerInfo = Pick<ErrorDetail, 'because' | 'holder' | 'retryAfterMs'> & {
   readonly moreCount?: number;
 };
 
-export interface Blocker extends BlockerInfo {
+export interface Blocker extends BlockerInfo, Pick<ErrorDetail, 'cycle'> {
+  /** The state of the name that is blocked. */
+  readonly info: NameInfo;
   /** The end of an error message. */
   readonly description: string;
 }
@@ -27,6 +29,8 @@ export interface Blocker extends BlockerInfo {
 const MAX_NAMES = 10;
 /** Maximum number of concurrent lookups, so that an overloaded leader gets no extra work. */
 const MAX_ASKED = 100;
+/** The search for a cycle reads at most this many names. */
+const MAX_CYCLE_READS = 8;
 /** An error shows at most so much of a holder's metadata. */
 const MAX_METADATA_SHOWN = 200;
 
@@ -40,7 +44,7 @@ const RESERVED_BY: Readonly<Partial<Record<NonNullable<ErrorDetail['because']>, 
 /** Looks up what blocks requests. Concurrent lookups of one name share a single read. */
 export class Blockers {
   readonly #query: Query;
-  readonly #asked = new Map<string, Promise<BlockerInfo | undefined>>();
+  readonly #asked = new Map<string, Promise<NameInfo | undefined>>();
 
   constructor(query: Query) {
     this.#query = query;
@@ -48,29 +52,66 @@ export class Blockers {
 
   /**
    * Resolves with what blocks a request for these names, or with undefined. `ownSession` is the request's session.
-   * Never rejects.
+   * Rejects only if a response is malformed.
    */
   async find(wireNames: string | readonly string[], ownSession: number, prefix: string): Promise<Blocker | undefined> {
     for (const wireName of [wireNames].flat().slice(0, MAX_NAMES)) {
-      const found = await this.#ask(wireName);
+      const info = await this.#ask(wireName);
+      const found = info && blockerIn(info);
       const description = found && describeBlocker(found, ownSession);
-      if (description === undefined) continue;
+      if (info === undefined || description === undefined) continue;
       const which = typeof wireNames === 'string' ? '' : `${JSON.stringify(ownName(wireName, prefix))} is taken: `;
-      return { ...found, description: `${which}${description}` };
+      return { ...found, info, description: `${which}${description}` };
     }
     return undefined;
   }
 
-  #ask(wireName: string): Promise<BlockerInfo | undefined> | undefined {
+  /**
+   * Adds the cycle to `blocker` if its holder waits, directly or through others, for a lock of `ownSession`. The cluster
+   * cannot break such a cycle unless the requests declare what their callers hold: they may belong to unrelated tasks.
+   */
+  async withCycle(blocker: Blocker, ownSession: number, prefix: string): Promise<Blocker> {
+    const isOwn = ({ holders }: NameInfo): boolean => holders.some(({ session }) => session === ownSession);
+    const first = blocker.info;
+    const seen = new Set([first.name]);
+    // A client that contends with itself for many names would find a cycle everywhere.
+    if (isOwn(first) && awaitedByHolders(first).length > 2) return blocker;
+    const paths = [{ last: first, names: [first.name] }];
+    for (const { last, names } of paths) {
+      for (const name of awaitedByHolders(last)) {
+        if (seen.has(name) || seen.size > MAX_CYCLE_READS) continue;
+        seen.add(name);
+        const info = await this.#ask(name);
+        if (info === undefined) continue;
+        const cycle = [...names, name];
+        if (isOwn(info))
+          return { ...blocker, cycle, description: `${blocker.description}. ${cycleText(cycle, prefix)}` };
+        paths.push({ last: info, names: cycle });
+      }
+    }
+    return blocker;
+  }
+
+  #ask(wireName: string): Promise<NameInfo | undefined> | undefined {
     const asked = this.#asked.get(wireName);
     if (asked !== undefined || this.#asked.size >= MAX_ASKED) return asked;
     const answer = this.#query((id) => ['inspect', id, wireName])
-      .then((info) => blockerIn(info as NameInfo))
+      .then((info) => info as NameInfo)
       .catch(() => undefined)
       .finally(() => this.#asked.delete(wireName));
     this.#asked.set(wireName, answer);
     return answer;
   }
+}
+
+/** Returns the distinct names for which the holders' sessions wait. */
+function awaitedByHolders({ holders }: NameInfo): readonly string[] {
+  return [...new Set(holders.flatMap(({ waitsFor = [] }) => waitsFor.map(({ name }) => name)))];
+}
+
+function cycleText(cycle: readonly string[], prefix: string): string {
+  const [first, ...others] = cycle.map((name) => JSON.stringify(ownName(name, name.startsWith(prefix) ? prefix : '')));
+  return `Possible deadlock: the holder of ${first} waits for ${others.join(', whose holder waits for ')}, which this client holds. Acquire these locks in one order, or with acquireAll`;
 }
 
 function blockerIn(info: NameInfo): BlockerInfo | undefined {

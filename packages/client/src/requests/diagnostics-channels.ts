@@ -62,13 +62,17 @@ export function traceWait(request: TracedRequest, since: Instant, clock: Pick<Cl
       return value;
     },
     (error: unknown) => {
-      const isBusy =
-        error instanceof LockdError && (error.code === 'LOCKD_BUSY' || error.code === 'LOCKD_WAIT_TIMEOUT');
-      publish(isBusy ? 'busy' : 'failed', undefined, error);
+      publish(isBusy(error) ? 'busy' : 'failed', undefined, error);
       throw error;
     },
   );
   return settledAs(traced, [spec]);
+}
+
+/** A wait that timed out because the cluster did not respond has a `cause`. */
+function isBusy(error: unknown): boolean {
+  if (!(error instanceof LockdError)) return false;
+  return error.code === 'LOCKD_BUSY' || (error.code === 'LOCKD_WAIT_TIMEOUT' && error.cause === undefined);
 }
 
 /** Returns the start time of a hold for `publishHoldEnd`, or undefined if there are no subscribers. */

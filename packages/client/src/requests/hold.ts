@@ -1,6 +1,6 @@
 import { abortedSignals } from '../errors/aborted-signals.ts';
 import { rejection } from '../errors/deferred.ts';
-import { LockdError, LockLost, type LossReason, withoutStack } from '../errors/errors.ts';
+import { type Interruption, LockdError, LockLost, type LossReason, withoutStack } from '../errors/errors.ts';
 import { markExpected } from '../errors/expected-errors.ts';
 import type { EndReason, GrantDetail, Outcome } from '../protocol/index.ts';
 import type { AwaitedOperation } from '../session/operation.ts';
@@ -64,8 +64,8 @@ export class Hold implements Deadline, SignalSource {
   /** Re-entries that share this hold. */
   #sharers: Set<Hold> | undefined;
   #lossReason: LossReason | undefined;
-  /** The node's message, if the session expired because its credentials were rejected. */
-  #authFailureAtLoss: string | undefined;
+  /** Why the lock expired, if that is known: a node's message that rejected the credentials, or an interruption. */
+  #causeOfLoss: string | Interruption | undefined;
   /** Why the server ended the lock while its holder could still rely on it. */
   #lossWhileHeld: LossReason | undefined;
   #isDiscarded = false;
@@ -310,13 +310,22 @@ export class Hold implements Deadline, SignalSource {
     if (!this.isReleased) {
       this.#lossReason = reason;
       this.#publishEnd(reason);
-      if (reason === 'session-expired') this.#authFailureAtLoss = this.host.connector.authFailure;
+      this.#causeOfLoss = this.#causeOf(reason);
       this.#abort(reason);
       this.onLost?.();
     }
     for (const sharer of this.#sharers ?? []) sharer.lose(reason);
     this.root.#sharers?.delete(this);
     this.released();
+  }
+
+  #causeOf(reason: LossReason): string | Interruption | undefined {
+    const { connector, timers } = this.host;
+    if (reason === 'session-expired')
+      return connector.authFailure ?? timers.interruptionOf(this.session.ttlMs, this.#now());
+    const { leaseMs, options } = this.#deadline === undefined ? this.root.spec : this.spec;
+    const limitMs = reason === 'lease-expired' ? leaseMs : reason === 'max-hold' ? options?.maxHoldMs : undefined;
+    return limitMs === undefined ? undefined : timers.interruptionOf(limitMs, this.#now());
   }
 
   /** Returns the loss, if the lock was lost. `outcome` is that of the call that fails with the loss. */
@@ -363,7 +372,7 @@ export class Hold implements Deadline, SignalSource {
   }
 
   #lostError(reason: LossReason, outcome: Outcome): LockLost {
-    const loss = new LockLost(reason, this.spec.name, this.root.token, outcome, this.#authFailureAtLoss);
+    const loss = new LockLost(reason, this.spec.name, this.root.token, outcome, this.#causeOfLoss);
     return this.isSignalGiven || reason === 'client-closed' ? markExpected(loss) : loss;
   }
 

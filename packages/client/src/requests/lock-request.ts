@@ -26,7 +26,8 @@ import {
   type RequestSpec,
   rewordRefusal,
   selfDeadlockError,
-  timeoutError,
+  unansweredError,
+  waitTimeoutError,
 } from './request-spec.ts';
 
 /**
@@ -443,7 +444,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
 
   onDue(now: Instant): void {
     if (this.#isTimedOut) {
-      this.#rejectWithTimeout('unknown');
+      // If the lookup of the blocker was answered, the cluster is only slow.
+      this.#rejectWithTimeout('unknown', this.#blocker === undefined ? this.host.connector.silence : undefined);
       return;
     }
     if (this.#askFromMs <= now.monotonicMs) this.#findBlocker();
@@ -468,21 +470,24 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     }
     const outcome = this.seq === 0 ? 'not-applied' : 'unknown';
     const { authFailure, silence } = connector;
-    this.cancel(
-      authFailure === undefined
-        ? timeoutError(this.spec, outcome, this.#state === 'pending' ? silence : undefined)
-        : unauthorizedError(authFailure, outcome),
-    );
+    if (authFailure !== undefined) this.cancel(unauthorizedError(authFailure, outcome));
+    else if (this.#state === 'pending') this.cancel(unansweredError(this.spec, outcome, silence));
+    else
+      this.cancel(waitTimeoutError(this.spec, outcome, undefined, connector.link === undefined ? silence : undefined));
   }
 
   #findBlocker(): void {
     this.#askFromMs = Number.POSITIVE_INFINITY;
     const { blockers, prefix, connector } = this.host;
     if (this.#state !== 'waiting' || connector.link === undefined) return;
-    void blockers.find(this.spec.wireNames, this.#session.id, prefix).then((blocker) => {
+    const lookup = blockers.find(this.spec.wireNames, this.#session.id, prefix).then(async (blocker) => {
       this.#blocker = blocker;
       this.#noteHolder(blocker?.holder);
+      // A session that has no other request holds nothing, so it is in no cycle.
+      if (blocker !== undefined && this.#session.requests.size > 1)
+        this.#blocker = await blockers.withCycle(blocker, this.#session.id, prefix);
     });
+    countAsHandled(lookup);
   }
 
   /** Called with the holder of the name, if that is known. */
@@ -504,11 +509,11 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
    * Rejects for a caller whose wait has timed out. Does so once. `unknown` means that the lock may have been granted
    * for a moment.
    */
-  #rejectWithTimeout(outcome: Outcome): void {
+  #rejectWithTimeout(outcome: Outcome, silence?: string): void {
     if (!this.#isTimedOut) return;
     this.#isTimedOut = false;
     this.#rest();
-    this.deferred.fail(timeoutError(this.spec, outcome, undefined, this.#blocker));
+    this.deferred.fail(waitTimeoutError(this.spec, outcome, this.#blocker, silence));
   }
 
   /** A try that waited in the queue to the end has found the name busy. What comes later changes nothing. */

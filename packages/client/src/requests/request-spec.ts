@@ -1,5 +1,5 @@
 /** The parameters of an acquire, and its errors. */
-import { LockdError, type Refusal } from '../errors/errors.ts';
+import { LockdError, noQuorumError, type Refusal } from '../errors/errors.ts';
 import { ownName } from '../errors/shown.ts';
 import type { AcquireOptions, EndReason, Outcome } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
@@ -75,15 +75,24 @@ function waysOut(isShareable: boolean): string {
   return `if it waits for this call, ${way}; if it does not, \`background: true\` waits until it has returned`;
 }
 
-/** The error for a wait that timed out. `blocker` is the last known blocker. */
-function waitTimeoutError(
+/**
+ * The error for a wait that timed out. `blocker` is the last known blocker. `silence` is set if the cluster did not
+ * respond, and explains why. It becomes the error's `cause`, which distinguishes an outage from a busy lock.
+ */
+export function waitTimeoutError(
   spec: RequestSpec,
   outcome: Outcome,
   blocker: Blocker | undefined,
-  because = blocker?.description,
+  silence?: string,
 ): LockdError {
+  const because = silence ?? blocker?.description;
   const message = `${missing(spec)} within ${spec.waitMs} ms${because === undefined ? '' : `: ${because}`}`;
-  return new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: true, outcome, detail: blocker ?? null });
+  const cause = silence === undefined ? undefined : noResponseError(spec, outcome, silence);
+  return new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: true, outcome, detail: blocker ?? null, cause });
+}
+
+function noResponseError({ name }: RequestSpec, outcome: Outcome, silence: string): LockdError {
+  return noQuorumError(`no response to the request for ${JSON.stringify(name)}: ${silence}`, outcome);
 }
 
 /** Describes what the request did not get. */
@@ -146,18 +155,9 @@ export function selfDeadlockError({ name, isShareable }: OwnLock): LockdError {
   return new LockdError('LOCKD_SELF_DEADLOCK', message, { retryable: false, outcome: 'not-applied' });
 }
 
-/**
- * The error for a request that timed out. `silence` explains why there was no response, and is undefined if there was
- * one.
- */
-export function timeoutError(
-  spec: RequestSpec,
-  outcome: Outcome,
-  silence: string | undefined,
-  blocker?: Blocker,
-): LockdError {
-  if (silence === undefined || (spec.waitMs > 0 && spec.answerMs === undefined))
-    return waitTimeoutError(spec, outcome, blocker, silence);
-  const message = `no response to the request for ${JSON.stringify(spec.name)}: ${silence}`;
-  return new LockdError('LOCKD_NO_QUORUM', message, { retryable: true, outcome });
+/** The error for a request that timed out before its first response. `silence` explains why there was none. */
+export function unansweredError(spec: RequestSpec, outcome: Outcome, silence: string): LockdError {
+  return spec.waitMs > 0 && spec.answerMs === undefined
+    ? waitTimeoutError(spec, outcome, undefined, silence)
+    : noResponseError(spec, outcome, silence);
 }

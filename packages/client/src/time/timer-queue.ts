@@ -1,3 +1,4 @@
+import type { Interruption } from '../errors/errors.ts';
 import type { Clock, Instant } from './clock.ts';
 import { Alarm, DeadlineHeap } from './deadline-heap.ts';
 
@@ -23,6 +24,10 @@ const SKEW_TOLERANCE_MS = 20;
  * lease (lease-clock.ts).
  */
 const POLL_MS = 75;
+/** An interruption explains an expiry if it took at least this share of the lease. */
+const INTERRUPTED_SHARE = 0.25;
+/** Shorter interruptions are normal jitter. */
+const MIN_INTERRUPTION_MS = 50;
 
 /** Runs all deadlines of a client on one timer. */
 export class TimerQueue {
@@ -40,6 +45,10 @@ export class TimerQueue {
   /** Whether the timer that runs fires after `POLL_MS` at the latest. */
   #isPolling = false;
   #isStopped = false;
+  /** When the timer that was set last should fire, on the monotonic clock. */
+  #firesAtMs = Number.POSITIVE_INFINITY;
+  /** The most significant recent interruption, and when it ended. */
+  #interruption: (Interruption & { readonly endMs: number }) | undefined;
 
   constructor(clock: Clock, owner: TimerQueueOwner) {
     this.#clock = clock;
@@ -64,6 +73,7 @@ export class TimerQueue {
     if (Math.abs(skewMs - this.#skewMs) > SKEW_TOLERANCE_MS) {
       // The host was suspended, or the wall clock was set. Heap and timer use the monotonic clock, by which every
       // deadline has moved.
+      this.#noteInterruptions(now);
       this.#skewMs = skewMs;
       for (const deadline of this.leases.takeAll()) deadline.onDue(now);
       this.wakeAt(now.monotonicMs);
@@ -87,12 +97,34 @@ export class TimerQueue {
     return this.waits.size > 0 || this.#owner.hasRequests;
   }
 
+  /** Returns the interruption of this process that explains why a lease of `leaseMs` has expired now, if there is one. */
+  interruptionOf(leaseMs: number, now: Instant): Interruption | undefined {
+    this.#noteInterruptions(now);
+    const last = this.#interruption;
+    if (last === undefined || last.ms < leaseMs * INTERRUPTED_SHARE) return undefined;
+    // After an earlier one, there was still time to renew or release.
+    return now.monotonicMs - last.endMs < leaseMs / 2 ? last : undefined;
+  }
+
+  #noteInterruptions(now: Instant): void {
+    const lateMs = now.monotonicMs - this.#firesAtMs;
+    const jumpMs = now.wallMs - now.monotonicMs - this.#skewMs;
+    const ms = Math.round(Math.max(lateMs, jumpMs));
+    if (ms < MIN_INTERRUPTION_MS) return;
+    const last = this.#interruption;
+    // A short one does not replace a long one while that can still explain an expiry.
+    if (last !== undefined && ms < last.ms && now.monotonicMs - last.endMs < last.ms / INTERRUPTED_SHARE) return;
+    this.#interruption = { kind: jumpMs > lateMs ? 'clock' : 'blocked', ms, endMs: now.monotonicMs };
+  }
+
   #setTimer(now: Instant): void {
+    this.#noteInterruptions(now);
     this.#cancelTimer?.();
     if (this.#isStopped) return;
     this.#isPolling = this.#mustPoll;
     const dueInMs = Math.max(0, Math.ceil(this.#timerDueMs - now.monotonicMs));
     const delayMs = this.#isPolling ? Math.min(dueInMs, POLL_MS) : dueInMs;
+    this.#firesAtMs = now.monotonicMs + delayMs;
     this.#cancelTimer = this.#clock.after(delayMs, this.#onTimer, this.#timerKeepsAlive);
   }
 

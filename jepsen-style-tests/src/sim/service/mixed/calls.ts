@@ -286,11 +286,13 @@ const UNDER_A_LOCK = {
   release: call({
     weight: 3,
     args: ENCLOSING,
-    options: OPTIONS.CALL,
+    options: OPTIONS.RELEASE,
     needsLock: true,
     async run(scope, { up, options = {} }) {
+      const lock = enclosing(scope, up)?.lock;
+      const permits = options.permits && Math.max(1, lock?.slots.length ?? 0);
       // With an aborted signal nothing is released, and the end of the body does it.
-      await enclosing(scope, up)?.lock?.release(withSignal(scope, options));
+      await lock?.release({ ...withSignal(scope, options), permits });
     },
   }),
   upgrade: call({

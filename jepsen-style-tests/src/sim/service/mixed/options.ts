@@ -28,6 +28,9 @@ const METADATA = [{ host: 'web-1' }] as const;
 
 export const CALL = { timeout: [2000, 100], signal: SIGNAL } as const satisfies Table;
 
+/** `permits` stands for the number of held permits, because every other value is refused. */
+export const RELEASE = { ...CALL, permits: ['all'] } as const satisfies Table;
+
 export const WAIT = { wait: [2000, 0, 300, 6000, Number.POSITIVE_INFINITY], signal: SIGNAL } as const satisfies Table;
 
 const REQUEST = {

@@ -1,0 +1,78 @@
+import type { LockClient, LockdError } from '@lockd/client';
+import { describe, expect, test } from 'vitest';
+import { connected, connecting, outcome, soon } from './support/setup.ts';
+import { fixedRandom } from './support/world.ts';
+
+describe('release({ permits })', () => {
+  test.each([4, 7, 0, '6', Number.NaN])('rejects %j of six permits, and releases nothing', async (permits) => {
+    const { world, cluster, client } = await connected({ strict: true });
+    const permit = await soon(world, client.semaphore('s', { limit: 10 }).acquire({ permits: 6 }));
+    await expect(permit.release({ permits: permits as number })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+    await world.settle();
+    expect([permit.held, cluster.sent('release')]).toEqual([true, []]);
+    await soon(world, permit.release({ permits: 6, timeout: '1s' }));
+    expect(cluster.holder('s')).toBeUndefined();
+  });
+});
+
+// Vitest fails the run if a rejection is unhandled.
+describe('a release of a lost lock', () => {
+  test('goes to onReleaseError if it is not awaited, and rejects if it is', async () => {
+    const reported: unknown[] = [];
+    const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
+    const expired = await soon(world, client.acquire('a', { lease: '1s' }));
+    const stolen = await soon(world, client.acquire('b'));
+    await world.advance(2000);
+    const awaited = async (): Promise<void> => await expired.release();
+    await expect(awaited()).rejects.toMatchObject({ code: 'LOCKD_LOST' });
+    await expect(expired.release({ timeout: '1s' })).rejects.toMatchObject({ code: 'LOCKD_LOST' });
+    await world.settle();
+    expect(reported).toEqual([]);
+
+    void expired.release();
+    cluster.take('b', 'stolen');
+    void stolen.release({ timeout: '1s' });
+    await world.settle();
+    expect(reported).toMatchObject([{ reason: 'lease-expired' }, { reason: 'stolen' }]);
+  });
+});
+
+describe('a wait that times out', () => {
+  /** Client N holds `held[N]` and waits for `wanted[N]`. Returns the first client's error. */
+  async function errorOf(held: readonly string[], wanted: readonly string[], isOneClient = false): Promise<LockdError> {
+    const { world, cluster, client } = await connected({ prefix: 'app:' });
+    const clients: LockClient[] = [client];
+    while (clients.length < held.length) {
+      const options = { prefix: 'app:', random: fixedRandom(clients.length + 1) };
+      clients.push(isOneClient ? client : await connecting(world, cluster, options));
+    }
+    for (const [at, each] of clients.entries()) await soon(world, each.acquire(held[at] as string));
+    const waits = wanted.map((name, at) => outcome((clients[at] as LockClient).acquire(name, { wait: '1s' })));
+    await world.advance(2000);
+    expect(waits[0]?.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT' });
+    return waits[0]?.error as LockdError;
+  }
+
+  test.each([false, true])('names the cycle of two acquires in opposite orders (one client: %s)', async (isOne) => {
+    const { message, cycle } = await errorOf(['a', 'b'], ['b', 'a'], isOne);
+    expect(message).toContain('Possible deadlock: the holder of "b" waits for "a", which this client holds');
+    expect(cycle).toEqual(['app:b', 'app:a']);
+  });
+
+  test('names a longer cycle', async () => {
+    expect((await errorOf(['a', 'b', 'c'], ['b', 'c', 'a'])).cycle).toEqual(['app:b', 'app:c', 'app:a']);
+  });
+
+  test.each([
+    ['a chain', ['a', 'b', 'c'], ['b', 'c']],
+    ['a cycle of others', ['a', 'b', 'c'], ['b', 'c', 'b']],
+    ["the client's own lock", ['a'], ['a']],
+  ])('names no cycle behind %s', async (_, held, wanted) => {
+    expect((await errorOf(held, wanted)).cycle).toBeUndefined();
+  });
+});
+
+test.each(['minHold', 'maxHold'])('%s above the limit is refused in days, and points to cronJob', async (option) => {
+  const { client } = await connected();
+  await expect(client.acquire('a', { [option]: '30d' })).rejects.toThrow(/at most 7 days.*not "30d".*cronJob/);
+});
