@@ -212,8 +212,7 @@ export class Acquiring {
       const ownPermits = own.filter((hold) => isPermit && hold.root.slot !== undefined);
       // From level 3 the server handles these cases: it counts the permits, and lets a shared request pass waiting
       // writers.
-      const handled =
-        this.#core.level < 3 ? [] : mode === 'shared' ? own.filter((hold) => hold.root.isShared) : ownPermits;
+      const handled = this.#core.level < 3 ? [] : mode === 'shared' ? own.filter((hold) => hold.isShared) : ownPermits;
       const others = handlesOf(held.filter((hold) => !own.includes(hold) || handled.includes(hold)));
       const inTheWay = own.filter((hold) => !ownPermits.includes(hold));
       return {

@@ -48,8 +48,6 @@ export class Hold implements Deadline, SignalSource {
   readonly slots: readonly number[];
   /** The hold that this one shares, if it is a re-entry; otherwise this one. */
   readonly root: Hold;
-  /** Whether the grant is shared now. Of a re-entry, ask its root. */
-  isShared: boolean;
   isReleased = false;
   /** Whether the program has read the signal, and so is notified of a loss. */
   isSignalGiven = false;
@@ -59,6 +57,8 @@ export class Hold implements Deadline, SignalSource {
   onLost: (() => void) | undefined;
 
   #state: State = 'granted';
+  /** The mode of this handle. A shared re-entry may be part of an exclusive grant. */
+  #isShared: boolean;
   /** A re-entry's deadline applies only to that re-entry, and only the client enforces it. */
   readonly #deadline: GrantDeadline | undefined;
   /** Re-entries that share this hold. */
@@ -92,7 +92,7 @@ export class Hold implements Deadline, SignalSource {
     this.token = token;
     this.slot = detail?.slot;
     this.slots = detail?.slots ?? (detail?.slot === undefined ? [] : [detail.slot]);
-    this.isShared = spec.options?.mode === 'shared';
+    this.#isShared = spec.options?.mode === 'shared';
     this.#deadline = deadline;
     this.root = root ?? this;
     if (root === undefined) return;
@@ -134,6 +134,12 @@ export class Hold implements Deadline, SignalSource {
   isOn(wireName: string): boolean {
     const { wireNames } = this.root.spec;
     return typeof wireNames === 'string' ? wireNames === wireName : wireNames.includes(wireName);
+  }
+
+  /** Whether the grant is shared now. An exclusive one becomes shared when only shared re-entries are left. */
+  get isShared(): boolean {
+    const { root } = this;
+    return root.#isShared || (root.isReleased && [...(root.#sharers ?? [])].every((hold) => hold.#isShared));
   }
 
   /** Whether it is lost or released. */
@@ -205,11 +211,12 @@ export class Hold implements Deadline, SignalSource {
 
   upgraded(token: number): void {
     this.root.token = token;
-    this.root.isShared = false;
+    // An upgrade of a shared grant applies to all its handles.
+    for (const hold of this.isShared ? [this.root, ...(this.root.#sharers ?? [])] : [this]) hold.#isShared = false;
   }
 
   downgraded(): void {
-    this.root.isShared = true;
+    this.root.#isShared = true;
   }
 
   downgrade(): Promise<void> {

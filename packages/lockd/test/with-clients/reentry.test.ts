@@ -44,3 +44,14 @@ test('a re-entry does not let others into the section around it', async () => {
   await outer.downgrade();
   expect(await other.tryAcquire('x', { mode: 'shared' })).toMatchObject({ ok: true });
 });
+
+test('a shared re-entry that outlives its exclusive lock lets a nested shared lock pass a waiting writer', async () => {
+  const [reader, writer] = [await cluster.connect({ deadlockAfter: '3s' }), await cluster.connect()];
+  const outer = await reader.acquire('x');
+  const written = writer.withLock('x', () => 'written');
+  const read = reader.withLock('x', { reentrant: outer, mode: 'shared' }, async () => {
+    await outer.release();
+    return reader.withLock('x', { mode: 'shared' }, () => 'read');
+  });
+  expect(await cluster.advanceUntil(Promise.all([read, written]))).toEqual(['read', 'written']);
+});
