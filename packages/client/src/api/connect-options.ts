@@ -10,6 +10,9 @@ export interface ConnectOptions {
    * Addresses of one or more nodes, at most 64. The client discovers the other nodes from them. Each is a WebSocket URL
    * or `HOST:PORT`; a comma-separated string also works.
    *
+   * In Node.js, `dns:NAME[:PORT]` stands for all A and AAAA records of the name. A function may supply the addresses; in
+   * TypeScript, wrap it with `endpointsFrom`. Both are resolved again whenever the client needs another node.
+   *
    * If `endpoints` and `transport` are omitted in Node.js, the endpoints, credentials, cluster ID and TLS settings are
    * read from the same environment variables as the CLI uses.
    *
@@ -28,6 +31,13 @@ export interface ConnectOptions {
    * @defaultValue the CAs that Node.js trusts, and no client certificate
    */
   readonly tls?: TlsOptions | undefined;
+  /**
+   * The cluster's shared secret, instead of `tls` and `credentials`. Node.js only. During a rotation, pass an array or a
+   * comma-separated string: the first secret signs, and all are trusted.
+   *
+   * @defaultValue none
+   */
+  readonly secret?: string | readonly string[] | undefined;
   /**
    * The transport that carries frames to the nodes.
    *

@@ -59,7 +59,7 @@ export function connect(options: ConnectOptions): Promise<LockClient>;
 export async function connect(given?: TargetOptions | string | readonly string[] | null): Promise<LockClient> {
   const options: TargetOptions = typeof given === 'string' || isList(given) ? { endpoints: given } : (given ?? {});
   checkOptions('connect', options, options.strict === true);
-  const { endpoints, clusterId, transport, credentials } = targetOf(options);
+  const { clusterId, transport, credentials, ...endpoints } = targetOf(options);
   const bound = (value: Duration | undefined, what: string, fallbackMs: number): number =>
     value === undefined ? fallbackMs : checkDuration(value, what, 1);
   const { onDisconnect } = options;
@@ -77,7 +77,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
   signal?.throwIfAborted();
   const core = new ClientCore(
     {
-      endpoints,
+      ...endpoints,
       clusterId,
       isStrict: options.strict === true,
       isOnRealTime: options.clock === undefined,

@@ -28,6 +28,7 @@ const CONNECT: Kinds<ConnectOptions> = {
   endpoints: 'any',
   clusterId: 'any',
   tls: 'any',
+  secret: 'any',
   transport: 'any',
   sessionTtl: 'any',
   credentials: 'any',

@@ -6,13 +6,13 @@ import { settingsOfEnvironment } from '#environment';
 import type { Transport } from '../connection/transport.ts';
 import { type TlsOptions, webSocketTransport } from '../connection/websocket-transport.ts';
 import { invalid } from '../errors/errors.ts';
-import { warnOnce } from '../errors/warnings.ts';
-import { fileFailure, passwordIn, readEndpoints } from '../protocol/index.ts';
+import { fileFailure, passwordIn } from '../protocol/index.ts';
 import type { ConnectOptions } from './connect-options.ts';
+import { type EndpointsFunction, type ParsedEndpoints, parseEndpoints } from './endpoints.ts';
 
 /** Options of `connect`, where `endpoints` may also be a single string. */
 export type TargetOptions = Omit<ConnectOptions, 'endpoints'> & {
-  readonly endpoints?: string | readonly string[] | undefined;
+  readonly endpoints?: string | readonly string[] | EndpointsFunction | undefined;
 };
 
 export interface EnvironmentSettings {
@@ -21,42 +21,52 @@ export interface EnvironmentSettings {
   readonly credentials?: string | undefined;
   readonly credentialsFile?: string | undefined;
   readonly tls?: TlsOptions | undefined;
+  readonly secret?: string | undefined;
+  /** Whether `secret` comes from LOCKD_SECRET, which any other credentials override. */
+  readonly isSecretVariable?: boolean | undefined;
 }
 
-export interface Target {
-  readonly endpoints: readonly string[];
+export interface Target extends ParsedEndpoints {
   readonly clusterId: string | undefined;
   readonly transport: Transport;
   /** Returns the auth token. Called for each connection. */
   readonly credentials: () => string | null;
 }
 
-const MAX_ENDPOINTS = 64;
-const MISSING = "connect needs `endpoints`, like ['ws://127.0.0.1:7101'], or LOCKD_ENDPOINTS in the environment";
-
 /** Resolves the connection target from the options or the environment. Throws LOCKD_INVALID. */
 export function targetOf(options: TargetOptions): Target {
   const defaults = options.transport?.defaults;
   const isElsewhere = options.endpoints === undefined && options.transport === undefined;
   const variables = isElsewhere ? environment() : {};
-  const endpoints = endpointsOf(options.endpoints ?? defaults?.endpoints ?? variables.endpoints, options, variables);
+  const isGiven = (options.credentials ?? options.credentialsFile) !== undefined;
+  const isOverridden = options.tls !== undefined || (isGiven && variables.isSecretVariable === true);
+  const secret = options.secret ?? (isOverridden ? undefined : variables.secret);
+  const tls = options.tls ?? (options.secret === undefined ? variables.tls : undefined);
+  // Other transports have addresses of their own kind.
+  const isUrl =
+    options.transport === undefined || (options.endpoints !== undefined && options.transport.takesUrls === true);
+  const parsed = parseEndpoints(options.endpoints ?? defaults?.endpoints ?? variables.endpoints, {
+    scheme: !isUrl ? undefined : (tls ?? secret) === undefined ? 'ws' : 'wss',
+    hasSecret: secret !== undefined,
+    isStrict: options.strict === true,
+  });
   const givenId: unknown = options.clusterId ?? variables.clusterId;
   // An ID read from a file may end in a newline.
   const clusterId = typeof givenId === 'string' ? givenId.trim() : undefined;
   if (givenId !== undefined && (clusterId ?? '') === '')
     throw invalid('`clusterId` must be the ID that `lockd status` shows, or be omitted');
-  if (options.transport !== undefined && options.tls !== undefined)
-    throw invalid('`tls` cannot be combined with `transport`: pass it to webSocketTransport() instead');
-  const transport = options.transport ?? webSocketTransport({ tls: options.tls ?? variables.tls });
+  for (const name of ['tls', 'secret'] as const)
+    if (options.transport !== undefined && options[name] !== undefined)
+      throw invalid(`\`${name}\` cannot be combined with \`transport\`: pass it to webSocketTransport() instead`);
+  const transport = options.transport ?? webSocketTransport({ tls, secret });
   if (typeof transport.open !== 'function')
     throw invalid('`transport` must have an `open` method, like the result of webSocketTransport()');
-  const isGiven = (options.credentials ?? options.credentialsFile) !== undefined;
   const credentials = credentialsOf(isGiven ? options : variables);
   return {
-    endpoints,
+    ...parsed,
     clusterId,
     transport,
-    credentials: credentials ?? (() => defaults?.credentials ?? passwordIn(endpoints) ?? null),
+    credentials: credentials ?? (() => defaults?.credentials ?? passwordIn(parsed.endpoints) ?? null),
   };
 }
 
@@ -66,30 +76,6 @@ function environment(): EnvironmentSettings {
   } catch (error) {
     throw invalid((error as Error).message);
   }
-}
-
-function endpointsOf(given: unknown, options: TargetOptions, variables: EnvironmentSettings): readonly string[] {
-  const list: readonly unknown[] = typeof given === 'string' ? [given] : isIterable(given) ? [...given] : [];
-  if (list.length === 0) throw invalid(MISSING);
-  if (!list.every((endpoint) => typeof endpoint === 'string')) throw invalid('an endpoint must be a string');
-  // Other transports have their own address formats.
-  const isUrl =
-    options.transport === undefined || (options.endpoints !== undefined && options.transport.takesUrls === true);
-  const isTls = (options.tls ?? variables.tls) !== undefined;
-  const { urls, problem, isUsable } = isUrl
-    ? readEndpoints(typeof given === 'string' ? given : list, isTls ? 'wss' : 'ws')
-    : { urls: list, problem: undefined, isUsable: true };
-  if (urls.length === 0) throw invalid(MISSING);
-  if (urls.length > MAX_ENDPOINTS) throw invalid(`connect takes at most ${MAX_ENDPOINTS} endpoints`);
-  if (problem !== undefined) {
-    if (!isUsable || options.strict === true) throw invalid(`\`endpoints\`: ${problem}`);
-    warnOnce(`\`endpoints\`: ${problem}. It is ignored`);
-  }
-  return urls;
-}
-
-function isIterable(value: unknown): value is Iterable<unknown> {
-  return typeof value === 'object' && value !== null && Symbol.iterator in value;
 }
 
 function credentialsOf({

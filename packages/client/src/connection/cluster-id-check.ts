@@ -41,6 +41,7 @@ export class ClusterIdCheck implements LinkOwner {
   readonly #options: ClusterIdCheckOptions;
   readonly #clock: Clock;
   readonly #transport: Transport;
+  #endpoints: readonly string[];
   #unasked: readonly string[];
   #asked: readonly Link[] = [];
   /** Links whose node has not responded for `ANSWER_MS`. */
@@ -64,7 +65,15 @@ export class ClusterIdCheck implements LinkOwner {
     this.#options = options;
     this.#clock = parts.clock;
     this.#transport = parts.transport;
+    this.#endpoints = options.endpoints;
     this.#unasked = [...new Set(options.endpoints)];
+  }
+
+  /** Replaces the endpoints with newly resolved ones. Has no effect after `begin`. */
+  setEndpoints(endpoints: readonly string[]): void {
+    if (this.#timeoutAtMs !== undefined) return;
+    this.#unasked = endpoints.filter((each) => !this.#endpoints.includes(each) || this.#unasked.includes(each));
+    this.#endpoints = endpoints;
   }
 
   /** Resolves when the check has passed, or has failed and set `refusal`. */
@@ -99,7 +108,7 @@ export class ClusterIdCheck implements LinkOwner {
 
   /** Records the cluster ID that a node reported on any connection. It is empty if the node has none yet. */
   record(endpoint: string, clusterId: string): void {
-    if (this.#state === 'over' || !this.#options.endpoints.includes(endpoint)) return;
+    if (this.#state === 'over' || !this.#endpoints.includes(endpoint)) return;
     this.#unasked = this.#unasked.filter((other) => other !== endpoint);
     this.#undecided = this.#undecided.filter((other) => other !== endpoint);
     if (clusterId === '') {

@@ -2,6 +2,7 @@ import { type Hello, PROTOCOL_VERSION, type ServerMessage, type Succession, type
 import type { Instant } from '../time/clock.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
 import { ClusterIdentity } from './cluster-identity.ts';
+import { EndpointResolver, RESOLVE_INTERVAL_MS } from './endpoint-resolver.ts';
 import { FailureDetector, SUSPECT_MS } from './failure-detector.ts';
 import { LastFailure } from './last-failure.ts';
 import type { LeaderRouting } from './leader-routing.ts';
@@ -29,6 +30,8 @@ export interface ConnectorOwner {
   onClusterId(endpoint: string, clusterId: string): void;
   /** Called if no endpoint belongs to the configured cluster. */
   onWrongCluster(message: string): void;
+  /** Called when DNS or the application's function has returned endpoints. */
+  onEndpoints(endpoints: readonly string[]): void;
   onMessage(link: Link, message: ServerMessage): void;
   onFrameEnd(): void;
   /** Called when `dueMs` may have changed, so that the timer is set again. */
@@ -40,6 +43,8 @@ export interface ConnectorOptions {
   readonly clusterId: string | undefined;
   readonly credentials: string | null;
   readonly clientName: string;
+  /** Resolves to the current endpoints, at least one. Undefined if they never change. */
+  readonly resolveEndpoints: (() => Promise<readonly string[]>) | undefined;
 }
 
 /**
@@ -78,6 +83,7 @@ export class Connector implements LinkOwner {
   readonly #identity: ClusterIdentity;
   readonly #lastFailure: LastFailure = new LastFailure();
   readonly #failureDetector: FailureDetector;
+  readonly #resolver: EndpointResolver | undefined;
 
   /** The active link, which carries the sessions. */
   #link: Link | undefined;
@@ -111,6 +117,7 @@ export class Connector implements LinkOwner {
     this.#transport = parts.transport;
     this.#identity = new ClusterIdentity(options.clusterId);
     this.#failureDetector = new FailureDetector(parts.random);
+    this.#resolver = options.resolveEndpoints && new EndpointResolver(this, options.resolveEndpoints);
   }
 
   get link(): Link | undefined {
@@ -254,6 +261,7 @@ export class Connector implements LinkOwner {
   /** Asks another node on a separate connection, and keeps the link. */
   #probe(link: Link, now: Instant): void {
     if (!this.#failureDetector.takeProbe(now.monotonicMs)) return;
+    this.#resolver?.refresh(now.monotonicMs);
     if (this.#dials.length >= MAX_DIALS) return;
     const endpoint = this.#failureDetector.isOwnTurn
       ? link.endpoint
@@ -311,6 +319,7 @@ export class Connector implements LinkOwner {
   /** If there is no link, uses the standby connection or dials the next endpoint. */
   #search(now: Instant): void {
     if (this.#isStopped || this.#link !== undefined) return;
+    this.#resolver?.refresh(now.monotonicMs);
     this.#hops = 0;
     this.#failureDetector.resetProbes();
     const standby = this.#standby;
@@ -323,6 +332,17 @@ export class Connector implements LinkOwner {
     }
     const endpoint = this.#routing.next(now.monotonicMs, this.#busy());
     if (endpoint !== undefined) this.#dial(endpoint, now, false);
+    else if (this.#resolver !== undefined) this.#dialLater(now, RESOLVE_INTERVAL_MS);
+  }
+
+  onResolved(endpoints: readonly string[]): void {
+    if (this.#isStopped) return;
+    this.#owner.onEndpoints(endpoints);
+    if (this.#routing.configure(endpoints)) this.#search(this.#timers.now());
+  }
+
+  onResolveFailed(reason: string): void {
+    if (this.#link === undefined) this.#lastFailure.unresolved(reason);
   }
 
   #dial(endpoint: string, now: Instant, isProbe: boolean): void {
@@ -333,8 +353,8 @@ export class Connector implements LinkOwner {
     this.#owner.arm(now);
   }
 
-  #dialLater(now: Instant): void {
-    this.#dialAtMs = now.monotonicMs + this.#routing.backoffMs();
+  #dialLater(now: Instant, delayMs: number = this.#routing.backoffMs()): void {
+    this.#dialAtMs = now.monotonicMs + delayMs;
     this.#owner.arm(now);
   }
 
@@ -530,7 +550,9 @@ export class Connector implements LinkOwner {
       this.#routing.failed(link.endpoint, now.monotonicMs);
       // If that dial was to the leader that the standby reported, the standby must forward requests.
       if (this.#standby !== undefined) this.#consider(this.#standby, now);
-      if (this.#link === undefined && this.#dials.length === 0) this.#dialLater(now);
+      // Resolved lists may be long and partly stale, so each address is tried once before the backoff applies.
+      const hasUntried = this.#resolver !== undefined && this.#routing.hasAnother(link.endpoint, now.monotonicMs);
+      if (this.#link === undefined && this.#dials.length === 0) this.#dialLater(now, hasUntried ? 0 : undefined);
       return;
     }
     if (link !== this.#link) return;

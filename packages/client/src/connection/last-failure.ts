@@ -15,6 +15,11 @@ export class LastFailure {
     if (link.endpoint === this.#authFailure?.link.endpoint) this.#authFailure = undefined;
   }
 
+  /** DNS or the application's function has returned no endpoints. */
+  unresolved(reason: string): void {
+    this.#text = `cannot resolve the endpoints: ${reason}`;
+  }
+
   /** The link's node has refused something, which will be tried again. */
   refused(link: Link | undefined, text: string): void {
     this.#text = `${link?.address ?? ''}: ${text}`;

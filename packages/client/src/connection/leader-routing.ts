@@ -19,9 +19,7 @@ const NONE: ReadonlySet<string> = new Set();
  * configuration and from the member list.
  */
 export class LeaderRouting {
-  readonly #configured: readonly string[];
-  /** Whether an address that a node gives may be used. */
-  readonly isAllowed: (endpoint: string) => boolean;
+  #configured: readonly string[];
   /** For each member's name, the address that nodes have given. */
   #learnt: ReadonlyMap<string, string> = new Map();
   #leader: string | undefined;
@@ -40,9 +38,21 @@ export class LeaderRouting {
   /** `random`: uniform in [0, 1). Clients start at different endpoints. */
   constructor(configured: readonly string[], random: () => number) {
     this.#configured = configured;
-    this.isAllowed = allowedBeside(configured);
     this.#random = random;
     this.#cursor = Math.floor(random() * configured.length);
+  }
+
+  /** Replaces the configured addresses with newly resolved ones. Returns whether any of them is new. */
+  configure(endpoints: readonly string[]): boolean {
+    const previous = this.#configured;
+    if (previous.length === 0) this.#cursor = Math.floor(this.#random() * endpoints.length);
+    this.#configured = endpoints;
+    return endpoints.some((endpoint) => !previous.includes(endpoint));
+  }
+
+  /** Whether an address that a node advertises may be used. */
+  isAllowed(endpoint: string): boolean {
+    return allowedBeside(this.#configured)(endpoint);
   }
 
   /** Known addresses, the configured ones first. */

@@ -1,4 +1,6 @@
+import { readSecrets, secretTls } from '#node-only';
 import { openSocket } from '#socket';
+import { invalid } from '../errors/errors.ts';
 import { SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '../protocol/index.ts';
 import type { Connection, ConnectionHandler, Transport } from './transport.ts';
 
@@ -37,15 +39,33 @@ export interface WebSocketTransportOptions {
    * @defaultValue the CAs that Node.js trusts, and no client certificate
    */
   readonly tls?: TlsOptions | undefined;
+  /**
+   * The cluster's shared secret, instead of `tls`. The transport then refuses `ws://` endpoints. Node.js only.
+   *
+   * @defaultValue none
+   */
+  readonly secret?: string | readonly string[] | undefined;
 }
 
 /** Creates the default transport. It uses `ws` in Node.js, and the platform's WebSocket in browsers and workers. */
 export function webSocketTransport(options: WebSocketTransportOptions = {}): Transport {
   const subprotocols = options.codec === 'json' ? [SUBPROTOCOL_JSON] : [SUBPROTOCOL_MSGPACK, SUBPROTOCOL_JSON];
+  const tls = tlsOf(options);
   return {
     takesUrls: true,
     open(endpoint: string, handler: ConnectionHandler): Connection {
-      return openSocket(endpoint, subprotocols, handler, options.tls);
+      if (options.secret === undefined || endpoint.startsWith('wss://'))
+        return openSocket(endpoint, subprotocols, handler, tls);
+      queueMicrotask(() => handler.onClose('`secret` needs TLS: use wss://'));
+      return { send() {}, close() {} };
     },
   };
+}
+
+function tlsOf({ tls, secret }: WebSocketTransportOptions): TlsOptions | undefined {
+  if (secret === undefined) return tls;
+  if (tls !== undefined) throw invalid('give `secret` or `tls`, not both');
+  const read = readSecrets(secret);
+  if ('problem' in read) throw invalid(`\`secret\` ${read.problem}`);
+  return secretTls(read.secrets);
 }

@@ -16,7 +16,7 @@ import {
   unsupportedError,
 } from '../errors/errors.ts';
 import { countAsHandled } from '../errors/expected-errors.ts';
-import { type ClientMessage, type OpenOptions, type ServerMessage, withoutSecrets } from '../protocol/index.ts';
+import { type ClientMessage, type OpenOptions, type ServerMessage } from '../protocol/index.ts';
 import type { Answers } from '../requests/answers.ts';
 import { Blockers } from '../requests/blockers.ts';
 import { traceWait } from '../requests/diagnostics-channels.ts';
@@ -39,6 +39,9 @@ import { IncomingMessages } from './incoming-messages.ts';
 /** The client's options, with all defaults applied. */
 export interface CoreOptions extends Pick<RequestHost, 'isStrict' | 'isOnRealTime' | 'prefix'> {
   readonly endpoints: readonly string[];
+  readonly resolveEndpoints: (() => Promise<readonly string[]>) | undefined;
+  /** The endpoints as error messages show them. */
+  readonly endpointsText: string;
   readonly clusterId: string | undefined;
   readonly ttlMs: number;
   readonly openOptions: OpenOptions | null;
@@ -119,7 +122,7 @@ export class ClientCore implements RequestHost {
       sessionManager: this.#sessionManager,
       queries: this.#queries,
     });
-    if (options.clusterId === undefined && options.endpoints.length > 1)
+    if (options.clusterId === undefined && (options.endpoints.length > 1 || options.resolveEndpoints !== undefined))
       this.#clusterIdCheck = new ClusterIdCheck(this, options, parts);
   }
 
@@ -157,10 +160,9 @@ export class ClientCore implements RequestHost {
     const opening = new Deferred<void>();
     this.#opening = opening;
     const now = this.timers.now();
-    const { connectTimeoutMs, endpoints } = this.#options;
+    const { connectTimeoutMs, endpointsText } = this.#options;
     const timeout = this.timers.alarmIn(connectTimeoutMs, now, () => {
-      const places = endpoints.map(withoutSecrets).join(', ');
-      const message = `no session within ${connectTimeoutMs} ms at ${places}: ${this.connector.lastFailure}`;
+      const message = `no session within ${connectTimeoutMs} ms at ${endpointsText}: ${this.connector.lastFailure}`;
       this.failOpening(this.#noAnswer(message));
     });
     this.connector.start(now);
@@ -430,6 +432,10 @@ export class ClientCore implements RequestHost {
 
   onClusterId(endpoint: string, clusterId: string): void {
     this.#clusterIdCheck?.record(endpoint, clusterId);
+  }
+
+  onEndpoints(endpoints: readonly string[]): void {
+    this.#clusterIdCheck?.setEndpoints(endpoints);
   }
 
   onWrongCluster(message: string): void {

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { EnvironmentSettings } from '../api/target.ts';
 import { fileFailure, parseSettings, settingIn, variableName } from '../protocol/index.ts';
+import { takesSecretVariable } from './secret.ts';
 
 /**
  * Reads the CLI's environment variables, then the file named by LOCKD_CONFIG. Empty variables count as unset. Throws if
@@ -20,11 +21,18 @@ export function settingsOfEnvironment(): EnvironmentSettings {
     const file = text(name);
     return file === undefined ? undefined : read(variableName(name), file, (pem) => pem);
   });
+  const endpoints = text('endpoints');
+  const credentials = credentialsBy(inVariable) ?? credentialsBy(inFile);
+  const tls = (ca ?? cert ?? key) === undefined ? undefined : { ca, cert, key };
+  const isSecretMeant = (credentials ?? tls) === undefined && takesSecretVariable(endpoints ?? '');
+  const secretVariable = isSecretMeant ? inVariable('secret') : undefined;
   return {
-    endpoints: text('endpoints'),
+    endpoints,
     clusterId: text('cluster-id'),
-    ...(credentialsBy(inVariable) ?? credentialsBy(inFile)),
-    tls: (ca ?? cert ?? key) === undefined ? undefined : { ca, cert, key },
+    ...credentials,
+    tls,
+    secret: inFile('secret') === undefined ? secretVariable : text('secret'),
+    isSecretVariable: inFile('secret') === undefined,
   };
 }
 

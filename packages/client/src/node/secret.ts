@@ -1,4 +1,4 @@
-/** Turns a cluster's shared secret into mTLS certificates. docs/protocol.md defines the derivation. */
+/** Turns a cluster's shared secret into mTLS certificates. docs/security.md defines the derivation. */
 import {
   constants,
   createECDH,
@@ -9,6 +9,7 @@ import {
   type KeyObject,
   sign,
 } from 'node:crypto';
+import { isDnsEndpoint, passwordIn, readEndpoints, SECRET_SERVER_NAME } from '../protocol/index.ts';
 
 /** Guesses of a secret can be tested offline against a certificate, so it must be long. */
 const MIN_SECRET_LENGTH = 32;
@@ -35,8 +36,6 @@ export function readSecrets(given: unknown): { readonly secrets: readonly string
   return secrets.length > MAX_SECRETS ? { problem: `lists more than ${MAX_SECRETS} secrets` } : { secrets };
 }
 
-/** The only name in certificates. Addresses change, and any holder of the secret may act as any node. */
-const CERTIFICATE_NAME = 'lockd.invalid';
 /** The order of the P-256 group. */
 const ORDER = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n;
 
@@ -56,10 +55,10 @@ export function secretTls(secrets: readonly string[]): SecretTls {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
   const spki = publicKey.export({ type: 'spki', format: 'der' });
   return {
-    cert: certificate(authorities[0] as Authority, nameOf(CERTIFICATE_NAME), spki, LEAF_EXTENSIONS),
+    cert: certificate(authorities[0] as Authority, nameOf(SECRET_SERVER_NAME), spki, LEAF_EXTENSIONS),
     key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
     ca: authorities.map((authority) => certificate(authority, authority.name, authority.spki, CA_EXTENSIONS)).join(''),
-    servername: CERTIFICATE_NAME,
+    servername: SECRET_SERVER_NAME,
     minVersion: 'TLSv1.3',
     // A resumed session skips the certificate check.
     secureOptions: constants.SSL_OP_NO_TICKET,
@@ -129,5 +128,14 @@ const CA_EXTENSIONS = sequence(
 );
 /** subjectAltName. */
 const LEAF_EXTENSIONS = sequence(
-  sequence(objectId('551d11'), der(0x04, sequence(der(0x82, Buffer.from(CERTIFICATE_NAME))))),
+  sequence(objectId('551d11'), der(0x04, sequence(der(0x82, Buffer.from(SECRET_SERVER_NAME))))),
 );
+
+/**
+ * Whether LOCKD_SECRET applies to a client with these endpoints and no other credentials. Programs from before this
+ * variable may have it set for another purpose, so it never changes the scheme of an address.
+ */
+export function takesSecretVariable(endpoints: string): boolean {
+  const { urls } = readEndpoints(endpoints);
+  return urls.every((url) => url.startsWith('wss://') || isDnsEndpoint(url)) && passwordIn(urls) === undefined;
+}

@@ -4,6 +4,7 @@ import WebSocket, { type ClientOptions } from 'ws';
 import type { Connection, ConnectionHandler } from '../connection/transport.ts';
 import type { TlsOptions } from '../connection/websocket-transport.ts';
 import { addressFailure, LIMITS, oneAtATime, tidyPem, tlsProblem } from '../protocol/index.ts';
+import { realClock } from '../time/clock.ts';
 
 interface Options extends ClientOptions {
   readonly closeTimeout?: number;
@@ -13,6 +14,7 @@ interface Options extends ClientOptions {
 
 /** Looks up `dns.lookup` at each call, because applications replace it by one with a cache. */
 const systemLookUp: LookupFunction = (name, options, callback) => dns.lookup(name, options, callback);
+const queuedLookUp: LookupFunction = oneAtATime(systemLookUp);
 
 const OPTIONS: Options = {
   // Compression costs more than it saves on frames of this size, and memory on both sides.
@@ -22,7 +24,6 @@ const OPTIONS: Options = {
   skipUTF8Validation: true,
   // A node that is stopped or cut off does not answer a close, and the process would stay for half a minute.
   closeTimeout: 2000,
-  lookup: oneAtATime(systemLookUp),
 };
 
 /**
@@ -33,7 +34,15 @@ const OPTIONS: Options = {
 const STEADY: Options = { ...OPTIONS, autoSelectFamilyAttemptTimeout: 60_000 };
 /** Endpoints whose next dial uses `STEADY`. */
 const steadyNext = new Set<string>();
+/**
+ * Dials so far, for endpoints whose name has several addresses. Each dial starts at the next address, because a node that
+ * hangs or cannot serve still accepts TCP connections, and Node would try no other.
+ */
+const dialCounts = new Map<string, number>();
 const MAX_REMEMBERED = 256;
+/** If the WebSocket is not open after this time, the next address of the name is dialed in parallel. */
+const HEDGE_MS = 500;
+const MAX_HEDGES = 3;
 
 /** Starts connecting with the `ws` package. Never throws: failures are reported through `handler.onClose`. */
 export function openSocket(
@@ -43,47 +52,97 @@ export function openSocket(
   tls?: TlsOptions,
 ): Connection {
   const isSteady = steadyNext.delete(endpoint);
-  let socket: WebSocket;
+  /** The sockets that race to open. The first to open is the only one left. */
+  const sockets = new Set<WebSocket>();
+  let opened: WebSocket | undefined;
+  let stream: Socket | undefined;
+  let isClosing = false;
+  let firstTurn: number | undefined;
+  let cancelHedge: (() => void) | undefined;
+
+  /** Returns the position of the address to dial first, and schedules a dial to the next one. */
+  function takeTurn(hedges: number, count: number): number {
+    firstTurn ??= dialCounts.get(endpoint) ?? 0;
+    if (dialCounts.size >= MAX_REMEMBERED) dialCounts.clear();
+    dialCounts.set(endpoint, firstTurn + hedges + 1);
+    if (hedges < Math.min(count - 1, MAX_HEDGES))
+      cancelHedge = realClock.after(
+        HEDGE_MS,
+        () => {
+          if (opened === undefined && !isClosing && sockets.size > 0) dial(hedges + 1);
+        },
+        false,
+      );
+    return firstTurn + hedges;
+  }
+
+  function dial(hedges: number): void {
+    const lookup = rotatedLookUp((count) => takeTurn(hedges, count));
+    const options: Options = { ...(isSteady ? STEADY : OPTIONS), lookup, ...(tls && tidyTls(tls)) };
+    const socket = new WebSocket(endpoint, [...subprotocols], options);
+    sockets.add(socket);
+    let reason = 'the connection was closed';
+    socket.on('upgrade', (response) => {
+      stream = response.socket;
+    });
+    socket.on('open', () => {
+      opened = socket;
+      cancelHedge?.();
+      for (const other of sockets) if (other !== socket && sockets.delete(other)) other.terminate();
+      handler.onOpen(socket.protocol);
+    });
+    socket.on('message', (data: Buffer, isBinary: boolean) => handler.onFrame(isBinary ? data : data.toString('utf8')));
+    socket.on('error', (error) => {
+      reason = reasonOf(error, endpoint, tls);
+    });
+    socket.on('close', (code, text) => {
+      if (!sockets.delete(socket) || sockets.size > 0) return;
+      cancelHedge?.();
+      if (opened === undefined && !isSteady && steadyNext.size < MAX_REMEMBERED) steadyNext.add(endpoint);
+      handler.onClose(text.length > 0 ? text.toString('utf8') : code === 1006 ? reason : `${reason} (${code})`);
+    });
+  }
+
   try {
-    const options: Options = { ...(isSteady ? STEADY : OPTIONS), ...(tls && tidyTls(tls)) };
-    socket = new WebSocket(endpoint, [...subprotocols], options);
+    dial(0);
   } catch (error) {
     // The endpoint is not a WebSocket address.
     queueMicrotask(() => handler.onClose(addressFailure(error, endpoint)));
-    return { send() {}, close() {} };
   }
-  let reason = 'the connection was closed';
-  let isOpened = false;
-  let stream: Socket | undefined;
-  socket.on('upgrade', (response) => {
-    stream = response.socket;
-  });
-  socket.on('open', () => {
-    isOpened = true;
-    handler.onOpen(socket.protocol);
-  });
-  socket.on('message', (data: Buffer, isBinary: boolean) => handler.onFrame(isBinary ? data : data.toString('utf8')));
-  socket.on('error', (error) => {
-    reason = reasonOf(error, endpoint);
-  });
-  socket.on('close', (code, text) => {
-    if (!isOpened && !isSteady && steadyNext.size < MAX_REMEMBERED) steadyNext.add(endpoint);
-    handler.onClose(text.length > 0 ? text.toString('utf8') : code === 1006 ? reason : `${reason} (${code})`);
-  });
   return {
     send(frame) {
-      if (socket.readyState === WebSocket.OPEN) socket.send(frame);
+      if (opened?.readyState === WebSocket.OPEN) opened.send(frame);
     },
     close() {
-      if (socket.readyState === WebSocket.CONNECTING) socket.terminate();
-      else socket.close();
+      isClosing = true;
+      for (const socket of sockets) {
+        if (socket.readyState === WebSocket.CONNECTING) socket.terminate();
+        else socket.close();
+      }
     },
     unref: () => void stream?.unref(),
   };
 }
 
-function reasonOf(error: NodeJS.ErrnoException, endpoint: string): string {
-  return tlsProblem(error.message, endpoint) ?? (error.message === '' ? (error.code ?? error.name) : error.message);
+/**
+ * Rotates the addresses of the preferred family, if there are several, so that the one at `positionAmong(count)` is first.
+ * The other family stays last, because it may be unreachable from this host.
+ */
+function rotatedLookUp(positionAmong: (count: number) => number): LookupFunction {
+  return (name, options, callback) =>
+    queuedLookUp(name, options, (error, found, family) => {
+      const all = !error && Array.isArray(found) ? found : [];
+      const preferred = all.filter((address) => address.family === all[0]?.family);
+      if (preferred.length < 2) return callback(error, found, family);
+      const first = positionAmong(preferred.length) % preferred.length;
+      const others = all.filter((address) => !preferred.includes(address));
+      return callback(null, [...preferred.slice(first), ...preferred.slice(0, first), ...others]);
+    });
+}
+
+function reasonOf(error: NodeJS.ErrnoException, endpoint: string, tls: TlsOptions | undefined): string {
+  const problem = tlsProblem(error.message, endpoint, tls);
+  return problem ?? (error.message === '' ? (error.code ?? error.name) : error.message);
 }
 
 function tidyTls(tls: TlsOptions): ClientOptions {

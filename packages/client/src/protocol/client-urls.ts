@@ -1,5 +1,5 @@
 /** Parses and validates client addresses. */
-import { withoutSecrets } from './endpoints.ts';
+import { isDnsEndpoint, withoutSecrets } from './endpoints.ts';
 import { printable, printableJson } from './printable.ts';
 
 /** Every runtime has `URL`, but this folder compiles without runtime types. */
@@ -26,7 +26,7 @@ export interface Endpoints {
 
 /**
  * Parses addresses from an array, or from a string separated by commas or spaces. Addresses without a scheme get
- * `scheme`, and port 7101 unless they have one.
+ * `scheme`, and port 7101 unless they have one. `dns:NAME[:PORT]` becomes `dns:NAME:PORT`.
  */
 export function readEndpoints(given: string | readonly string[], scheme: 'ws' | 'wss' = 'ws'): Endpoints {
   const parts = (typeof given === 'string' ? split(given) : given.flatMap(partsOf)).map((part) =>
@@ -34,7 +34,7 @@ export function readEndpoints(given: string | readonly string[], scheme: 'ws' | 
   );
   const urls = parts.map((part) => urlOf(part, scheme));
   const problems = urls.map((url, index) =>
-    /^\d+$/.test(parts[index] as string) ? PORT_ALONE : clientUrlProblem(url),
+    /^\d+$/.test(parts[index] as string) ? PORT_ALONE : isDnsEndpoint(url) ? dnsProblem(url) : clientUrlProblem(url),
   );
   const wrong = problems.findIndex((problem) => problem !== undefined);
   if (wrong === -1) return { urls, problem: undefined, isUsable: urls.length > 0 };
@@ -124,7 +124,14 @@ export function webSocketUrl(text: string): string | undefined {
   return typed === undefined ? undefined : `${SCHEMES[typed.toLowerCase()] ?? typed.toLowerCase()}://${rest}`;
 }
 
+function dnsProblem(endpoint: string): string | undefined {
+  const [, name, port] = /^dns:([^:/[]+):(\d{1,5})$/.exec(endpoint) ?? [];
+  if (name === undefined || Number(port) > 65_535) return 'expected dns:NAME or dns:NAME:PORT';
+  return hostProblem(name);
+}
+
 function urlOf(text: string, scheme: 'ws' | 'wss'): string {
+  if (isDnsEndpoint(text)) return `dns:${text.slice(4)}${text.includes(':', 4) ? '' : `:${DEFAULT_CLIENT_PORT}`}`;
   const url = webSocketUrl(text);
   if (url !== undefined) return url;
   const [authority = '', path = ''] = /^([^/?#\\]*)(.*)$/s.exec(text)?.slice(1) ?? [];

@@ -26,13 +26,23 @@ export function addressFailure(error: unknown, endpoint: string): string {
   return message.replaceAll(endpoint, () => withoutSecrets(endpoint));
 }
 
-/** Explains TLS errors: only one side uses TLS, or the CA is unknown. Returns undefined for any other error. */
-export function tlsProblem(message: string, endpoint: string): string | undefined {
-  if (/wrong version number|packet length too long/i.test(message)) return 'the server does not use TLS: try ws://';
-  if (/self-signed certificate|unable to (?:get|verify)/i.test(message))
-    return `${message}: give the CA certificate that signed the node certificates (\`tls.ca\`, --tls-ca)`;
+/** The only name in certificates from a shared secret. Addresses change, and any holder of the secret may act as any node. */
+export const SECRET_SERVER_NAME = 'lockd.invalid';
+
+/**
+ * Explains TLS errors: only one side uses TLS, or the CA is unknown. Returns undefined for any other error. `tls` has the
+ * options of the connection.
+ */
+export function tlsProblem(message: string, endpoint: string, tls?: object): string | undefined {
+  const hasSecret = tls !== undefined && 'servername' in tls && tls.servername === SECRET_SERVER_NAME;
+  if (/wrong version number|packet length too long/i.test(message))
+    return hasSecret ? 'the server does not use TLS, so it has no secret' : 'the server does not use TLS: try ws://';
+  if (/self.signed certificate|unable to (?:get|verify)|UnknownIssuer/i.test(message))
+    return hasSecret
+      ? "the node has another secret, or none: the node's first secret must be one of this side's"
+      : `${message}: give the CA certificate that signed the node certificates (\`tls.ca\`, --tls-ca), or the cluster's secret`;
   if (message === 'socket hang up' && endpoint.startsWith('ws://'))
-    return 'the connection was closed without a response: if the server uses TLS, try wss://';
+    return 'the connection was closed without a response: if the server uses TLS or a secret, try wss://';
   return undefined;
 }
 
@@ -65,4 +75,32 @@ export function oneAtATime<Options, Answer extends readonly unknown[]>(
       for (const notify of callbacks) notify(...answer);
     });
   };
+}
+
+/** Whether `text` has the form `dns:NAME[:PORT]`. `dns:7101` is a port of the host `dns`, and `dns:x@host` has a password. */
+export function isDnsEndpoint(text: string): boolean {
+  return /^dns:(?!\d+(?:[/?]|$))[^@]*$/i.test(text);
+}
+
+/**
+ * Replaces each `dns:NAME:PORT` with one URL for each address of the name, and removes duplicates. Skips names that do not
+ * resolve, but rejects if no endpoint is left.
+ */
+export async function expandEndpoints(
+  endpoints: readonly string[],
+  scheme: 'ws' | 'wss',
+  addressesOf: (name: string) => Promise<readonly string[]>,
+): Promise<readonly string[]> {
+  const results = await Promise.allSettled(
+    endpoints.map(async (endpoint) => {
+      const [, name, port] = (isDnsEndpoint(endpoint) ? /^dns:([^:]+):(\d+)$/.exec(endpoint) : null) ?? [];
+      if (name === undefined) return [endpoint];
+      const addresses = await addressesOf(name);
+      return addresses.map((address) => `${scheme}://${address.includes(':') ? `[${address}]` : address}:${port}`);
+    }),
+  );
+  const urls = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
+  const failure = results.find((result) => result.status === 'rejected');
+  if (urls.length === 0 && failure !== undefined) throw failure.reason;
+  return [...new Set(urls)];
 }

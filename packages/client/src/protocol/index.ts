@@ -10,7 +10,16 @@ export {
 } from './client-urls.ts';
 export { CODECS, type Codec, codecFor, jsonCodec, msgpackCodec, type RawMessage } from './codec.ts';
 export { DURATION_UNITS, type Duration, durationMs } from './durations.ts';
-export { addressFailure, allowedBeside, oneAtATime, tlsProblem, withoutSecrets } from './endpoints.ts';
+export {
+  addressFailure,
+  allowedBeside,
+  expandEndpoints,
+  isDnsEndpoint,
+  oneAtATime,
+  SECRET_SERVER_NAME,
+  tlsProblem,
+  withoutSecrets,
+} from './endpoints.ts';
 export { ERROR_CODES, type ErrorCode, type Outcome } from './error-codes.ts';
 export { fileFailure } from './file-failure.ts';
 export { readJson } from './json-reader.ts';

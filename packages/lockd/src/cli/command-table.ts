@@ -66,8 +66,9 @@ const MEMBER_CLIENT = flag('--client <URL>', 'URL at which clients reach the nod
 const MEMBER_TIMEOUT = flag('--timeout <SECONDS>', 'maximum time to wait for the node to catch up', { default: '600' });
 const MEMBER_FORCE = flag('--force', 'remove the member even if no quorum of the remaining members is reachable');
 
-/** For clusters that require an auth token or use TLS. */
+/** For clusters that require a secret, an auth token or TLS. */
 const ACCESS = [
+  flag('--secret <SECRET>', "the cluster's shared secret; prefer LOCKD_SECRET"),
   flag('--credentials <TOKEN>', 'auth token; prefer LOCKD_CREDENTIALS'),
   flag('--credentials-file <FILE>', 'file with the auth token on its first line'),
   flag('--tls-ca <FILE>', "CA (PEM) that signed the nodes' certificates", { default: 'the CAs that Node.js trusts' }),
@@ -78,7 +79,13 @@ const ACCESS = [
 
 /** For every command that connects to a cluster. */
 const CONNECTION = [
-  flag('--endpoints <LIST>', 'comma-separated client addresses of the nodes', { default: DEFAULT_ENDPOINTS.join(',') }),
+  flag('--endpoints <LIST>', 'comma-separated client addresses of the nodes, or dns:NAME[:PORT]', {
+    default: DEFAULT_ENDPOINTS.join(','),
+  }),
+  flag('--peers <PEERS>', "instead of --endpoints: the application's `peers`, such as this-machine or dns:NAME"),
+  // Kubernetes sets LOCKD_PORT for a Service named lockd.
+  flag('--port <PORT>', "with --peers: the application's `port`", { sources: ['flag', 'file'] }),
+  flag('--data-dir <DIR>', "with --peers this-machine: the application's `dataDir`"),
   flag('--cluster-id <ID>', 'refuse nodes of any other cluster'),
   ...ACCESS,
 ];

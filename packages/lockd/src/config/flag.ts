@@ -32,6 +32,8 @@ export function flag(
 
 /** Reads flags by name, from whichever source has them. Every method throws if the value is invalid. */
 export interface FlagReader {
+  /** Returns the source that the setting comes from, or undefined if it is not set. */
+  sourceOf(name: string): Source | undefined;
   /** Returns undefined if the value is missing or empty. */
   text(name: string): string | undefined;
   /** Like `text`, but throws if the value is empty. */

@@ -2,6 +2,7 @@
  * The settings of a node. To add one, add a field to `NodeConfiguration` and an entry to `NODE_SETTINGS`. Its flag,
  * environment variable, key in the configuration file, help text and `createNode` validation derive from the entry.
  */
+import { readSecrets } from '@lockd/client/node';
 import { printableJson, withoutSecrets } from '@lockd/client/protocol';
 import { FIRST_LEVEL, LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { clientUrl, clientUrlProblem, formatHostPort, type HostPort, isLoopback } from './addresses.ts';
@@ -89,6 +90,11 @@ export interface NodeConfiguration extends TokenSettings {
   readonly clientTls?: TlsFiles | undefined;
   /** Enables mTLS between nodes. `ca` is required, and must have signed the certificates of all nodes. Default: no TLS. */
   readonly peerTls?: TlsFiles | undefined;
+  /**
+   * Enables mTLS on both ports with certificates derived from this shared secret, instead of auth tokens, `clientTls` and
+   * `peerTls`. At least 32 characters. In an array or a comma-separated string, the first secret signs and all are trusted.
+   */
+  readonly secret?: string | readonly string[] | undefined;
   /** Allows unauthenticated clients on a non-loopback address. Default false. */
   readonly insecureListen?: boolean | undefined;
   /** Allows unauthenticated peers on a non-loopback address. Default false. */
@@ -189,13 +195,13 @@ export const NODE_SETTINGS: NodeSettings = {
     type: optional(STRING),
     read: (flags) =>
       ifGiven(flags.text('advertise-client'), (url) =>
-        clientUrl(url, readTlsFiles(flags, 'client-tls') === undefined ? 'ws' : 'wss'),
+        clientUrl(url, (readTlsFiles(flags, 'client-tls') ?? readSecret(flags)) === undefined ? 'ws' : 'wss'),
       ),
-    check({ advertiseClient: url, clientTls }) {
+    check({ advertiseClient: url, clientTls, secret }) {
       if (url === undefined) return undefined;
       const problem = clientUrlProblem(url);
       if (problem !== undefined) return `--advertise-client ${printableJson(withoutSecrets(url))}: ${problem}`;
-      return clientTls !== undefined && url.startsWith('ws://')
+      return (clientTls ?? secret) !== undefined && url.startsWith('ws://')
         ? `--advertise-client ${withoutSecrets(url)}: the client port has TLS enabled, so use wss://`
         : undefined;
     },
@@ -327,20 +333,42 @@ export const NODE_SETTINGS: NodeSettings = {
         ? '--peer-tls-ca is missing: set it to the CA that signs the certificates of the other nodes'
         : undefined,
   },
+  secret: {
+    flags: [
+      flag('--secret <SECRET>', 'shared secret that enables mTLS on both ports; prefer LOCKD_SECRET', {
+        isSecret: true,
+      }),
+    ],
+    type: optional({
+      expected: 'a string or an array of strings',
+      accepts: (value) => STRING.accepts(value) || STRINGS.accepts(value),
+    }),
+    read: readSecret,
+    check(configuration) {
+      const { secret, clientTls, peerTls } = configuration;
+      if (secret === undefined) return undefined;
+      const read = readSecrets(secret);
+      if ('problem' in read) return `--secret ${read.problem}`;
+      return asksForToken(configuration) || (clientTls ?? peerTls) !== undefined
+        ? '--secret replaces auth tokens and certificate files: use either the secret or those'
+        : undefined;
+    },
+  },
   insecureListen: {
     ...switchSetting(flag('--insecure-listen', 'allow unauthenticated clients on a non-loopback address')),
     check(configuration) {
-      const { listenClient, clientTls, insecureListen } = configuration;
-      const isAuthenticated = asksForToken(configuration) || clientTls?.ca !== undefined;
+      const { listenClient, clientTls, secret, insecureListen } = configuration;
+      const isAuthenticated = asksForToken(configuration) || (clientTls?.ca ?? secret) !== undefined;
       if (isLoopback(listenClient.host) || isAuthenticated || insecureListen === true) return undefined;
-      return `--listen-client ${formatHostPort(listenClient)} is reachable from other machines without authentication: set --client-token or --client-tls-ca, or --insecure-listen if the network is trusted`;
+      return `--listen-client ${formatHostPort(listenClient)} is reachable from other machines without authentication: set --client-token or --client-tls-ca, or --insecure-listen if the network is trusted; --secret secures both ports`;
     },
   },
   insecurePeerListen: {
     ...switchSetting(flag('--insecure-peer-listen', 'allow unauthenticated peers on a non-loopback address')),
-    check({ listenPeer, peerTls, insecurePeerListen }) {
-      if (isLoopback(listenPeer.host) || peerTls !== undefined || insecurePeerListen === true) return undefined;
-      return `--listen-peer ${formatHostPort(listenPeer)} is reachable from other machines without authentication: set --peer-tls-cert, --peer-tls-key and --peer-tls-ca, or --insecure-peer-listen if the network is trusted`;
+    check({ listenPeer, peerTls, secret, insecurePeerListen }) {
+      if (isLoopback(listenPeer.host) || (peerTls ?? secret) !== undefined || insecurePeerListen === true)
+        return undefined;
+      return `--listen-peer ${formatHostPort(listenPeer)} is reachable from other machines without authentication: set --peer-tls-cert, --peer-tls-key and --peer-tls-ca, or --insecure-peer-listen if the network is trusted; --secret secures both ports`;
     },
   },
 };
@@ -390,6 +418,18 @@ function switchSetting(declared: Flag): NodeSetting<boolean> {
 
 function readName(flags: FlagReader): string {
   return flags.required('name', 'n1').trim();
+}
+
+/**
+ * A node that was set up before LOCKD_SECRET existed may inherit that variable from an application. So the variable
+ * applies only if no other setting decides who may connect.
+ */
+function readSecret(flags: FlagReader): string | undefined {
+  const { clientToken, clientTokens, clientTokenFiles, clientTls, peerTls, insecureListen, insecurePeerListen } =
+    NODE_SETTINGS;
+  const others = [clientToken, clientTokens, clientTokenFiles, clientTls, peerTls, insecureListen, insecurePeerListen];
+  const isOverridden = flags.sourceOf('secret') === 'environment' && others.some((other) => Boolean(other.read(flags)));
+  return isOverridden ? undefined : flags.secret('secret');
 }
 
 function readListenAddress(flags: FlagReader, name: string, examplePort: number): HostPort {

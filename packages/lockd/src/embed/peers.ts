@@ -1,5 +1,5 @@
 /** The `peers` and `port` of `embed` and of the CLI. */
-import { hostProblem, printableJson, withoutSecrets } from '@lockd/client/protocol';
+import { hostProblem, isDnsEndpoint, printableJson, withoutSecrets } from '@lockd/client/protocol';
 import { formatHostPort, type HostPort } from '../config/addresses.ts';
 import { ConfigurationError, parseHostPort } from '../config/config.ts';
 import { DEFAULTS } from '../config/settings.ts';
@@ -45,7 +45,7 @@ export function parsePeers(
       parseList(await (given as () => unknown)(), port, `the result of ${names.peers}`);
     return { peers: { type: 'function', list }, port };
   }
-  if (text !== undefined && isDnsName(text) && !/[\s,]/.test(text)) return { peers: parseDns(text, names), port };
+  if (text !== undefined && isDnsEndpoint(text) && !/[\s,]/.test(text)) return { peers: parseDns(text, names), port };
   const addresses = parseList(given, port, names.peers);
   if (addresses.length === 0) throw new ConfigurationError(`${names.peers} is empty: use ${FORMS}`);
   return { peers: { type: 'list', addresses }, port };
@@ -59,11 +59,6 @@ function parsePort(given: unknown, what: string): number | undefined {
   throw new ConfigurationError(
     `${what} must be a whole number from 1 to ${MAX_PORT}, because the peer port is ${PEER_PORT_OFFSET} higher`,
   );
-}
-
-/** `dns:7101` is a port of the host `dns`. */
-function isDnsName(text: string): boolean {
-  return /^dns:(?!\d+$)/i.test(text);
 }
 
 function parseDns(text: string, names: SettingNames): Peers {
@@ -90,7 +85,7 @@ function parseList(given: unknown, port: number, what: string): readonly HostPor
 }
 
 function parseEntry(entry: string, port: number, what: string): HostPort {
-  if (entry === THIS_MACHINE || isDnsName(entry)) throw notAlone(what, entry);
+  if (entry === THIS_MACHINE || isDnsEndpoint(entry)) throw notAlone(what, entry);
   if (/^\d+$|[/=]/.test(entry)) throw new ConfigurationError(`${what} ${shown(entry)}: expected HOST or HOST:PORT`);
   const address = parseHostPort(/:[^\]]*$/.test(entry) ? entry : `${entry}:${port}`, what);
   parsePort(address.port, `${what} ${shown(entry)}: the port`);

@@ -29,7 +29,7 @@ export interface EmbeddedNode {
   status(): Promise<NodeStatus>;
   /**
    * Returns a transport for `connect` that reaches this node without a socket, and the other nodes by WebSocket. It
-   * supplies this node's address and auth token, so `endpoints` and `credentials` are optional. `toOthers` has options
+   * supplies this node's address, auth token and secret, so `endpoints` and `credentials` are optional. `toOthers` has options
    * for the WebSockets, such as `tls`.
    */
   localTransport(toOthers?: WebSocketTransportOptions): Transport;

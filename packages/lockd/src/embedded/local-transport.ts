@@ -7,13 +7,14 @@ import {
 } from '@lockd/client';
 import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import type { TokenSettings } from '../config/config.ts';
+import type { NodeConfiguration } from '../config/settings.ts';
 import { ownCredentials } from '../gateway/credentials.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import { PortSocket, type PortSocketEnd } from './port-socket.ts';
 
 export interface LocalNode {
   readonly clientUrl: string;
-  readonly configuration: TokenSettings;
+  readonly configuration: TokenSettings & Pick<NodeConfiguration, 'secret'>;
   /** Makes a connection to the node. Returns undefined if the node has stopped. */
   connect(): PortSocketEnd | undefined;
 }
@@ -26,7 +27,7 @@ export interface LocalNode {
 export function localTransport(node: LocalNode, toOthers?: WebSocketTransportOptions): Transport {
   const { clientUrl, configuration } = node;
   const credentials = ownCredentials(configuration);
-  const others = webSocketTransport(toOthers);
+  const others = webSocketTransport({ secret: configuration.secret, ...toOthers });
   return {
     takesUrls: true,
     defaults: {

@@ -3,6 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import type { SecretTls } from '@lockd/client/node';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { formatHostPort, type HostPort, hostPortProblem, isLoopback } from '../config/addresses.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
@@ -74,7 +75,7 @@ export interface SocketRequest {
 }
 
 export interface ListenerTls {
-  readonly pem: Pem;
+  readonly pem: Pem | SecretTls;
   /** Whether clients without a certificate of the authority in `pem.ca` are refused in the handshake. */
   readonly isCertificateNeeded: boolean;
   /** Called when a TLS handshake has failed. */
@@ -186,6 +187,11 @@ export class Listener {
  */
 function certificateOf(stream: Partial<TLSSocket>): X509Certificate | undefined {
   return stream.authorized === true ? stream.getPeerX509Certificate?.() : undefined;
+}
+
+/** Whether the client of an HTTP request has shown a certificate of the trusted CA. */
+export function isCertifiedRequest({ socket }: IncomingMessage): boolean {
+  return certificateOf(socket as Partial<TLSSocket>) !== undefined;
 }
 
 /** Returns the subject in one line. It may be missing, because a certificate can have other names instead. */

@@ -1,4 +1,5 @@
 import { randomInt, randomUUID } from 'node:crypto';
+import { readSecrets, type SecretTls, secretTls } from '@lockd/client/node';
 import { codecFor, LIMITS, type NodeStatus, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
 import { levelStorage, StorageError } from '@lockd/raft/node';
@@ -9,7 +10,7 @@ import { checkConfiguration, type NodeConfiguration } from '../config/settings.t
 import { originProblem } from '../gateway/browser-origin.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
 import { handleHttp } from '../gateway/http.ts';
-import { ListenError, Listener, type ListenerOptions } from '../gateway/listener.ts';
+import { isCertifiedRequest, ListenError, Listener, type ListenerOptions } from '../gateway/listener.ts';
 import { upgradedSince } from '../levels/upgrade-record.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { dialPeer } from '../peers/dial.ts';
@@ -100,6 +101,9 @@ export class LockNode {
     const { singleNode } = environment;
     const clientTls = certificatesIn(configuration.clientTls, '--client-tls');
     const peerTls = certificatesIn(configuration.peerTls, '--peer-tls');
+    const secret = certificatesOfSecret(configuration);
+    const clientPem = clientTls?.current ?? secret;
+    const peerPem = peerTls?.current ?? secret;
     const clientTokens = ClientTokens.of(configuration, clock, log);
     warnOfPublicSecrets(configuration, log);
     await makeDataDirectory(configuration.dataDir);
@@ -109,7 +113,7 @@ export class LockNode {
       clock,
       random: environment.random ?? ((bound: number) => randomInt(bound)),
       storage: levelStorage(logDirectory(configuration.dataDir), clock, { latestFormat: LATEST_LEVEL }),
-      dialPeer: singleNode === undefined ? (address) => dialPeer(address, peerTls?.current) : refusePeer,
+      dialPeer: singleNode === undefined ? (address) => dialPeer(address, peerTls?.current ?? secret) : refusePeer,
       newClusterId: () => singleNode?.clusterId ?? randomUUID(),
       tuning: { firstIndex: () => bootstrapIndex(clock, log) },
       firstIndexMin: FIRST_INDEX_MIN,
@@ -141,7 +145,7 @@ export class LockNode {
         ...boundOf(Math.min(shares.clients, GATEWAY_LIMITS.maxConnections)),
         maxOverflow: shares.overflow,
         scarceFromHandle: shares.scarceFromHandle,
-        tls: clientTls === undefined ? undefined : { pem: clientTls.current, isCertificateNeeded: false },
+        tls: clientPem === undefined ? undefined : { pem: clientPem, isCertificateNeeded: false },
       });
       const peer =
         singleNode !== undefined
@@ -149,9 +153,9 @@ export class LockNode {
           : await listenForPeers(configuration, service, {
               ...boundOf(shares.peers),
               tls:
-                peerTls === undefined
+                peerPem === undefined
                   ? undefined
-                  : { pem: peerTls.current, isCertificateNeeded: true, onFailure: tlsLog(log) },
+                  : { pem: peerPem, isCertificateNeeded: true, onFailure: tlsLog(log, secret !== undefined) },
             });
       const listeners = { client, peer };
       for (const [what, listener] of Object.entries(listeners))
@@ -227,19 +231,19 @@ export class LockNode {
   }
 
   #reachableUrl(): string {
-    const { advertiseClient, clientTls } = this.#configuration;
+    const { advertiseClient, clientTls, secret } = this.#configuration;
     const { host, port } = this.#clientListener.address;
     // Clients cannot connect to a wildcard address.
     const reachable = host === '0.0.0.0' || host === '::' ? '127.0.0.1' : host;
     if (advertiseClient === undefined && reachable !== host) {
       this.#log.warn('advertising 127.0.0.1 to clients: set --advertise-client for clients on other machines');
     }
-    if (!isLoopback(host) && !asksForToken(this.#configuration) && clientTls?.ca === undefined) {
+    if (!isLoopback(host) && !asksForToken(this.#configuration) && (clientTls?.ca ?? secret) === undefined) {
       this.#log.warn(
         'the client port has no authentication: anyone who can reach it can acquire and release locks (--insecure-listen)',
       );
     }
-    const scheme = clientTls === undefined ? 'ws' : 'wss';
+    const scheme = (clientTls ?? secret) === undefined ? 'ws' : 'wss';
     const url = advertiseClient ?? `${scheme}://${formatHostPort({ host: reachable, port })}`;
     if (clientUrlProblem(url) !== undefined)
       this.#log.warn('the advertised client address is not usable: set --advertise-client', {
@@ -265,6 +269,13 @@ function certificatesIn(files: TlsFiles | undefined, flags: string): Certificate
   return files === undefined ? undefined : new Certificates(files, flags);
 }
 
+function certificatesOfSecret({ secret }: NodeConfiguration): SecretTls | undefined {
+  if (secret === undefined) return undefined;
+  const read = readSecrets(secret);
+  if ('problem' in read) throw new ConfigurationError(`--secret ${read.problem}`);
+  return secretTls(read.secrets);
+}
+
 function warnOfPublicSecrets({ clientTokenFiles = [], clientTls, peerTls }: NodeConfiguration, log: Logger): void {
   const keys = [clientTls, peerTls].flatMap((files) => files?.key ?? []);
   for (const file of publicFiles([...clientTokenFiles, ...keys]))
@@ -286,13 +297,13 @@ async function warnOfPermissions(dataDir: string, log: Logger): Promise<void> {
 }
 
 /** Logs failed TLS handshakes, because the dialing node does not always receive the reason. */
-function tlsLog(log: Logger): (address: string, reason: string) => void {
+function tlsLog(log: Logger, hasSecret: boolean): (address: string, reason: string) => void {
   const peers = new PeerLog(log);
   return (address, reason) =>
     peers.logOnce(
       address,
       'warn',
-      'TLS handshake with a peer failed: check that --peer-tls-ca signed its certificate',
+      `TLS handshake with a peer failed: check that ${hasSecret ? 'it has the same secret' : '--peer-tls-ca signed its certificate'}`,
       {
         reason,
       },
@@ -305,12 +316,17 @@ type Conditions = ConnectionBound & Pick<ListenerOptions, 'tls' | 'maxOverflow' 
 
 const NOT_CERTIFIED = 'this cluster requires a TLS client certificate signed by its CA (`tls.cert`, --tls-cert)';
 
+const NO_SECRET =
+  "this cluster requires its shared secret (`secret`, LOCKD_SECRET): the client's first secret must be one of the node's";
+/** With a secret, only these paths work without a client certificate. */
+const PUBLIC_PATHS = /^\/(?:livez|readyz|metrics)(?:\?|$)/;
+
 function listenForClients(
   configuration: NodeConfiguration,
   service: NodeService,
   conditions: Conditions,
 ): Promise<Listener> {
-  const { listenClient, clientTls, allowOrigins = [] } = configuration;
+  const { listenClient, clientTls, secret, allowOrigins = [] } = configuration;
   const allowed = allowOrigins.flatMap((site) => siteOf(site) ?? []);
   return Listener.open({
     address: listenClient,
@@ -321,12 +337,18 @@ function listenForClients(
     chooseProtocol: (offered) => [...offered].find((name) => codecFor(name) !== undefined),
     onSocket: (socket, { isCertified, isOverflow, origin, host, ...arrival }) => {
       let refusal = clientTls?.ca === undefined || isCertified ? undefined : NOT_CERTIFIED;
+      if (secret !== undefined && !isCertified) refusal = NO_SECRET;
       // If an auth token is required, any origin may connect, because a foreign page does not have the auth token.
       if (!asksForToken(configuration) && origin !== undefined)
         refusal ??= originProblem(origin, { host, members: service.status().members, allowed });
       service.acceptClient(socket, socket.protocol, { ...arrival, isVisitor: isOverflow, refusal });
     },
-    onRequest: (request, response) =>
+    onRequest: (request, response) => {
+      if (secret !== undefined && !isCertifiedRequest(request) && !PUBLIC_PATHS.test(request.url ?? '')) {
+        response.writeHead(403, { 'content-type': 'text/plain', 'x-content-type-options': 'nosniff' });
+        response.end(`lockd: ${NO_SECRET}\n`);
+        return;
+      }
       handleHttp(
         {
           whyNotLive: () => service.whyNotLive(),
@@ -336,7 +358,8 @@ function listenForClients(
         },
         request,
         response,
-      ),
+      );
+    },
   });
 }
 

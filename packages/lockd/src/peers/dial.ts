@@ -1,7 +1,8 @@
 import { lookup } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import { connect } from 'node:tls';
-import { oneAtATime } from '@lockd/client/protocol';
+import type { SecretTls } from '@lockd/client/node';
+import { oneAtATime, tlsProblem } from '@lockd/client/protocol';
 import { WebSocket } from 'ws';
 import { hostPortProblem, splitHostPort } from '../config/addresses.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
@@ -15,7 +16,7 @@ const queuedLookup: LookupFunction = oneAtATime(systemLookup);
  * Opens a WebSocket to a peer's listener, with TLS if this node has a certificate. Throws if `address` is not
  * `host:port`.
  */
-export function dialPeer(address: string, pem?: Pem): FrameSocket {
+export function dialPeer(address: string, pem?: Pem | SecretTls): FrameSocket {
   // The log may have invalid addresses from older nodes, which did not check them. `db?1:7201` would lead to port 80 of
   // `db`.
   const problem = hostPortProblem(address);
@@ -31,7 +32,12 @@ export function dialPeer(address: string, pem?: Pem): FrameSocket {
     // zeros.
     generateMask: (mask) => mask.fill(0),
   });
-  socket.on('error', pem === undefined ? explainMissingTls : explainTlsError);
+  socket.on('error', (error) => {
+    const secretProblem = pem !== undefined && 'servername' in pem ? tlsProblem(error.message, '', pem) : undefined;
+    if (secretProblem !== undefined) error.message = secretProblem;
+    else if (pem === undefined) explainMissingTls(error);
+    else explainTlsError(error);
+  });
   return socket;
 }
 

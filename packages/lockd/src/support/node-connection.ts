@@ -21,7 +21,7 @@ export interface Access {
   readonly credentialsFile?: string | undefined;
   /** Nodes of another cluster refuse this id. Undefined if any cluster will do. */
   readonly clusterId?: string | undefined;
-  /** PEM contents. Without `ca`, the default CAs of Node.js are trusted. */
+  /** PEM contents, from files or from a secret. Without `ca`, the default CAs of Node.js are trusted. */
   readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string } | undefined;
 }
 
@@ -85,7 +85,7 @@ export class NodeConnection {
       for (const message of isBinary ? [] : messagesIn(data)) this.#onMessage(message);
     });
     this.#socket.on('error', (error: NodeJS.ErrnoException) =>
-      this.#fail(reasonOf(error, url), {
+      this.#fail(reasonOf(error, url, tls), {
         isReset: error.code === 'ECONNRESET',
         mayBeNode: tlsProblem(error.message, url) !== undefined,
       }),
@@ -223,8 +223,8 @@ function isMember(value: unknown): value is Member {
   return typeof name === 'string' && (client === null || typeof client === 'string');
 }
 
-function reasonOf({ code, message }: NodeJS.ErrnoException, url: string): string {
+function reasonOf({ code, message }: NodeJS.ErrnoException, url: string, tls: Access['tls']): string {
   if (code === 'ECONNREFUSED') return 'connection refused';
   if (code === 'ENOTFOUND') return 'no such host';
-  return tlsProblem(message, url) ?? (message === '' ? (code ?? 'cannot connect') : message);
+  return tlsProblem(message, url, tls) ?? (message === '' ? (code ?? 'cannot connect') : message);
 }

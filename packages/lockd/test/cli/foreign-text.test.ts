@@ -6,12 +6,13 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { accessOf } from '../../src/cli/client/access.ts';
 import { clusterStatus } from '../../src/cli/client/cluster-status.ts';
+import { givenEndpoints } from '../../src/cli/client/target.ts';
 import { inspect, list } from '../../src/cli/commands/inspect.ts';
 import { addMember, listMembers } from '../../src/cli/commands/member.ts';
 import { release } from '../../src/cli/commands/release.ts';
 import { describeStatus } from '../../src/cli/commands/status.ts';
 import { why } from '../../src/cli/commands/why.ts';
-import { endpointsOf, Settings } from '../../src/cli/common/settings.ts';
+import { Settings } from '../../src/cli/common/settings.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
 
@@ -41,7 +42,7 @@ async function stranger(...messages: readonly (readonly unknown[])[]): Promise<s
 }
 
 async function statusOf(settings: Settings): Promise<string> {
-  return describeStatus(await clusterStatus(endpointsOf(settings), accessOf(settings), realClock));
+  return describeStatus(await clusterStatus(givenEndpoints(settings), accessOf(settings), realClock));
 }
 
 test('every command escapes names and metadata in text output, and keeps them unchanged in JSON', async () => {
@@ -168,6 +169,6 @@ describe('the password of an endpoint', () => {
     'ftp://user:SECRET@127.0.0.1:1',
     'ws://127.0.0.1:99999/?token=SECRET',
   ])('is not in the error about %s', (endpoints) => {
-    expect(() => endpointsOf(new Settings({ endpoints }, {}))).toThrow(/^--endpoints(?!.*SECRET)/);
+    expect(() => givenEndpoints(new Settings({ endpoints }, {}))).toThrow(/^--endpoints(?!.*SECRET)/);
   });
 });

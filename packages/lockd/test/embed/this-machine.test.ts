@@ -11,6 +11,7 @@ import { parseOptions } from '../../src/embed/options.ts';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../src/index.ts';
 import { builtPackage, PACKAGE } from '../support/embedded.ts';
 import { neighbouringPorts } from '../support/ports.ts';
+import { lockd } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 
 const cleanups: (() => unknown)[] = [];
@@ -107,6 +108,17 @@ describe("embed({ peers: 'this-machine' })", { timeout: 60_000 }, () => {
     await third.close();
     await second.close();
     await expect(fetch(`http://127.0.0.1:${options.port}/livez`)).rejects.toThrow('fetch failed');
+  });
+
+  test('the CLI reads the auth token from the directory, and other clients are refused', async () => {
+    await (await embed()).acquire('invoice');
+    const local = ['--peers', 'this-machine', '--port', String(options.port), '--data-dir'];
+    expect(await lockd('ls', ...local, options.dataDir)).toMatchObject({
+      code: 0,
+      stdout: expect.stringContaining('invoice'),
+    });
+    expect((await lockd('ls', ...local, `${options.dataDir}2`)).stderr).toContain('cannot read the auth token');
+    expect((await lockd('ls', '--endpoints', `127.0.0.1:${options.port}`)).stderr).toContain('LOCKD_UNAUTHORIZED');
   });
 
   test('close() inside a body keeps the node until the lock is released', async () => {

@@ -104,6 +104,7 @@ export const CONNECT = {
   credentials: NO_AUTHENTICATION,
   credentialsFile: NO_AUTHENTICATION,
   tls: NO_AUTHENTICATION,
+  secret: NO_AUTHENTICATION,
   clusterId: OF_THE_CLUSTER,
   endpoints: OF_THE_CLUSTER,
   transport: OF_THE_CLUSTER,

@@ -44,6 +44,7 @@ const DESCRIPTIVE = skipped('returns what the program has passed');
 members<typeof sdk>()({
   connect: { options: CONNECT },
   webSocketTransport: skipped('the test cluster has no sockets'),
+  endpointsFrom: skipped('the test cluster sets the endpoints'),
   LockdError: READ,
   LockLost: READ,
 });

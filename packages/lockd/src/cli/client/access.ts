@@ -1,12 +1,23 @@
 import { readFileSync } from 'node:fs';
+import { readSecrets, secretTls } from '@lockd/client/node';
 import { fileFailure, passwordIn, tokensIn } from '@lockd/client/protocol';
 import type { Access } from '../../support/node-connection.ts';
 import { pemProblem, readPem } from '../../tls/pem-files.ts';
-import { endpointsOf, type Settings, usage } from '../common/settings.ts';
+import { type Settings, usage } from '../common/settings.ts';
+import { givenEndpoints, localIdentityOf, secretOf } from './target.ts';
 
 export type { Access };
 
 export function accessOf(settings: Settings): Access {
+  const clusterId = settings.text('cluster-id')?.trim();
+  const local = localIdentityOf(settings);
+  if (local !== undefined) return { credentials: local.token, clusterId: local.clusterId, tls: undefined };
+  const secret = secretOf(settings);
+  if (secret !== undefined) {
+    const read = readSecrets(secret);
+    if ('problem' in read) throw usage(`--secret (or LOCKD_SECRET) ${read.problem}`);
+    return { credentials: undefined, clusterId, tls: secretTls(read.secrets) };
+  }
   const [ca, cert, key] = (['tls-ca', 'tls-cert', 'tls-key'] as const).map((name) => pemFile(settings, name));
   if ((cert === undefined) !== (key === undefined)) throw usage('--tls-cert and --tls-key must be used together');
   const files = { ca: settings.text('tls-ca'), cert: settings.text('tls-cert'), key: settings.text('tls-key') };
@@ -14,7 +25,7 @@ export function accessOf(settings: Settings): Access {
   if (problem !== undefined) throw usage(`--tls-${problem.part}: ${problem.text}`);
   return {
     ...credentialsOf(settings),
-    clusterId: settings.text('cluster-id')?.trim(),
+    clusterId,
     tls:
       ca === undefined && cert === undefined
         ? undefined
@@ -28,7 +39,7 @@ function credentialsOf(settings: Settings): Pick<Access, 'credentials' | 'creden
   const isFileMeant =
     credentials === undefined || settings.precedence('credentials-file') > settings.precedence('credentials');
   if (credentialsFile === undefined || !isFileMeant)
-    return { credentials: credentials ?? passwordIn(endpointsOf(settings)) };
+    return { credentials: credentials ?? passwordIn(givenEndpoints(settings)) };
   try {
     return { credentials: tokensIn(readFileSync(credentialsFile, 'utf8'))[0], credentialsFile };
   } catch (error) {

@@ -4,8 +4,9 @@ import { QUORUM_LOSS_REMEDY } from '../../node/remedies.ts';
 import { type Clock, realClock } from '../../support/clock.ts';
 import { askNode, NodeConnection } from '../../support/node-connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
-import { endpointsOf, type Settings } from '../common/settings.ts';
+import type { Settings } from '../common/settings.ts';
 import { type Access, accessOf } from './access.ts';
+import { endpointsOf } from './target.ts';
 
 const ANSWER_TIMEOUT_MS = 1200;
 /** A node truncates longer reasons. */
@@ -26,7 +27,7 @@ export async function askCluster(
   const stated = { ...statementOf(settings), ...args };
   let request: Readonly<Record<string, unknown>> = stated;
   let noLeader: AdminAnswer | undefined;
-  const given = endpointsOf(settings);
+  const given = await endpointsOf(settings);
   const access = await toOneCluster(given, accessOf(settings), realClock);
   const urls = [...given];
   for (const url of urls) {

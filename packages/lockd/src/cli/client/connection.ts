@@ -1,15 +1,16 @@
 import { type ConnectOptions, connect, type LockClient, LockdError } from '@lockd/client';
 import { keepAlive } from '../../support/clock.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
-import { endpointsOf, type Settings } from '../common/settings.ts';
+import type { Settings } from '../common/settings.ts';
 import { accessOf } from './access.ts';
+import { givenEndpoints } from './target.ts';
 
 /** Connects a client for one command. Rejects with a {@link CommandFailure}. */
 export async function connectFor(settings: Settings, more: Partial<ConnectOptions> = {}): Promise<LockClient> {
   const { credentials, credentialsFile, clusterId, tls } = accessOf(settings);
   try {
     return await connect({
-      endpoints: endpointsOf(settings),
+      endpoints: givenEndpoints(settings),
       clusterId,
       clientName: 'lockd-cli',
       ...(credentialsFile === undefined ? { credentials } : { credentialsFile }),

@@ -12,9 +12,10 @@ import { NodeConnection } from '../../support/node-connection.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { accessOf } from '../client/access.ts';
 import { statementOf, toOneCluster } from '../client/admin-client.ts';
+import { endpointsOf } from '../client/target.ts';
 import { CommandFailure, EXIT, exitCodeFor } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
-import { endpointsOf, type Settings, usage } from '../common/settings.ts';
+import { type Settings, usage } from '../common/settings.ts';
 import { sourceFailure } from './source-failure.ts';
 
 const PROGRESS_MS = 1000;
@@ -33,7 +34,7 @@ export async function backup(path: string | undefined, settings: Settings): Prom
   const problem = newPathProblem(path, 'file');
   // Only warn: a backup with an odd name is better than none.
   if (problem !== undefined) printError(`lockd: ${problem}`);
-  const endpoints = endpointsOf(settings);
+  const endpoints = await endpointsOf(settings);
   const access = await toOneCluster(endpoints, accessOf(settings), realClock);
   const reasons: string[] = [];
   for (const url of endpoints) {

@@ -14,9 +14,10 @@ import { ownerOf } from '../../storage/directory-owner.ts';
 import { isoTime, pause, realClock } from '../../support/clock.ts';
 import { askNode, type NodeAnswer } from '../../support/node-connection.ts';
 import { type Access, accessOf } from '../client/access.ts';
+import { endpointsOf } from '../client/target.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
-import { endpointsOf, type Settings, usage } from '../common/settings.ts';
+import { type Settings, usage } from '../common/settings.ts';
 import { sourceFailure } from './source-failure.ts';
 
 const ANSWER_TIMEOUT_MS = 2000;
@@ -57,7 +58,7 @@ export async function recover(path: string, settings: Settings): Promise<number>
     throw usage(`--successor: ${path} does not identify its cluster, so clients cannot switch to the new one`);
   const access = accessOf(settings);
   const isForced = settings.flag('force');
-  const addresses = oldAddresses(source, target, settings);
+  const addresses = await oldAddresses(source, target, settings);
   if (!isForced) await refuseIfRunning(addresses, access);
 
   const pauseMs = givenPauseMs ?? pauseAfter(source.table);
@@ -116,9 +117,9 @@ async function refuseUsed(dataDir: string): Promise<void> {
 }
 
 /** The client addresses that nodes advertise may work only outside their containers, so they are not enough. */
-function oldAddresses(source: RecoverySource, { members }: Target, settings: Settings): OldAddresses {
+async function oldAddresses(source: RecoverySource, { members }: Target, settings: Settings): Promise<OldAddresses> {
   // The default endpoints belong to `lockd cluster`, which is unrelated.
-  const given = settings.text('endpoints') === undefined ? [] : endpointsOf(settings);
+  const given = settings.text('endpoints') === undefined ? [] : await endpointsOf(settings);
   return {
     clients: new Set([...source.clientAddresses.values(), ...given]),
     peers: [...source.peerAddresses, ...members],

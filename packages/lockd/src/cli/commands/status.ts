@@ -13,13 +13,14 @@ import {
   type StatusRow,
   statusExitCode,
 } from '../client/cluster-status.ts';
+import { endpointsOf, peersOf } from '../client/target.ts';
 import { print, printJson, table } from '../common/output.ts';
-import { endpointsOf, type Settings } from '../common/settings.ts';
+import type { Settings } from '../common/settings.ts';
 
 /** `lockd status [--check]` */
 export async function showStatus(settings: Settings): Promise<number> {
-  const areDefaults = settings.text('endpoints') === undefined;
-  const status = await clusterStatus(endpointsOf(settings), accessOf(settings), realClock, areDefaults);
+  const areDefaults = (settings.text('endpoints') ?? peersOf(settings)) === undefined;
+  const status = await clusterStatus(await endpointsOf(settings), accessOf(settings), realClock, areDefaults);
   // Only the check needs the SDK, which takes time to load.
   const { check, exitCode } = settings.flag('check')
     ? await (await import('./status-check.ts')).statusCheck(status, settings)

@@ -4,7 +4,6 @@ import {
   durationMs,
   fileFailure,
   parseSettings,
-  readEndpoints,
   settingIn,
   variableName,
 } from '@lockd/client/protocol';
@@ -60,6 +59,11 @@ export class Settings implements FlagReader {
   sourceOf(name: string): Source | undefined {
     const permitted = this.#declared.find((flag) => flag.name === name)?.sources ?? SOURCES;
     return SOURCES.find((source) => permitted.includes(source) && this.#valueIn(source, name) !== undefined);
+  }
+
+  /** Whether this command has the flag. */
+  declares(name: string): boolean {
+    return this.#declared.some((flag) => flag.name === name);
   }
 
   /** Of two mutually exclusive settings, the one with the higher precedence applies. Returns 0 if the setting is not set. */
@@ -151,17 +155,6 @@ export function tokenSettings(settings: Settings): TokenSettings {
     clientTokens: clientTokens.read(settings),
     clientTokenFiles: clientTokenFiles.read(settings),
   };
-}
-
-/** Returns the endpoints as WebSocket URLs. The user may give `HOST:PORT`. */
-export function endpointsOf(settings: Settings): readonly string[] {
-  const given = settings.text('endpoints');
-  const isTls = settings.text('tls-ca') !== undefined;
-  if (given === undefined)
-    return isTls ? DEFAULT_ENDPOINTS.map((endpoint) => endpoint.replace('ws:', 'wss:')) : DEFAULT_ENDPOINTS;
-  const { urls, problem, isUsable } = readEndpoints(given, isTls ? 'wss' : 'ws');
-  if (!isUsable) throw usage(`--endpoints ${problem ?? 'is empty: expected ws://HOST:PORT,…'}`);
-  return urls;
 }
 
 export function usage(message: string): CommandFailure {

@@ -5,9 +5,10 @@ import { keepAlive, pause, realClock } from '../../support/clock.ts';
 import { askNode } from '../../support/node-connection.ts';
 import { accessOf } from '../client/access.ts';
 import { connectFor, failureOf } from '../client/connection.ts';
+import { endpointsOf } from '../client/target.ts';
 import { CommandFailure, EXIT, exitCodeFor } from '../common/exit-codes.ts';
 import { printError } from '../common/output.ts';
-import { endpointsOf, type Settings, usage } from '../common/settings.ts';
+import { type Settings, usage } from '../common/settings.ts';
 import { FORWARDED, runGuarded } from './guarded-command.ts';
 import { describeQueue, printWhileWaiting } from './queue-notice.ts';
 
@@ -132,7 +133,7 @@ async function rejectIfUnreachable(settings: Settings): Promise<never> {
   await pause(PROBE_DELAY_MS);
   const access = accessOf(settings);
   const answers = await Promise.all(
-    endpointsOf(settings).map(async (endpoint) => {
+    (await endpointsOf(settings)).map(async (endpoint) => {
       const answer = await askNode(endpoint, access, ANSWER_TIMEOUT_MS, realClock);
       return answer.isReachable ? undefined : `${withoutSecrets(endpoint)} (${answer.reason})`;
     }),

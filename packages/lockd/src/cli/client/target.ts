@@ -1,0 +1,88 @@
+/** Which nodes a command connects to: --endpoints, or the instances of an application that calls `embed`. */
+import { addressesOf, takesSecretVariable } from '@lockd/client/node';
+import { expandEndpoints, readEndpoints, withoutSecrets } from '@lockd/client/protocol';
+import { formatHostPort } from '../../config/addresses.ts';
+import { defaultDataDir, type LocalIdentity, readIdentity } from '../../embed/directory.ts';
+import { type Peers, parsePeers, THIS_MACHINE } from '../../embed/peers.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { DEFAULT_ENDPOINTS, type Settings, usage } from '../common/settings.ts';
+
+const OTHER_ACCESS = ['credentials', 'credentials-file', 'tls-ca', 'tls-cert', 'tls-key'];
+
+/** Returns the parsed --peers and --port, or undefined if the command uses --endpoints. */
+export function peersOf(settings: Settings): { readonly peers: Peers; readonly port: number } | undefined {
+  const given = settings.declares('peers') ? settings.text('peers') : undefined;
+  if (given === undefined) return undefined;
+  if (settings.text('endpoints') !== undefined) {
+    if (settings.sourceOf('peers') === 'flag' && settings.sourceOf('endpoints') === 'flag')
+      throw usage('use --endpoints or --peers, not both');
+    if (settings.precedence('endpoints') >= settings.precedence('peers')) return undefined;
+  }
+  if (given.trim() !== THIS_MACHINE && settings.text('secret') === undefined) {
+    // Older scripts may have their own variable of this name.
+    if (settings.sourceOf('peers') === 'environment') return undefined;
+    throw usage("--peers needs the application's secret: set LOCKD_SECRET");
+  }
+  return parsePeers(given, settings.text('port'), { peers: '--peers', port: '--port' });
+}
+
+/** Returns the unparsed secret if the command must use one. */
+export function secretOf(settings: Settings): string | undefined {
+  const peers = peersOf(settings)?.peers;
+  if (peers !== undefined) return peers.type === 'this-machine' ? undefined : settings.text('secret');
+  const other = OTHER_ACCESS.find((name) => settings.text(name) !== undefined);
+  if (settings.sourceOf('secret') === 'environment') {
+    const endpoints = settings.text('endpoints');
+    const isMeant = other === undefined && endpoints !== undefined && takesSecretVariable(endpoints);
+    return isMeant ? settings.text('secret') : undefined;
+  }
+  const secret = settings.secret('secret');
+  if (secret !== undefined && other?.startsWith('tls-')) throw usage(`use --secret or --${other}, not both`);
+  return secret;
+}
+
+/** With `--peers this-machine`, returns the auth token and cluster ID from the application's data directory. */
+export function localIdentityOf(settings: Settings): LocalIdentity | undefined {
+  const { peers, port } = peersOf(settings) ?? {};
+  if (peers?.type !== 'this-machine' || port === undefined) return undefined;
+  const dataDir = settings.text('data-dir') ?? defaultDataDir(peers, port);
+  let reason = 'no application has used it';
+  try {
+    const identity = readIdentity(dataDir);
+    if (identity !== undefined) return identity;
+  } catch (error) {
+    reason = (error as Error).message;
+  }
+  throw new CommandFailure(
+    `cannot read the auth token in ${dataDir} (${reason}): run this as the application's user, with its --port and --data-dir`,
+    EXIT.unavailable,
+  );
+}
+
+/** Returns WebSocket URLs, and `dns:NAME:PORT` for names that are not resolved yet. The SDK takes these. */
+export function givenEndpoints(settings: Settings): readonly string[] {
+  const { peers, port } = peersOf(settings) ?? {};
+  if (peers?.type === 'this-machine') return [`ws://127.0.0.1:${port}`];
+  if (peers?.type === 'dns') return [`dns:${peers.name}:${port}`];
+  if (peers?.type === 'list') return peers.addresses.map((address) => `wss://${formatHostPort(address)}`);
+  const given = settings.text('endpoints');
+  const scheme = schemeOf(settings);
+  if (given === undefined) return DEFAULT_ENDPOINTS.map((endpoint) => endpoint.replace('ws:', `${scheme}:`));
+  const { urls, problem, isUsable } = readEndpoints(given, scheme);
+  if (!isUsable) throw usage(`--endpoints ${problem ?? 'is empty: expected ws://HOST:PORT,…'}`);
+  const plain = secretOf(settings) === undefined ? undefined : urls.find((url) => url.startsWith('ws://'));
+  if (plain !== undefined)
+    throw usage(`--secret needs TLS, but ${withoutSecrets(plain)} has none: use wss://, or HOST:PORT`);
+  return urls;
+}
+
+/** Resolves to the endpoints as WebSocket URLs. Rejects with a {@link CommandFailure}. */
+export async function endpointsOf(settings: Settings): Promise<readonly string[]> {
+  return expandEndpoints(givenEndpoints(settings), schemeOf(settings), addressesOf).catch((error: unknown) => {
+    throw new CommandFailure(`cannot resolve the endpoints: ${(error as Error).message}`, EXIT.unavailable);
+  });
+}
+
+function schemeOf(settings: Settings): 'ws' | 'wss' {
+  return settings.text('tls-ca') !== undefined || secretOf(settings) !== undefined ? 'wss' : 'ws';
+}
