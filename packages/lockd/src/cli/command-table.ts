@@ -53,6 +53,8 @@ function command<const Arguments extends readonly string[] = []>(
 const CONFIG = flag('--config <FILE>', 'JSON file with settings, named like these flags', {
   sources: ['flag', 'environment'],
 });
+/** For values that belong to one invocation. Variables such as LOCKD_KEY may be the user's own. */
+const FLAG_ONLY = { sources: ['flag'] } as const;
 const OUTPUT = flag('-o, --output <FORMAT>', 'output format; json prints one object per line', { choices: OUTPUTS });
 const REASON = flag('--reason <TEXT>', 'reason to record in the audit log');
 const LOG_FORMAT = flag('--log-format <FORMAT>', 'log format: human or json', {
@@ -151,6 +153,9 @@ ${EXIT_CODES_HELP}`,
       flag('-E, --conflict-exit-code <CODE>', 'exit code if the lock is busy', { default: '1' }),
       flag('-o, --close', 'release the lock when the command exits, even if it leaves background processes'),
       flag('-c, --command <COMMAND>', 'shell command line to run, instead of -- COMMAND'),
+      flag('--key <KEY>', 'run the command only once for this key, such as a date, across all machines', FLAG_ONLY),
+      flag('--min-hold <TIME>', 'keep the lock reserved for at least this long after it was granted', FLAG_ONLY),
+      flag('--limit <N>', 'take one of N permits of a semaphore, instead of a lock', FLAG_ONLY),
       flag('--session-ttl <TIME>', 'how long the lock outlives this process if it dies', { default: '15s' }),
       ...CONNECTION,
     ],
@@ -158,12 +163,18 @@ ${EXIT_CODES_HELP}`,
 Examples:
   lockd run nightly -- ./report.sh               wait for the lock
   lockd run nightly -n -- ./report.sh            exit with code 1 if it is busy
+  lockd run nightly --key "$(date -u +%F)" -- ./report.sh     once a day, on one machine
+  lockd run builds --limit 3 -- make             at most three at a time
   lockd run deploy -w 60 -c 'echo "$LOCKD_NAME $LOCKD_TOKEN"'
   sudo lockd run upgrade -- apt-get upgrade      not: lockd run … -- sudo …
 
 The command gets the lock's name and fencing token in the environment variables
 LOCKD_NAME and LOCKD_TOKEN. Send the fencing token with every write, and have the
-storage reject smaller ones.
+storage reject smaller ones. With --limit, LOCKD_SLOT has the permit's slot.
+
+With --key, the key is recorded if the command exits with code 0 and received no
+signal from lockd. Later runs with that key exit with code 0 and do nothing.
+In a crontab, write each % as \\%.
 
 The command runs in its own process group. If no node responds for half of the
 session TTL, the group gets SIGTERM. If the lock is lost, the group gets SIGKILL

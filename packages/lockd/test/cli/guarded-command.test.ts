@@ -51,5 +51,5 @@ test('warns that a process of another user cannot be stopped, on a signal and on
   expect(said).not.toMatch(/Killing the command/);
   kill.mockRestore();
   writeFileSync(end, '');
-  expect(await ended).toBe(75);
+  expect(await ended).toEqual({ exitCode: 75, wasSignaled: true });
 });

@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { Settings } from '../../src/cli/common/settings.ts';
+import { run as runInProcess } from '../../src/cli/run/run.ts';
 import { neighbouringPorts } from '../support/ports.ts';
 import { Process } from '../support/processes.ts';
 import { until } from '../support/until.ts';
@@ -52,6 +54,42 @@ describe('lockd run, as built', { timeout: 90_000 }, () => {
       },
     };
   }
+
+  test('--key runs a command once across concurrent and later starts, and again after a failure', async () => {
+    const job = (text: string) => run('nightly', '--key', 'monday', '-c', text);
+    expect(await job('exit 3')).toEqual({ code: 3, stdout: '', stderr: '' });
+    const results = [...(await Promise.all([job('echo ran'), job('echo ran')])), await job('echo ran')];
+    expect(results.map(({ code, stderr }) => `${code}${stderr}`)).toEqual(['0', '0', '0']);
+    expect(results.map(({ stdout }) => stdout).join('')).toBe('ran\n');
+  });
+
+  test('--key does not record a command that exits with code 0 after a forwarded signal', async () => {
+    const first = start('import', '--key', 'monday', '-c', 'trap "exit 0" TERM; echo ready; sleep 60 & wait');
+    await until('the command to run', () => first.stdout.includes('ready'));
+    first.child.kill('SIGTERM');
+    expect(await first.ended()).toBe(0);
+    expect(first.stderr).toContain('is not recorded');
+    expect((await run('import', '--key', 'monday', '-c', 'echo again')).stdout).toBe('again\n');
+  });
+
+  test('--limit takes a permit, and --min-hold keeps it reserved after the command', async () => {
+    const build = () => run('builds', '--limit', '2', '--min-hold', '1h', '-n', '-c', 'echo $LOCKD_SLOT');
+    expect([await build(), await build(), await build()]).toMatchObject([
+      { code: 0, stdout: '1\n' },
+      { code: 0, stdout: '2\n' },
+      { code: 1, stdout: '', stderr: expect.stringContaining('minHold') as string },
+    ]);
+  });
+
+  test.each([
+    [{ key: '' }, /--key is empty/],
+    [{ limit: '0' }, /--limit 0/],
+    [{ 'min-hold': '8d' }, /7 days/],
+    [{ key: 'a', limit: '2' }, /mutually exclusive/],
+    [{ key: 'a', shared: true }, /mutually exclusive/],
+  ])('rejects the flags %j', async (flags, message) => {
+    await expect(runInProcess('job', ['true'], new Settings(flags, {}))).rejects.toThrow(message);
+  });
 
   test('keeps the lock for background processes, reports them, and stops them on a signal', async () => {
     const { text, pid } = sleeper('background');

@@ -29,21 +29,28 @@ export interface GuardOptions {
   readonly close: boolean;
 }
 
-/** Runs a command while the lock is held. Resolves to the exit code. */
+export interface Outcome {
+  readonly exitCode: number;
+  /** Whether a signal was sent to the command. It may then have exited with code 0 before finishing its work. */
+  readonly wasSignaled: boolean;
+}
+
+/** Runs a command while the lock is held. */
 export async function runGuarded(
   client: LockClient,
   lock: HeldLock,
   command: readonly string[],
   options: GuardOptions,
-): Promise<number> {
+): Promise<Outcome> {
   let guarded: GuardedCommand;
   try {
     guarded = new GuardedCommand(client, lock, command);
   } catch (error) {
     // Some failures cause no event, for example a path that leads through a file, or arguments that are too long.
-    return notStarted(command[0] as string, error as NodeJS.ErrnoException);
+    return { exitCode: notStarted(command[0] as string, error as NodeJS.ErrnoException), wasSignaled: false };
   }
-  return await guarded.exited(options);
+  const exitCode = await guarded.exited(options);
+  return { exitCode, wasSignaled: guarded.wasSignaled };
 }
 
 function notStarted(program: string, { code, message }: NodeJS.ErrnoException): number {
@@ -61,6 +68,7 @@ function notStarted(program: string, { code, message }: NodeJS.ErrnoException): 
  * lock is lost.
  */
 class GuardedCommand {
+  wasSignaled = false;
   readonly #client: LockClient;
   readonly #lock: HeldLock;
   readonly #child: ChildProcess;
@@ -82,7 +90,12 @@ class GuardedCommand {
       stdio: 'inherit',
       // Give the command its own process group, so that its children can be signaled with it.
       detached: true,
-      env: { ...process.env, LOCKD_NAME: lock.name, LOCKD_TOKEN: String(lock.token) },
+      env: {
+        ...process.env,
+        LOCKD_NAME: lock.name,
+        LOCKD_TOKEN: String(lock.token),
+        ...(lock.slot !== undefined && { LOCKD_SLOT: String(lock.slot) }),
+      },
     });
     const { pid } = this.#child;
     if (pid === undefined) return;
@@ -101,12 +114,14 @@ class GuardedCommand {
     }
     for (const signal of FORWARDED)
       process.on(signal, () => {
+        this.wasSignaled = true;
         this.#isInterrupted ||= !signal.startsWith('SIGUSR');
         void this.#pass(signal, group);
       });
     // The lock is still held, so the command has time to exit gracefully.
     const stopListening = this.#client.on('suspect', ({ remainingMs }) => {
       this.#isSuspect = true;
+      this.wasSignaled = true;
       const seconds = Math.max(0, Math.round(remainingMs / 100) / 10);
       warn(`no node is responding; the lock is safe for another ${seconds} s. Asking the command to stop.`);
       void this.#pass('SIGTERM', group);

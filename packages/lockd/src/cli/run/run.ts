@@ -1,5 +1,5 @@
 import { hostname } from 'node:os';
-import { type HeldLock, type LockClient, LockdError } from '@lockd/client';
+import { type HeldLock, type LockClient, LockdError, LockLost } from '@lockd/client';
 import { LIMITS, shortened, withoutSecrets } from '@lockd/client/protocol';
 import { keepAlive, pause, realClock } from '../../support/clock.ts';
 import { askNode } from '../../support/node-connection.ts';
@@ -9,7 +9,7 @@ import { endpointsOf } from '../client/target.ts';
 import { CommandFailure, EXIT, exitCodeFor } from '../common/exit-codes.ts';
 import { printError } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
-import { FORWARDED, runGuarded } from './guarded-command.ts';
+import { FORWARDED, type Outcome, runGuarded } from './guarded-command.ts';
 import { describeQueue, printWhileWaiting } from './queue-notice.ts';
 
 /** Nodes are probed only after this delay. A healthy cluster has opened a session by then. */
@@ -19,18 +19,23 @@ const ANSWER_TIMEOUT_MS = 2000;
 const SHORTEST_CONNECT_MS = 2000;
 const LONGEST_CONNECT_MS = 10_000;
 
+/** What `lockd run` requests. At most one of `isShared`, `limit` and `key` is set. */
+interface Request {
+  readonly name: string;
+  readonly isShared: boolean;
+  readonly limit: number | undefined;
+  readonly key: string | undefined;
+  readonly minHoldMs: number | undefined;
+  readonly waitMs: number;
+  readonly conflictCode: number;
+}
+
+type Guard = (lock: HeldLock) => Promise<Outcome>;
+
 /** `lockd run NAME … -- COMMAND`: like flock(1), for a cluster. Resolves to the exit code. */
 export async function run(name: string, command: readonly string[], settings: Settings): Promise<number> {
-  const precedenceOf = (flag: string): number => (settings.flag(flag) ? settings.precedence(flag) : 0);
-  const [shared, exclusive] = [precedenceOf('shared'), precedenceOf('exclusive')];
-  if (shared > 0 && shared === exclusive) throw usage('-s and -x are mutually exclusive');
-  const isShared = shared > exclusive;
-  const wait = settings.text('wait');
-  const [nonblock, waits] = [precedenceOf('nonblock'), wait === undefined ? 0 : settings.precedence('wait')];
-  if (nonblock > 0 && nonblock === waits) throw usage('-n and -w are mutually exclusive');
-  const waitMs = nonblock > waits ? 0 : Math.min(settings.duration('wait') ?? Infinity, LIMITS.maxDurationMs);
-  const conflictCode = settings.integer('conflict-exit-code') ?? EXIT.failed;
-  if (conflictCode > 255) throw usage(`-E ${conflictCode}: expected an exit code from 0 to 255`);
+  const request = requestOf(name, settings);
+  const { waitMs } = request;
   const [program] = command;
   if (program === undefined || program === '') throw usage(`no command: lockd run NAME -- COMMAND ARGUMENTS…`);
 
@@ -57,69 +62,115 @@ export async function run(name: string, command: readonly string[], settings: Se
     ]);
     // The command was interrupted before the client held anything.
     if (client === undefined) return exitCodeFor(interrupted.signal.reason as NodeJS.Signals);
-    const lock = await acquire(client, name, { waitMs, isShared, conflictCode, interrupted: interrupted.signal });
-    if (typeof lock === 'number') {
+    const stopPrinting = process.stderr.isTTY ? printWhileWaiting(client, name) : undefined;
+    try {
+      return await acquireAndRun(client, request, interrupted.signal, (lock) => {
+        stopPrinting?.();
+        for (const signal of FORWARDED) process.off(signal, onSignal);
+        return runGuarded(client, lock, command, { close: settings.flag('close') });
+      });
+    } finally {
+      stopPrinting?.();
+      // Releases the lock. If the release cannot be confirmed, the client reports that itself.
       await client.close();
-      return lock;
     }
-    for (const signal of FORWARDED) process.off(signal, onSignal);
-    const exitCode = await runGuarded(client, lock, command, { close: settings.flag('close') });
-    // Releases the lock. If the release cannot be confirmed, the client reports that itself.
-    await client.close();
-    return exitCode;
   } finally {
     release();
   }
 }
 
-async function acquire(
+function requestOf(name: string, settings: Settings): Request {
+  const precedenceOf = (flag: string): number => (settings.flag(flag) ? settings.precedence(flag) : 0);
+  const [shared, exclusive] = [precedenceOf('shared'), precedenceOf('exclusive')];
+  if (shared > 0 && shared === exclusive) throw usage('-s and -x are mutually exclusive');
+  const wait = settings.text('wait');
+  const [nonblock, waits] = [precedenceOf('nonblock'), wait === undefined ? 0 : settings.precedence('wait')];
+  if (nonblock > 0 && nonblock === waits) throw usage('-n and -w are mutually exclusive');
+  const waitMs = nonblock > waits ? 0 : Math.min(settings.duration('wait') ?? Infinity, LIMITS.maxDurationMs);
+  const conflictCode = settings.integer('conflict-exit-code') ?? EXIT.failed;
+  if (conflictCode > 255) throw usage(`-E ${conflictCode}: expected an exit code from 0 to 255`);
+
+  // An unset shell variable must not turn a job into a plain lock.
+  for (const flag of ['key', 'limit', 'min-hold'])
+    if (settings.sourceOf(flag) !== undefined && (settings.text(flag) ?? '').trim() === '')
+      throw usage(`--${flag} is empty: give a value, or remove the flag`);
+  const key = settings.text('key');
+  const limit = settings.integer('limit');
+  const minHoldMs = settings.duration('min-hold');
+  if (limit !== undefined && (limit < 1 || limit > LIMITS.maxPermits))
+    throw usage(`--limit ${limit}: expected a number of permits from 1 to ${LIMITS.maxPermits}`);
+  if (minHoldMs !== undefined && minHoldMs > LIMITS.maxDurationMs)
+    throw usage('--min-hold must be at most 7 days: use --key for jobs that run less often');
+  const isTyped = (flag: string): boolean => settings.sourceOf(flag) === 'flag';
+  const conflicting = [
+    ['key', 'limit'],
+    ['key', 'shared'],
+    ['limit', 'shared'],
+    ['limit', 'exclusive'],
+  ].find((flags) => flags.every(isTyped));
+  if (conflicting !== undefined) throw usage(`--${conflicting.join(' and --')} are mutually exclusive`);
+  const isShared = shared > exclusive && (key ?? limit) === undefined;
+  return { name, isShared, limit, key, minHoldMs, waitMs, conflictCode };
+}
+
+/** Resolves to the exit code. If the session expires during the wait, the request is repeated for the remaining time. */
+async function acquireAndRun(
   client: LockClient,
-  name: string,
-  options: {
-    readonly waitMs: number;
-    readonly isShared: boolean;
-    readonly conflictCode: number;
-    readonly interrupted: AbortSignal;
-  },
-): Promise<HeldLock | number> {
-  const deadlineMs = realClock.nowMs() + options.waitMs;
-  const stopPrinting = process.stderr.isTTY ? printWhileWaiting(client, name) : undefined;
-  try {
-    for (let waitMs = options.waitMs; ; waitMs = Math.max(0, Math.ceil(deadlineMs - realClock.nowMs()))) {
-      const result = await acquireOnce(client, name, waitMs, options);
-      if (result !== undefined) return result;
+  request: Request,
+  interrupted: AbortSignal,
+  guard: Guard,
+): Promise<number> {
+  const deadlineMs = realClock.nowMs() + request.waitMs;
+  for (let { waitMs } = request; ; waitMs = Math.max(0, Math.ceil(deadlineMs - realClock.nowMs()))) {
+    try {
+      return await attempt(client, { ...request, waitMs }, interrupted, guard);
+    } catch (error) {
+      if (interrupted.aborted) return exitCodeFor(interrupted.reason as NodeJS.Signals);
+      const code = error instanceof LockdError ? error.code : undefined;
+      if (waitMs > 0 && code === 'LOCKD_SESSION_EXPIRED') continue;
+      if (code !== 'LOCKD_BUSY' && code !== 'LOCKD_WAIT_TIMEOUT') throw failureOf(error);
+      const queue = await describeQueue(client, request.name);
+      const text = queue === undefined ? (error as Error).message : `${JSON.stringify(request.name)} is ${queue}`;
+      printError(`lockd: ${text}`);
+      return request.conflictCode;
     }
-  } finally {
-    stopPrinting?.();
   }
 }
 
-/**
- * Returns undefined if the request lost its place in the queue and there is time left. This happens if the session
- * expired during an outage.
- */
-async function acquireOnce(
-  client: LockClient,
-  name: string,
-  waitMs: number,
-  options: { readonly isShared: boolean; readonly conflictCode: number; readonly interrupted: AbortSignal },
-): Promise<HeldLock | number | undefined> {
+/** Resolves to the exit code. Rejects with an SDK error only if the command was not started. */
+async function attempt(client: LockClient, request: Request, signal: AbortSignal, guard: Guard): Promise<number> {
+  const { name, key, limit, waitMs: wait, minHoldMs: minHold } = request;
+  const options = { wait, minHold, signal, metadata: { host: hostname(), pid: String(process.pid) } };
+  if (key === undefined) {
+    const lock = await (limit === undefined
+      ? client.acquire(name, { ...options, mode: request.isShared ? 'shared' : 'exclusive' })
+      : client.semaphore(name, { limit }).acquire(options));
+    return (await guard(lock)).exitCode;
+  }
+
+  const job = `key ${JSON.stringify(key)} of ${JSON.stringify(name)}`;
+  let outcome: Outcome | undefined;
   try {
-    return await client.acquire(name, {
-      wait: waitMs,
-      mode: options.isShared ? 'shared' : 'exclusive',
-      signal: options.interrupted,
-      metadata: { host: hostname(), pid: String(process.pid) },
+    const { ran } = await client.cronJob(name, { ...options, key }, async (lock) => {
+      outcome = await guard(lock);
+      lock.assertHeld();
+      // A body that throws is not recorded.
+      if (outcome.exitCode !== EXIT.ok || outcome.wasSignaled) throw new Error('the command did not complete');
     });
+    // cron mails all output, and this is the normal result on all machines but one.
+    if (!ran && process.stderr.isTTY) printError(`lockd: ${job} has already completed`);
+    return EXIT.ok;
   } catch (error) {
-    if (options.interrupted.aborted) return exitCodeFor(options.interrupted.reason as NodeJS.Signals);
-    if (waitMs > 0 && error instanceof LockdError && error.code === 'LOCKD_SESSION_EXPIRED') return undefined;
-    if (error instanceof LockdError && (error.code === 'LOCKD_BUSY' || error.code === 'LOCKD_WAIT_TIMEOUT')) {
-      const queue = await describeQueue(client, name);
-      printError(`lockd: ${queue === undefined ? error.message : `${JSON.stringify(name)} is ${queue}`}`);
-      return options.conflictCode;
+    if (outcome === undefined) throw error;
+    if (outcome.exitCode !== EXIT.ok) return outcome.exitCode;
+    if (outcome.wasSignaled) {
+      printError(`lockd: ${job} is not recorded as completed, because the command received a signal`);
+      return EXIT.ok;
     }
-    throw failureOf(error);
+    printError(
+      `lockd: the command succeeded, but ${job} may not be recorded, and may run again: ${(error as Error).message}`,
+    );
+    return error instanceof LockLost ? EXIT.lockLost : EXIT.unavailable;
   }
 }
 
