@@ -33,6 +33,23 @@ export function originProblem(origin: string, { host, members, allowed }: KnownO
 }
 
 /**
+ * Returns why a request without an origin may not read locks, or undefined if it may. The owner of a DNS name can point
+ * it at this node (DNS rebinding). A GET from the owner's page is then a same-origin request, which has no origin.
+ */
+export function hostProblem(known: KnownOrigins): string | undefined {
+  // Browsers always send a host.
+  if (known.host === undefined) return undefined;
+  const hostname = hostIn(`http://${known.host}`);
+  if (hostname !== undefined) {
+    if (isLoopback(hostname) || isIP(hostname) !== 0) return undefined;
+    const urls = [...known.allowed, ...known.members.map(({ client }) => client ?? '')];
+    if (urls.some((url) => hostIn(url) === hostname)) return undefined;
+  }
+  const shown = printable(known.host.slice(0, 100));
+  return `this node does not allow reads through the host name ${shown}: use an IP address, start the nodes with --allow-origin http://${shown}, or require an auth token (--client-token)`;
+}
+
+/**
  * The host of `url`, an IPv6 address without its brackets. Undefined if `url` is invalid or has no host: some pages send `null` as
  * their origin, and older nodes accepted invalid addresses of members.
  */

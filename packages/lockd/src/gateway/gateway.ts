@@ -28,15 +28,17 @@ import { type OperatorRequests, Queries, type StatusSource } from '../requests/q
 import { Reads } from '../requests/reads.ts';
 import { Renewals } from '../requests/renewals.ts';
 import { entryOf } from '../requests/request-table.ts';
-import type { Caller } from '../requests/responder.ts';
 import { Sessions } from '../requests/sessions.ts';
 import type { Clock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import type { Logger } from '../support/log.ts';
+import { type Arrival, Authenticator } from './authentication.ts';
 import { ClusterView } from './cluster-view.ts';
 import { Connection, type ConnectionEvents } from './connection.ts';
 import type { ClientTokens } from './credentials.ts';
-import { RefusalLog } from './refusal-log.ts';
+import { HttpApi } from './http/api.ts';
+
+export type { Arrival };
 
 /** Number of messages between two readings of the clock. */
 const MESSAGES_PER_CLOCK_CHECK = 16;
@@ -47,6 +49,8 @@ const TOO_MANY = 'this node has reached its connection limit: connect to another
 const NO_CREDENTIALS =
   'this cluster requires an auth token, and none was given (`credentials`; for commands LOCKD_CREDENTIALS or LOCKD_CREDENTIALS_FILE)';
 const WRONG_CREDENTIALS = 'this node does not accept the given auth token (`credentials`, LOCKD_CREDENTIALS)';
+
+const OUT_OF_SERVICE: ReadonlySet<NodeCondition> = new Set(['damaged', 'removed', 'quarantined', 'stopped']);
 
 /** What the gateway needs from its node. */
 export interface GatewayDependencies {
@@ -92,18 +96,18 @@ export class Gateway {
   readonly keyed: KeyedRequests;
   readonly route: CommandRoute;
   readonly memory: MemoryGuard;
+  readonly http: HttpApi;
   readonly #dependencies: GatewayDependencies;
   readonly #reads: Reads;
   readonly #renewals: Renewals;
   readonly #queries: Queries;
   readonly #cluster: ClusterView;
-  readonly #refusalLog: RefusalLog;
+  readonly #authenticator: Authenticator;
   readonly #dispatcher: Dispatcher;
   readonly #events: ConnectionEvents;
   readonly #framesReceived: Counter;
   readonly #framesSent: Counter;
   readonly #requests: Counter;
-  readonly #unauthorized: Counter;
   readonly #connections = new Set<Connection>();
   #dirty: Connection[] = [];
   /** Closed connections whose sessions are not detached yet, and how many sessions were detached in this turn. */
@@ -124,13 +128,9 @@ export class Gateway {
     );
     this.#framesReceived = metrics.counter('lockd_frames_received_total', 'WebSocket frames received from clients.');
     this.#framesSent = metrics.counter('lockd_frames_sent_total', 'WebSocket frames sent to clients.');
-    this.#requests = metrics.counter('lockd_requests_total', 'Messages received from clients.');
-    this.#unauthorized = metrics.counter(
-      'lockd_refused_unauthorized_total',
-      'Connections refused because of their auth token, certificate or origin.',
-    );
+    this.#requests = metrics.counter('lockd_requests_total', 'Messages and HTTP API requests received from clients.');
+    this.#authenticator = new Authenticator(dependencies);
     this.#announcedLevel = table.level;
-    this.#refusalLog = new RefusalLog(dependencies.log, clock);
     const common = { self, clock, turns, driver, peers };
     this.route = new CommandRoute({
       ...common,
@@ -194,6 +194,18 @@ export class Gateway {
       queries: this.#queries,
       metrics,
     });
+    this.http = new HttpApi({
+      turns,
+      metrics,
+      requests: this.#requests,
+      authenticator: this.#authenticator,
+      dispatcher: this.#dispatcher,
+      keyed: this.keyed,
+      whyOut: () => {
+        const condition = driver.condition();
+        return this.#isStopping ? 'stopping' : OUT_OF_SERVICE.has(condition) ? condition : undefined;
+      },
+    });
     this.#events = {
       onFrame: (connection, messages, from) => this.#onFrame(connection, messages, from),
       onOutgoing: (connection) => this.#onOutgoing(connection),
@@ -220,6 +232,7 @@ export class Gateway {
       reads: this.#reads.underWay,
       renewals: this.#renewals.underWay,
       'keyed requests': this.keyed.underWay,
+      'HTTP requests': this.http.underWay,
       ...this.sessions.underWay(),
     };
   }
@@ -247,8 +260,7 @@ export class Gateway {
   }
 
   #refuse(connection: Connection, reason: string): void {
-    this.#unauthorized.add();
-    this.#refusalLog.refused(connection.caller.address);
+    this.#authenticator.noteRefused(connection.caller);
     connection.fail('LOCKD_UNAUTHORIZED', reason);
   }
 
@@ -346,6 +358,7 @@ export class Gateway {
   }
 
   flush(): void {
+    this.http.flush();
     const dirty = this.#dirty;
     if (dirty.length === 0) return;
     this.#dirty = [];
@@ -365,6 +378,7 @@ export class Gateway {
 
   /** Redirects all clients to another node, and disconnects them. Their sessions stay alive, and attach there. */
   disconnectAll(reason: string): void {
+    this.http.disconnectAll(reason);
     for (const connection of [...this.#connections]) {
       if (connection.state === 'open') connection.send(['goodbye', reason]);
       connection.close(1001, 'going away');
@@ -414,20 +428,20 @@ export class Gateway {
   }
 
   #onHello(connection: Connection, hello: Hello): void {
-    const { clientTokens, self, driver, table } = this.#dependencies;
+    const { self, driver, table } = this.#dependencies;
     if (hello.version !== PROTOCOL_VERSION) {
       throw new ProtocolError(`this node speaks protocol version ${PROTOCOL_VERSION}, the client ${hello.version}`);
     }
     const credentials = hello.credentials ?? '';
-    const token = clientTokens?.nameOf(credentials);
-    if (clientTokens !== undefined && token === undefined) {
+    const caller = this.#authenticator.authenticate(connection.caller, credentials, hello.client);
+    if (caller === undefined) {
       // The page connects without an auth token to learn whether it must show its login form. That is no reason for an alert.
       if (credentials === '' && hello.client === PAGE_CLIENT)
         connection.fail('LOCKD_UNAUTHORIZED', 'Enter an auth token.');
       else this.#refuse(connection, credentials === '' ? NO_CREDENTIALS : WRONG_CREDENTIALS);
       return;
     }
-    connection.caller = { ...connection.caller, client: hello.client, token };
+    connection.caller = caller;
     if (connection.isOverflow) {
       // A client sets `onlyLeader` when it selects a node for its sessions. Operators get in even at the bound.
       if (hello.onlyLeader === true && hello.client !== COMMAND_CLIENT) {
@@ -495,15 +509,4 @@ export class Gateway {
     this.#dirty.push(connection);
     this.#dependencies.turns.wakeToSend();
   }
-}
-
-/** What the listener knows about a new connection. */
-export interface Arrival extends Pick<Caller, 'address' | 'certificate'> {
-  /** Why the connection is refused. It is sent to the client. Undefined if it is not refused. */
-  readonly refusal?: string | undefined;
-  /**
-   * Whether the connection came beyond the bound. Such an overflow connection may only send queries, and cannot open a
-   * session. Default: false.
-   */
-  readonly isVisitor?: boolean | undefined;
 }

@@ -1,5 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createServer, IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
@@ -56,9 +56,10 @@ export interface ListenerOptions {
   readonly chooseProtocol?: (offered: ReadonlySet<string>) => string | undefined;
   readonly tls?: ListenerTls | undefined;
   readonly onSocket: (socket: WebSocket, request: SocketRequest) => void;
-  readonly onRequest: (request: IncomingMessage, response: ServerResponse) => void;
+  readonly onRequest: (request: IncomingMessage, response: ServerResponse, sender: SocketRequest) => void;
 }
 
+/** What the listener knows about the sender of an HTTP request or a WebSocket handshake. */
 export interface SocketRequest {
   /** Whether the client has shown a certificate of the authority in `tls.pem.ca`. */
   readonly isCertified: boolean;
@@ -68,7 +69,7 @@ export interface SocketRequest {
   readonly address: string | undefined;
   /** Whether the connection came beyond the bound. */
   readonly isOverflow: boolean;
-  /** Origin of the web page that opened the connection. Only browsers send it, and they always do. */
+  /** Origin of the web page that opened the connection. Only browsers send it. They omit it only for a GET without CORS. */
   readonly origin: string | undefined;
   /** Host and port by which the client reached this node. */
   readonly host: string | undefined;
@@ -128,17 +129,7 @@ export class Listener {
     });
     // The WebSocket server repeats errors of the HTTP server. The one that matters is handled below.
     sockets.on('error', () => {});
-    sockets.on('connection', (socket, { headers, socket: stream }) => {
-      const certificate = certificateOf(stream as Partial<TLSSocket>);
-      options.onSocket(socket, {
-        isCertified: certificate !== undefined,
-        certificate: subjectOf(certificate),
-        address: stream.remoteAddress,
-        isOverflow: streams.isOverflow(stream),
-        origin: headers.origin,
-        host: headers.host,
-      });
-    });
+    sockets.on('connection', (socket, request) => options.onSocket(socket, senderOf(request, streams)));
     const { host, port } = options.address;
     return new Promise((resolve, reject) => {
       server.once('error', (error) => reject(new ListenError(formatHostPort(options.address), options.what, error)));
@@ -181,6 +172,42 @@ export class Listener {
   }
 }
 
+/** Reading a certificate is slow, so it is done once for all requests of a connection. */
+const identities = new WeakMap<Socket, Pick<SocketRequest, 'isCertified' | 'certificate'>>();
+
+function senderOf({ headers, socket }: IncomingMessage, streams: Streams): SocketRequest {
+  let identity = identities.get(socket);
+  if (identity === undefined) {
+    const certificate = certificateOf(socket as Partial<TLSSocket>);
+    identity = { isCertified: certificate !== undefined, certificate: subjectOf(certificate) };
+    identities.set(socket, identity);
+  }
+  return {
+    isCertified: identity.isCertified,
+    certificate: identity.certificate,
+    address: socket.remoteAddress,
+    isOverflow: streams.isOverflow(socket),
+    origin: headers.origin,
+    host: headers.host,
+  };
+}
+
+/**
+ * Ignores an offer to upgrade to HTTP/2, which Java's HTTP client makes by default. Node.js would give such a request to
+ * the WebSocket server, which refuses it. The server option `shouldUpgradeCallback` does not exist in Node.js 20.
+ */
+class Http1Request extends IncomingMessage {
+  declare private offersUpgrade: boolean;
+
+  get upgrade(): boolean {
+    return this.offersUpgrade && this.headers.upgrade !== 'h2c';
+  }
+
+  set upgrade(value: boolean) {
+    this.offersUpgrade = value;
+  }
+}
+
 /**
  * Returns the client's certificate if it is of the authority. `authorized` alone is not enough: Node 20 and 22 set it
  * on every resumed TLS 1.3 connection, even if the client has never shown a certificate.
@@ -206,10 +233,11 @@ function serverFor(
   streams: Streams,
 ): Server | TlsServer {
   const answer = (request: IncomingMessage, response: ServerResponse): void => {
-    if (streams.isOverflow(request.socket)) response.setHeader('connection', 'close');
-    onRequest(request, response);
+    const sender = senderOf(request, streams);
+    if (sender.isOverflow) response.setHeader('connection', 'close');
+    onRequest(request, response, sender);
   };
-  if (tls === undefined) return createServer(bounds, answer);
+  if (tls === undefined) return createServer({ ...bounds, IncomingMessage: Http1Request }, answer);
   const server = createTlsServer(
     {
       ...bounds,
@@ -268,7 +296,7 @@ class Streams {
   }
 
   isOverflow(stream: Socket): boolean {
-    return this.#overflow.has(addressOf(stream));
+    return this.#overflow.size > 0 && this.#overflow.has(addressOf(stream));
   }
 
   /** Ends all connections at once. */

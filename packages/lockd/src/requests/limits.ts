@@ -32,6 +32,12 @@ export const GATEWAY_LIMITS = {
    */
   maxKeyedPerConnection: 10_000,
   maxKeyedPerNode: 50_000,
+  /** Body of an HTTP request. The longest valid one is smaller, even if every character is escaped. */
+  maxHttpBodyBytes: 32_768,
+  /** Open HTTP acquires with a wait. Each occupies a connection, so this is half of `maxConnections`. */
+  maxHttpWaits: 10_000,
+  /** HTTP requests of one connection without a response. This also bounds the responses that a client has not read. */
+  maxPipelinedRequests: 32,
   /** Rows shown in answers to reads in one turn. A `list` counts as this many, because it visits every name. */
   maxRowsPerTurn: 1000,
   /**

@@ -170,13 +170,17 @@ export function keyedNamesOf(value: readonly string[]): readonly string[] {
   return names;
 }
 
-/** Returns the hash that identifies a keyed lock: 128 bits from its names, in any order, and its secret key. */
-export function keyHashOf(names: readonly string[], key: string): string {
+export function keyOf(key: string): string {
   if (key.length < LIMITS.minKeyLength || key.length > LIMITS.maxKeyLength) {
     const range = `${LIMITS.minKeyLength} to ${LIMITS.maxKeyLength} characters`;
     throw new Invalid(`key must have ${range}: use a new random key, such as a UUID, for each acquisition`);
   }
-  const identity = JSON.stringify([key, names.length === 1 ? names : [...names].sort()]);
+  return key;
+}
+
+/** Returns the hash that identifies a keyed lock: 128 bits from its names, in any order, and its secret key. */
+export function keyHashOf(names: readonly string[], key: string): string {
+  const identity = JSON.stringify([keyOf(key), names.length === 1 ? names : [...names].sort()]);
   // A slice of the text would keep the whole digest in memory.
   return createHash('sha256').update(identity).digest().toString('base64url', 0, 16);
 }
@@ -279,7 +283,7 @@ function handles(value: unknown, what: string, seq: number): readonly number[] {
 }
 
 /** Turns an object into the list key, value, key, value, in the object's order. */
-function metadataOf(value: unknown): readonly string[] {
+export function metadataOf(value: unknown): readonly string[] {
   if (value === undefined || value === null) return [];
   const flat: string[] = [];
   let length = 0;

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { originProblem } from '../../src/gateway/browser-origin.ts';
+import { hostProblem, originProblem } from '../../src/gateway/browser-origin.ts';
 import type { NodeConfiguration } from '../../src/index.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { RawClient } from '../support/raw-client.ts';
@@ -96,4 +96,23 @@ describe('a node', () => {
   test('serves one that the operator allows', async () => {
     expect((await answerTo('https://admin.example', { allowOrigins: ['https://Admin.Example/'] }))[0]).toBe('welcome');
   });
+});
+
+describe('a read without an origin', () => {
+  const problem = (host: string | undefined) => hostProblem({ host, members, allowed: ['https://admin.example'] });
+
+  test.each([
+    '10.0.0.5:7101',
+    '[fd00::9]',
+    'LOCALHOST:7101',
+    'n1.internal:80',
+    'n3.internal',
+    'admin.example',
+    undefined,
+  ])('may use the host %s', (host) => expect(problem(host)).toBeUndefined());
+
+  test.each(['rebound.example:7101', 'n1.internal.rebound.example', '127.0.0.1.rebound.example', 'a b', ''])(
+    'may not use the host %j',
+    (host) => expect(problem(host)).toContain('--allow-origin'),
+  );
 });

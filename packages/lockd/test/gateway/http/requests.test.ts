@@ -1,0 +1,387 @@
+/** The HTTP API on real sockets, in front of gateways that run in virtual time. */
+import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
+import { LIMITS, usableMs } from '@lockd/client/protocol';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import type { HttpArrival } from '../../../src/gateway/authentication.ts';
+import { CALLS } from '../../../src/gateway/http/calls.ts';
+import { Listener } from '../../../src/gateway/listener.ts';
+import { GATEWAY_LIMITS } from '../../../src/requests/limits.ts';
+import { GatewayBench } from '../../support/gateway-bench.ts';
+import { HttpClient, keyOf } from '../../support/http-client.ts';
+import { conformance, isDocumentedBody, paths } from '../../support/openapi.ts';
+import { until } from '../../support/until.ts';
+
+async function setUp(requestTimeoutMs = 10_000) {
+  const bench = new GatewayBench();
+  const turning = setInterval(() => bench.turn(), 1);
+  onTestFinished(() => clearInterval(turning));
+  const listen = async (node: string, arrival: HttpArrival = {}): Promise<HttpClient> => {
+    const listener = await Listener.open({
+      address: { host: '127.0.0.1', port: 0 },
+      what: 'clients',
+      maxPayloadBytes: 1024,
+      requestTimeoutMs,
+      onSocket: (socket) => socket.close(),
+      onRequest: (request, response) => bench.node(node).gateway.http.accept(request, response, arrival),
+    });
+    onTestFinished(() => listener.close());
+    return new HttpClient(`http://127.0.0.1:${listener.address.port}`);
+  };
+  const pass = (ms: number): void => {
+    for (let left = ms; left > 0; left -= 50) bench.advance(Math.min(left, 50));
+  };
+  const waiters = (count: number) =>
+    until(`${count} waiters`, () => bench.node('n1').table.inspect('a')?.waiterCount === count);
+  const open = (node: string, count: number) =>
+    until(`${count} open requests`, () => bench.node(node).gateway.http.underWay === count);
+  return { bench, pass, waiters, open, listen, leader: await listen('n1'), follower: await listen('n2') };
+}
+
+/** Opens a connection for hand-written requests. `received` returns all text so far. */
+function rawConnection({ url }: HttpClient): { readonly socket: Socket; readonly received: () => string } {
+  const socket = connect(Number(new URL(url).port), '127.0.0.1').on('error', () => {});
+  let text = '';
+  socket.on('data', (chunk) => (text += chunk.toString()));
+  onTestFinished(() => void socket.destroy());
+  return { socket, received: () => text };
+}
+
+function rawAcquire(key: string, more: object = {}): string {
+  const body = JSON.stringify({ name: 'a', key: keyOf(key), leaseMs: 60_000, ...more });
+  return `POST /v1/acquire HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
+}
+
+function lower(limit: 'maxHttpWaits' | 'maxPipelinedRequests', value: number): void {
+  const before = GATEWAY_LIMITS[limit];
+  Object.assign(GATEWAY_LIMITS, { [limit]: value });
+  onTestFinished(() => void Object.assign(GATEWAY_LIMITS, { [limit]: before }));
+}
+
+test('the OpenAPI file is valid, and describes exactly the calls that exist', () => {
+  expect(conformance).toEqual({ valid: true });
+  expect(Object.entries(paths).map(([path, methods = {}]) => [path, Object.keys(methods)])).toEqual(
+    [...CALLS].map(([path, { method }]) => [path, [method.toLowerCase()]]),
+  );
+});
+
+describe('a lock', () => {
+  test('is acquired, extended and released at any node, with one log entry for each request', async () => {
+    const { bench, leader, follower } = await setUp();
+    const grant = await follower.acquire('a', 'k', { metadata: { job: '7' } });
+    expect(grant).toMatchObject({ status: 200, body: { token: '1', validMs: 58_700 } });
+    expect((await leader.acquire('a', 'k')).body).toEqual(grant.body);
+    expect((await leader.extend('a', 'k', 1000)).body).toEqual({ token: '1', validMs: 880 });
+    expect(await leader.acquire('a', 'other')).toMatchObject({
+      status: 409,
+      body: { code: 'LOCKD_BUSY', outcome: 'not-applied', holder: { token: '1', metadata: { job: '7' } } },
+    });
+    expect((await follower.inspect('a')).body).toMatchObject({ holders: [{ token: '1', isKeyed: true }], index: '4' });
+    expect((await follower.release('a', 'k')).body).toEqual({ released: true });
+    expect((await follower.release('a', 'k')).body).toEqual({ released: false });
+    expect(await leader.acquire('a', 'k')).toMatchObject({ status: 410, body: { code: 'LOCKD_NOT_HELD' } });
+    expect((await leader.extend('a', 'k')).status).toBe(410);
+    expect((await leader.inspect('a')).body).toMatchObject({ name: 'a', holders: [] });
+    expect(bench.log).toHaveLength(8);
+    expect(Object.values(bench.node('n2').gateway.underWay()).filter((count) => count > 0)).toEqual([]);
+  });
+
+  test('cannot be extended after its lease has expired', async () => {
+    const { pass, leader } = await setUp();
+    await leader.acquire('a', 'k', { leaseMs: 600 });
+    pass(800);
+    expect((await leader.extend('a', 'k')).status).toBe(410);
+  });
+
+  test('has several holders in the shared mode, and a repeat cannot change the mode', async () => {
+    const { leader } = await setUp();
+    const first = await leader.acquire('a', 'r1', { mode: 'shared' });
+    expect((await leader.acquire('a', 'r2', { mode: 'shared' })).body).toEqual(first.body);
+    expect((await leader.acquire('a', 'w')).status).toBe(409);
+    expect(await leader.acquire('a', 'r1')).toMatchObject({ status: 400, body: { code: 'LOCKD_INVALID' } });
+  });
+
+  test('is one permit of a semaphore if permits is given', async () => {
+    const { leader, waiters } = await setUp();
+    expect((await leader.acquire('a', 'p1', { permits: 2 })).body['slot']).toBe(1);
+    expect((await leader.acquire('a', 'p2', { permits: 2 })).body['slot']).toBe(2);
+    expect((await leader.acquire('a', 'p3', { permits: 2 })).status).toBe(409);
+    const waiting = leader.acquire('a', 'p3', { permits: 2, waitMs: 1000 });
+    await waiters(1);
+    expect((await leader.inspect('a')).body).toMatchObject({ kind: 'semaphore', limit: 2, waiters: [{ position: 1 }] });
+    await leader.release('a', 'p1');
+    expect((await waiting).body['slot']).toBe(1);
+    expect((await leader.extend('a', 'p2')).body['slot']).toBe(2);
+  });
+
+  test.each(['a b+c&d=e%/?#', 'zürich 🔒', '\ufdd0', '\ufdd0d800'])('keeps the text %j unchanged', async (name) => {
+    const { leader } = await setUp();
+    const metadata = { [name]: name, ['__proto__']: 'x', token: '5', metadata: 'm', toJSON: 'j' };
+    await leader.acquire(name, 'k', { metadata });
+    const { body } = await leader.inspect(name);
+    expect(body['name']).toBe(name);
+    expect(JSON.stringify(body['holders'])).toContain(JSON.stringify(metadata));
+  });
+});
+
+describe('a wait', () => {
+  test('that is longer than the lease ends with a full lease', async () => {
+    const { pass, waiters, leader, follower } = await setUp();
+    await leader.acquire('a', 'holder');
+    const waiting = follower.acquire('a', 'k', { leaseMs: 1000, waitMs: 30_000 });
+    await waiters(1);
+    pass(12_000);
+    await leader.release('a', 'holder');
+    expect((await waiting).body['validMs']).toBe(12_000 + usableMs(1000, true));
+  });
+
+  test('ends with 409 after waitMs, and with 410 if its key is released', async () => {
+    const { pass, waiters, leader, follower } = await setUp();
+    await leader.acquire('a', 'holder');
+    const [short, long] = [1000, 9000].map((waitMs) => follower.acquire('a', `k${waitMs}`, { waitMs }));
+    await waiters(2);
+    pass(1500);
+    expect(await short).toMatchObject({ status: 409, body: { holder: { token: '1' } } });
+    expect((await leader.release('a', 'k9000')).body).toEqual({ released: false });
+    expect((await long)?.status).toBe(410);
+  });
+
+  test('is skipped after a disconnect, and a repeat at another node keeps its place', async () => {
+    const { bench, waiters, open, leader, follower } = await setUp();
+    await leader.acquire('a', 'holder');
+    const { socket } = rawConnection(follower);
+    // The second request is pipelined, so its response has no socket yet.
+    socket.write(rawAcquire('first', { waitMs: 9000 }) + rawAcquire('gone', { waitMs: 9000 }));
+    await waiters(2);
+    const second = leader.acquire('a', 'second', { waitMs: 9000 });
+    await waiters(3);
+    const last = leader.acquire('a', 'last', { waitMs: 9000 });
+    await waiters(4);
+    socket.destroy();
+    await open('n2', 0);
+    await leader.release('a', 'holder');
+    expect((await second).status).toBe(200);
+
+    const repeat = leader.acquire('a', 'first', { waitMs: 9000 });
+    await open('n1', 2);
+    await leader.release('a', 'second');
+    expect((await repeat).status).toBe(200);
+    await leader.release('a', 'first');
+    expect((await last).status).toBe(200);
+    expect(bench.node('n2').metrics.render()).toContain('\nlockd_http_waits 0\n');
+  });
+
+  test('continues through a change of leader', async () => {
+    const { bench, waiters, leader, follower } = await setUp();
+    await leader.acquire('a', 'holder');
+    const waiting = follower.acquire('a', 'k', { waitMs: 9000 });
+    await waiters(1);
+    bench.kill('n1');
+    bench.elect('n2');
+    await follower.release('a', 'holder');
+    expect((await waiting).status).toBe(200);
+  });
+
+  test('is refused at the limit, while other requests are served', async () => {
+    lower('maxHttpWaits', 1);
+    const { waiters, leader } = await setUp();
+    await leader.acquire('a', 'holder');
+    const waiting = leader.acquire('a', 'first', { waitMs: 9000 });
+    await waiters(1);
+    expect(await leader.acquire('a', 'second', { waitMs: 9000 })).toMatchObject({
+      status: 503,
+      body: { code: 'LOCKD_OVERLOADED', outcome: 'not-applied', retryable: true },
+    });
+    expect((await leader.acquire('b', 'k')).status).toBe(200);
+    await leader.release('a', 'holder');
+    await waiting;
+    expect((await leader.acquire('c', 'k', { waitMs: 9000 })).status).toBe(200);
+  });
+});
+
+describe('status 503', () => {
+  test('reports a missing quorum', async () => {
+    const { bench, pass, open, follower } = await setUp();
+    bench.kill('n1');
+    const replies = Promise.all([follower.acquire('a', 'k'), follower.inspect('a')]);
+    await open('n2', 2);
+    await until('the acquire', () => bench.node('n2').gateway.keyed.underWay === 1);
+    pass(4000);
+    const refusal = { status: 503, body: { code: 'LOCKD_NO_QUORUM', retryable: true } };
+    expect(await replies).toMatchObject([refusal, refusal]);
+  });
+
+  test('ends the waits of a stopping node, and refuses new requests', async () => {
+    const { bench, waiters, leader, follower } = await setUp();
+    await leader.acquire('a', 'holder');
+    const waiting = follower.acquire('a', 'k', { waitMs: 9000 });
+    await waiters(1);
+    bench.node('n2').gateway.stop('SIGTERM');
+    expect(await waiting).toMatchObject({ status: 503, body: { outcome: 'unknown', retryable: true } });
+    expect(await follower.release('a', 'holder')).toMatchObject({ status: 503, body: { outcome: 'not-applied' } });
+    await leader.release('a', 'holder');
+    expect((await leader.inspect('a')).body).toMatchObject({ holderCount: 0, waiterCount: 1 });
+  });
+
+  test('comes at once from a quarantined node', async () => {
+    const { bench, leader } = await setUp();
+    bench.condition = 'quarantined';
+    expect((await leader.acquire('a', 'k')).body['message']).toContain('quarantined');
+    expect(bench.log).toEqual([]);
+  });
+
+  test('refuses new locks at the memory limit, but no repeat, extend or release', async () => {
+    const { bench, leader } = await setUp();
+    bench.budgets.set('n1', 100_000);
+    bench.elect('n1');
+    const metadata = { note: 'x'.repeat(4000) };
+    let count = 0;
+    while (count < 100 && (await leader.acquire(`${count}`, 'k', { metadata })).status === 200) count++;
+    expect(await leader.acquire('new', 'k', { metadata })).toMatchObject({
+      status: 503,
+      body: { code: 'LOCKD_OVERLOADED', outcome: 'not-applied' },
+    });
+    expect((await leader.acquire('0', 'k', { metadata })).status).toBe(200);
+    expect((await leader.extend('0', 'k')).status).toBe(200);
+    for (let each = 0; each < count; each++) await leader.release(`${each}`, 'k');
+    expect((await leader.acquire('new', 'k', { metadata })).status).toBe(200);
+  });
+
+  test('refuses only acquires beyond the connection limit', async () => {
+    const { listen, leader } = await setUp();
+    const overflow = await listen('n1', { isVisitor: true });
+    await leader.acquire('a', 'k');
+    expect((await overflow.acquire('b', 'k')).status).toBe(503);
+    expect((await overflow.inspect('a')).status).toBe(200);
+    expect((await overflow.extend('a', 'k')).status).toBe(200);
+    expect((await overflow.release('a', 'k')).body).toEqual({ released: true });
+  });
+
+  test('refuses pipelined requests beyond the limit', async () => {
+    lower('maxPipelinedRequests', 2);
+    const { socket, received } = rawConnection((await setUp()).leader);
+    socket.write(['x', 'y', 'z'].map((key) => rawAcquire(key)).join(''));
+    const statuses = (): string[] =>
+      [...received().matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, status]) => status as string);
+    await until('three responses', () => statuses().length === 3);
+    expect(statuses()).toEqual(['200', '409', '503']);
+  });
+});
+
+describe('input', () => {
+  const valid = { name: 'a', key: keyOf('k'), leaseMs: 1000 };
+  const manyKeys = Object.fromEntries(Array.from({ length: 33 }, (_, at) => [`k${at}`, '']));
+
+  test('gets 400 with the name of the wrong field, if the OpenAPI file forbids it', async () => {
+    const { bench, leader } = await setUp();
+    const wrong = {
+      name: [undefined, null, '', 7, ['a'], 'x'.repeat(513)],
+      key: [undefined, 'x'.repeat(15), 'x'.repeat(257), 1e20],
+      leaseMs: [undefined, '1000', '10s', 249, 1000.5, -1, LIMITS.maxDurationMs + 1, true],
+      waitMs: ['0', -1, 0.5, LIMITS.maxKeyedWaitMs + 1],
+      mode: ['permit', 'Shared', 1],
+      permits: [0, '2', LIMITS.maxPermits + 1],
+      metadata: ['text', [], { pid: 7 }, { nested: {} }, manyKeys],
+      lease: [1000, null],
+      steal: [true],
+      constructor: [1],
+    };
+    for (const [field, values] of Object.entries(wrong)) {
+      for (const value of values) {
+        const body = { ...valid, [field]: value };
+        expect({ value, ...(await leader.post('/v1/acquire', body)) }).toMatchObject({
+          value,
+          status: 400,
+          body: { code: 'LOCKD_INVALID', field, message: expect.stringContaining(field), retryable: false },
+        });
+        expect(isDocumentedBody('/v1/acquire', body)).toBe(false);
+      }
+    }
+    for (const [path, body, field] of [
+      ['/v1/acquire', { ...valid, name: 'ü'.repeat(257) }, 'name'],
+      ['/v1/acquire', { ...valid, metadata: { a: 'x'.repeat(4096) } }, 'metadata'],
+      ['/v1/acquire', { ...valid, mode: 'shared', permits: 2 }, 'mode'],
+      ['/v1/extend', { ...valid, waitMs: 0 }, 'waitMs'],
+      ['/v1/release', valid, 'leaseMs'],
+    ] as const)
+      expect(await leader.post(path, body)).toMatchObject({ status: 400, body: { field } });
+    expect(bench.log).toEqual([]);
+  });
+
+  test('is accepted at every limit, even with all characters escaped', async () => {
+    const { leader } = await setUp();
+    const character = '\u0001';
+    const body = {
+      name: character.repeat(512),
+      key: character.repeat(256),
+      leaseMs: LIMITS.maxDurationMs,
+      waitMs: LIMITS.maxKeyedWaitMs,
+      permits: LIMITS.maxPermits,
+      metadata: { [character]: character.repeat(4095) },
+    };
+    expect(isDocumentedBody('/v1/acquire', body)).toBe(true);
+    expect((await leader.post('/v1/acquire', body)).status).toBe(200);
+  });
+
+  test('may have null fields, a byte order mark, a charset and chunks', async () => {
+    const headers = { 'content-type': 'Application/JSON; charset=UTF-8', 'transfer-encoding': 'chunked' };
+    const body = JSON.stringify({ ...valid, waitMs: null, mode: null, permits: null, metadata: null });
+    const client = (await setUp()).leader.with({ headers });
+    expect((await client.send('POST', '/v1/acquire', `\ufeff${body}`)).status).toBe(200);
+  });
+
+  test('gets 400 if it is no JSON object in UTF-8, and the error does not quote the key', async () => {
+    const { leader } = await setUp();
+    const latin1 = Buffer.from(JSON.stringify({ ...valid, name: 'ü' }), 'latin1');
+    for (const body of ['', 'null', '[]', '['.repeat(30_000), `{"key": '${valid.key}'}`, latin1]) {
+      const reply = await leader.send('POST', '/v1/acquire', body);
+      expect(reply).toMatchObject({ status: 400, body: { message: expect.stringContaining('JSON') } });
+      expect(reply.body['message']).not.toContain(valid.key);
+    }
+  });
+
+  test('gets 400 for a wrong query string', async () => {
+    const { leader } = await setUp();
+    for (const query of ['', '?name', '?name=', '?name=a&name=b', '?name=100%', '?name=%ff'])
+      expect(await leader.send('GET', `/v1/lock${query}`)).toMatchObject({ status: 400, body: { field: 'name' } });
+    expect((await leader.send('GET', '/v1/lock?name=a&key=b')).body['field']).toBe('key');
+    expect((await leader.post('/v1/acquire?waitMs=5', valid)).status).toBe(400);
+  });
+
+  test('gets 404, 405, 413 or 415 for a wrong path, method, size or type', async () => {
+    const { bench, leader } = await setUp();
+    expect(await leader.post('/v1/aquire', valid)).toMatchObject({
+      status: 404,
+      body: { message: expect.stringContaining('POST /v1/acquire') },
+    });
+    expect(await leader.send('GET', '/v1/release')).toMatchObject({ status: 405, headers: { allow: 'POST' } });
+    const large = JSON.stringify(valid).padEnd(GATEWAY_LIMITS.maxHttpBodyBytes + 1);
+    for (const headers of [{}, { 'transfer-encoding': 'chunked' }])
+      expect((await leader.with({ headers }).send('POST', '/v1/acquire', large)).status).toBe(413);
+    for (const type of ['text/plain', 'application/x-www-form-urlencoded', 'text/plain; application/json', ''])
+      expect((await leader.with({ headers: { 'content-type': type } }).acquire('a', 'k')).status).toBe(415);
+    expect(bench.log).toEqual([]);
+  });
+
+  test('that arrives too slowly loses its connection, but a long wait does not', async () => {
+    const { bench, waiters, open, leader } = await setUp(400);
+    await leader.acquire('a', 'holder');
+    const waiting = leader.acquire('a', 'k', { waitMs: 9000 });
+    await waiters(1);
+    const slow = rawConnection(leader);
+    slow.socket.write(rawAcquire('slow').slice(0, -1));
+    await once(slow.socket, 'close');
+    expect(slow.received()).toContain(' 408 ');
+    await open('n1', 1);
+    await leader.release('a', 'holder');
+    expect((await waiting).status).toBe(200);
+    expect(bench.node('n1').gateway.http.underWay).toBe(0);
+  });
+
+  test('is served although it offers an upgrade to HTTP/2, as the Java client does by default', async () => {
+    const headers = { connection: 'Upgrade, HTTP2-Settings', upgrade: 'h2c', 'http2-settings': 'AAMAAABkAAQAAP__' };
+    const client = (await setUp()).leader.with({ headers });
+    expect((await client.acquire('a', 'k')).status).toBe(200);
+    expect((await client.inspect('a')).body['holderCount']).toBe(1);
+  });
+});
