@@ -1,22 +1,17 @@
 import { randomInt, randomUUID } from 'node:crypto';
 import { readSecrets, type SecretTls, secretTls } from '@lockd/client/node';
-import { codecFor, LIMITS, type NodeStatus, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
+import { type NodeStatus, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
 import { levelStorage, StorageError } from '@lockd/raft/node';
 import { firstIndexAt } from '../backup/first-index.ts';
 import { clientUrlProblem, formatHostPort, isLoopback } from '../config/addresses.ts';
-import { asksForToken, ConfigurationError, siteOf, type TlsFiles } from '../config/config.ts';
+import { asksForToken, ConfigurationError, type TlsFiles } from '../config/config.ts';
 import { checkConfiguration, type NodeConfiguration } from '../config/settings.ts';
-import { originProblem } from '../gateway/browser-origin.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
-import { handleHttp } from '../gateway/http.ts';
-import { isCertifiedRequest, ListenError, Listener, type ListenerOptions } from '../gateway/listener.ts';
+import { ListenError, type Listener } from '../gateway/listener.ts';
 import { upgradedSince } from '../levels/upgrade-record.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { dialPeer } from '../peers/dial.ts';
-import { PEER_LIMITS } from '../peers/limits.ts';
-import { PeerLog } from '../peers/peer-log.ts';
-import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import {
   dataDirectoryError,
   isOpenToAll,
@@ -30,8 +25,8 @@ import { type Clock, realClock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type Logger, silentLogger } from '../support/log.ts';
 import { Certificates, declareCertificateMetrics } from '../tls/certificates.ts';
+import { listenForClients, listenForPeers } from './listeners.ts';
 import { NodeService } from './node-service.ts';
-import { connectionShares, openFilesLimit, rejectionLog } from './open-files.ts';
 import { tableBudgetBytes } from './table-budget.ts';
 
 /** How `embed` runs a node. It contains only data, because it is copied to the node's thread. */
@@ -136,27 +131,10 @@ export class LockNode {
           undefined,
         );
       declareCertificateMetrics(service.registry, clientTls, peerTls);
-      const shares = connectionShares(openFilesLimit());
-      const boundOf = (maxConnections: number): ConnectionBound => ({
-        maxConnections,
-        onTurnedAway: rejectionLog(log, clock, maxConnections),
-      });
-      client = await listenForClients(configuration, service, {
-        ...boundOf(Math.min(shares.clients, GATEWAY_LIMITS.maxConnections)),
-        maxOverflow: shares.overflow,
-        scarceFromHandle: shares.scarceFromHandle,
-        tls: clientPem === undefined ? undefined : { pem: clientPem, isCertificateNeeded: false },
-      });
+      const listening = { log, clock, served: service };
+      client = await listenForClients(configuration, { ...listening, pem: clientPem });
       const peer =
-        singleNode !== undefined
-          ? undefined
-          : await listenForPeers(configuration, service, {
-              ...boundOf(shares.peers),
-              tls:
-                peerPem === undefined
-                  ? undefined
-                  : { pem: peerPem, isCertificateNeeded: true, onFailure: tlsLog(log, secret !== undefined) },
-            });
+        singleNode === undefined ? await listenForPeers(configuration, { ...listening, pem: peerPem }) : undefined;
       const listeners = { client, peer };
       for (const [what, listener] of Object.entries(listeners))
         if (listener?.loopbackOfName !== undefined)
@@ -294,98 +272,6 @@ async function warnOfPermissions(dataDir: string, log: Logger): Promise<void> {
       dataDir,
       remedy: `chown -R ${owner.uid}:${owner.gid} ${dataDir}`,
     });
-}
-
-/** Logs failed TLS handshakes, because the dialing node does not always receive the reason. */
-function tlsLog(log: Logger, hasSecret: boolean): (address: string, reason: string) => void {
-  const peers = new PeerLog(log);
-  return (address, reason) =>
-    peers.logOnce(
-      address,
-      'warn',
-      `TLS handshake with a peer failed: check that ${hasSecret ? 'it has the same secret' : '--peer-tls-ca signed its certificate'}`,
-      {
-        reason,
-      },
-    );
-}
-
-type ConnectionBound = Pick<ListenerOptions, 'maxConnections' | 'onTurnedAway'>;
-/** The options of a listener that differ between nodes. */
-type Conditions = ConnectionBound & Pick<ListenerOptions, 'tls' | 'maxOverflow' | 'scarceFromHandle'>;
-
-const NOT_CERTIFIED = 'this cluster requires a TLS client certificate signed by its CA (`tls.cert`, --tls-cert)';
-
-const NO_SECRET =
-  "this cluster requires its shared secret (`secret`, LOCKD_SECRET): the client's first secret must be one of the node's";
-/** With a secret, only these paths work without a client certificate. */
-const PUBLIC_PATHS = /^\/(?:livez|readyz|metrics)(?:\?|$)/;
-
-function listenForClients(
-  configuration: NodeConfiguration,
-  service: NodeService,
-  conditions: Conditions,
-): Promise<Listener> {
-  const { listenClient, clientTls, secret, allowOrigins = [] } = configuration;
-  const allowed = allowOrigins.flatMap((site) => siteOf(site) ?? []);
-  return Listener.open({
-    address: listenClient,
-    ...conditions,
-    what: 'clients',
-    // Accept more than the frame limit, so that an oversized frame gets an error response.
-    maxPayloadBytes: 4 * LIMITS.maxFrameBytes,
-    chooseProtocol: (offered) => [...offered].find((name) => codecFor(name) !== undefined),
-    onSocket: (socket, { isCertified, isOverflow, origin, host, ...arrival }) => {
-      let refusal = clientTls?.ca === undefined || isCertified ? undefined : NOT_CERTIFIED;
-      if (secret !== undefined && !isCertified) refusal = NO_SECRET;
-      // If an auth token is required, any origin may connect, because a foreign page does not have the auth token.
-      if (!asksForToken(configuration) && origin !== undefined)
-        refusal ??= originProblem(origin, { host, members: service.status().members, allowed });
-      service.acceptClient(socket, socket.protocol, { ...arrival, isVisitor: isOverflow, refusal });
-    },
-    onRequest: (request, response) => {
-      if (secret !== undefined && !isCertifiedRequest(request) && !PUBLIC_PATHS.test(request.url ?? '')) {
-        response.writeHead(403, { 'content-type': 'text/plain', 'x-content-type-options': 'nosniff' });
-        response.end(`lockd: ${NO_SECRET}\n`);
-        return;
-      }
-      handleHttp(
-        {
-          whyNotLive: () => service.whyNotLive(),
-          whyOut: () => service.whyOut(),
-          whyNotReady: () => service.whyNotReady(),
-          metrics: () => service.metrics(),
-        },
-        request,
-        response,
-      );
-    },
-  });
-}
-
-/** Clients that connect to the wrong port show this message to their user. */
-const PEERS_ONLY = 'this is the peer port; clients must use the client port';
-
-function listenForPeers(
-  { listenPeer }: NodeConfiguration,
-  service: NodeService,
-  conditions: Conditions,
-): Promise<Listener> {
-  return Listener.open({
-    address: listenPeer,
-    ...conditions,
-    what: 'peers',
-    maxPayloadBytes: PEER_LIMITS.maxFrameBytes,
-    onSocket: (socket, { origin }) => {
-      // Nodes send neither a subprotocol nor an origin.
-      if (socket.protocol === '' && origin === undefined) service.acceptPeer(socket);
-      else socket.on('error', () => {}).close(1002, PEERS_ONLY);
-    },
-    onRequest: (_request, response) => {
-      response.writeHead(404, { 'content-type': 'text/plain', 'x-content-type-options': 'nosniff' });
-      response.end(`lockd: ${PEERS_ONLY}\n`);
-    },
-  });
 }
 
 function startError(error: unknown, configuration: NodeConfiguration): Error {
