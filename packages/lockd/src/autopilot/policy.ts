@@ -57,6 +57,15 @@ export type Change =
   /** These members become the voters, in one joint change. All other voters become learners. */
   | { readonly type: 'voters'; readonly voters: readonly NodeId[] };
 
+/**
+ * The leader's answers to a join or leave request.
+ * - `waiting`: the request is accepted, and the instance must repeat it.
+ * - `member`: the instance is a member that has not caught up. `caught-up`: it has.
+ * - `removed`: the instance is not a member, and the cluster does not need its data.
+ */
+export const SEATS = ['waiting', 'member', 'caught-up', 'full', 'removed', 'unsupported-level'] as const;
+export type Seat = (typeof SEATS)[number];
+
 /** The autopilot's policy: returns the next change of the members, or undefined if there is nothing to do. */
 export function nextChange(view: ClusterView): Change | undefined {
   if (view.mode === 'listed') return view.isEnabled ? replacement(view) : undefined;

@@ -3,7 +3,7 @@ import type { MemberAddress, TurnSchedule } from '@lockd/raft/node';
 import type { LevelKeeper } from '../levels/level-keeper.ts';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import { Autopilot, type AutopilotDependencies, type Roster } from './autopilot.ts';
-import { freeSeats, type MemberView, type SeatsView } from './policy.ts';
+import { freeSeats, type MemberView, type Seat, type SeatsView } from './policy.ts';
 
 /** A join or leave request counts for this long. The instance repeats it, so it ends with the process. */
 const REQUEST_VALID_MS = 2000;
@@ -27,14 +27,6 @@ export interface SeatRequest {
   readonly lastIndex: number;
 }
 
-/**
- * - `waiting`: the request is accepted, and the instance must repeat it.
- * - `member`: the instance is a member that has not caught up. `caught-up`: it has.
- * - `removed`: the instance is not a member, and the cluster does not need its data.
- */
-export const SEATS = ['waiting', 'member', 'caught-up', 'full', 'removed', 'unsupported-level'] as const;
-export type Seat = (typeof SEATS)[number];
-
 /** Answers the join and leave requests of embedded instances, on the leader. Every request can be repeated. */
 export class Seats implements Roster {
   readonly autopilot: Autopilot;
@@ -56,6 +48,9 @@ export class Seats implements Roster {
     const members = this.autopilot.members();
     const member = members.find((candidate) => candidate.name === name);
     if (member !== undefined) {
+      // The log of this name was deleted, and an empty directory never inherits a vote.
+      const registered = driver.instanceOf(name);
+      if (registered !== undefined && registered !== (request.directory ?? registered)) return 'removed';
       addresses.onDiscovered(new Map([[name, peer]]));
       return member.isHealthy ? 'caught-up' : 'member';
     }

@@ -32,7 +32,10 @@ export interface Recovery extends Pick<NewCluster, 'clusterId' | 'index' | 'foun
   readonly isSuccessor: boolean;
 }
 
-export function recoveredCluster(source: RecoverySource, { isSuccessor, ...decided }: Recovery): NewCluster {
+export function recoveredCluster(
+  source: Pick<RecoverySource, 'clusterId' | 'family' | 'term' | 'table'>,
+  { isSuccessor, ...decided }: Recovery,
+): NewCluster {
   const term = source.term + 1;
   const table = recoveredState(source.table, decided.index, term);
   return { ...decided, term, table, source: source.clusterId ?? '', family: isSuccessor ? source.family : undefined };

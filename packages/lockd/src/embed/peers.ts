@@ -3,9 +3,8 @@ import { hostProblem, isDnsEndpoint, printableJson, withoutSecrets } from '@lock
 import { formatHostPort, type HostPort } from '../config/addresses.ts';
 import { ConfigurationError, parseHostPort } from '../config/config.ts';
 import { DEFAULTS } from '../config/settings.ts';
+import { PEER_PORT_OFFSET } from '../discovery/protocol.ts';
 
-/** An instance's peer port is always its client port plus this. */
-export const PEER_PORT_OFFSET = 100;
 const MAX_PORT = 65_535 - PEER_PORT_OFFSET;
 /** Not the default of other nodes, so that an application can run beside `lockd cluster`. */
 export const THIS_MACHINE_PORT = 7100;

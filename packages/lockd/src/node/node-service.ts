@@ -75,6 +75,7 @@ export class NodeService {
           gateway.onPeerUp();
         },
         onPeerDown: (peer) => {
+          if (parts.seats !== undefined) addresses.refresh();
           operations.onPeerDown(peer);
           gateway.onPeerDown(peer);
         },
@@ -107,6 +108,12 @@ export class NodeService {
   get isServing(): boolean {
     const { role, isReady } = this.driver.status();
     return role === 'leader' && isReady;
+  }
+
+  /** Client URL of the leader. Undefined if this node knows none. */
+  get leaderUrl(): string | undefined {
+    const { leader } = this.driver.status();
+    return leader === undefined ? undefined : this.#parts.addresses.clientAddressOf(leader);
   }
 
   /** The Raft driver, for observers. */

@@ -9,7 +9,7 @@ export interface PeerAddressesDependencies {
   /** Whether the name of a former member is never used again, so that its address can be forgotten. Default false. */
   readonly areNamesUnique?: boolean;
   readonly driver: Pick<ManualDriver, 'status' | 'isConfigurationConfirmed' | 'addressOf' | 'proposeAddress'>;
-  readonly transport: Pick<PeerTransport, 'setPeers' | 'clientAddressOf' | 'peerAddressOf'>;
+  readonly transport: Pick<PeerTransport, 'setPeers' | 'isConnected' | 'clientAddressOf' | 'peerAddressOf'>;
 }
 
 /** Number of members that are remembered because peers have named them, and because discovery has found them. */
@@ -123,7 +123,10 @@ export class PeerAddresses {
       const listed = settings.get(name);
       if (listed !== undefined && driver.addressOf(name)?.peer === listed) this.#direct.add(name);
     }
-    const peers = new Map([...names].sort().map((name) => [name, this.#addressesOf(name)]));
+    const owners = areNamesUnique === true ? this.#ownersAmong(names, own) : undefined;
+    const usable = (name: NodeId): readonly string[] =>
+      this.#addressesOf(name).filter((address) => (owners?.get(address) ?? name) === name);
+    const peers = new Map([...names].sort().map((name) => [name, usable(name)]));
     const current = JSON.stringify([...peers]);
     if (current !== this.#current) {
       this.#current = current;
@@ -131,6 +134,13 @@ export class PeerAddresses {
       transport.setPeers(peers);
     }
     this.#recordAddresses(status, members, own);
+  }
+
+  /** Returns who is at which address now. A newcomer may have the address of a dead member, who is then not dialled. */
+  #ownersAmong(names: Iterable<NodeId>, own: MemberAddress): Map<string | undefined, NodeId> {
+    const { self, transport } = this.#dependencies;
+    const connected = [...names].filter((name) => transport.isConnected(name));
+    return new Map([...connected.map((name) => [transport.peerAddressOf(name), name] as const), [own.peer, self]]);
   }
 
   /** If this node leads, proposes the addresses that members give for themselves. */

@@ -37,3 +37,20 @@ export function keepAlive(): () => void {
   const timer = setInterval(() => {}, 1_000_000);
   return () => clearInterval(timer);
 }
+
+/** Waits for `work`, but at most `timeoutMs`. Resolves to undefined after that. */
+export async function within<Value>(
+  clock: Pick<Clock, 'after'>,
+  timeoutMs: number,
+  work: Promise<Value>,
+): Promise<Value | undefined> {
+  let cancel = (): void => {};
+  const late = new Promise<undefined>((resolve) => {
+    cancel = clock.after(timeoutMs, () => resolve(undefined));
+  });
+  try {
+    return await Promise.race([work, late]);
+  } finally {
+    cancel();
+  }
+}

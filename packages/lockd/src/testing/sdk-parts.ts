@@ -46,7 +46,7 @@ export function clientRandom(chance: Chance): Random {
   };
 }
 
-/** Connects a client to the nodes that listen at `ws://NAME`. */
+/** Connects a client to the nodes that listen at `ws://HOST` or `ws://HOST:PORT`. */
 export function simulatedTransport(
   internet: Internet,
   party: Party,
@@ -55,7 +55,7 @@ export function simulatedTransport(
 ): Transport {
   return {
     open(endpoint: string, handler: ConnectionHandler): Connection {
-      const socket = internet.dial(party, endpoint.replace('ws://', ''), endpoint, subprotocols);
+      const socket = internet.dial(party, endpoint.replace(/^ws:\/\/|:\d+$/g, ''), endpoint, subprotocols);
       socket.on('open', () => handler.onOpen(socket.protocol));
       socket.on('message', (data: Buffer, isBinary: boolean) => {
         handler.onFrame(isBinary ? data : data.toString());

@@ -10,6 +10,8 @@ const CONNECTING = 0;
 const CLOSING = 2;
 const CLOSED = 3;
 
+const REFUSED = Object.assign(new Error('connection refused'), { code: 'ECONNREFUSED' });
+
 interface Listeners {
   readonly open: (() => void)[];
   readonly message: ((data: unknown, isBinary: boolean) => void)[];
@@ -154,6 +156,7 @@ export class SimulatedSocket implements FrameSocket {
     this.#end(reason);
     this.#dispatch(() => {
       this.readyState = CLOSED;
+      if (reason === 'refused') for (const listener of this.#listeners.error) listener(REFUSED);
       for (const listener of this.#listeners.close) listener();
     });
   }

@@ -48,6 +48,7 @@ function addressesFor(self: string, settings: Readonly<Record<string, string>>):
       },
     },
     transport: {
+      isConnected: () => false,
       setPeers: (next) => {
         peers = new Map([...next].map(([name, addresses]) => [name, addresses.join()]));
       },

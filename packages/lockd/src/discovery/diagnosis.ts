@@ -1,0 +1,86 @@
+import type { Seat } from '../autopilot/policy.ts';
+import { describeSplit, describeUnreachable, type Finding } from './finding.ts';
+import type { Outage } from './member.ts';
+import type { Report } from './protocol.ts';
+import type { Unreachable } from './survey.ts';
+
+/** Instances that start together need this long to find each other. */
+const UNINITIALIZED_AFTER_MS = 3000;
+/** A cluster without a leader may only be restarting. A rolling deploy must not destroy its disks meanwhile. */
+const NO_QUORUM_AFTER_MS = 30_000;
+
+export interface Situation {
+  /** The leader's answer to the last request. Undefined if the instance is not in contact with a leader. */
+  readonly seat: Seat | undefined;
+  readonly finding: Finding;
+  /** For how long all surveys have had a finding of this type. */
+  readonly findingMs: number;
+  /** Time since this instance last had a leader. Infinite if it has joined no cluster. */
+  readonly leaderlessMs: number;
+  readonly unreachable: readonly Unreachable[];
+  /** Why the last request to the leader failed. */
+  readonly askFailure: string | undefined;
+  /** Why the last change of the data directory failed. */
+  readonly storeFailure: string | undefined;
+  readonly outage: Outage | undefined;
+  /** What the running node reports as its problem. */
+  readonly nodeProblem: string | undefined;
+  /** Undefined if the instance has no data directory. */
+  readonly dataDir: string | undefined;
+  /** `lockd init` with the flags that select these instances. */
+  readonly initCommand: string;
+}
+
+/** Returns the state of an instance, and unless it is ready, the cause and the remedy. */
+export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'> {
+  const { seat, finding, findingMs, storeFailure, nodeProblem, askFailure, initCommand } = situation;
+  const pending = (reason: string): Pick<Report, 'state' | 'reason'> => ({ state: 'pending', reason });
+  if (seat === 'caught-up' || seat === 'full') return { state: 'ready', reason: null };
+  if (seat === 'unsupported-level')
+    return pending('the cluster is at a level that this version of lockd does not support. Deploy a later version');
+  if (seat !== undefined && storeFailure !== undefined)
+    return pending(`the data directory cannot be used: ${storeFailure}`);
+  if (seat !== undefined) {
+    const detail = nodeProblem === undefined ? '' : ` (${nodeProblem})`;
+    return pending(
+      `this instance is joining the cluster${detail}. If this lasts, check that its peer port is reachable`,
+    );
+  }
+  switch (finding.type) {
+    case 'unknown':
+      return pending(finding.reason);
+    case 'no-cluster':
+      return {
+        state: findingMs >= UNINITIALIZED_AFTER_MS ? 'uninitialized' : 'pending',
+        reason: `no cluster exists yet. When all instances are running, create it once with: ${initCommand}`,
+      };
+    case 'leader':
+      return pending(`the leader of cluster ${finding.cluster.id} does not respond${askFailure ?? ' yet'}`);
+    case 'leaderless': {
+      const isLost = Math.min(finding.forMs, situation.leaderlessMs) >= NO_QUORUM_AFTER_MS;
+      return { state: isLost ? 'no-quorum' : 'pending', reason: describeQuorumLoss(finding, situation) };
+    }
+  }
+}
+
+function describeQuorumLoss(
+  { cluster, rivals }: Extract<Finding, { readonly type: 'leaderless' }>,
+  { unreachable, outage, dataDir, initCommand }: Situation,
+): string {
+  if (rivals.length > 0) {
+    const remedy = dataDir === undefined ? 'restart this instance' : `stop this instance and delete ${dataDir}`;
+    return `this instance belongs to cluster ${cluster.id}, which has no leader. To join cluster ${rivals.join(' or ')} instead, ${remedy}`;
+  }
+  const causes = [
+    `cluster ${cluster.id} has no leader`,
+    ...(unreachable.length === 0 ? [] : [describeUnreachable(unreachable)]),
+    ...(outage === undefined ? [] : [`this instance's node is ${outage.role}: ${outage.reason}`]),
+  ];
+  return `${causes.join('; ')}. It resumes when a quorum of its voters returns with their data. If they are lost for good, run: ${initCommand} --replaces ${cluster.id}`;
+}
+
+/** Returns a warning if the instance's cluster has a leader, and so has another one. */
+export function splitWarnings(finding: Finding): string[] {
+  const isSplit = finding.type === 'leader' && finding.rivals.length > 0;
+  return isSplit ? [describeSplit([finding.cluster.id, ...finding.rivals])] : [];
+}

@@ -1,0 +1,65 @@
+import { addressOf, type ClusterRecord, isLater, type Report } from './protocol.ts';
+import type { Survey, Unreachable } from './survey.ts';
+
+const ADDRESSES_SHOWN = 3;
+
+/** What an instance concludes from a survey. `rivals` are the IDs of other clusters that have a leader. */
+export type Finding =
+  /** The instance belongs in `cluster`: its own, the successor of its own, or for a newcomer the only one with a leader. */
+  | { readonly type: 'leader'; readonly cluster: ClusterRecord; readonly leader: string; readonly rivals: string[] }
+  | { readonly type: 'leaderless'; readonly cluster: ClusterRecord; readonly forMs: number; readonly rivals: string[] }
+  /** Every discovered instance knows no cluster, or refuses the connection. */
+  | { readonly type: 'no-cluster' }
+  | { readonly type: 'unknown'; readonly reason: string };
+
+type Known = Report & { readonly cluster: ClusterRecord };
+
+/** Decides which cluster an instance belongs in. `own` is the cluster that it has joined, and undefined for a newcomer. */
+export function conclude(own: ClusterRecord | undefined, survey: Survey): Finding {
+  const known = survey.reports.filter((report): report is Known => report.cluster !== null);
+  const led = known.filter(({ leader }) => leader !== null).sort((one, other) => other.term - one.term);
+  const isLed = ({ id }: ClusterRecord): boolean => led.some(({ cluster }) => cluster.id === id);
+  const clusters = [...new Map(known.map(({ cluster }) => [cluster.id, cluster])).values()].sort(
+    (one, other) => other.firstIndex - one.firstIndex,
+  );
+  // Of two successors that were created for the same cluster, one that serves is not stopped by the other.
+  const replaces = (later: ClusterRecord, earlier: ClusterRecord): boolean =>
+    later.replaces === earlier.id || (isLater(later, earlier) && isLed(later) && !isLed(earlier));
+  const current = clusters.filter((cluster) => !clusters.some((other) => replaces(other, cluster)));
+  const live = current.filter(isLed);
+
+  let cluster = own;
+  if (own !== undefined) {
+    const successors = clusters.filter((other) => replaces(other, own));
+    cluster = successors.find(isLed) ?? successors[0] ?? own;
+  } else if (live.length > 1) {
+    return { type: 'unknown', reason: describeSplit(live.map(({ id }) => id)) };
+  }
+  cluster ??= live[0] ?? current[0];
+  if (cluster === undefined) return withoutCluster(survey);
+
+  const { id } = cluster;
+  const rivals = live.flatMap((other) => (other.id === id ? [] : other.id));
+  const leader = led.find((report) => report.cluster.id === id)?.leader ?? undefined;
+  if (leader !== undefined) return { type: 'leader', cluster, leader, rivals };
+  const forMs = Math.min(...known.filter((report) => report.cluster.id === id).map((report) => report.leaderlessMs));
+  return { type: 'leaderless', cluster, forMs, rivals };
+}
+
+function withoutCluster({ discoveryProblem, unreachable }: Survey): Finding {
+  if (discoveryProblem !== undefined) return { type: 'unknown', reason: `${discoveryProblem}. Check \`peers\`` };
+  // A refusal comes from an instance that is starting, or from a release without lockd. Any other failure may hide a cluster.
+  const silent = unreachable.filter(({ isRefused }) => !isRefused);
+  if (silent.length === 0) return { type: 'no-cluster' };
+  return { type: 'unknown', reason: `no cluster was found, and ${describeUnreachable(silent)}` };
+}
+
+export function describeSplit(ids: readonly string[]): string {
+  return `${ids.length} clusters have a leader (${ids.toSorted().join(', ')}), and locks in one do not exclude holders in another. Stop the instances of all but one cluster, and delete their data directories`;
+}
+
+export function describeUnreachable(unreachable: readonly Unreachable[]): string {
+  const shown = unreachable.slice(0, ADDRESSES_SHOWN).map(({ client, reason }) => `${addressOf(client)} (${reason})`);
+  const more = unreachable.length - shown.length;
+  return `${shown.join(', ')}${more > 0 ? ` and ${more} more` : ''} cannot be reached`;
+}

@@ -1,0 +1,84 @@
+import type { AdminAnswer } from '@lockd/client/protocol';
+import { refused } from '../admin/operation.ts';
+import { pauseAfter, pauseCoverage } from '../backup/pause.ts';
+import type { Connection } from '../gateway/connection.ts';
+import { isCount } from '../lock-table/commands/shape.ts';
+import { LockTable } from '../lock-table/lock-table.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Logger } from '../support/log.ts';
+import type { Member } from './member.ts';
+import { RESERVATION_MS, type Remains, type Report } from './protocol.ts';
+
+export interface InitHandlerDependencies {
+  readonly clock: Pick<Clock, 'after'>;
+  readonly log: Logger;
+  readonly member: Member;
+  report(): Report;
+  newName(): string;
+  /** Called when the reservation has ended. */
+  onReleased(): void;
+}
+
+type Arguments = Readonly<Record<string, unknown>>;
+
+/** An instance's side of `lockd init`. While one connection has reserved the instance, it joins no cluster. */
+export class InitHandler {
+  readonly #dependencies: InitHandlerDependencies;
+  #reservation: { readonly connection: Connection; readonly cancelExpiry: () => void } | undefined;
+
+  constructor(dependencies: InitHandlerDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  get isReserved(): boolean {
+    return this.#reservation !== undefined;
+  }
+
+  /** Reserves the instance, or renews the reservation. */
+  reserve(connection: Connection): AdminAnswer {
+    const { clock, report } = this.#dependencies;
+    if (this.#reservation !== undefined && this.#reservation.connection !== connection)
+      return refused('reserved', 'another lockd init is in progress');
+    this.#reservation?.cancelExpiry();
+    this.#reservation = { connection, cancelExpiry: clock.after(RESERVATION_MS, () => connection.cut()) };
+    return { ok: true, ...report() };
+  }
+
+  /** Stops the node of a cluster that is being replaced, and reports what its log has. */
+  async quarantine({ replaces, pauseMs: given }: Arguments, connection: Connection): Promise<AdminAnswer> {
+    const { member, report } = this.#dependencies;
+    if (this.#reservation?.connection !== connection) return NOT_RESERVED;
+    if (report().leader !== null) return refused('has-leader', 'the cluster has a leader');
+    await member.quarantine({ cause: 'replaced', reason: `lockd init --replaces ${String(replaces)} has stopped it` });
+    const { index = 0, term = 0, table = new LockTable() } = (await member.readLog()) ?? {};
+    const pauseMs = isCount(given) ? given : pauseAfter(table);
+    const remains: Remains = { index, term, pauseMs, ...pauseCoverage(table, pauseMs) };
+    return { ok: true, ...remains };
+  }
+
+  async bootstrap({ replaces, family, above }: Arguments, connection: Connection): Promise<AdminAnswer> {
+    const { log, member, report, newName } = this.#dependencies;
+    if (this.#reservation?.connection !== connection) return NOT_RESERVED;
+    const replaced = typeof replaces === 'string' && typeof family === 'string' ? { id: replaces, family } : undefined;
+    const { cluster } = report();
+    if (cluster !== null && cluster.family !== replaced?.family)
+      return refused('initialized', `it belongs to cluster ${cluster.id}`);
+    await member.bootstrap(newName(), replaced, isCount(above) ? above : 0);
+    log.info('created a cluster', { clusterId: member.record?.cluster.id, replaces: replaced?.id });
+    return { ok: true, cluster: member.record?.cluster };
+  }
+
+  onClosed(connection: Connection): void {
+    if (this.#reservation?.connection !== connection) return;
+    this.#reservation.cancelExpiry();
+    this.#reservation = undefined;
+    this.#dependencies.onReleased();
+  }
+
+  /** Ends the reservation, which makes `lockd init` fail. */
+  abort(): void {
+    this.#reservation?.connection.cut();
+  }
+}
+
+const NOT_RESERVED = refused('not-reserved', 'the instance is not reserved by this connection');

@@ -1,0 +1,328 @@
+/** Creates a cluster of embedded instances, or the successor of a lost one. Used by `lockd init` and `cluster.init()`. */
+import type { AdminAnswer } from '@lockd/client/protocol';
+import { pauseAssumptions } from '../backup/pause.ts';
+import { within } from '../support/clock.ts';
+import { durationText } from '../support/duration-text.ts';
+import { ControlConnection, type ControlError, type Dialer } from './control-connection.ts';
+import { describeUnreachable } from './finding.ts';
+import {
+  addressOf,
+  type ClusterRecord,
+  type ControlOperation,
+  isClusterRecord,
+  isLater,
+  isRemains,
+  isReport,
+  RESERVATION_MS,
+  type Remains,
+  type Report,
+} from './protocol.ts';
+import { DISCOVERY_TIMEOUT_MS, type Discover, type Unreachable } from './survey.ts';
+
+/** For operations that read or write a whole log. */
+const DISK_TIMEOUT_MS = 120_000;
+const LEADER_TIMEOUT_MS = 30_000;
+const POLL_MS = 20;
+
+export interface InitRequest {
+  /** Time to wait before the cluster is created. Default: none, and with `replaces` until the old leases have expired. */
+  readonly pauseMs?: number | undefined;
+  /** Ignores unreachable instances, and confirms that the missing voters are gone. */
+  readonly force?: boolean | undefined;
+  /** ID of a cluster that has lost its quorum. */
+  readonly replaces?: string | undefined;
+}
+
+export interface InitEnvironment extends Dialer {
+  readonly discover: Discover;
+  /** Receives assumptions, losses and progress, one line at a time. */
+  readonly notify: (line: string) => void;
+  /** Asks the operator. Undefined if there is none to ask. */
+  readonly confirm?: ((question: string) => Promise<boolean>) | undefined;
+}
+
+export interface InitResult {
+  readonly clusterId: string;
+  /** Address of the leader's client port. */
+  readonly leader: string;
+  /** Whether an earlier call with the same `replaces` had created the cluster. */
+  readonly already: boolean;
+}
+
+export type InitErrorCode = 'unreachable' | 'reserved' | 'initialized' | 'has-leader' | 'unconfirmed' | 'failed';
+
+/** Why `lockd init` or `cluster.init()` has created no cluster. With the code `failed`, it may have. */
+export class InitError extends Error {
+  override readonly name = 'InitError';
+  readonly code: InitErrorCode;
+
+  constructor(code: InitErrorCode, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+interface Reserved {
+  readonly connection: ControlConnection;
+  report: Report;
+  remains?: Remains;
+}
+
+/** Resolves when the new cluster has a leader. Rejects with an {@link InitError}. */
+export async function initCluster(request: InitRequest, environment: InitEnvironment): Promise<InitResult> {
+  const init = new Init(request, environment);
+  try {
+    return await init.run();
+  } finally {
+    init.release();
+  }
+}
+
+class Init {
+  readonly #request: InitRequest;
+  readonly #environment: InitEnvironment;
+  readonly #connections = new Map<string, ControlConnection>();
+  /** The reserved instances, by the ID of their start. */
+  #instances = new Map<string, Reserved>();
+  #cancelRenewal: () => void = () => {};
+
+  constructor(request: InitRequest, environment: InitEnvironment) {
+    this.#request = request;
+    this.#environment = environment;
+  }
+
+  async run(): Promise<InitResult> {
+    const { replaces } = this.#request;
+    const { notify } = this.#environment;
+    this.#renewLater();
+    let done = await this.#reserveAll();
+    if (done !== undefined) return done;
+    let { pauseMs = 0 } = this.#request;
+    if (replaces === undefined) notify('Assumption: no client still holds a lock from an earlier cluster.');
+    else {
+      await this.#confirm(replaces);
+      await this.#quarantineAll();
+      pauseMs = this.#announcePause();
+    }
+    if (pauseMs > 0) {
+      notify(`Waiting ${durationText(pauseMs)} for the locks of the earlier cluster to expire.`);
+      await this.#wait(pauseMs);
+      // Instances may have come and gone meanwhile.
+      done = await this.#reserveAll();
+      if (done !== undefined) return done;
+      if (replaces !== undefined) await this.#quarantineAll();
+    }
+    return this.#bootstrap();
+  }
+
+  release(): void {
+    this.#cancelRenewal();
+    for (const connection of this.#connections.values()) connection.close();
+  }
+
+  /** Reserves every discovered instance. Resolves to a result if the successor exists already. */
+  async #reserveAll(): Promise<InitResult | undefined> {
+    const unreachable: Unreachable[] = [];
+    const found = new Map<string, Reserved>();
+    const clients = new Set([...this.#connections.keys(), ...(await this.#discover())]);
+    await Promise.all(
+      [...clients].map(async (client) => {
+        const kept = this.#connections.get(client);
+        const connection = kept?.isClosed === false ? kept : new ControlConnection(client, this.#environment);
+        this.#connections.set(client, connection);
+        try {
+          const report = await connection.report();
+          const reserved = this.#instances.get(report.id);
+          found.set(report.id, { connection, ...(reserved?.connection.isClosed === false && reserved), report });
+        } catch (error) {
+          const { message: reason, isRefused } = error as ControlError;
+          unreachable.push({ client, reason, isRefused });
+        }
+      }),
+    );
+    // Check first, so that a mistaken command does not disturb a running cluster.
+    const done = this.#check([...found.values()]);
+    if (done !== undefined) return done;
+    if (found.size === 0)
+      throw new InitError('unreachable', `no instance responds: ${describeUnreachable(unreachable)}`);
+    if (unreachable.length > 0 && this.#request.force !== true)
+      throw new InitError(
+        'unreachable',
+        `${describeUnreachable(unreachable)}, and may belong to a running cluster. Wait until all instances respond, or use --force if those are gone`,
+      );
+    // In a fixed order, so that one of two concurrent commands gets all instances.
+    this.#instances = new Map([...this.#instances].filter(([id]) => found.has(id)));
+    for (const [id, instance] of [...found].sort(([one], [other]) => (one < other ? -1 : 1))) {
+      await this.#reserve(instance);
+      this.#instances.set(id, instance);
+    }
+    return this.#check([...found.values()]);
+  }
+
+  /** In steps, because a timer overflows after 24 days. */
+  async #wait(ms: number): Promise<void> {
+    const { clock } = this.#environment;
+    const endMs = clock.nowMs() + ms;
+    while (clock.nowMs() < endMs)
+      await new Promise<void>((resolve) => clock.after(Math.min(endMs - clock.nowMs(), RESERVATION_MS), resolve));
+  }
+
+  async #discover(): Promise<readonly string[]> {
+    const { clock, discover } = this.#environment;
+    const clients = await within(clock, DISCOVERY_TIMEOUT_MS, discover()).catch((error: unknown) => {
+      throw new InitError('unreachable', `discovery failed: ${error instanceof Error ? error.message : String(error)}`);
+    });
+    if (clients !== undefined && clients.length > 0) return clients;
+    throw new InitError('unreachable', `discovery ${clients === undefined ? 'timed out' : 'returned no address'}`);
+  }
+
+  async #reserve(instance: Reserved): Promise<void> {
+    const answer = await ask(instance, 'reserve');
+    if (!isReport(answer)) throw malformed(instance);
+    instance.report = answer;
+  }
+
+  #renewLater(): void {
+    this.#cancelRenewal = this.#environment.clock.after(RESERVATION_MS / 4, () => {
+      // A lost reservation closes its connection, which the next step notices.
+      for (const { connection } of this.#instances.values())
+        connection.request('reserve', {}, RESERVATION_MS).catch(() => undefined);
+      this.#renewLater();
+    });
+  }
+
+  /** Throws if an instance knows a cluster that forbids a new one. Returns a result if the successor exists already. */
+  #check(instances: readonly Reserved[]): InitResult | undefined {
+    const { replaces } = this.#request;
+    const reports = instances.map(({ report }) => report);
+    for (const { cluster, leader } of reports)
+      if (cluster !== null && cluster.replaces === replaces && leader !== null)
+        return { clusterId: cluster.id, leader: addressOf(leader), already: true };
+    const lost = this.#lostCluster(reports);
+    // A leader comes first, because it makes the other advice wrong.
+    for (const { client, cluster, leader } of reports.toSorted((one, other) => one.leaderlessMs - other.leaderlessMs)) {
+      if (cluster === null) continue;
+      const isReplaced = lost !== undefined && (cluster.id === lost.id || isLater(lost, cluster));
+      if (isReplaced && leader === null) continue;
+      const belongs = `${addressOf(client)} belongs to cluster ${cluster.id}`;
+      if (leader !== null)
+        throw new InitError(
+          isReplaced ? 'has-leader' : 'initialized',
+          `${belongs}, which has a leader at ${addressOf(leader)}. New instances join it by themselves`,
+        );
+      throw new InitError(
+        'initialized',
+        `${belongs}, which has no leader. If a quorum of its voters is lost for good, use --replaces ${cluster.id}. If that instance has a stale data directory, stop it and delete the directory`,
+      );
+    }
+    return undefined;
+  }
+
+  #lostCluster(reports: readonly Report[]): ClusterRecord | undefined {
+    return (
+      reports.find(({ cluster }) => cluster !== null && cluster.id === this.#request.replaces)?.cluster ?? undefined
+    );
+  }
+
+  async #confirm(replaces: string): Promise<void> {
+    const { notify, confirm } = this.#environment;
+    const reports = [...this.#instances.values()].map(({ report }) => report);
+    const [latest] = reports.filter(({ members }) => members.length > 0).sort((one, other) => other.index - one.index);
+    const missing = latest?.members
+      .filter(({ name, role }) => role === 'voter' && !reports.some((report) => report.name === name))
+      .map(({ name, client }) => (client === null ? name : `${name} (${addressOf(client)})`));
+    notify(
+      missing === undefined
+        ? `No instance knows the voters of cluster ${replaces}.`
+        : `Missing voters of cluster ${replaces}: ${missing.join(', ') || 'none'}.`,
+    );
+    const risk = 'If a quorum of them is still running, or returns, two clusters grant the same locks';
+    if (this.#request.force === true || (await confirm?.(`${risk}. Are they gone for good?`)) === true) return;
+    throw new InitError(
+      'unconfirmed',
+      `nothing was changed. Confirm with --force that the missing voters are gone for good (${missing?.join(', ') ?? 'all of them'}). ${risk}`,
+    );
+  }
+
+  async #quarantineAll(): Promise<void> {
+    const { replaces, pauseMs } = this.#request;
+    const unfinished = [...this.#instances.values()].filter(({ remains }) => remains === undefined);
+    await Promise.all(
+      unfinished.map(async (instance) => {
+        const answer = await ask(instance, 'quarantine', { replaces, pauseMs }, DISK_TIMEOUT_MS);
+        if (!isRemains(answer)) throw malformed(instance);
+        instance.remains = answer;
+      }),
+    );
+  }
+
+  /** Returns the longest pause that any surviving log calls for. */
+  #announcePause(): number {
+    const largest = (field: keyof Remains): number =>
+      Math.max(...[...this.#instances.values()].map(({ remains }) => remains?.[field] ?? 0));
+    const coverage = { coveredTtlMs: largest('coveredTtlMs'), longestTtlMs: largest('longestTtlMs') };
+    for (const line of pauseAssumptions(coverage)) this.#environment.notify(line);
+    return largest('pauseMs');
+  }
+
+  /** Asks exactly one instance. Another attempt could create a second cluster, because the first may have succeeded. */
+  async #bootstrap(): Promise<InitResult> {
+    const { replaces } = this.#request;
+    const { clock, notify } = this.#environment;
+    const instances = [...this.#instances.values()].sort(byFitness);
+    const founder = instances[0] as Reserved;
+    const address = addressOf(founder.connection.client);
+    const { index = 0 } = founder.remains ?? {};
+    if (replaces !== undefined)
+      notify(
+        index === 0
+          ? 'No log has survived. All `once` records are lost, so completed work may run again.'
+          : `Recovering from the log of ${address}. \`once\` work that was completed after its entry ${index} may run again.`,
+      );
+    const above = Math.max(...instances.flatMap(({ report, remains }) => [report.index, remains?.index ?? 0]));
+    const family = this.#lostCluster(instances.map(({ report }) => report))?.family ?? replaces;
+    const { cluster } = await ask(founder, 'bootstrap', { replaces, family, above }, DISK_TIMEOUT_MS);
+    if (!isClusterRecord(cluster)) throw malformed(founder);
+    const deadlineMs = clock.nowMs() + LEADER_TIMEOUT_MS;
+    for (;;) {
+      await this.#reserve(founder);
+      const { leader, reason } = founder.report;
+      if (leader !== null) return { clusterId: cluster.id, leader: addressOf(leader), already: false };
+      if (clock.nowMs() >= deadlineMs)
+        throw new InitError('failed', `cluster ${cluster.id} was created at ${address}, but does not serve: ${reason}`);
+      await this.#wait(POLL_MS);
+    }
+  }
+}
+
+/** Sorts the most up-to-date log first. Without logs, the oldest version comes first, because all others can join it. */
+function byFitness(one: Reserved, other: Reserved): number {
+  const rank = ({ report, remains }: Reserved): number[] => {
+    const { index = 0, term = 0 } = remains ?? {};
+    return [index === 0 ? 0 : (report.cluster?.firstIndex ?? 0), term, index, -report.level];
+  };
+  const [ours, theirs] = [rank(one), rank(other)];
+  return theirs.map((value, at) => value - (ours[at] ?? 0)).find((difference) => difference !== 0) ?? 0;
+}
+
+/** Resolves to an answer that is no refusal. */
+async function ask(
+  { connection }: Reserved,
+  op: ControlOperation,
+  args = {},
+  timeoutMs?: number,
+): Promise<AdminAnswer> {
+  const address = addressOf(connection.client);
+  const answer = await connection.request(op, args, timeoutMs).catch((error: unknown) => {
+    const message = `${address} stopped responding (${(error as Error).message}). Check lockd status, and run the command again`;
+    throw new InitError('failed', message);
+  });
+  if (answer.ok) return answer;
+  const { reason, message } = answer;
+  const isKnown = reason === 'reserved' || reason === 'initialized' || reason === 'has-leader';
+  throw new InitError(isKnown ? reason : 'failed', `${address}: ${message}`);
+}
+
+function malformed({ connection }: Reserved): InitError {
+  return new InitError('failed', `${addressOf(connection.client)} sent a response that cannot be read`);
+}

@@ -1,0 +1,255 @@
+import { nodeId } from '@lockd/raft';
+import type { LogStorage, Quarantine } from '@lockd/raft/node';
+import type { SeatRequest } from '../autopilot/seats.ts';
+import { firstIndex } from '../backup/first-index.ts';
+import { beginCluster, recoveredCluster } from '../backup/new-cluster.ts';
+import type { RecoverySource } from '../backup/recovery-source.ts';
+import { LockTable } from '../lock-table/lock-table.ts';
+import type { ServiceEnvironment } from '../node/node-parts.ts';
+import { NodeService } from '../node/node-service.ts';
+import { type ClusterRecord, peerAddressOf } from './protocol.ts';
+
+const MIB = 1024 * 1024;
+/** Every deploy brings newcomers. With a short log they load a snapshot, instead of replaying up to 80 MiB. */
+const SNAPSHOT_MIN_BYTES = 4 * MIB;
+const KEEP_LOG_BYTES = 2 * MIB;
+/** Delay before a node whose storage has failed is opened again. */
+const REOPEN_MS = 5000;
+
+/** Written when a member's directory is created, and never changed. */
+export interface MemberRecord {
+  readonly name: string;
+  readonly cluster: ClusterRecord;
+}
+
+/** Keeps the directory of at most one member. Each change is atomic and durable. All methods may reject. */
+export interface MemberStore {
+  /** For messages. */
+  readonly path: string;
+  read(): Promise<MemberRecord | undefined>;
+  /** Creates a directory, and sets an existing one aside. `fill` writes the beginning of its log, and closes the storage. */
+  create(record: MemberRecord, fill?: (storage: LogStorage) => Promise<void>): Promise<void>;
+  openLog(): LogStorage;
+  /** Replays the log of the stopped node. Resolves to undefined if it is empty. */
+  readLog(): Promise<RecoverySource | undefined>;
+  /** Keeps the directory for an operator, until the next one is set aside. */
+  setAside(): Promise<void>;
+  discard(): Promise<void>;
+}
+
+export interface MemberEnvironment {
+  /** URL of this instance's client port. */
+  readonly client: string;
+  readonly store: MemberStore;
+  /** The highest cluster level that the node accepts. Default: the latest. */
+  readonly clusterLevel?: number | undefined;
+  readonly node: Omit<ServiceEnvironment, 'storage' | 'onFatal'>;
+}
+
+/** Why a member's node is not running. */
+export interface Outage {
+  readonly role: 'damaged' | 'quarantined';
+  readonly reason: string;
+  /** When to open the node again. Infinite if that cannot help. */
+  readonly retryAtMs: number;
+}
+
+/** The data directory and the node of one instance, while it has them. Changes run one after another. */
+export class Member {
+  readonly #environment: MemberEnvironment;
+  readonly #startedMs: number;
+  #record: MemberRecord | undefined;
+  #service: NodeService | undefined;
+  #outage: Outage | undefined;
+  /** The latest addresses from discovery, for a node that starts later. */
+  #addresses: ReadonlyMap<string, string> = new Map();
+  #queue: Promise<unknown> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(environment: MemberEnvironment, record: MemberRecord | undefined) {
+    this.#environment = environment;
+    this.#record = record;
+    this.#startedMs = environment.node.clock.wallMs();
+  }
+
+  get record(): MemberRecord | undefined {
+    return this.#record;
+  }
+
+  /** The node, while it runs. */
+  get service(): NodeService | undefined {
+    return this.#service;
+  }
+
+  get outage(): Outage | undefined {
+    return this.#outage;
+  }
+
+  /** Whether the node is in contact with a leader. */
+  get hasLeader(): boolean {
+    const driver = this.#service?.driver;
+    return driver !== undefined && driver.condition() !== 'removed' && driver.standing()?.hasLeader === true;
+  }
+
+  /** The fields of a join or leave request that describe the running node. */
+  identity(): Pick<SeatRequest, 'name' | 'directory' | 'lastIndex'> | undefined {
+    if (this.#service === undefined) return undefined;
+    const { name, driver } = this.#service;
+    return { name: nodeId(name), directory: driver.identity()?.instanceId, lastIndex: driver.status().lastIndex };
+  }
+
+  /** Passes the client URLs of other members to the node. */
+  onDiscovered(members: readonly { readonly name: string | null; readonly client: string | null }[]): void {
+    this.#addresses = new Map(
+      members.flatMap(({ name, client }) => (name === null || client === null ? [] : [[name, peerAddressOf(client)]])),
+    );
+    this.#service?.onDiscovered(this.#addresses);
+  }
+
+  /** Starts the node if it is due, and shuts down one that has ended. Never rejects. */
+  async maintain(): Promise<void> {
+    const isDue = (): boolean =>
+      this.#service === undefined
+        ? this.#record !== undefined && this.#environment.node.clock.nowMs() >= (this.#outage?.retryAtMs ?? 0)
+        : this.#outageOf(this.#service) !== undefined;
+    if (!isDue()) return;
+    await this.#enqueue(async () => {
+      if (isDue()) await (this.#service === undefined ? this.#start() : this.#stopNode('the node has ended'));
+    });
+  }
+
+  /** Creates an empty directory, and starts its node. */
+  join(record: MemberRecord): Promise<void> {
+    return this.#enqueue(() => this.#create(record));
+  }
+
+  /**
+   * Creates a cluster with this member as its only voter. A successor starts with what this member's log has, if any.
+   * `above` is the highest index that any instance has seen.
+   */
+  bootstrap(name: string, replaced: Pick<ClusterRecord, 'id' | 'family'> | undefined, above: number): Promise<void> {
+    return this.#enqueue(async () => {
+      const { clock, newClusterId } = this.#environment.node;
+      if (this.#service !== undefined) throw new Error('its node is running');
+      const log = (await this.#readLog()) ?? { index: 0, term: 0, table: new LockTable() };
+      const known = { wallMs: clock.wallMs(), sourceIndex: log.index, writtenMs: undefined };
+      const first = firstIndex({ ...known, above: Math.max(above, log.index) });
+      if ('problem' in first) throw new Error(first.problem);
+      const id = newClusterId();
+      const cluster = { id, family: replaced?.family ?? id, firstIndex: first.index, replaces: replaced?.id ?? null };
+      const source = { ...log, clusterId: replaced?.id, family: replaced?.family };
+      const recovery = { clusterId: id, index: first.index, founder: name, others: [], isSuccessor: true };
+      await this.#create({ name, cluster }, (storage) => beginCluster(storage, recoveredCluster(source, recovery)));
+    });
+  }
+
+  /** Stops the node for good. Rejects if that could not be recorded in its directory. */
+  quarantine(quarantine: Quarantine): Promise<void> {
+    return this.#enqueue(async () => {
+      if (this.#record === undefined || this.#outage?.retryAtMs === Number.POSITIVE_INFINITY) return;
+      this.#service ??= await this.#open(this.#record);
+      const { driver } = this.#service;
+      const isMarked = (await driver.quarantine(quarantine)) || driver.condition() === 'damaged';
+      await this.#stopNode(quarantine.reason);
+      if (!isMarked) throw new Error(`${this.#environment.store.path} cannot be quarantined: ${this.#outage?.reason}`);
+    });
+  }
+
+  /** Replays the log of a node that has stopped. Resolves to undefined if it is empty or corrupt. */
+  readLog(): Promise<RecoverySource | undefined> {
+    return this.#enqueue(() => this.#readLog());
+  }
+
+  /** Stops the node, and gives up its directory. The directory of a node that had ended is kept for an operator. */
+  vacate(reason: string): Promise<void> {
+    return this.#enqueue(async () => {
+      if (this.#record === undefined) return;
+      await this.#stopNode(reason);
+      const { store } = this.#environment;
+      await (this.#outage === undefined ? store.discard() : store.setAside());
+      this.#record = undefined;
+      this.#outage = undefined;
+    });
+  }
+
+  /** Stops the node, and keeps its directory. Never rejects. */
+  stop(reason: string): Promise<void> {
+    this.#isStopped = true;
+    return this.#enqueue(() => this.#stopNode(reason));
+  }
+
+  async #readLog(): Promise<RecoverySource | undefined> {
+    if (this.#record === undefined) return undefined;
+    return this.#environment.store.readLog().catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'STORAGE_DAMAGED') return undefined;
+      throw error;
+    });
+  }
+
+  async #create(record: MemberRecord, fill?: (storage: LogStorage) => Promise<void>): Promise<void> {
+    await this.#environment.store.create(record, fill);
+    this.#record = record;
+    this.#outage = undefined;
+    await this.#start();
+  }
+
+  async #start(): Promise<void> {
+    const { client, node } = this.#environment;
+    if (this.#record === undefined || this.#isStopped) return;
+    try {
+      this.#service = await this.#open(this.#record);
+    } catch (error) {
+      const reason = (error as Error).message;
+      node.log.error('the node cannot be started', { reason });
+      this.#outage = { role: 'damaged', reason, retryAtMs: node.clock.nowMs() + REOPEN_MS };
+      return;
+    }
+    this.#outage = undefined;
+    if (this.#outageOf(this.#service) !== undefined) return this.#stopNode('the node cannot serve');
+    this.#service.onDiscovered(this.#addresses);
+    this.#service.start({ client, peer: peerAddressOf(client) });
+  }
+
+  #open({ name }: MemberRecord): Promise<NodeService> {
+    const { store, clusterLevel, node } = this.#environment;
+    return NodeService.open(
+      { name, dataDir: store.path, initialCluster: new Map(), clusterLevel, snapshotMinBytes: SNAPSHOT_MIN_BYTES },
+      {
+        ...node,
+        tuning: { keepLogBytes: KEEP_LOG_BYTES, ...node.tuning },
+        storage: store.openLog(),
+        isEmbedded: true,
+        hasSeats: true,
+        // The autopilot ranks members by this time.
+        upgradedSince: async () => this.#startedMs,
+        // `maintain` handles this.
+        onFatal: () => {},
+      },
+    );
+  }
+
+  async #stopNode(reason: string): Promise<void> {
+    const service = this.#service;
+    if (service === undefined) return;
+    this.#outage = this.#outageOf(service);
+    this.#service = undefined;
+    await service.stop(reason).catch((error: unknown) => {
+      this.#environment.node.log.error('the node did not stop cleanly', { reason: (error as Error).message });
+    });
+  }
+
+  #outageOf({ driver }: NodeService): Outage | undefined {
+    const condition = driver.condition();
+    const reason = driver.conditionReason() ?? condition;
+    if (condition === 'damaged' || condition === 'quarantined')
+      return { role: condition, reason, retryAtMs: Number.POSITIVE_INFINITY };
+    if (condition !== 'stopped') return undefined;
+    return { role: 'damaged', reason, retryAtMs: this.#environment.node.clock.nowMs() + REOPEN_MS };
+  }
+
+  #enqueue<Result>(change: () => Promise<Result>): Promise<Result> {
+    const result = this.#queue.then(change);
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+}

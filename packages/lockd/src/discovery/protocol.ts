@@ -1,0 +1,126 @@
+/**
+ * How embedded instances, and `lockd init`, talk to an instance. A control connection goes to the client port and uses
+ * the frames of the JSON client protocol. Its subprotocol keeps it open while the instance's node starts and stops.
+ * Instances of different versions meet in every deploy, so fields may be added but never changed.
+ */
+import type { Member } from '@lockd/client/protocol';
+import { SEATS, type Seat } from '../autopilot/policy.ts';
+import { isCount } from '../lock-table/commands/shape.ts';
+
+export const SUBPROTOCOL_CONTROL = 'lockd.v1.control';
+
+/** The peer port of an instance is its client port plus this. */
+export const PEER_PORT_OFFSET = 100;
+
+/** The `admin` operations of a control connection. The last two need a reservation. */
+export type ControlOperation = 'report' | 'join' | 'leave' | 'reserve' | 'quarantine' | 'bootstrap';
+
+/** A reservation ends if `reserve` is not repeated within this time, because a dead machine does not close its connections. */
+export const RESERVATION_MS = 10_000;
+
+export interface ClusterRecord {
+  readonly id: string;
+  /** ID of the first cluster in its line of successors. */
+  readonly family: string;
+  /** Where its log begins. A successor begins higher. */
+  readonly firstIndex: number;
+  /** ID of the cluster that `lockd init --replaces` named. */
+  readonly replaces: string | null;
+}
+
+export const STATES = ['ready', 'uninitialized', 'no-quorum', 'pending'] as const;
+
+/** What an instance knows. Answer to `report` and `reserve`. */
+export interface Report {
+  /** Random ID of this start, which identifies an instance that is discovered under several addresses. */
+  readonly id: string;
+  /** URL of the instance's client port. */
+  readonly client: string;
+  /** Where it keeps its member's data. */
+  readonly directory: string;
+  /** The highest cluster level that it supports. */
+  readonly level: number;
+  readonly state: (typeof STATES)[number];
+  /** Why the state is not `ready`, and the remedy. */
+  readonly reason: string | null;
+  readonly warnings: readonly string[];
+  /** The cluster that it has joined. */
+  readonly cluster: ClusterRecord | null;
+  /** Its name as a member. Null if it has no data directory. */
+  readonly name: string | null;
+  /** Client URL of the leader, if the instance is in contact with one. Never hearsay. */
+  readonly leader: string | null;
+  readonly term: number;
+  /** Time since the instance last had a leader, or since its start. */
+  readonly leaderlessMs: number;
+  readonly members: readonly Member[];
+  /** The highest log index that it has seen. */
+  readonly index: number;
+}
+
+/** The leader's answer to `join` and `leave`. */
+export interface SeatAnswer extends Pick<Report, 'term' | 'members' | 'index'> {
+  readonly seat: Seat;
+}
+
+/** Answer to `quarantine`. */
+export interface Remains {
+  /** The end of the instance's log. Both are 0 if it has no usable one. */
+  readonly index: number;
+  readonly term: number;
+  /** The pause that this log calls for, or the one in the request, and its `PauseCoverage`. */
+  readonly pauseMs: number;
+  readonly coveredTtlMs: number;
+  readonly longestTtlMs: number;
+}
+
+/** Returns the peer address of the instance with this client URL. */
+export function peerAddressOf(client: string): string {
+  return addressOf(client).replace(/\d+$/, (port) => String(Number(port) + PEER_PORT_OFFSET));
+}
+
+/** Returns the `host:port` of a client URL. */
+export function addressOf(client: string): string {
+  return client.replace(/^wss?:\/\//, '');
+}
+
+/** Whether `later` was created, directly or not, to replace `earlier` or a cluster that `earlier` replaced. */
+export function isLater(later: ClusterRecord, earlier: ClusterRecord): boolean {
+  return later.family === earlier.family && later.firstIndex > earlier.firstIndex;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const isText = (value: unknown): value is string => typeof value === 'string';
+const isTextOrNull = (value: unknown): boolean => value === null || isText(value);
+
+export function isClusterRecord(value: unknown): value is ClusterRecord {
+  const { id, family, firstIndex, replaces } = (value ?? {}) as Fields;
+  return isText(id) && isText(family) && isCount(firstIndex) && isTextOrNull(replaces);
+}
+
+export function isReport(fields: Fields): fields is Fields & Report {
+  const { id, client, directory, level, state, reason, warnings, cluster, name, leader, leaderlessMs } = fields;
+  return (
+    [id, client, directory].every(isText) &&
+    [reason, name, leader].every(isTextOrNull) &&
+    [level, leaderlessMs].every(isCount) &&
+    STATES.some((known) => known === state) &&
+    Array.isArray(warnings) &&
+    (cluster === null || isClusterRecord(cluster)) &&
+    hasProgress(fields)
+  );
+}
+
+export function isSeatAnswer(fields: Fields): fields is Fields & SeatAnswer {
+  return SEATS.some((known) => known === fields['seat']) && hasProgress(fields);
+}
+
+export function isRemains(fields: Fields): fields is Fields & Remains {
+  return ['index', 'term', 'pauseMs', 'coveredTtlMs', 'longestTtlMs'].every((name) => Number.isFinite(fields[name]));
+}
+
+function hasProgress({ term, index, members }: Fields): boolean {
+  const isMember = (member: Fields | null): boolean => isText(member?.['name']) && isTextOrNull(member['client']);
+  return isCount(term) && isCount(index) && Array.isArray(members) && members.every(isMember);
+}

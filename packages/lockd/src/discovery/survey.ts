@@ -1,0 +1,123 @@
+import type { AdminAnswer } from '@lockd/client/protocol';
+import type { Random } from '@lockd/raft';
+import { within } from '../support/clock.ts';
+import { ControlConnection, ControlError, type Dialer } from './control-connection.ts';
+import type { ControlOperation, Report } from './protocol.ts';
+
+/** A survey waits this long for discovery, and again for the instances. Late answers help the next survey. */
+const STEP_MS = 1000;
+/** A call of discovery that takes longer is abandoned. */
+export const DISCOVERY_TIMEOUT_MS = 10_000;
+/** Each new connection costs a TLS handshake, so one that is used regularly stays open. */
+const IDLE_MS = 3000;
+
+/** Resolves to the client URLs of the instances. The answer may be stale, partial or empty. */
+export type Discover = () => Promise<readonly string[]>;
+
+export interface Unreachable {
+  readonly client: string;
+  readonly reason: string;
+  readonly isRefused: boolean;
+}
+
+export interface Survey {
+  /** Why discovery returned no address. Undefined if it returned some. */
+  readonly discoveryProblem: string | undefined;
+  readonly reports: readonly Report[];
+  readonly unreachable: readonly Unreachable[];
+}
+
+export interface SurveyorDependencies extends Dialer {
+  readonly discover: Discover;
+  readonly random: Random;
+  /** Called if an instance closes a connection. */
+  readonly onLost: (client: string) => void;
+}
+
+/** Asks the discovered instances what they know, and keeps the control connections of one instance. */
+export class Surveyor {
+  readonly #dependencies: SurveyorDependencies;
+  readonly #connections = new Map<string, { readonly connection: ControlConnection; usedMs: number }>();
+  #found: readonly string[] = [];
+  #problem: string | undefined = 'discovery has not responded yet';
+  #discovering: Promise<void> | undefined;
+  #isStopped = false;
+
+  constructor(dependencies: SurveyorDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Asks the instances in `known`, and a random sample of the discovered ones. Never rejects. */
+  async survey(known: readonly string[], sampleSize: number): Promise<Survey> {
+    const { clock } = this.#dependencies;
+    this.#discovering ??= this.#discover().finally(() => {
+      this.#discovering = undefined;
+    });
+    await within(clock, STEP_MS, this.#discovering);
+    const discoveryProblem = this.#problem;
+    const clients = this.#isStopped ? [] : [...new Set([...known, ...this.#sample(sampleSize)])];
+    const reports: Report[] = [];
+    const unreachable: Unreachable[] = [];
+    await Promise.all(
+      clients.map(async (client) => {
+        const asked = this.#connectionTo(client).report();
+        const answer = await within(clock, STEP_MS, asked).catch((error: unknown) => error as ControlError);
+        if (answer === undefined) unreachable.push({ client, reason: 'no response', isRefused: false });
+        else if (answer instanceof ControlError)
+          unreachable.push({ client, reason: answer.message, isRefused: answer.isRefused });
+        else reports.push(answer);
+      }),
+    );
+    return { discoveryProblem, reports, unreachable };
+  }
+
+  /** Sends a request to one instance. Resolves to a refusal if no answer comes soon. */
+  async ask(client: string, op: ControlOperation, args: object): Promise<AdminAnswer> {
+    const unreachable = (message: string): AdminAnswer => ({ ok: false, reason: 'unreachable', message });
+    const asked = this.#connectionTo(client).request(op, args);
+    const answer = asked.catch((error: unknown) => unreachable((error as ControlError).message));
+    return (await within(this.#dependencies.clock, STEP_MS, answer)) ?? unreachable('no response');
+  }
+
+  #connectionTo(client: string): ControlConnection {
+    const { clock, onLost } = this.#dependencies;
+    const kept = this.#connections.get(client)?.connection;
+    const connection =
+      kept?.isClosed === false ? kept : new ControlConnection(client, this.#dependencies, () => onLost(client));
+    this.#connections.set(client, { connection, usedMs: clock.nowMs() });
+    return connection;
+  }
+
+  closeIdle(): void {
+    const sinceMs = this.#dependencies.clock.nowMs() - IDLE_MS;
+    for (const [client, { connection, usedMs }] of this.#connections) {
+      if (usedMs >= sinceMs) continue;
+      connection.close();
+      this.#connections.delete(client);
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const { connection } of this.#connections.values()) connection.close();
+  }
+
+  /** After a failure the last answer stays in use. */
+  async #discover(): Promise<void> {
+    const { clock, discover } = this.#dependencies;
+    try {
+      const found = await within(clock, DISCOVERY_TIMEOUT_MS, discover());
+      if (found === undefined) throw new Error('it timed out');
+      this.#found = found;
+      this.#problem = found.length === 0 ? 'discovery returned no address' : undefined;
+    } catch (error) {
+      this.#problem = `discovery failed: ${error instanceof Error ? error.message : String(error)}`;
+    }
+  }
+
+  #sample(size: number): readonly string[] {
+    const left = [...this.#found];
+    while (left.length > size) left.splice(this.#dependencies.random(left.length), 1);
+    return left;
+  }
+}

@@ -1,0 +1,85 @@
+import { describe, expect, test } from 'vitest';
+import { diagnose, type Situation, splitWarnings } from '../../src/discovery/diagnosis.ts';
+import { conclude, type Finding } from '../../src/discovery/finding.ts';
+import type { ClusterRecord, Report } from '../../src/discovery/protocol.ts';
+import type { Survey } from '../../src/discovery/survey.ts';
+
+/** `x` and `y` are unrelated. `x1` and `x2` were both created to replace `x`, and `x3` replaces `x1`. */
+const CLUSTERS: Readonly<Record<string, ClusterRecord>> = {
+  x: { id: 'x', family: 'x', firstIndex: 10, replaces: null },
+  y: { id: 'y', family: 'y', firstIndex: 15, replaces: null },
+  x1: { id: 'x1', family: 'x', firstIndex: 20, replaces: 'x' },
+  x2: { id: 'x2', family: 'x', firstIndex: 30, replaces: 'x' },
+  x3: { id: 'x3', family: 'x', firstIndex: 40, replaces: 'x1' },
+};
+
+/** Reads `x* y -`: an instance of `x` with a leader, one of `y` without, and one that knows no cluster. */
+function surveyOf(text: string, more: Partial<Survey> = {}): Survey {
+  const reports = text.split(' ').map((word) => ({
+    cluster: CLUSTERS[word.replace('*', '')] ?? null,
+    leader: word.endsWith('*') ? `wss://${word}` : null,
+    term: 2,
+    leaderlessMs: 40_000,
+  }));
+  return { discoveryProblem: undefined, unreachable: [], reports: reports as unknown as Report[], ...more };
+}
+
+const shown = (finding: Finding): string => `${finding.type}${'cluster' in finding ? ` ${finding.cluster.id}` : ''}`;
+
+test.each([
+  ['-', '- -', 'no-cluster'],
+  ['-', '- x x*', 'leader x'],
+  ['-', '- x y*', 'leader y'],
+  ['-', '- x', 'leaderless x'],
+  ['-', '- x* y*', 'unknown'],
+  ['-', '- x* x1*', 'leader x1'],
+  ['-', '- x* x1', 'leaderless x1'],
+  ['x', 'x y*', 'leaderless x'],
+  ['x', 'x* y*', 'leader x'],
+  ['x', 'x* x1', 'leaderless x1'],
+  ['x', 'x x1* x2', 'leader x1'],
+  ['x', 'x x3*', 'leader x3'],
+  ['x1', 'x1 x*', 'leaderless x1'],
+  ['x1', 'x1 x2*', 'leader x2'],
+  ['x1', 'x1* x2', 'leader x1'],
+  ['x1', 'x1* x2*', 'leader x1'],
+])('an instance of %s that finds %s concludes: %s', (own, found, expected) => {
+  expect(shown(conclude(CLUSTERS[own], surveyOf(found)))).toBe(expected);
+});
+
+test('a member reports a second cluster that has a leader', () => {
+  expect(splitWarnings(conclude(CLUSTERS['x'], surveyOf('x* y*')))).toEqual([expect.stringContaining('(x, y)')]);
+  expect(splitWarnings(conclude(CLUSTERS['x'], surveyOf('x* y')))).toEqual([]);
+});
+
+describe('the state of an instance without a leader', () => {
+  const stateAfter = (own: string, survey: Survey, more: Partial<Situation> = {}) =>
+    diagnose({
+      finding: conclude(CLUSTERS[own], survey),
+      findingMs: 3000,
+      leaderlessMs: Number.POSITIVE_INFINITY,
+      unreachable: survey.unreachable,
+      initCommand: 'lockd init --peers dns:shop',
+      ...more,
+    } as Situation);
+  const failing = (isRefused: boolean) => ({ unreachable: [{ client: 'wss://a:1', reason: 'why', isRefused }] });
+
+  test.each([
+    [
+      'refused connections',
+      '-',
+      surveyOf('-', failing(true)),
+      {},
+      'uninitialized',
+      /with: lockd init --peers dns:shop$/,
+    ],
+    ['a short search', '-', surveyOf('-'), { findingMs: 2999 }, 'pending', /lockd init/],
+    ['a timeout', '-', surveyOf('-', failing(false)), {}, 'pending', /a:1 \(why\) cannot be reached/],
+    ['empty discovery', '-', surveyOf('-', { discoveryProblem: 'no address' }), {}, 'pending', /no address/],
+    ['a lost quorum', '-', surveyOf('- x'), {}, 'no-quorum', /dns:shop --replaces x$/],
+    ['an election', 'x', surveyOf('x'), { leaderlessMs: 29_999 }, 'pending', /x has no leader/],
+    ['a stale disk', 'x', surveyOf('x y*'), { dataDir: '/data' }, 'no-quorum', /join cluster y .* delete \/data$/],
+  ])('after %s', (_, own, survey, more, state, reason) => {
+    expect(stateAfter(own, survey, more)).toEqual({ state, reason: expect.stringMatching(reason) });
+  });
+});
