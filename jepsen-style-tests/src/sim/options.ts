@@ -7,7 +7,7 @@ export interface Options {
   readonly nodes: number | undefined;
   /** The kinds of faults to draw. `undefined`: each seed chooses its own. */
   readonly faults: readonly string[] | undefined;
-  /** The world in which the seeds run. `undefined`: both, unless another option belongs to only one. */
+  /** The world in which the seeds run. `undefined`: `raft` and `service`, unless another option belongs to only one. */
   readonly world: WorldName | undefined;
   readonly limits: Limits | undefined;
   readonly show: 'nothing' | 'outline' | 'trace' | 'hashes';
@@ -23,7 +23,7 @@ const SHRINK_SECONDS = { asked: 120, range: 20 };
 export const USAGE: string = `npm run sim -- [options]
   --seed N            one seed (default: drawn from the clock)
   --seeds A..B        a range, both ends included; its first failure is shrunk for ${SHRINK_SECONDS.range} seconds
-  --world NAME        raft, or service; without it every seed is run in both
+  --world NAME        raft, service or embedded; without it every seed is run in the first two
   --nodes N           members at first, 3 to 7 (default: drawn from the seed)
   --fault NAME        only this kind of fault, by its name in the counts; may be repeated
   --trace             print every event
@@ -114,10 +114,10 @@ export function parseOptions(
   };
 }
 
-/** The worlds in which every seed runs. That is both, unless one is chosen or an option belongs to only one. */
+/** The worlds in which every seed runs. That is `raft` and `service`, unless one is chosen or an option belongs to only one. */
 export function worldsOf({ world, limits }: Options, ofPlanted: WorldName | undefined): readonly WorldName[] {
   const one = world ?? ofPlanted ?? (limits === undefined ? undefined : 'raft');
-  return one === undefined ? WORLDS : [one];
+  return one === undefined ? ['raft', 'service'] : [one];
 }
 
 /** The command-line options that repeat this run. */

@@ -40,7 +40,8 @@ export async function run(asked: Options): Promise<number> {
 async function complaintAbout(faults: readonly string[]): Promise<string | undefined> {
   if (faults.every((fault) => FAULTS.includes(fault))) return undefined;
   const { SERVICE_FAULTS } = await import('./service/nemesis.ts');
-  const kinds = new Set([...FAULTS, ...SERVICE_FAULTS, CLUSTER_RESTORED, OPERATOR_MISTAKE]);
+  const { EMBEDDED_FAULTS } = await import('./embedded/scenarios.ts');
+  const kinds = new Set([...FAULTS, ...SERVICE_FAULTS, ...EMBEDDED_FAULTS, CLUSTER_RESTORED, OPERATOR_MISTAKE]);
   const unknown = faults.find((fault) => !kinds.has(fault));
   if (unknown === undefined) return undefined;
   return `--fault: there is no ${JSON.stringify(unknown)}. Kinds: ${[...kinds].sort().join(', ')}`;

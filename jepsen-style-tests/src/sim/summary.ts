@@ -1,3 +1,4 @@
+import { EMBEDDED_FAULTS } from './embedded/scenarios.ts';
 import { NOT_JUDGED } from './raft/core.ts';
 import { FAULTS } from './raft/faults.ts';
 import type { RangeOutcome } from './range.ts';
@@ -66,9 +67,23 @@ const RARE_SITUATIONS: Readonly<Record<WorldName, readonly string[]>> = {
     'judged: stolen and told',
     'mixed: deadlock broken',
   ],
+  embedded: [
+    'address reused',
+    'DNS answer: stale',
+    'DNS answer: partial',
+    'DNS answer: empty',
+    'shrunk to one voter',
+    'directory discarded',
+    'directory set aside',
+    'init interrupted',
+  ],
 };
 
-const FAULTS_OF: Readonly<Record<WorldName, readonly string[]>> = { raft: FAULTS, service: SERVICE_FAULTS };
+const FAULTS_OF: Readonly<Record<WorldName, readonly string[]>> = {
+  raft: FAULTS,
+  service: SERVICE_FAULTS,
+  embedded: EMBEDDED_FAULTS,
+};
 
 /** From this many seeds on, a range fails if a fault or situation never happened. */
 const LONG_RANGE = 2_000;

@@ -1,8 +1,12 @@
 import { CLUSTER_RESTORED, OPERATOR_MISTAKE } from './service/restores/fault.ts';
 import type { Simulate } from './simulation.ts';
 
-/** Runs the world that the request names. The other one is not loaded: that takes longer than many a run. */
+/** Runs the world that the request names. The others are not loaded: that takes longer than many a run. */
 export const simulate: Simulate = async (request, print) => {
+  if (request.world === 'embedded') {
+    const { simulateEmbedded } = await import('./embedded/simulation.ts');
+    return simulateEmbedded(request, print);
+  }
   if (request.world !== 'service') {
     const { simulateRaft } = await import('./raft/simulation.ts');
     return simulateRaft(request, print);

@@ -1,3 +1,4 @@
+import { AUTOPILOT_BUGS } from './bugs/autopilot.ts';
 import { DISKS_BUGS } from './bugs/disks.ts';
 import { ELECTIONS_BUGS } from './bugs/elections.ts';
 import { LEASES_BUGS } from './bugs/leases.ts';
@@ -22,6 +23,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...SDK_BUGS,
   ...LEVELS_BUGS,
   ...RECOVERY_BUGS,
+  ...AUTOPILOT_BUGS,
 ];
 
 export function bugNamed(name: string | undefined): PlantedBug | undefined {

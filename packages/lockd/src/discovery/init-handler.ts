@@ -13,10 +13,10 @@ export interface InitHandlerDependencies {
   readonly clock: Pick<Clock, 'after'>;
   readonly log: Logger;
   readonly member: Member;
-  report(): Report;
-  newName(): string;
+  readonly report: () => Report;
+  readonly newName: () => string;
   /** Called when the reservation has ended. */
-  onReleased(): void;
+  readonly onReleased: () => void;
 }
 
 type Arguments = Readonly<Record<string, unknown>>;

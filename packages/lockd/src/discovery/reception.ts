@@ -23,12 +23,12 @@ const MAX_PENDING_OPERATIONS = 16;
 
 export interface ReceptionDependencies {
   readonly clock: Clock;
-  status(): NodeStatus;
+  readonly status: () => NodeStatus;
   /** Returns why a client gets no session here. Called when one has asked for it. */
-  turnAway(): string;
+  readonly turnAway: () => string;
   /** Handles an operation of a control connection. Never rejects. */
-  control(op: string, args: Readonly<Record<string, unknown>>, connection: Connection): Promise<AdminAnswer>;
-  onClosed(connection: Connection): void;
+  readonly control: (op: string, args: Readonly<Record<string, unknown>>, from: Connection) => Promise<AdminAnswer>;
+  readonly onClosed: (connection: Connection) => void;
 }
 
 /**

@@ -1,0 +1,262 @@
+import { InitError } from 'lockd/service';
+import { Violation } from '../world/violation.ts';
+import type { Fleet } from './fleet.ts';
+import type { Pod } from './pod.ts';
+
+/** What happens to a healthy cluster. Afterwards the cluster must heal without an operator. */
+export interface Scenario {
+  /** Number of instances at the start. */
+  readonly instances: number;
+  /** Bound on the latency of a grant. Undefined if the cluster may stop for a while. */
+  readonly maxGapMs?: number;
+  /** Set if the cluster is replaced, so that held locks are lost. */
+  readonly losesLocks?: true;
+  readonly run: (fleet: Fleet) => Promise<void>;
+}
+
+/** Ways to get from nothing to a cluster of three. */
+export const BEGINNINGS: Readonly<Record<string, (fleet: Fleet) => Promise<void>>> = {
+  async 'first deploy beside instances without lockd'(fleet) {
+    const old = [1, 2, 3].map(() => fleet.start(undefined, false));
+    for (const pod of old) {
+      expect((await fleet.settled(fleet.start())) === 'uninitialized', 'the first deploy is not stalled');
+      await fleet.terminate([pod]);
+    }
+    await fleet.init({});
+  },
+
+  async 'two concurrent inits'(fleet) {
+    const pods = [1, 2, 3].map(() => fleet.start());
+    await fleet.until('the instances to listen', 1000, () => pods.every(({ controller }) => controller !== undefined));
+    await fleet.pass(fleet.chance.below(5000));
+    const pauseMs = fleet.chance.pick([0, 0, 1000]);
+    const first = fleet.beginInit({ pauseMs });
+    await fleet.pass(fleet.chance.pick([0, 0, 2, 10, 40]));
+    const runs = [first, fleet.beginInit({ pauseMs })];
+    await fleet.until('both commands to end', 30_000, () => runs.every(({ outcome }) => outcome !== undefined));
+    const failures = runs.flatMap(({ outcome }) => (outcome instanceof InitError ? outcome.code : []));
+    expect(failures.length > 0, 'one of two inits fails');
+    if (failures.length === 1) return;
+    expect(failures.includes('unreachable'), 'one of two inits succeeds');
+    await fleet.init({});
+  },
+};
+
+export const SCENARIOS: Readonly<Record<string, Scenario>> = {
+  'rolling deploy with surge': {
+    instances: 3,
+    maxGapMs: 300,
+    async run(fleet) {
+      for (const old of fleet.chance.sample(fleet.pods, 3)) {
+        await fleet.settled(fleet.start());
+        await fleet.terminate([old]);
+      }
+    },
+  },
+
+  'rolling deploy without surge': {
+    instances: 3,
+    maxGapMs: 300,
+    async run(fleet) {
+      for (const old of fleet.chance.sample(fleet.pods, 3)) {
+        await fleet.terminate([old]);
+        await fleet.settled(fleet.start());
+      }
+    },
+  },
+
+  'scale 3 to 12 to 3': {
+    instances: 3,
+    maxGapMs: 500,
+    async run(fleet) {
+      await fleet.scaleTo(12);
+      const others = fleet.pods.filter((pod) => !fleet.voters.includes(pod));
+      await fleet.terminate([...fleet.voters, ...fleet.chance.sample(others, 6)]);
+    },
+  },
+
+  'scale 3 to 1 to 3': {
+    instances: 3,
+    maxGapMs: 500,
+    async run(fleet) {
+      await fleet.scaleTo(1);
+      await fleet.scaleTo(3);
+    },
+  },
+
+  'one of four killed for good': {
+    instances: 4,
+    // A machine without power closes no connection, so its loss costs an election timeout or two.
+    maxGapMs: 3000,
+    async run(fleet) {
+      fleet.chance.pick(fleet.pods).kill();
+      await fleet.until('three voters', 10_000, () => fleet.voters.length === 3);
+    },
+  },
+
+  'one of three down for a while': {
+    instances: 3,
+    async run(fleet) {
+      const pod = fleet.chance.pick(fleet.pods);
+      pod.kill();
+      await fleet.pass(fleet.chance.between(100, 8000));
+      fleet.start(fleet.chance.oneIn(2) ? pod.volume : undefined);
+    },
+  },
+
+  'SIGTERM to all, disks kept': {
+    instances: 3,
+    async run(fleet) {
+      const { pods } = fleet;
+      await fleet.terminate(pods);
+      await restart(fleet, pods);
+    },
+  },
+
+  'all killed, disks kept': {
+    instances: 4,
+    async run(fleet) {
+      const { pods } = fleet;
+      for (const pod of pods) pod.kill();
+      await restart(fleet, pods);
+    },
+  },
+
+  'a voter leaves while another is dead': {
+    instances: 3,
+    async run(fleet) {
+      const [dead, leaving] = fleet.chance.sample(fleet.voters, 2) as [Pod, Pod];
+      dead.kill();
+      await fleet.pass(fleet.chance.below(6000));
+      await fleet.terminate([leaving]);
+    },
+  },
+
+  'partition during a scale-up': {
+    instances: 3,
+    async run(fleet) {
+      const old = fleet.pods;
+      const fresh = [1, 2, 3].map(() => fleet.start());
+      await fleet.pass(fleet.chance.pick([0, fleet.chance.below(500)]));
+      const side = fleet.chance.oneIn(2) ? fresh : fleet.chance.sample([...old, ...fresh], 3);
+      const { internet } = fleet.context;
+      for (const { host } of side) {
+        for (const other of fleet.pods.filter((pod) => !side.includes(pod))) {
+          internet.cut(host, other.host);
+          internet.cut(other.host, host);
+        }
+      }
+      await fleet.pass(fleet.chance.between(1000, 9000));
+      internet.mendAll();
+    },
+  },
+
+  'crash during a handover, for good': {
+    instances: 5,
+    async run(fleet) {
+      const leaving = fleet.chance.pick(fleet.voters);
+      leaving.terminate();
+      await fleet.pass(fleet.chance.below(60));
+      fleet.chance.pick(fleet.pods).kill();
+      await fleet.until('the handover to end', 20_000, () => !leaving.process.isAlive);
+    },
+  },
+
+  'crash during a handover, disk kept': {
+    instances: 3,
+    async run(fleet) {
+      const leaving = fleet.chance.pick(fleet.voters);
+      leaving.terminate();
+      // The cluster shrinks to one voter after a second.
+      await fleet.pass(fleet.chance.between(980, 1100));
+      const victim = fleet.chance.pick(fleet.pods);
+      victim.kill();
+      await restart(fleet, [victim]);
+      await fleet.until('the handover to end', 20_000, () => !leaving.process.isAlive);
+      while (fleet.pods.length < 3) fleet.start();
+    },
+  },
+
+  'a member misses its removal': {
+    instances: 3,
+    async run(fleet) {
+      const absent = fleet.chance.pick(fleet.pods);
+      absent.kill();
+      await fleet.settled(fleet.start());
+      await fleet.heal();
+      await fleet.terminate(fleet.chance.sample(fleet.pods, 2));
+      await fleet.pass(30_000);
+      fleet.start(absent.volume);
+      fleet.start();
+    },
+  },
+
+  'the disk of a voter hangs': {
+    instances: 4,
+    async run(fleet) {
+      const pod = fleet.chance.pick(fleet.voters);
+      const { disk } = pod.volume;
+      disk?.holdSyncs();
+      await fleet.until('its vote to move', 15_000, () => fleet.voters.length === 3 && !fleet.voters.includes(pod));
+      disk?.releaseSyncs();
+    },
+  },
+
+  'the disk of a voter fails': {
+    instances: 3,
+    async run(fleet) {
+      const pod = fleet.chance.pick(fleet.voters);
+      const name = pod.volume.record?.name;
+      pod.volume.disk?.failNext('batch');
+      await fleet.until('it to join again', 15_000, () => pod.volume.record?.name !== name);
+    },
+  },
+
+  'quorum lost, init --replaces': {
+    instances: 3,
+    losesLocks: true,
+    async run(fleet) {
+      const { chance, clusterId: replaces } = fleet;
+      const lost = chance.sample(fleet.voters, chance.pick([2, 2, 3]));
+      for (const pod of lost) pod.kill();
+      while (fleet.pods.length < 3) fleet.start();
+      await fleet.pass(chance.between(1000, 6000));
+      const request = { replaces, force: true, pauseMs: chance.oneIn(8) ? undefined : 4000 };
+      if (chance.oneIn(2)) await interruptInit(fleet, request);
+      const { clusterId } = await fleet.init(request);
+      await fleet.until('all to follow', 15_000, () => fleet.clusterId === clusterId);
+      // One old voter is no quorum, so it may return.
+      if (chance.oneIn(2)) fleet.start(lost[0]?.volume);
+    },
+  },
+};
+
+export const EMBEDDED_FAULTS: readonly string[] = [...Object.keys(BEGINNINGS), ...Object.keys(SCENARIOS)];
+
+/** Starts instances with the disks of these, one after another and at other addresses. */
+async function restart(fleet: Fleet, pods: readonly Pod[]): Promise<void> {
+  for (const { volume } of fleet.chance.sample(pods, pods.length)) {
+    await fleet.pass(fleet.chance.below(1500));
+    fleet.start(volume);
+  }
+}
+
+/** Kills the command at one of its steps, and sometimes an instance with it. */
+async function interruptInit(fleet: Fleet, request: Parameters<Fleet['init']>[0]): Promise<void> {
+  const { chance, world } = fleet;
+  const run = fleet.beginInit(request);
+  const step = chance.pick(['voters of', 'Waiting', 'may run again']);
+  const isReached = (): boolean => run.outcome !== undefined || run.lines.some((line) => line.includes(step));
+  await world.run(world.nowUs + 120_000_000, isReached);
+  await fleet.pass(chance.below(40));
+  run.interrupt();
+  fleet.context.counters.add('init interrupted');
+  if (chance.oneIn(2)) return;
+  const pod = chance.pick(fleet.pods);
+  pod.kill();
+  await restart(fleet, [pod]);
+}
+
+function expect(isTrue: boolean, promise: string): void {
+  if (!isTrue) throw new Violation(promise, 'it is not so');
+}

@@ -1,0 +1,57 @@
+import { connect, type HeldLock, type LockClient, LockdError, type Transport } from '@lockd/client';
+import { Chance, type SimulatedProcess } from '@lockd/raft/testing';
+import { ClientClock, clientRandom, simulatedTransport } from 'lockd/service';
+import { LoneClient, type LoneContext } from '../service/lone-client.ts';
+import { workloadTime } from '../service/workload-time.ts';
+
+const LOAD_BALANCER = 'ws://service:7101';
+const PROBE_INTERVAL_MS = 200;
+
+interface WitnessContext extends LoneContext {
+  /** Returns the client URLs of the running instances. */
+  readonly instances: () => readonly string[];
+}
+
+/** A client that no fault strikes. It holds one lock throughout, and measures how long another one takes to get. */
+export class Witness extends LoneClient<WitnessContext> {
+  /** The lock that must survive. The witness takes it again if it is lost. */
+  anchor: HeldLock | undefined;
+  /** The highest latency of a grant, since the scenario has reset it. */
+  longestMs = 0;
+  grants = 0;
+  #client: LockClient | undefined;
+
+  protected override async run(process: SimulatedProcess): Promise<void> {
+    const { seed, world, ttlMs } = this.context;
+    const chance = Chance.of(seed, 'witness');
+    const time = workloadTime(world, process, () => 1);
+    while (!this.isFinished) {
+      const startedUs = world.nowUs;
+      try {
+        this.#client ??= await connect({
+          endpoints: [LOAD_BALANCER],
+          transport: this.#transport(process, chance),
+          clock: new ClientClock(world, process),
+          random: clientRandom(chance),
+          sessionTtl: ttlMs,
+          trackHolding: false,
+        });
+        if (this.anchor?.held !== true) this.anchor = await this.#client.acquire('anchor', { wait: 1000 });
+        const lock = await this.#client.acquire('probe', { wait: 1000 });
+        this.grants += 1;
+        await lock.release();
+      } catch (error) {
+        if (!(error instanceof LockdError)) throw error;
+      }
+      this.longestMs = Math.max(this.longestMs, Math.round((world.nowUs - startedUs) / 1000));
+      await time.sleep(PROBE_INTERVAL_MS);
+    }
+  }
+
+  #transport(process: SimulatedProcess, chance: Chance): Transport {
+    const { internet, instances } = this.context;
+    const direct = simulatedTransport(internet, { host: this.host, process, usesPromises: true }, ['lockd.v1.msgpack']);
+    const pick = (): string => (instances().length === 0 ? LOAD_BALANCER : chance.pick(instances()));
+    return { open: (endpoint, handler) => direct.open(endpoint === LOAD_BALANCER ? pick() : endpoint, handler) };
+  }
+}

@@ -1,0 +1,64 @@
+import type { PlantedBug } from '../planted-bug.ts';
+
+const POLICY = 'lockd/dist/autopilot/policy';
+
+/** Returns a bug with one edit, which this scenario of the embedded world shows. */
+function bug(name: string, what: string, scenario: string, edit: PlantedBug['edits'][number], seed = 1): PlantedBug {
+  return { name, what, edits: [edit], shownBy: { world: 'embedded', seed, faults: [scenario] } };
+}
+
+/** Bugs in the autopilot and in discovery. */
+export const AUTOPILOT_BUGS: readonly PlantedBug[] = [
+  bug('two-voters', 'a cluster shrinks to two voters', 'rolling deploy without surge', {
+    module: POLICY,
+    find: 'eligible.slice(0, 1)',
+    replace: 'eligible.slice(0, 2)',
+  }),
+  bug(
+    'shrinks-on-silence',
+    'a failed voter shrinks the quorum',
+    'one of three down for a while',
+    {
+      module: POLICY,
+      find: 'voters.some(({ leavingMs = 0 }) => leavingMs >= AUTOPILOT.shrinkAfterMs)',
+      replace: 'voters.some((voter) => hasFailed(voter) || voter.leavingMs >= AUTOPILOT.shrinkAfterMs)',
+    },
+    6,
+  ),
+  bug('dead-member-is-eligible', 'the vote goes to a member that is dead', 'a voter leaves while another is dead', {
+    module: POLICY,
+    find: 'member.isHealthy && !isLeaving(member)',
+    replace: '!isLeaving(member)',
+  }),
+  bug('leaver-is-eligible', 'a leaving voter keeps its vote', 'rolling deploy with surge', {
+    module: POLICY,
+    find: 'member.isHealthy && !isLeaving(member)',
+    replace: 'member.isHealthy',
+  }),
+  bug('disk-trouble-ignored', 'a voter whose disk hangs keeps its vote', 'the disk of a voter hangs', {
+    module: POLICY,
+    find: 'Math.max(silentMs, stalledMs)',
+    replace: 'silentMs',
+  }),
+  bug('demoted-leader-just-steps-down', 'a handover costs an election timeout', 'rolling deploy with surge', {
+    module: 'raft/dist/core/roles/leader',
+    find: 'this.#transfer.start(undefined);',
+    replace: '',
+  }),
+  bug('addresses-need-a-leader', 'members that have all moved never meet again', 'all killed, disks kept', {
+    module: 'lockd/dist/peers/peer-addresses',
+    find: 'remember(this.#discovered, members);',
+    replace: '',
+  }),
+  bug(
+    'successor-ignored',
+    'survivors stay with a cluster that was replaced',
+    'quorum lost, init --replaces',
+    {
+      module: 'lockd/dist/discovery/finding',
+      find: 'cluster = successors.find(isLed) ?? successors[0] ?? own;',
+      replace: '',
+    },
+    2,
+  ),
+];
