@@ -146,8 +146,9 @@ export function describeBlocker(
   return because === 'waiter' ? 'other requests are queued for it' : undefined;
 }
 
-function ownerOf({ session, metadata }: HolderInfo, ownSession: number): string {
-  const owner = session === ownSession ? 'this client itself' : `session ${session}`;
+function ownerOf({ session, isKeyed, metadata }: HolderInfo, ownSession: number): string {
+  const owner =
+    session === ownSession ? 'this client itself' : `${isKeyed === true ? 'keyed lock' : 'session'} ${session}`;
   const text = metadataWords(metadata).join(', ');
   if (text === '') return owner;
   return `${owner} (${shortened(text, MAX_METADATA_SHOWN)})`;

@@ -18,7 +18,7 @@ import { FIELD, RECORD, type RecordOf } from '../../src/lock-table/state/records
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { Bench, chunksOf, restored, tableAt } from '../lock-table/bench-client.ts';
 import { LeaderBooks } from '../lock-table/leader-books.ts';
-import { acquireOf, type Step, script, story } from '../lock-table/scripts.ts';
+import { acquireOf, keyedScript, type Step, script, story } from '../lock-table/scripts.ts';
 
 const FIRST = 1_800_000_000_000_000;
 const LEVELS = Array.from({ length: LATEST_LEVEL }, (_, below) => below + 1);
@@ -122,18 +122,28 @@ const history: fc.Arbitrary<Step[]> = fc
 
 test.each(LEVELS)('level %i: any reachable table is backed up without secrets, and recovered', async (level) => {
   await fc.assert(
-    fc.asyncProperty(history, fc.integer({ min: 1, max: 500 }), async (steps, chunkBytes) => {
-      const { table } = play(level, steps);
+    fc.asyncProperty(
+      fc.oneof(history, keyedScript(60)),
+      fc.integer({ min: 1, max: 500 }),
+      async (steps, chunkBytes) => {
+        const { table } = play(level, steps);
 
-      const recovered = await backUpAndRecover(table, chunkBytes);
+        const recovered = await backUpAndRecover(table, chunkBytes);
 
-      expect(readFileSync(file).includes('nonce-')).toBe(false);
-      expect(recovered.describe()).toEqual(recoveredState(table, FIRST, 9).describe());
-      expect(recovered.counters()).toMatchObject({ sessions: 0, held: 0, waiting: 0 });
-      expect(recordsOf(recovered, RECORD.completion)).toEqual(recordsOf(table, RECORD.completion));
-      expect([recovered.level, recovered.longestTtlMs]).toEqual([level, table.longestTtlMs]);
-      expect(recoveredState(recovered, FIRST, 9).describe(), 'a second recovery').toEqual(recovered.describe());
-    }),
+        expect(['nonce-', 'secret-'].filter((secret) => readFileSync(file).includes(secret))).toEqual([]);
+        for (const name of ['a', 'b', 'c', 'd']) {
+          const keyed = table.inspect(name)?.holders.filter(({ isKeyed }) => isKeyed === true) ?? [];
+          const reserved =
+            recovered.inspect(name)?.reservations?.filter(({ isRecovered }) => isRecovered === true) ?? [];
+          expect(reserved.map(({ token }) => token)).toEqual(keyed.map(({ token }) => token));
+        }
+        expect(recovered.describe()).toEqual(recoveredState(table, FIRST, 9).describe());
+        expect(recovered.counters()).toMatchObject({ sessions: 0, held: 0, waiting: 0 });
+        expect(recordsOf(recovered, RECORD.completion)).toEqual(recordsOf(table, RECORD.completion));
+        expect([recovered.level, recovered.longestTtlMs]).toEqual([level, table.longestTtlMs]);
+        expect(recoveredState(recovered, FIRST, 9).describe(), 'a second recovery').toEqual(recovered.describe());
+      },
+    ),
     { numRuns: 60 },
   );
 });

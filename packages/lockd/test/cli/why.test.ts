@@ -29,6 +29,18 @@ const held = (name: string, session: number, waitsFor?: string): NameInfo => ({
 });
 
 describe('lockd why', () => {
+  test('reports when a keyed lock expires, and a recovered one that never does', () => {
+    const holders = [{ session: 7, handle: 0, token: 7, mode: 'exclusive', isKeyed: true, restMs: 5000 }] as const;
+    expect(explain([{ ...nothing, holders, holderCount: 1 }], 0)).toEqual([
+      'report is held by keyed lock 7. Unless it is extended or released, it expires within 5 s.',
+    ]);
+    const reservation = { why: 'delay', mode: 'exclusive', token: 7, restMs: 1e12 } as const;
+    const reservations = [{ ...reservation, isRecovered: true, isPermanent: true }];
+    expect(explain([{ ...nothing, reservations }], 0)[0]).toContain(
+      'It stays reserved without expiry because of the recovery of a keyed lock',
+    );
+  });
+
   test('reports the holder, its hold time and the first waiter', () => {
     const waiters = [{ session: 9, handle: 1, mode: 'exclusive', position: 1, since: 40 * MINUTE_MS }] as const;
     const info = { ...held('report', 7), waiters, waiterCount: 3 };

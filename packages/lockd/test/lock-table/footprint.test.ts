@@ -7,13 +7,13 @@ import { commandBytes } from '../../src/lock-table/state/footprint.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { Bench, type Client, chunksOf, restored, tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';
-import { script, story } from './scripts.ts';
+import { keyedScript, script, story } from './scripts.ts';
 
 const LEVELS = Array.from({ length: LATEST_LEVEL }, (_, below) => below + 1);
 
 test.each(LEVELS)('level %i: after each entry, the running estimate equals that of a restored table', (level) => {
   fc.assert(
-    fc.property(fc.oneof(script(60), story), fc.constantFrom(2, 1000), (steps, maxWorkPerEntry) => {
+    fc.property(fc.oneof(script(60), keyedScript(60), story), fc.constantFrom(2, 1000), (steps, maxWorkPerEntry) => {
       const limits = { ...TABLE_LIMITS, maxWorkPerEntry };
       const books = new LeaderBooks(tableAt(level, limits));
       const { table } = books;

@@ -31,11 +31,24 @@ export type Step =
   | { readonly do: 'attach' | 'detach' | 'expire'; readonly by: number; readonly isLate: boolean }
   | { readonly do: 'end'; readonly what: number; readonly by: number; readonly back: number; readonly isLate: boolean }
   | { readonly do: 'end-reserve'; readonly which: number }
+  | KeyedStep
   | { readonly do: 'new-term' }
   | { readonly do: 'minute' }
   | { readonly do: 'step' }
   | { readonly do: 'time' }
   | { readonly do: 'unreserve' | 'count-down'; readonly by: number; readonly name: number };
+
+/** A command of a keyed lock. `secret` selects the key, or the value of the Redis adapter. */
+interface KeyedStep {
+  readonly do: 'keyed';
+  readonly op: number;
+  readonly secret: number;
+  readonly by: number;
+  readonly names: readonly number[];
+  readonly mode: number;
+  readonly waits: boolean;
+  readonly leaseMs: number;
+}
 
 interface OptionsDraw {
   readonly mode: number;
@@ -155,6 +168,30 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
 
 export const script = (maxLength: number): fc.Arbitrary<Step[]> => fc.array(step, { maxLength, size: 'max' });
 
+const keyedStep: fc.Arbitrary<Step> = fc.record({
+  do: fc.constant('keyed' as const),
+  op: fc.constantFrom(
+    ...[OP.keyedAcquire, OP.keyedAcquire, OP.keyedAcquire, OP.keyedAcquire, OP.keyedExtend, OP.keyedRelease],
+    ...[OP.keyedDetach, OP.endKeyedWait, OP.endGrant],
+    ...[OP.redisAcquire, OP.redisExtend, OP.redisRelease, OP.redisDelete],
+  ),
+  secret: fc.nat(5),
+  by,
+  names: fc.oneof(fc.tuple(fc.nat(3)), fc.uniqueArray(fc.nat(3), { minLength: 1, maxLength: 3 })),
+  mode: fc.constantFrom(MODE.exclusive, MODE.exclusive, MODE.shared, MODE.permit),
+  waits: fc.boolean(),
+  leaseMs: fc.constantFrom(500, 500, 60_000, 0),
+});
+
+const theft = fc.tuple(by, fc.nat(3)).map(([thief, name]) => acquireOf(thief, name, { steal: true }));
+
+/** Like `script`, with keyed locks. Below level 3 their steps do nothing. */
+export const keyedScript = (maxLength: number): fc.Arbitrary<Step[]> =>
+  fc.array(fc.oneof({ weight: 10, arbitrary: step }, { weight: 9, arbitrary: keyedStep }, theft), {
+    maxLength,
+    size: 'max',
+  });
+
 const actor = fc.constantFrom(0, 0, 0, 1, 1, 2);
 const recent = fc.nat(2);
 const plain: OptionsDraw = {
@@ -269,6 +306,8 @@ export interface ScriptView {
   completionGenerationOf(key: string): number;
   /** Generations of the reservations that stand. */
   reservations(): readonly number[];
+  /** The current leases or waits of keyed locks. */
+  keyedDeadlines?(kind: 'lease' | 'wait'): readonly { readonly lock: number; readonly generation: number }[];
 }
 
 interface Author {
@@ -305,11 +344,37 @@ export class ScriptWriter {
     return command;
   }
 
+  #keyed({ op, secret, by, names: places, mode, waits, leaseMs }: KeyedStep): Command | undefined {
+    const names = places.map((name) => NAMES[name]!);
+    const [key, value, attempt] = [`secret-key-${secret}`, `secret-value-${secret % 2}`, by % 2];
+    if (op === OP.keyedAcquire) {
+      const ownMode = names.length > 1 ? MODE.exclusive : mode;
+      return [op, key, attempt, names, waits ? 1000 : 0, leaseMs, ownMode, ownMode === MODE.permit ? 2 : 0, []];
+    }
+    if (op === OP.keyedExtend) return [op, key, attempt, leaseMs];
+    if (op === OP.keyedRelease || op === OP.keyedDetach) return [op, key, attempt];
+    if (op === OP.endGrant || op === OP.endKeyedWait) {
+      const deadlines = this.#view.keyedDeadlines?.(op === OP.endGrant ? 'lease' : 'wait') ?? [];
+      const due = deadlines[secret % deadlines.length];
+      if (due === undefined) return undefined;
+      return op === OP.endGrant
+        ? [op, due.lock, 0, this.term, due.generation]
+        : [op, due.lock, this.term, due.generation];
+    }
+    const author = this.#authors[this.#authors.length - 1 - by];
+    if (author === undefined) return undefined;
+    const head = [author.id, this.#view.epochOf(author.id) ?? 1, ++author.seq, author.acked, names] as const;
+    if (op === OP.redisAcquire) return [op, ...head, value, leaseMs];
+    if (op === OP.redisExtend) return [op, ...head, value, 0, leaseMs];
+    return op === OP.redisRelease ? [op, ...head, value, 0] : [OP.redisDelete, ...head];
+  }
+
   #command(step: Step): Command | undefined {
     const isLater =
       step.do === 'unreserve' || step.do === 'count-down' || (step.do === 'on-handle' && step.op === OP.confirm);
     if (isLater && this.#view.level < 2) return undefined;
     if (step.do === 'open') return [OP.open, `nonce-${step.nonce}`, 15_000, this.index, step.flags, []];
+    if (step.do === 'keyed') return this.#view.level < 3 ? undefined : this.#keyed(step);
     if (step.do === 'repeat') return this.sent[this.sent.length - 1 - step.back];
     if (step.do === 'new-term') {
       this.term++;

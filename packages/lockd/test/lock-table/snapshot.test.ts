@@ -8,7 +8,7 @@ import { TABLE_LIMITS, type TableLimits } from '../../src/lock-table/state/limit
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { restored, tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';
-import { type Step, script } from './scripts.ts';
+import { keyedScript, type Step, script } from './scripts.ts';
 
 // Thousands of executions, on machines that are busy with other things.
 vi.setConfig({ testTimeout: 120_000 });
@@ -100,7 +100,7 @@ describe('snapshots', () => {
     test(`restoring one and replaying the rest gives what replaying everything gives, with ${what} at level ${level}`, () => {
       fc.assert(
         fc.property(
-          script(120),
+          level < 3 ? script(120) : fc.oneof(script(120), keyedScript(120)),
           fc.nat(1000),
           fc.nat(3),
           fc.integer({ min: 1, max: 5 }),

@@ -1,5 +1,5 @@
 import type { HolderInfo, NameInfo } from '@lockd/client';
-import { metadataWords, printable } from '@lockd/client/protocol';
+import { metadataWords, printable, type ReservationInfo } from '@lockd/client/protocol';
 import { realClock } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
 import { withClient } from '../client/connection.ts';
@@ -15,6 +15,16 @@ const REASONS = {
   delay: 'lockDelay',
   break: 'another name of this lock was stolen; grace period for the holder',
 } as const;
+
+export const RECOVERED = 'the recovery of a keyed lock';
+
+export function ownerText({ session, isKeyed }: Pick<HolderInfo, 'session' | 'isKeyed'>): string {
+  return `${isKeyed === true ? 'keyed lock' : 'session'} ${session}`;
+}
+
+export function reservedText({ restMs, isPermanent }: ReservationInfo): string {
+  return isPermanent === true ? 'reserved without expiry' : `reserved for ${durationText(restMs)}`;
+}
 
 /** `lockd inspect NAME`: shows who holds a name and who waits for it. */
 export async function inspect(name: string, settings: Settings): Promise<number> {
@@ -50,7 +60,7 @@ export async function list(prefix: string | undefined, settings: Settings): Prom
 function stateOf({ holders, holderCount, reservations = [] }: NameInfo): string {
   if (holders.length === 0) {
     const [first] = reservations;
-    return first === undefined ? 'free' : `reserved for ${durationText(first.restMs)}`;
+    return first === undefined ? 'free' : reservedText(first);
   }
   const tokens = holders.map((holder) => holder.token).join(', ');
   const rest = holderCount > holders.length ? ', …' : '';
@@ -64,13 +74,15 @@ function describe(info: NameInfo): readonly string[] {
   if (info.holders.length === 0) lines.push('  nobody holds it');
   for (const holder of info.holders) {
     const how = holder.permits === undefined ? holder.mode : `${holder.permits} permits`;
-    lines.push(`  held (${how}) by session ${holder.session}, fencing token ${holder.token}${more(holder)}`);
+    const expiry = holder.restMs === undefined ? '' : `, expires within ${durationText(holder.restMs)}`;
+    lines.push(`  held (${how}) by ${ownerText(holder)}, fencing token ${holder.token}${more(holder)}${expiry}`);
   }
-  for (const { why, token, restMs } of info.reservations ?? []) {
-    lines.push(`  reserved for ${durationText(restMs)}: ${REASONS[why]} of fencing token ${token}`);
+  for (const reservation of info.reservations ?? []) {
+    const reason = reservation.isRecovered === true ? `${RECOVERED} with` : `${REASONS[reservation.why]} of`;
+    lines.push(`  ${reservedText(reservation)}: ${reason} fencing token ${reservation.token}`);
   }
   for (const waiter of info.waiters)
-    lines.push(`  ${waiter.position}. session ${waiter.session} waits (${waiter.mode})${more(waiter)}`);
+    lines.push(`  ${waiter.position}. ${ownerText(waiter)} waits (${waiter.mode})${more(waiter)}`);
   const holders = info.holderCount - info.holders.length;
   const waiters = info.waiterCount - info.waiters.length;
   const reservations = (info.reservationCount ?? 0) - (info.reservations?.length ?? 0);

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
-import { tlsProblem, withoutSecrets } from '@lockd/client/protocol';
+import { originalName, printable, tlsProblem, withoutSecrets } from '@lockd/client/protocol';
 import { StorageError } from '@lockd/raft/node';
 import { firstIndex } from '../../backup/first-index.ts';
 import { livingPeers, type NamedAddress } from '../../backup/living-peers.ts';
@@ -168,9 +168,21 @@ function printLosses(path: string, source: RecoverySource, pauseMs: number, sett
   const { header, index, table } = source;
   const { sessions, held, waiting, completions } = table.counters();
   const coverage = pauseCoverage(table, pauseMs);
+  const withoutExpiry = table.namesWithoutExpiry().map(originalName);
   if (settings.isJson) {
     const { clusterId } = source;
-    printJson({ event: 'losses', clusterId, index, sessions, held, waiting, completions, pauseMs, ...coverage });
+    printJson({
+      event: 'losses',
+      clusterId,
+      index,
+      sessions,
+      held,
+      waiting,
+      completions,
+      pauseMs,
+      ...coverage,
+      withoutExpiry,
+    });
     return;
   }
   const when = header === undefined ? '' : `, made at ${isoTime(header.madeMs)}`;
@@ -179,6 +191,10 @@ function printLosses(path: string, source: RecoverySource, pauseMs: number, sett
     `Lost: all sessions (${sessions} are known), all locks (${held} held) and all waiting requests (${waiting}).`,
     `Kept: ${completions} completions of \`once\`, and all reservations.`,
     ...(header === undefined ? [] : ['Work of `once` that was finished after the backup will run again.']),
+    ...(coverage.longestKeyedLeaseMs === undefined ? [] : ['Each keyed lock stays reserved for its full lease.']),
+    ...withoutExpiry.map(
+      (name) => `Reserved until lockd release --force, because its lock had no expiry: ${printable(name, 'name')}`,
+    ),
     ...pauseAssumptions(coverage),
   );
   if (pauseMs > 0)

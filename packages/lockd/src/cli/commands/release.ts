@@ -4,9 +4,10 @@ import { durationText } from '../../support/duration-text.ts';
 import { statementOf } from '../client/admin-client.ts';
 import { withClient } from '../client/connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
-import { print, printJson } from '../common/output.ts';
+import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
+import { ownerText } from './inspect.ts';
 
 /** An unreachable holder with the default session TTL detects the loss within this time. */
 const DEFAULT_BREAK_MS = 15_000;
@@ -60,7 +61,11 @@ export async function release(name: string, settings: Settings): Promise<number>
       metadata: { ...statementOf(settings), ...BREAK_MARK },
     });
     await lock.release();
-    const from = holders.map(({ session, token }) => `session ${session} (fencing token ${token})`).join(', ');
+    const from = holders.map((holder) => `${ownerText(holder)} (fencing token ${holder.token})`).join(', ');
+    if (holders.some(({ isKeyed }) => isKeyed === true))
+      printError(
+        'lockd: the holder of a keyed lock is not notified, and may work until its next extend fails or its lease ends',
+      );
     return conclude(`taken from ${from}; ${printable(name, 'name')} is free in ${minHold / 1000} s`, holders, minHold);
   });
 }

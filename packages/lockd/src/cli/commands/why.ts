@@ -8,6 +8,7 @@ import { EXIT } from '../common/exit-codes.ts';
 import { print, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
+import { ownerText, RECOVERED, reservedText } from './inspect.ts';
 import { describeBreak } from './release.ts';
 
 /** Maximum number of locks to follow in a chain of waiting holders. */
@@ -85,7 +86,7 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
       holder.isDisconnected === true
         ? ' Its client is disconnected. Unless it reconnects, the lock is released when the session expires.'
         : '';
-    return `${name} is held by ${ownerOf(holder)}${permits}${held === '' ? '' : ` for ${held}`}${others}.${limit}${gone}`;
+    return `${name} is held by ${ownerOf(holder)}${permits}${held === '' ? '' : ` for ${held}`}${others}.${limit}${gone}${leaseOf(holder)}`;
   }
   const forced = describeBreak(info);
   if (forced !== undefined)
@@ -98,15 +99,23 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
       reservation.why
     ];
     const words = metadataWords(reservation.metadata);
-    const cause = words.length === 0 ? option : `${option} (${words.join(', ')})`;
+    const what = reservation.isRecovered === true ? RECOVERED : option;
+    const cause = words.length === 0 ? what : `${what} (${words.join(', ')})`;
     const operand = `${info.name.startsWith('-') ? '-- ' : ''}${shellWord(info.name)}`;
     // Always warn: below level 3, the break of a forced release looks like any other minHold.
-    return `Nobody holds ${name}. It stays reserved for ${durationText(reservation.restMs)} because of ${cause}; lockd release --force ${operand} removes the reservation. Do that only if the former holder has stopped working.`;
+    return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${cause}; lockd release --force ${operand} removes the reservation. Do that only if the former holder has stopped working.`;
   }
   return info.waiterCount > 0 ? `Nobody holds ${name}.` : `${name} is free.`;
 }
 
-function ownerOf({ session, metadata }: Pick<HolderInfo, 'session' | 'metadata'>): string {
-  const words = metadataWords(metadata);
-  return words.length === 0 ? `session ${session}` : `session ${session} (${words.join(', ')})`;
+function leaseOf({ isKeyed, restMs }: HolderInfo): string {
+  if (isKeyed !== true) return '';
+  return restMs === undefined
+    ? ' It has no expiry, so only a release ends it.'
+    : ` Unless it is extended or released, it expires within ${durationText(restMs)}.`;
+}
+
+function ownerOf(owner: Pick<HolderInfo, 'session' | 'isKeyed' | 'metadata'>): string {
+  const words = metadataWords(owner.metadata);
+  return words.length === 0 ? ownerText(owner) : `${ownerText(owner)} (${words.join(', ')})`;
 }

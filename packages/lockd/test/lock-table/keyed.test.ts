@@ -1,0 +1,124 @@
+import { expect, test } from 'vitest';
+import { pauseAfter, pauseAssumptions, pauseCoverage } from '../../src/backup/pause.ts';
+import { recoveredState } from '../../src/backup/recovered-state.ts';
+import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
+import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
+import { Bench, type Client } from './bench-client.ts';
+
+/** Applies the command, and returns its answer. */
+function answerTo(bench: Bench, command: Command): unknown {
+  return bench.apply(command).find(([name]) => name === 'keyedAnswered')?.[3];
+}
+
+function acquire(bench: Bench, key: string, names = ['a'], leaseMs = 6000, waitMs = 0): unknown {
+  return answerTo(bench, [OP.keyedAcquire, key, bench.index, names, waitMs, leaseMs, MODE.exclusive, 0, []]);
+}
+
+function operate(client: Client, op: number, ...fields: unknown[]) {
+  const seq = ++client.seq;
+  client.bench.apply([op, client.id, client.epoch, seq, client.acked, ...fields] as unknown as Command);
+  return client.bench.said(client.id, seq);
+}
+
+test('every extend voids an expiry that was already proposed', () => {
+  const bench = new Bench();
+  acquire(bench, 'k');
+  const id = bench.index;
+  bench.apply([OP.keyedExtend, 'k', 1, 250]);
+  bench.apply([OP.endGrant, id, 0, bench.term, 0]);
+  expect(bench.holders('a')).toHaveLength(1);
+  bench.apply([OP.endGrant, id, 0, bench.term, 1]);
+  expect(bench.holders('a')).toEqual([]);
+});
+
+test('a repeat voids the timeout of the earlier wait', () => {
+  const bench = new Bench();
+  acquire(bench, 'first');
+  acquire(bench, 'k', ['a'], 6000, 1000);
+  const id = bench.index;
+  acquire(bench, 'k', ['a'], 6000, 1000);
+  expect(answerTo(bench, [OP.endKeyedWait, id, bench.term, 0])).toBeUndefined();
+  expect(answerTo(bench, [OP.endKeyedWait, id, bench.term, 1])).toMatchObject({ type: 'timeout' });
+});
+
+test('only the newest ended keys are remembered', () => {
+  const bench = new Bench({ ...TABLE_LIMITS, maxEndedNonces: 2 });
+  for (const key of ['1', '2', '3']) bench.apply([OP.keyedRelease, key, 0]);
+  expect(['3', '2', '1'].map((key) => acquire(bench, key))).toMatchObject([
+    { code: 'LOCKD_NOT_HELD' },
+    { code: 'LOCKD_NOT_HELD' },
+    { type: 'held' },
+  ]);
+});
+
+test('a keyed lock is no session', () => {
+  const bench = new Bench();
+  acquire(bench, 'k');
+  const id = bench.index;
+  expect(bench.apply([OP.attach, id, '', 2])).toMatchObject([
+    ['attachRefused', id, 2, 'LOCKD_SESSION_EXPIRED', expect.anything()],
+  ]);
+  bench.apply([OP.close, id, 1, 1, 0]);
+  expect(bench.table.counters()).toMatchObject({ sessions: 0, held: 1 });
+});
+
+test.each(['key', 'value'])('after a steal, the other names stay reserved until the %s releases them', (secret) => {
+  const bench = new Bench();
+  const client = bench.open('client');
+  const emptyBytes = bench.table.estimatedBytes;
+  if (secret === 'key') acquire(bench, 'k', ['a', 'b'], 60_000);
+  else operate(client, OP.redisAcquire, ['a', 'b'], 'v', 60_000);
+  client.release(client.acquire('a', 0, { steal: true }).handle);
+  expect(bench.table.inspect('b')?.reservations).toMatchObject([{ why: 'break', restMs: 70_000 }]);
+  expect(answerTo(bench, [OP.keyedExtend, 'k', 0, 1000])).toMatchObject({ code: 'LOCKD_NOT_HELD' });
+  expect(operate(client, OP.redisExtend, ['a', 'b'], 'v', 0, 1000)).toEqual({ ok: { count: 0 } });
+  if (secret === 'key') bench.apply([OP.keyedRelease, 'k', 0]);
+  else operate(client, OP.redisRelease, ['a', 'b'], 'v', 0);
+  expect(bench.list('', 10)).toEqual([]);
+  client.acked = client.seq;
+  client.cancel(1);
+  expect(bench.table.estimatedBytes).toBe(emptyBytes);
+});
+
+test('the adapter cannot change only some names of a lock, or a lock with another fencing token', () => {
+  const bench = new Bench();
+  const client = bench.open('client');
+  operate(client, OP.redisAcquire, ['a', 'b'], 'v', 6000);
+  const token = bench.index;
+  for (const [op, ...fields] of [[OP.redisDelete], [OP.redisRelease, 'v', 0], [OP.redisExtend, 'v', 0, 1000]] as const)
+    expect(operate(client, op, ['a'], ...fields)).toMatchObject({ refused: 'LOCKD_CONFLICT' });
+  expect(operate(client, OP.redisRelease, ['a', 'b'], 'v', token + 1)).toEqual({ ok: { count: 0 } });
+  expect(operate(client, OP.redisRelease, ['b', 'a', 'c'], 'v', token)).toEqual({ ok: { count: 2 } });
+});
+
+test('recovery reserves each keyed lock for its full lease, and one without expiry until unreserve', () => {
+  const bench = new Bench();
+  acquire(bench, 'k', ['a'], 60_000);
+  acquire(bench, 'waiter', ['a'], 60_000, 1000);
+  operate(bench.open('client'), OP.redisAcquire, ['endless'], 'v', 0);
+  for (let step = 0; step < 10; step++) bench.apply([OP.countStep]);
+
+  const table = recoveredState(bench.table, 1000, 2);
+
+  expect(table.inspect('a')).toMatchObject({ waiterCount: 0, reservations: [{ restMs: 70_000, isRecovered: true }] });
+  expect(table.inspect('endless')?.reservations).toMatchObject([{ isPermanent: true }]);
+  expect([bench.table.namesWithoutExpiry(), table.namesWithoutExpiry()]).toEqual([['endless'], ['endless']]);
+  const timed: string[] = [];
+  for (const _ of table.deadlines((_kind, _session, _handle, name) => timed.push(name)));
+  expect(timed).toEqual(['a']);
+});
+
+test.each([
+  [360_000, 420_000, []],
+  [3_600_000, 600_000, [expect.stringContaining('--pause 4200s')]],
+])('a keyed lease of %i ms that has ended gives a pause of %i ms', (leaseMs, pauseMs, warnings) => {
+  const bench = new Bench();
+  acquire(bench, 'k');
+  bench.apply([OP.keyedExtend, 'k', 0, leaseMs]);
+  bench.apply([OP.keyedRelease, 'k', 0]);
+  expect(pauseAfter(recoveredState(bench.table, 1000, 2))).toBe(pauseMs);
+  expect(pauseAssumptions(pauseCoverage(bench.table, pauseMs)).slice(1)).toEqual([
+    expect.stringContaining('no keyed lock'),
+    ...warnings,
+  ]);
+});
