@@ -15,6 +15,7 @@ const execute = promisify(execFile);
 const SURROUNDINGS = `
 declare module '@opentelemetry/api' { export const metrics: any; }
 declare module 'node-sqlite3-wasm';
+declare module 'https-proxy-agent';
 declare const connect: typeof import('lockd/client').connect;
 declare const client: import('lockd/client').LockClient;
 declare const lock: import('lockd/client').HeldLock;

@@ -7,7 +7,7 @@ export type { ConnectOptions } from './api/connect-options.ts';
 export type { CronJobOptions } from './api/cron-job.ts';
 export type { CandidateOptions, Election } from './api/election.ts';
 export { type EndpointsFunction, endpointsFrom } from './api/endpoints.ts';
-export type { HeldLock, HeldLockInfo, LockBody, LockState } from './api/held-lock.ts';
+export type { HeldLock, HeldLockInfo, LockBody, LockState, ReleaseOptions } from './api/held-lock.ts';
 export type { Latch, LatchWaitOptions } from './api/latch.ts';
 export type { LockClient, OnceResult } from './api/lock-client.ts';
 export type { AcquireLockOptions, OnceOptions } from './api/options.ts';

@@ -1,8 +1,9 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
-import type { LockdError, WaitedMessage } from '@lockd/client';
+import type { ConnectOptions, LockClient, LockdError, WaitedMessage } from '@lockd/client';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { ScriptedCluster } from './support/scripted-cluster.ts';
-import { connected, outcome, soon } from './support/setup.ts';
+import { ScriptedCluster } from './support/scripted-cluster.ts';
+import { connected, connecting, outcome, type Scene, soon } from './support/setup.ts';
+import { World } from './support/world.ts';
 
 function cutOff(cluster: ScriptedCluster): void {
   for (const endpoint of cluster.endpoints) cluster.unreachable.add(endpoint);
@@ -16,6 +17,107 @@ function recordOutcomes(): readonly string[] {
   onTestFinished(() => void unsubscribe('lockd:waited', listener));
   return outcomes;
 }
+
+describe('a client that connects in the background', () => {
+  async function startedWhileDown(options: ConnectOptions = {}, level = 2): Promise<Scene> {
+    const world = new World();
+    const cluster = new ScriptedCluster(world);
+    const passOn = cluster.passOn.bind(cluster);
+    cluster.passOn = (connection, messages) =>
+      passOn(
+        connection,
+        messages.map((each) => (each[0] === 'welcome' ? ['welcome', { ...each[1], level }] : each)),
+      );
+    cutOff(cluster);
+    return { world, cluster, client: await connecting(world, cluster, { background: true, ...options }) };
+  }
+
+  /** One call of each kind. The first four need cluster level 2. */
+  const callsOf = (client: LockClient): readonly Promise<unknown>[] => [
+    client.latch('l', { count: 1 }).countDown('key'),
+    client.unreserve('r'),
+    client.semaphore('s', { limit: 3 }).acquire({ permits: 2, wait: '10s' }),
+    client.acquire('stolen', { steal: '1s', wait: '10s' }),
+    client.withLock('a', { wait: '10s' }, () => {}),
+    client.tryLock('b'),
+    client.inspect('a'),
+    client.status(),
+    client.semaphore('t', { limit: 3 }).setLimit(2),
+  ];
+  const codesOf = (calls: readonly ReturnType<typeof outcome>[]): unknown[] =>
+    calls.map(({ state, error }) => (error as LockdError | undefined)?.code ?? state);
+
+  test('fails calls at their deadlines, never sends them, and works when the cluster is back', async () => {
+    const { world, cluster, client } = await startedWhileDown();
+    const calls = callsOf(client).map(outcome);
+    const short = outcome(client.inspect('a', { timeout: '1s' }));
+    await world.advance(9000);
+    expect(new Set(codesOf(calls))).toEqual(new Set(['pending']));
+    expect(short.error).toMatchObject({ code: 'LOCKD_NO_QUORUM', message: expect.stringContaining('ECONNREFUSED') });
+    await world.advance(60_000);
+    expect(new Set(codesOf(calls))).toEqual(new Set(['LOCKD_NO_QUORUM', 'LOCKD_WAIT_TIMEOUT']));
+    for (const { error } of calls) expect(error).toMatchObject({ outcome: 'not-applied', retryable: true });
+    cluster.unreachable.clear();
+    await world.advance(3000);
+    expect(
+      await soon(
+        world,
+        client.withLock('c', () => 'ran'),
+      ),
+    ).toBe('ran');
+    expect((['count-down', 'unreserve', 'set-limit'] as const).flatMap((type) => cluster.sent(type))).toEqual([]);
+    expect(cluster.sent('acquire')).toHaveLength(1);
+  });
+
+  test.each([
+    [2, 'fulfilled'],
+    [1, 'LOCKD_UNSUPPORTED'],
+  ])('checks early calls against the level of the cluster (%s): %s', async (level, expected) => {
+    const { world, cluster, client } = await startedWhileDown({}, level);
+    const calls = callsOf(client).map(outcome);
+    await world.advance(1000);
+    cluster.unreachable.clear();
+    await world.advance(4000);
+    expect(codesOf(calls)).toEqual([...Array(4).fill(expected), ...Array(5).fill('fulfilled')]);
+  });
+
+  test('sends no call if the endpoints belong to two clusters', async () => {
+    const world = new World();
+    const [one, other] = [
+      new ScriptedCluster(world, ['fake://n1']),
+      new ScriptedCluster(world, ['fake://m1'], 'other'),
+    ];
+    cutOff(one);
+    cutOff(other);
+    const client = await connecting(world, one, {
+      background: true,
+      endpoints: ['fake://n1', 'fake://m1'],
+      transport: { open: (at, handler) => (at === 'fake://n1' ? one : other).transport.open(at, handler) },
+    });
+    const calls = callsOf(client).map(outcome);
+    for (const cluster of [one, other]) cluster.unreachable.clear();
+    await world.advance(4000);
+    const later = callsOf(client).map(outcome);
+    await world.settle();
+    expect(new Set(codesOf([...calls, ...later]))).toEqual(new Set(['LOCKD_PROTOCOL']));
+    expect([one, other].flatMap((cluster) => [...cluster.sent('acquire'), ...cluster.sent('count-down')])).toEqual([]);
+  });
+
+  test('rejects early calls when it is closed, and stops dialing', async () => {
+    const { world, client } = await startedWhileDown();
+    const calls = callsOf(client).map(outcome);
+    await soon(world, client.close());
+    expect(new Set(codesOf(calls))).toEqual(new Set(['LOCKD_CLOSED']));
+    expect(world.clock.timers.size).toBe(0);
+  });
+
+  test('limits the number of early calls', async () => {
+    const { world, client } = await startedWhileDown({ maxPending: 1 });
+    const calls = [client.status(), client.status()].map(outcome);
+    await world.settle();
+    expect(codesOf(calls)).toEqual(['pending', 'LOCKD_OVERLOADED']);
+  });
+});
 
 describe('a wait that times out', () => {
   const outages = {

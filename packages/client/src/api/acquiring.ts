@@ -72,8 +72,6 @@ export class Acquiring {
       if (options?.steal === true || stealAfterOf(options?.steal) > 0)
         throw invalid('acquireAll does not support `steal`: use `acquire`, one name at a time');
       const wireNames = [...new Set(Array.from(names, (name) => this.#names.wire(name)))];
-      if (wireNames.length > LIMITS.maxNamesAtLevel1)
-        this.#core.requireLevel(2, `acquireAll with more than ${LIMITS.maxNamesAtLevel1} names`);
       return this.#submit(LOCK, names[0] as string, wireNames, options, undefined);
     } catch (error) {
       return rejection(error);
@@ -93,7 +91,6 @@ export class Acquiring {
       const most = Math.min(limit, LIMITS.maxPermitsPerAcquire);
       if (!Number.isSafeInteger(count) || count < 1 || count > most)
         throw invalid(`\`permits\` must be an integer from 1 to ${most}, not ${shown(count)}`);
-      this.#core.requireLevel(2, 'several permits in one acquire');
     } catch (error) {
       return rejection(error);
     }
@@ -147,7 +144,6 @@ export class Acquiring {
     checkOptions(extra?.onceKey === undefined ? 'acquire' : 'once', given, this.#core.isStrict);
     if (!isTry) warnOfLongWait(given);
     const stealAfterMs = stealAfterOf(given.steal);
-    if (stealAfterMs > 0) this.#core.requireLevel(2, '`steal` with a duration');
     // Extend the default wait, so that it does not time out just as the steal happens.
     const usualWaitMs =
       isTry && stealAfterMs === 0 ? 0 : Math.min(DEFAULT_WAIT_MS + stealAfterMs, LIMITS.maxDurationMs);

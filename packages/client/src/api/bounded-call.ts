@@ -1,6 +1,6 @@
 import { offAbort, onAbort } from '../errors/abort-relay.ts';
 import { Deferred, rejection } from '../errors/deferred.ts';
-import { LockdError } from '../errors/errors.ts';
+import { LockdError, noQuorumError, unauthorizedError } from '../errors/errors.ts';
 import { countAsHandled } from '../errors/expected-errors.ts';
 import type { Duration, Outcome } from '../protocol/index.ts';
 import type { RequestHost } from '../requests/request-host.ts';
@@ -30,12 +30,14 @@ export interface CallOptions {
 
 export const CALL_OPTIONS: Kinds<CallOptions> = { timeout: 'any', signal: 'any' };
 
+type CallHost = Pick<RequestHost, 'timers' | 'connector' | 'isStrict' | 'earlyCalls'>;
+
 /**
  * Settles like `ask()`, unless the caller's timeout or signal fires first. `usualMs` is the default timeout. Throws
- * LOCKD_INVALID.
+ * LOCKD_INVALID. `ask` runs only when the client is ready, so it can check the cluster level.
  */
 export function boundedCall<Value>(
-  { timers, connector, isStrict }: Pick<RequestHost, 'timers' | 'connector' | 'isStrict'>,
+  { timers, connector, isStrict, earlyCalls }: CallHost,
   options: CallOptions | undefined,
   outcome: Outcome,
   ask: () => Promise<Value>,
@@ -43,7 +45,10 @@ export function boundedCall<Value>(
 ): Promise<Value> {
   checkNames(undefined, CALL_OPTIONS, options, isStrict);
   const signal = checkSignal(options?.signal);
-  const timeoutMs = options?.timeout === undefined ? usualMs : checkDuration(options.timeout, '`timeout`', 1);
+  const timeoutMs =
+    options?.timeout === undefined
+      ? (usualMs ?? earlyCalls?.timeoutMs)
+      : checkDuration(options.timeout, '`timeout`', 1);
   if (signal === undefined && timeoutMs === undefined) return ask();
   const answer = new Deferred<Value>();
   const abort = (): void => {
@@ -59,7 +64,14 @@ export function boundedCall<Value>(
   if (timeoutMs !== undefined) {
     alarm = timers.alarmIn(timeoutMs, timers.now(), () => {
       const message = `no response within ${timeoutMs} ms: ${connector.silence}`;
-      end(() => answer.fail(new LockdError('LOCKD_NO_QUORUM', message, { retryable: true, outcome })));
+      const { authFailure } = connector;
+      let error = noQuorumError(message, outcome);
+      if (earlyCalls?.remove(resume) === true)
+        error =
+          authFailure === undefined
+            ? noQuorumError(message, 'not-applied')
+            : unauthorizedError(authFailure, 'not-applied');
+      end(() => answer.fail(error));
     });
   }
   const target = {
@@ -72,12 +84,20 @@ export function boundedCall<Value>(
   const end = (settle: () => void): void => {
     if (alarm !== undefined) timers.waits.remove(alarm);
     offAbort(signal, target);
+    earlyCalls?.remove(resume);
     settle();
   };
-  ask().then(
-    (value) => end(() => answer.resolve(value)),
-    (error: unknown) => end(() => answer.fail(error)),
-  );
+  const fail = (error: unknown): void => end(() => answer.fail(error));
+  const resume = (failure?: LockdError): void => {
+    try {
+      if (failure !== undefined) throw failure;
+      ask().then((value) => end(() => answer.resolve(value)), fail);
+    } catch (error) {
+      fail(error);
+    }
+  };
+  if (earlyCalls === undefined) resume();
+  else earlyCalls.add(resume);
   return answer.promise;
 }
 
@@ -95,7 +115,7 @@ export function boundedOrRejected<Value>(...call: Parameters<typeof boundedCall<
  * `requestTimeout`, because without a session the call would wait forever.
  */
 export function repeatableCall<Value>(
-  host: Pick<RequestHost, 'timers' | 'connector' | 'isStrict'> & { readonly requestTimeoutMs: number },
+  host: CallHost & { readonly requestTimeoutMs: number },
   options: CallOptions | undefined,
   ask: () => Promise<Value>,
 ): Promise<Value> {

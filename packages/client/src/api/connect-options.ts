@@ -39,6 +39,19 @@ export interface ConnectOptions {
    */
   readonly secret?: string | readonly string[] | undefined;
   /**
+   * HTTP headers for each connection, for example for an authenticating proxy. Like the auth token, they also go to the
+   * addresses that nodes advertise, but never without TLS if all endpoints use `wss://`. Node.js only.
+   *
+   * @defaultValue none
+   */
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  /**
+   * The `http.Agent` that opens connections, for example through a forward proxy. Node.js only.
+   *
+   * @defaultValue direct connections; HTTP_PROXY is ignored
+   */
+  readonly agent?: object | undefined;
+  /**
    * The transport that carries frames to the nodes.
    *
    * @defaultValue `webSocketTransport()`
@@ -85,6 +98,14 @@ export interface ConnectOptions {
    * @defaultValue `'10s'`
    */
   readonly connectTimeout?: Duration | undefined;
+  /**
+   * Resolves immediately and connects in the background, so that the application can start while the cluster is down.
+   * Until then, each call waits within its own deadline. The client never gives up: after `connectTimeout` it emits a
+   * process warning.
+   *
+   * @defaultValue false
+   */
+  readonly background?: boolean | undefined;
   /**
    * Aborts `connect`, which rejects with the signal's reason. Has no effect once the client is connected.
    *

@@ -41,12 +41,13 @@ function asLastResort(hook: (error: unknown) => void): (error: unknown) => void 
 /**
  * Connects to a cluster, opens a session and resolves with the client. Rejects with LOCKD_INVALID (invalid options),
  * LOCKD_NO_QUORUM (no session within `connectTimeout`), LOCKD_UNAUTHORIZED or LOCKD_PROTOCOL (incompatible server).
+ * With `background`, it resolves immediately and rejects only for invalid options.
  *
  * JavaScript callers may omit the options, or pass only the endpoints. The declared type does not allow that, so that
  * existing wrappers and mocks keep compiling.
  *
- * Like any open socket, a connected client keeps the process alive until it is closed. A disconnected client does so
- * only while a call is pending, or while the `signal` of a held lock is in use.
+ * Like any open socket, a connected client keeps the process alive until `close` or `unref`. A disconnected client
+ * does so only while a call is pending, or while the `signal` of a held lock is in use.
  *
  * @example
  * ```ts
@@ -113,6 +114,10 @@ export async function connect(given?: TargetOptions | string | readonly string[]
     },
   );
   const client = new LockClient(core, holding, { releaseTimeoutMs, deadlockAfterMs });
+  if (options.background === true) {
+    holding.outsideOf(() => core.connectInBackground());
+    return client;
+  }
   const target = { onAbort: () => core.cancelOpening(signal?.reason) };
   if (signal !== undefined) onAbort(signal, target);
   try {

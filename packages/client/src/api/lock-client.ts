@@ -79,7 +79,7 @@ export class LockClient implements AsyncDisposable {
     });
   }
 
-  /** The ID of the current session, as `inspect` shows it. It changes after a session is lost. */
+  /** The ID of the current session, as `inspect` shows it. It changes after a session is lost, and is 0 while none is open. */
   get session(): number {
     return this.#core.session.id;
   }
@@ -244,16 +244,23 @@ export class LockClient implements AsyncDisposable {
       count: async (given, options) => {
         const key = checkName(given, 'a key');
         this.#shutdown.refuseFromOutside();
-        this.#core.requireLevel(2, 'a latch');
-        const answer = await repeatableCall(this.#core, options, () =>
-          this.#core.operate((session, seq, acked) => ['count-down', session, seq, acked, canonical, key, keepMs]),
-        );
+        const answer = await repeatableCall(this.#core, options, () => {
+          this.#core.requireLevel(2, 'a latch');
+          return this.#core.operate((session, seq, acked) => [
+            'count-down',
+            session,
+            seq,
+            acked,
+            canonical,
+            key,
+            keepMs,
+          ]);
+        });
         return (answer as { readonly counted: number }).counted;
       },
       wait: async (options) => {
         checkIsObject(options, "{ wait: '1h' }");
         checkOptions('latch.wait', options, true);
-        this.#core.requireLevel(2, 'a latch');
         await withinWait(this.#core.timers, options, (wait) =>
           this.#acquiring.acquire(LOCK, name, { wait, signal: options?.signal }, { latch: count }),
         );
@@ -416,9 +423,9 @@ export class LockClient implements AsyncDisposable {
   async unreserve(name: string, options?: CallOptions): Promise<number> {
     const canonical = this.#names.wire(name);
     this.#shutdown.refuseFromOutside();
-    this.#core.requireLevel(2, 'unreserve');
     let total = 0;
     return repeatableCall(this.#core, options, async () => {
+      this.#core.requireLevel(2, 'unreserve');
       for (;;) {
         const answer = await this.#core.operate((session, seq, acked) => ['unreserve', session, seq, acked, canonical]);
         const { ended, isMore } = answer as { readonly ended: number; readonly isMore: boolean };
@@ -448,6 +455,21 @@ export class LockClient implements AsyncDisposable {
    */
   on<Name extends keyof ClientEvents>(event: Name, listener: (event: ClientEvents[Name]) => void): () => void {
     return this.#core.events.on(event, listener);
+  }
+
+  /**
+   * Lets the process exit although this client is open, like `unref` of a socket. Pending calls, running bodies and held
+   * locks whose `signal` is in use still keep it alive. Other locks that are held at exit stay until the session TTL
+   * expires. Returns this client.
+   *
+   * @example
+   * ```ts
+   * export const client = (await connect({})).unref();
+   * ```
+   */
+  unref(): this {
+    this.#core.unref(() => this.#sections.size > 0);
+    return this;
   }
 
   /**

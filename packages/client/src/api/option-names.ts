@@ -29,6 +29,8 @@ const MEANT: readonly (readonly [typed: RegExp, meant: readonly string[]])[] = [
   [/^re-?entran\w*$/, ['reentrant']],
   [/^(max|permits|count|size|concurrency|slots|max(concurrency|permits))$/, ['limit']],
   [/^(remember|retention|keep\w*)$/, ['keep']],
+  [/^(https?)?(proxy|agent)\w*$/, ['agent']],
+  [/^lazy\w*$/, ['background']],
   [/^(grace\w*)$/, ['drain']],
 ];
 

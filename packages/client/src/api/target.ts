@@ -6,7 +6,7 @@ import { settingsOfEnvironment } from '#environment';
 import type { Transport } from '../connection/transport.ts';
 import { type TlsOptions, webSocketTransport } from '../connection/websocket-transport.ts';
 import { invalid } from '../errors/errors.ts';
-import { fileFailure, passwordIn } from '../protocol/index.ts';
+import { fileFailure, type HttpHeaders, passwordIn } from '../protocol/index.ts';
 import type { ConnectOptions } from './connect-options.ts';
 import { type EndpointsFunction, type ParsedEndpoints, parseEndpoints } from './endpoints.ts';
 
@@ -21,6 +21,7 @@ export interface EnvironmentSettings {
   readonly credentials?: string | undefined;
   readonly credentialsFile?: string | undefined;
   readonly tls?: TlsOptions | undefined;
+  readonly headers?: HttpHeaders | undefined;
   readonly secret?: string | undefined;
   /** Whether `secret` comes from LOCKD_SECRET, which any other credentials override. */
   readonly isSecretVariable?: boolean | undefined;
@@ -55,10 +56,11 @@ export function targetOf(options: TargetOptions): Target {
   const clusterId = typeof givenId === 'string' ? givenId.trim() : undefined;
   if (givenId !== undefined && (clusterId ?? '') === '')
     throw invalid('`clusterId` must be the ID that `lockd status` shows, or be omitted');
-  for (const name of ['tls', 'secret'] as const)
+  for (const name of ['tls', 'secret', 'headers', 'agent'] as const)
     if (options.transport !== undefined && options[name] !== undefined)
       throw invalid(`\`${name}\` cannot be combined with \`transport\`: pass it to webSocketTransport() instead`);
-  const transport = options.transport ?? webSocketTransport({ tls, secret });
+  const headers = options.headers ?? variables.headers;
+  const transport = options.transport ?? webSocketTransport({ tls, secret, headers, agent: options.agent });
   if (typeof transport.open !== 'function')
     throw invalid('`transport` must have an `open` method, like the result of webSocketTransport()');
   const credentials = credentialsOf(isGiven ? options : variables);

@@ -1,5 +1,5 @@
 import type { Connection, ConnectionHandler } from '../connection/transport.ts';
-import type { TlsOptions } from '../connection/websocket-transport.ts';
+import type { SocketOptions } from '../connection/websocket-transport.ts';
 import { addressFailure } from '../protocol/index.ts';
 
 /** Starts connecting with the platform's WebSocket. Never throws: failures are reported through `handler.onClose`. */
@@ -7,11 +7,12 @@ export function openSocket(
   endpoint: string,
   subprotocols: readonly string[],
   handler: ConnectionHandler,
-  tls?: TlsOptions,
+  { tls, headers, agent }: SocketOptions,
 ): Connection {
   let socket: WebSocket;
   try {
     if (tls !== undefined) throw new TypeError('`tls` is for Node.js: this platform has its own certificates');
+    if ((headers ?? agent) !== undefined) throw new TypeError('`headers` and `agent` are only supported in Node.js');
     socket = new WebSocket(endpoint, [...subprotocols]);
   } catch (error) {
     // The endpoint is not a WebSocket address.

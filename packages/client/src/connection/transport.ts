@@ -28,7 +28,7 @@ export interface Connection {
   send(frame: Uint8Array | string): void;
   /** Closes the connection. What has been sent is still delivered if that is possible. `onClose` follows, once. */
   close(): void;
-  /** Lets the process exit although the connection is open. */
+  /** Lets the process exit although the connection is open. May be called before `onOpen`. */
   unref?(): void;
 }
 

@@ -1,7 +1,7 @@
 import { readSecrets, secretTls } from '#node-only';
 import { openSocket } from '#socket';
 import { invalid } from '../errors/errors.ts';
-import { SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '../protocol/index.ts';
+import { headersProblem, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '../protocol/index.ts';
 import type { Connection, ConnectionHandler, Transport } from './transport.ts';
 
 /** TLS settings for `wss://` in Node.js. Values are PEM, as strings or bytes. Browsers use their own settings. */
@@ -45,17 +45,38 @@ export interface WebSocketTransportOptions {
    * @defaultValue none
    */
   readonly secret?: string | readonly string[] | undefined;
+  /**
+   * HTTP headers for each connection, for example for an authenticating proxy. Like the auth token, they also go to the
+   * addresses that nodes advertise, but never without TLS if all endpoints use `wss://`. Node.js only.
+   *
+   * @defaultValue none
+   */
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  /**
+   * The `http.Agent` that opens connections, for example through a forward proxy. Node.js only.
+   *
+   * @defaultValue direct connections; HTTP_PROXY is ignored
+   */
+  readonly agent?: object | undefined;
 }
+
+/** The options that apply to each socket. */
+export type SocketOptions = Pick<WebSocketTransportOptions, 'tls' | 'headers' | 'agent'>;
 
 /** Creates the default transport. It uses `ws` in Node.js, and the platform's WebSocket in browsers and workers. */
 export function webSocketTransport(options: WebSocketTransportOptions = {}): Transport {
   const subprotocols = options.codec === 'json' ? [SUBPROTOCOL_JSON] : [SUBPROTOCOL_MSGPACK, SUBPROTOCOL_JSON];
-  const tls = tlsOf(options);
+  const { headers, agent } = options;
+  const problem = headers === undefined ? undefined : headersProblem(headers);
+  if (problem !== undefined) throw invalid(`\`headers\`: ${problem}`);
+  if (agent !== undefined && typeof (agent as { readonly addRequest?: unknown } | null)?.addRequest !== 'function')
+    throw invalid('`agent` must be an http.Agent, such as that of the package https-proxy-agent');
+  const socketOptions: SocketOptions = { tls: tlsOf(options), headers, agent };
   return {
     takesUrls: true,
     open(endpoint: string, handler: ConnectionHandler): Connection {
       if (options.secret === undefined || endpoint.startsWith('wss://'))
-        return openSocket(endpoint, subprotocols, handler, tls);
+        return openSocket(endpoint, subprotocols, handler, socketOptions);
       queueMicrotask(() => handler.onClose('`secret` needs TLS: use wss://'));
       return { send() {}, close() {} };
     },

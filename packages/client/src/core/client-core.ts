@@ -3,11 +3,13 @@ import { Connector } from '../connection/connector.ts';
 import { LeaderRouting } from '../connection/leader-routing.ts';
 import type { Link } from '../connection/link.ts';
 import type { Transport } from '../connection/transport.ts';
+import { UnrefTransport } from '../connection/unref-transport.ts';
 import { showCallers } from '../errors/callers.ts';
 import { Deferred, rejection, settledAs } from '../errors/deferred.ts';
 import {
   closedError,
   LockdError,
+  noQuorumError,
   overloadedError,
   type Refusal,
   refusalError,
@@ -16,16 +18,18 @@ import {
   unsupportedError,
 } from '../errors/errors.ts';
 import { countAsHandled } from '../errors/expected-errors.ts';
+import { warnOf } from '../errors/warnings.ts';
 import { type ClientMessage, type OpenOptions, type ServerMessage } from '../protocol/index.ts';
 import type { Answers } from '../requests/answers.ts';
 import { Blockers } from '../requests/blockers.ts';
 import { traceWait } from '../requests/diagnostics-channels.ts';
+import { EarlyCalls } from '../requests/early-calls.ts';
 import type { Hold } from '../requests/hold.ts';
 import { LockRequest } from '../requests/lock-request.ts';
 import { Queries } from '../requests/queries.ts';
 import { ReleaseTimeout } from '../requests/release-timeout.ts';
 import type { RequestHost } from '../requests/request-host.ts';
-import type { RequestSpec } from '../requests/request-spec.ts';
+import { newestFeature, type RequestSpec } from '../requests/request-spec.ts';
 import { Emitter } from '../session/events.ts';
 import { PlainOperation } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
@@ -73,8 +77,10 @@ export class ClientCore implements RequestHost {
   readonly releaseTimeout: ReleaseTimeout;
   readonly keepContext: KeepContext;
   readonly blockers: Blockers = new Blockers((build) => this.query(build));
+  earlyCalls: EarlyCalls | undefined;
 
   readonly #options: CoreOptions;
+  readonly #transport: UnrefTransport;
   readonly #clock: Clock;
   readonly #routing: LeaderRouting;
   readonly #sessionManager: SessionManager;
@@ -95,11 +101,15 @@ export class ClientCore implements RequestHost {
   #closed: Promise<void> | undefined;
   #isClosing = false;
   #isStopped = false;
+  #cancelConnectWarning: (() => void) | undefined;
+  /** Whether work of the program keeps an unreferenced client alive. */
+  #hasRunningBodies: () => boolean = () => false;
   readonly #forgetPage: () => void = onPageHide((mayReturn) => this.#leavePage(mayReturn));
 
   constructor(options: CoreOptions, parts: CoreParts) {
     this.#options = options;
     this.#clock = parts.clock;
+    this.#transport = new UnrefTransport(parts.transport);
     this.keepContext = parts.keepContext;
     this.events = new Emitter(options.onListenerError, parts.keepContext);
     const random = (): number => parts.random.next();
@@ -107,7 +117,7 @@ export class ClientCore implements RequestHost {
     this.timers = new TimerQueue(parts.clock, this);
     this.connector = new Connector(this, options, this.#routing, {
       timers: this.timers,
-      transport: parts.transport,
+      transport: this.#transport,
       random,
     });
     this.connector.ttlMs = options.ttlMs;
@@ -123,7 +133,7 @@ export class ClientCore implements RequestHost {
       queries: this.#queries,
     });
     if (options.clusterId === undefined && (options.endpoints.length > 1 || options.resolveEndpoints !== undefined))
-      this.#clusterIdCheck = new ClusterIdCheck(this, options, parts);
+      this.#clusterIdCheck = new ClusterIdCheck(this, options, { clock: parts.clock, transport: this.#transport });
   }
 
   get session(): Session {
@@ -160,15 +170,58 @@ export class ClientCore implements RequestHost {
     const opening = new Deferred<void>();
     this.#opening = opening;
     const now = this.timers.now();
-    const { connectTimeoutMs, endpointsText } = this.#options;
-    const timeout = this.timers.alarmIn(connectTimeoutMs, now, () => {
-      const message = `no session within ${connectTimeoutMs} ms at ${endpointsText}: ${this.connector.lastFailure}`;
-      this.failOpening(this.#noAnswer(message));
-    });
+    const timeout = this.timers.alarmIn(this.#options.connectTimeoutMs, now, () => this.failOpening(this.#noSession()));
     this.connector.start(now);
     const done = (): void => this.timers.waits.remove(timeout);
     opening.promise.then(done, done);
     return opening.promise;
+  }
+
+  /** Starts to connect, and never gives up. Calls wait until the client is ready, each within its own deadline. */
+  connectInBackground(): void {
+    this.earlyCalls = new EarlyCalls(this.#options);
+    // A client that only campaigns in an election has no call that would report a wrong address.
+    const warn = (): void => warnOf(this.#noSession(), 'The client keeps trying.');
+    if (this.isOnRealTime) this.#cancelConnectWarning = this.#clock.after(this.#options.connectTimeoutMs, warn, false);
+    this.connector.start(this.timers.now());
+  }
+
+  #noSession(): LockdError {
+    const { connectTimeoutMs, endpointsText } = this.#options;
+    return this.#noAnswer(
+      `no session within ${connectTimeoutMs} ms at ${endpointsText}: ${this.connector.lastFailure}`,
+    );
+  }
+
+  /** Resumes the early calls if the client has become ready. */
+  #checkReady(): void {
+    const { earlyCalls } = this;
+    const check = this.#clusterIdCheck;
+    if (earlyCalls === undefined || !this.hasSession || check?.isDecided === false || check?.refusal !== undefined)
+      return;
+    this.earlyCalls = undefined;
+    for (const request of this.requests()) {
+      const error = this.#unsupportedIn(request.spec);
+      if (error !== undefined) request.cancel(error);
+    }
+    earlyCalls.end();
+  }
+
+  #unsupportedIn(spec: RequestSpec): unknown {
+    const feature = newestFeature(spec);
+    try {
+      if (feature !== undefined) this.requireLevel(...feature);
+      return undefined;
+    } catch (error) {
+      return error;
+    }
+  }
+
+  /** Stops the connections from keeping the process alive. The timer does so while anything is pending. */
+  unref(hasRunningBodies: () => boolean): void {
+    this.#hasRunningBodies = hasRunningBodies;
+    this.#transport.unref();
+    this.arm(this.timers.now());
   }
 
   /**
@@ -183,6 +236,8 @@ export class ClientCore implements RequestHost {
       return aborted;
     }
     if (this.#clusterIdCheck?.refusal !== undefined) return rejection(this.#clusterIdCheck.refusal);
+    const unsupported = this.earlyCalls === undefined ? this.#unsupportedIn(spec) : undefined;
+    if (unsupported !== undefined) return rejection(unsupported);
     const { session } = this;
     const { maxPending, requestTimeoutMs } = this.#options;
     if (session.queuedCount >= maxPending) {
@@ -214,7 +269,8 @@ export class ClientCore implements RequestHost {
 
   /**
    * Throws LOCKD_UNSUPPORTED if the cluster level is below `level`, because older nodes would ignore the fields for
-   * `what`.
+   * `what`. Call it inside a `boundedCall`, because an early call does not know the level yet. Lock requests declare
+   * their features in `newestFeature` instead.
    */
   requireLevel(level: number, what: string): void {
     if (this.#incoming.level < level) throw unsupportedError(what, this.#incoming.level);
@@ -242,7 +298,7 @@ export class ClientCore implements RequestHost {
   /** Makes the error for a read without a response, which has changed nothing. */
   #noAnswer(message: string): LockdError {
     return this.connector.authFailure === undefined
-      ? new LockdError('LOCKD_NO_QUORUM', message, { retryable: true, outcome: 'not-applied' })
+      ? noQuorumError(message, 'not-applied')
       : unauthorizedError(this.connector.authFailure, 'not-applied');
   }
 
@@ -333,6 +389,8 @@ export class ClientCore implements RequestHost {
     this.#isClosing = true;
     this.#sessionManager.stop(isClean ? closedError() : unacknowledgedError());
     this.#isStopped = true;
+    this.#cancelConnectWarning?.();
+    this.earlyCalls?.end(closedError('not-applied'));
     this.#forgetPage();
     this.timers.stop();
     this.connector.stop();
@@ -346,11 +404,11 @@ export class ClientCore implements RequestHost {
   }
 
   get isAlone(): boolean {
-    return this.connector.link === undefined;
+    return this.connector.link === undefined || this.#transport.isUnreferenced;
   }
 
   get isAwaited(): boolean {
-    return this.session.isAwaited;
+    return this.session.isAwaited || this.#hasRunningBodies();
   }
 
   get hasRequests(): boolean {
@@ -407,7 +465,11 @@ export class ClientCore implements RequestHost {
     const out = this.#control.splice(0);
     this.#queries.take(out);
     this.#sessionManager.take(now, out);
-    if (out.length === 0) return;
+    if (out.length === 0) {
+      // An operation that cannot be sent yet must keep the process alive too.
+      if (this.#transport.isUnreferenced) this.arm(now);
+      return;
+    }
     link.silentSinceMs ??= now.monotonicMs;
     link.send(out);
     this.arm(now);
@@ -416,14 +478,16 @@ export class ClientCore implements RequestHost {
   // Events of the cluster ID check.
 
   get mayAcquire(): boolean {
-    return this.#clusterIdCheck?.isDecided !== false;
+    return this.earlyCalls === undefined && this.#clusterIdCheck?.isDecided !== false;
   }
 
   onOneCluster(): void {
+    this.#checkReady();
     this.flushSoon();
   }
 
   onTwoClusters(error: LockdError): void {
+    this.earlyCalls?.end(error);
     if (this.isOpening) this.failOpening(error);
     else for (const request of this.requests()) request.cancel(error);
   }
@@ -487,7 +551,9 @@ export class ClientCore implements RequestHost {
   onOpened(now: Instant): void {
     this.#opening?.resolve();
     this.#opening = undefined;
+    this.#cancelConnectWarning?.();
     this.#clusterIdCheck?.sessionOpened(now);
+    this.#checkReady();
   }
 
   // Events of the session manager.

@@ -1,5 +1,5 @@
 import { printable } from '../protocol/index.ts';
-import { LockLost } from './errors.ts';
+import { type LockdError, LockLost } from './errors.ts';
 
 interface Runtime {
   readonly process?: {
@@ -10,8 +10,12 @@ interface Runtime {
 /** The default for `onReleaseError`. Warns only of losses, which the program hears of in no other way. */
 export function warnOfLoss(error: unknown): void {
   if (!(error instanceof LockLost)) return;
-  const message = `${error.message}. Another holder may have run at the same time.`;
-  (globalThis as Runtime).process?.emitWarning?.(message, { type: 'LockdWarning', code: error.code });
+  warnOf(error, 'Another holder may have run at the same time.');
+}
+
+/** Emits an error that no call can report as a process warning. Does nothing outside Node. */
+export function warnOf({ message, code }: LockdError, consequence: string): void {
+  (globalThis as Runtime).process?.emitWarning?.(`${message}. ${consequence}`, { type: 'LockdWarning', code });
 }
 
 const MAX_REMEMBERED = 100;

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { EnvironmentSettings } from '../api/target.ts';
-import { fileFailure, parseSettings, settingIn, variableName } from '../protocol/index.ts';
+import { fileFailure, parseSettings, readHeaders, settingIn, variableName } from '../protocol/index.ts';
 import { takesSecretVariable } from './secret.ts';
 
 /**
@@ -13,7 +13,7 @@ export function settingsOfEnvironment(): EnvironmentSettings {
   const inVariable = (name: string): string | undefined => settingIn(process.env, name) || undefined;
   const inFile = (name: string): string | undefined => {
     const value = settings[name];
-    const text = Array.isArray(value) ? value.join(',') : value;
+    const text = Array.isArray(value) ? value.join(name === 'header' ? '\n' : ',') : value;
     return typeof text === 'number' ? String(text) : typeof text === 'string' && text !== '' ? text : undefined;
   };
   const text = (name: string): string | undefined => inVariable(name) ?? inFile(name);
@@ -26,11 +26,14 @@ export function settingsOfEnvironment(): EnvironmentSettings {
   const tls = (ca ?? cert ?? key) === undefined ? undefined : { ca, cert, key };
   const isSecretMeant = (credentials ?? tls) === undefined && takesSecretVariable(endpoints ?? '');
   const secretVariable = isSecretMeant ? inVariable('secret') : undefined;
+  const header = readHeaders(text('header') ?? '');
+  if ('problem' in header) throw new Error(`LOCKD_HEADER: ${header.problem}`);
   return {
     endpoints,
     clusterId: text('cluster-id'),
     ...credentials,
     tls,
+    headers: text('header') === undefined ? undefined : header.headers,
     secret: inFile('secret') === undefined ? secretVariable : text('secret'),
     isSecretVariable: inFile('secret') === undefined,
   };

@@ -1,9 +1,10 @@
 import dns from 'node:dns';
+import type { Agent, ClientRequest } from 'node:http';
 import type { LookupFunction, Socket } from 'node:net';
 import WebSocket, { type ClientOptions } from 'ws';
 import type { Connection, ConnectionHandler } from '../connection/transport.ts';
-import type { TlsOptions } from '../connection/websocket-transport.ts';
-import { addressFailure, LIMITS, oneAtATime, tidyPem, tlsProblem } from '../protocol/index.ts';
+import type { SocketOptions, TlsOptions } from '../connection/websocket-transport.ts';
+import { addressFailure, LIMITS, oneAtATime, tidyPem, tlsProblem, upgradeProblem } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 
 interface Options extends ClientOptions {
@@ -49,13 +50,14 @@ export function openSocket(
   endpoint: string,
   subprotocols: readonly string[],
   handler: ConnectionHandler,
-  tls?: TlsOptions,
+  { tls, headers, agent }: SocketOptions,
 ): Connection {
   const isSteady = steadyNext.delete(endpoint);
   /** The sockets that race to open. The first to open is the only one left. */
   const sockets = new Set<WebSocket>();
   let opened: WebSocket | undefined;
-  let stream: Socket | undefined;
+  const streams: Socket[] = [];
+  let isUnreferenced = false;
   let isClosing = false;
   let firstTurn: number | undefined;
   let cancelHedge: (() => void) | undefined;
@@ -76,14 +78,30 @@ export function openSocket(
     return firstTurn + hedges;
   }
 
+  function finishRequest(request: ClientRequest): void {
+    request.once('socket', (stream) => {
+      streams.push(stream);
+      if (isUnreferenced) stream.unref();
+    });
+    request.end();
+  }
+
   function dial(hedges: number): void {
     const lookup = rotatedLookUp((count) => takeTurn(hedges, count));
-    const options: Options = { ...(isSteady ? STEADY : OPTIONS), lookup, ...(tls && tidyTls(tls)) };
+    const options: Options = {
+      ...(isSteady ? STEADY : OPTIONS),
+      lookup,
+      finishRequest,
+      ...(tls && tidyTls(tls)),
+      ...(headers && { headers }),
+      ...(agent && { agent: agent as Agent }),
+    };
     const socket = new WebSocket(endpoint, [...subprotocols], options);
     sockets.add(socket);
-    let reason = 'the connection was closed';
-    socket.on('upgrade', (response) => {
-      stream = response.socket;
+    let failure: string | undefined;
+    socket.on('unexpected-response', (_request, response) => {
+      failure = upgradeProblem(response.statusCode ?? 0, response.headers.location);
+      socket.terminate();
     });
     socket.on('open', () => {
       opened = socket;
@@ -93,12 +111,13 @@ export function openSocket(
     });
     socket.on('message', (data: Buffer, isBinary: boolean) => handler.onFrame(isBinary ? data : data.toString('utf8')));
     socket.on('error', (error) => {
-      reason = reasonOf(error, endpoint, tls);
+      failure ??= reasonOf(error, endpoint, tls);
     });
     socket.on('close', (code, text) => {
       if (!sockets.delete(socket) || sockets.size > 0) return;
       cancelHedge?.();
       if (opened === undefined && !isSteady && steadyNext.size < MAX_REMEMBERED) steadyNext.add(endpoint);
+      const reason = failure ?? 'the connection was closed';
       handler.onClose(text.length > 0 ? text.toString('utf8') : code === 1006 ? reason : `${reason} (${code})`);
     });
   }
@@ -120,7 +139,10 @@ export function openSocket(
         else socket.close();
       }
     },
-    unref: () => void stream?.unref(),
+    unref() {
+      isUnreferenced = true;
+      for (const stream of streams) stream.unref();
+    },
   };
 }
 

@@ -22,6 +22,7 @@ export {
 } from './endpoints.ts';
 export { ERROR_CODES, type ErrorCode, type Outcome } from './error-codes.ts';
 export { fileFailure } from './file-failure.ts';
+export { type HttpHeaders, headersProblem, readHeaders, upgradeProblem } from './http.ts';
 export { readJson } from './json-reader.ts';
 export { usableMs, withGrace } from './lease-grace.ts';
 export { LIMITS } from './limits.ts';

@@ -3,6 +3,7 @@ import type { ClientMessage } from '../protocol/index.ts';
 import type { KeepContext } from '../time/context.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
 import type { Blockers } from './blockers.ts';
+import type { EarlyCalls } from './early-calls.ts';
 import type { ReleaseTimeout } from './release-timeout.ts';
 
 /** A lock as the source of a `signal`. */
@@ -21,6 +22,8 @@ export interface RequestHost {
   /** For listeners of the program. */
   readonly keepContext: KeepContext;
   readonly blockers: Blockers;
+  /** Set until a client that connects in the background is ready. */
+  readonly earlyCalls: EarlyCalls | undefined;
   /** Whether options that do not exist are refused. */
   readonly isStrict: boolean;
   /** Whether the clock is the machine's, and not that of a test. */

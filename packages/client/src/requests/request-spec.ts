@@ -1,7 +1,7 @@
 /** The parameters of an acquire, and its errors. */
 import { LockdError, noQuorumError, type Refusal } from '../errors/errors.ts';
 import { ownName } from '../errors/shown.ts';
-import type { AcquireOptions, EndReason, Outcome } from '../protocol/index.ts';
+import { type AcquireOptions, type EndReason, LIMITS, type Outcome } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 import { type Blocker, describeBlocker } from './blockers.ts';
 
@@ -47,6 +47,17 @@ export interface OwnLock {
   readonly name: string;
   /** Whether the request could share the hold with `reentrant`. */
   readonly isShareable: boolean;
+}
+
+/** Returns the feature of a request that needs the highest cluster level. Undefined if level 1 is enough. */
+export function newestFeature({ wireNames, options }: RequestSpec): readonly [level: number, what: string] | undefined {
+  if (typeof wireNames !== 'string' && wireNames.length > LIMITS.maxNamesAtLevel1)
+    return [2, `acquireAll with more than ${LIMITS.maxNamesAtLevel1} names`];
+  if (options === null) return undefined;
+  if (options.latch !== undefined) return [2, 'a latch'];
+  if (options.count !== undefined) return [2, 'several permits in one acquire'];
+  if (options.stealAfterMs !== undefined) return [2, '`steal` with a duration'];
+  return undefined;
 }
 
 /**

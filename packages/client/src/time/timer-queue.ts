@@ -84,13 +84,16 @@ export class TimerQueue {
   /** Makes the timer fire at this time of the monotonic clock, or before. */
   wakeAt(dueMs: number): void {
     if (this.#isStopped) return;
-    // A connection keeps the process alive. Without one, the timer must do so while a call is pending.
-    const keepsAlive = this.#owner.isAlone && (this.waits.size > 0 || this.#owner.isAwaited);
+    const keepsAlive = this.#mustKeepAlive;
     const isEnough = (this.#timerKeepsAlive || !keepsAlive) && (this.#isPolling || !this.#mustPoll);
     if (dueMs >= this.#timerDueMs && isEnough) return;
     this.#timerDueMs = Math.min(dueMs, this.#timerDueMs);
-    this.#timerKeepsAlive = keepsAlive;
     this.#setTimer(this.#clock.now());
+  }
+
+  /** A connection usually keeps the process alive. Otherwise the timer does, so that every caller gets its result. */
+  get #mustKeepAlive(): boolean {
+    return this.#owner.isAlone && (this.waits.size > 0 || this.#owner.isAwaited);
   }
 
   get #mustPoll(): boolean {
@@ -121,7 +124,9 @@ export class TimerQueue {
     this.#noteInterruptions(now);
     this.#cancelTimer?.();
     if (this.#isStopped) return;
-    this.#isPolling = this.#mustPoll;
+    this.#timerKeepsAlive = this.#mustKeepAlive;
+    // Polling also notices when the process may exit.
+    this.#isPolling = this.#mustPoll || this.#timerKeepsAlive;
     const dueInMs = Math.max(0, Math.ceil(this.#timerDueMs - now.monotonicMs));
     const delayMs = this.#isPolling ? Math.min(dueInMs, POLL_MS) : dueInMs;
     this.#firesAtMs = now.monotonicMs + delayMs;

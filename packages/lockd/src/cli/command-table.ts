@@ -76,6 +76,7 @@ const ACCESS = [
   flag('--tls-ca <FILE>', "CA (PEM) that signed the nodes' certificates", { default: 'the CAs that Node.js trusts' }),
   flag('--tls-cert <FILE>', 'client certificate (PEM) for mTLS'),
   flag('--tls-key <FILE>', 'private key (PEM) of the client certificate'),
+  flag('--header <HEADER>', "HTTP header for a proxy, as 'NAME: VALUE'; may be repeated", { isRepeatable: true }),
   CONFIG,
 ];
 

@@ -88,6 +88,8 @@ function addFlag(command: Command, flag: Flag): void {
   );
   // The choices are only for the help. `Settings` validates the value from any source, and ignores case.
   if (flag.choices !== undefined) option.choices(flag.choices).argParser(String);
+  if (flag.isRepeatable === true)
+    option.argParser((value, earlier: readonly string[] | undefined) => [...(earlier ?? []), value]);
   command.addOption(option);
   for (const syntax of flag.aliases ?? []) {
     const alias = new Option(syntax).hideHelp();

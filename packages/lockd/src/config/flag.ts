@@ -16,6 +16,8 @@ export interface Flag {
   readonly choices?: readonly string[];
   /** Further spellings on the command line, which the help omits. */
   readonly aliases?: readonly string[];
+  /** Whether the flag may be given several times. Its values, or those of an array in the file, become lines of one text. */
+  readonly isRepeatable?: boolean;
   /** A secret must not be empty, and is never passed to a child process as an argument. */
   readonly isSecret?: boolean;
 }

@@ -10,7 +10,16 @@ import { defaultDataDir } from './directory.ts';
 import { type Peers, parsePeers, THIS_MACHINE } from './peers.ts';
 
 /** Options of `connect` that `embed` sets itself. */
-const TARGET_OPTIONS = ['endpoints', 'clusterId', 'transport', 'tls', 'credentials', 'credentialsFile'] as const;
+const TARGET_OPTIONS = [
+  'endpoints',
+  'clusterId',
+  'transport',
+  'tls',
+  'headers',
+  'agent',
+  'credentials',
+  'credentialsFile',
+] as const;
 
 /** The options of `connect` that `embed` passes on. */
 export type SessionOptions = Omit<ConnectOptions, (typeof TARGET_OPTIONS)[number] | 'secret'>;

@@ -3,12 +3,14 @@ import {
   type AdminAnswer,
   addressFailure,
   type ClientMessage,
+  type HttpHeaders,
   type Member,
   type NodeStatus,
   REPLY,
   SUBPROTOCOL_JSON,
   TYPE,
   tlsProblem,
+  upgradeProblem,
   type Welcome,
 } from '@lockd/client/protocol';
 import { type RawData, WebSocket } from 'ws';
@@ -21,6 +23,7 @@ export interface Access {
   readonly credentialsFile?: string | undefined;
   /** Nodes of another cluster refuse this id. Undefined if any cluster will do. */
   readonly clusterId?: string | undefined;
+  readonly headers?: HttpHeaders | undefined;
   /** PEM contents, from files or from a secret. Without `ca`, the default CAs of Node.js are trusted. */
   readonly tls: { readonly ca?: string; readonly cert?: string; readonly key?: string } | undefined;
 }
@@ -68,10 +71,10 @@ export class NodeConnection {
   #onChange: () => void = () => {};
 
   /** Starts to connect. Throws if `url` is not a WebSocket URL. */
-  constructor(url: string, { credentials, clusterId, tls }: Access, clock: Clock = realClock) {
+  constructor(url: string, { credentials, clusterId, tls, headers = {} }: Access, clock: Clock = realClock) {
     this.#clock = clock;
     try {
-      this.#socket = new WebSocket(url, SUBPROTOCOL_JSON, { perMessageDeflate: false, ...tls });
+      this.#socket = new WebSocket(url, SUBPROTOCOL_JSON, { perMessageDeflate: false, headers, ...tls });
     } catch (error) {
       throw new ConnectionFailure(addressFailure(error, url));
     }
@@ -84,6 +87,9 @@ export class NodeConnection {
     this.#socket.on('message', (data, isBinary) => {
       for (const message of isBinary ? [] : messagesIn(data)) this.#onMessage(message);
     });
+    this.#socket.on('unexpected-response', (_request, response) =>
+      this.#fail(upgradeProblem(response.statusCode ?? 0, response.headers.location)),
+    );
     this.#socket.on('error', (error: NodeJS.ErrnoException) =>
       this.#fail(reasonOf(error, url, tls), {
         isReset: error.code === 'ECONNRESET',

@@ -22,7 +22,10 @@ export interface TestClusterOptions {
 }
 
 /** Options of the SDK's `connect`, without those that the cluster sets. */
-export type TestConnectOptions = Omit<ConnectOptions, 'endpoints' | 'transport' | 'tls' | 'clock' | 'random'>;
+export type TestConnectOptions = Omit<
+  ConnectOptions,
+  'endpoints' | 'transport' | 'tls' | 'headers' | 'agent' | 'clock' | 'random'
+>;
 
 /** A test cluster with its network exposed, for lockd's own tests. */
 export interface OpenTestCluster {

@@ -45,9 +45,12 @@ class FakeElement {
 
 /** Says no more of an error than a browser's: that it has closed. */
 class BrowserSocket extends WebSocket {
+  static readonly dialled = new Set<string>();
+
   constructor(url: string, subprotocol: string) {
     super(url, subprotocol);
     this.on('error', () => {});
+    BrowserSocket.dialled.add(url);
   }
 }
 
@@ -67,7 +70,7 @@ function open(clientUrl: string): { element: (id: string) => FakeElement; close:
     clearTimeout,
     // Faster than the page's own pace.
     setInterval: (callback: () => void) => intervals.push(setInterval(callback, 50)),
-    location: { protocol: 'http:', host: new URL(clientUrl).host },
+    location: { protocol: 'http:', host: new URL(clientUrl).host, pathname: new URL(clientUrl).pathname },
     sessionStorage: {
       getItem: (key: string) => stored.get(key) ?? null,
       setItem: (key: string, value: string) => stored.set(key, value),
@@ -186,4 +189,13 @@ describe('the page at the client port', () => {
       expect(headers.get('x-frame-options')).toBe('DENY');
     },
   );
+});
+
+test('a page under a path prefix connects to that path', async () => {
+  cluster = await TestNodes.start(1);
+  const url = `${(await cluster.leader()).clientUrl}/locks/`;
+  BrowserSocket.dialled.clear();
+  page = open(url);
+  await until('the node to be shown', () => page?.element('nodes').rows[0]);
+  expect([...BrowserSocket.dialled]).toEqual([url]);
 });

@@ -91,6 +91,7 @@ export const CONNECT = {
   releaseTimeout: [500, 2000],
   requestTimeout: [1000],
   connectTimeout: [30_000],
+  background: [true],
   deadlockAfter: [3000, 300],
   maxPending: [2],
   trackHolding: [false, true],
@@ -108,6 +109,8 @@ export const CONNECT = {
   clusterId: OF_THE_CLUSTER,
   endpoints: OF_THE_CLUSTER,
   transport: OF_THE_CLUSTER,
+  headers: OF_THE_CLUSTER,
+  agent: OF_THE_CLUSTER,
   clock: OF_THE_CLUSTER,
   random: OF_THE_CLUSTER,
 } as const satisfies Table;

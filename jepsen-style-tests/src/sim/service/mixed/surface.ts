@@ -69,6 +69,7 @@ members<sdk.LockClient>()({
   close: CALLS.close,
   [Symbol.asyncDispose]: CALLS.close,
   session: READ,
+  unref: skipped('simulated clients have no process to keep alive'),
   on: READ,
 });
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { readSecrets, secretTls } from '@lockd/client/node';
-import { fileFailure, passwordIn, tokensIn } from '@lockd/client/protocol';
+import { fileFailure, passwordIn, readHeaders, tokensIn } from '@lockd/client/protocol';
 import type { Access } from '../../support/node-connection.ts';
 import { pemProblem, readPem } from '../../tls/pem-files.ts';
 import { type Settings, usage } from '../common/settings.ts';
@@ -9,6 +9,12 @@ import { givenEndpoints, localIdentityOf, secretOf } from './target.ts';
 export type { Access };
 
 export function accessOf(settings: Settings): Access {
+  const read = readHeaders(settings.text('header') ?? '');
+  if ('problem' in read) throw usage(`--header (or LOCKD_HEADER): ${read.problem}`);
+  return { ...identityOf(settings), headers: read.headers };
+}
+
+function identityOf(settings: Settings): Access {
   const clusterId = settings.text('cluster-id')?.trim();
   const local = localIdentityOf(settings);
   if (local !== undefined) return { credentials: local.token, clusterId: local.clusterId, tls: undefined };

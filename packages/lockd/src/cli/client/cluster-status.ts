@@ -218,7 +218,8 @@ function unreachableRow(name: string, client: string | null, reason: string): St
   return { name, reachable: false, client, reason, ...nothing };
 }
 
+/** Removes the slash of an empty path. Other paths stay as they are, because proxies distinguish `/locks` from `/locks/`. */
 function normalUrl(address: string): string {
   const url = address.includes('://') ? address : `ws://${address}`;
-  return url.endsWith('/') ? url.slice(0, -1) : url;
+  return url.replace(/^([^/]*\/\/[^/]*)\/$/, '$1');
 }

@@ -7,7 +7,7 @@ import { givenEndpoints } from './target.ts';
 
 /** Connects a client for one command. Rejects with a {@link CommandFailure}. */
 export async function connectFor(settings: Settings, more: Partial<ConnectOptions> = {}): Promise<LockClient> {
-  const { credentials, credentialsFile, clusterId, tls } = accessOf(settings);
+  const { credentials, credentialsFile, clusterId, tls, headers } = accessOf(settings);
   try {
     return await connect({
       endpoints: givenEndpoints(settings),
@@ -15,6 +15,7 @@ export async function connectFor(settings: Settings, more: Partial<ConnectOption
       clientName: 'lockd-cli',
       ...(credentialsFile === undefined ? { credentials } : { credentialsFile }),
       tls,
+      headers,
       ...more,
     });
   } catch (error) {

@@ -87,7 +87,8 @@ export class Settings implements FlagReader {
     if (given === undefined || given === '') return undefined;
     if (typeof given === 'string') return given;
     if (typeof given === 'number' || typeof given === 'boolean') return String(given);
-    if (Array.isArray(given) && given.every((part) => typeof part === 'string')) return given.join(',');
+    if (Array.isArray(given) && given.every((part) => typeof part === 'string'))
+      return given.join(this.#declared.some((flag) => flag.name === name && flag.isRepeatable === true) ? '\n' : ',');
     throw usage(`${name}: expected a string, a number, a boolean or an array of strings`);
   }
 

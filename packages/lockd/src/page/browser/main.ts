@@ -5,7 +5,8 @@ import { RequestError, request } from './request.ts';
 
 const POLL_INTERVAL_MS = 2000;
 const PAGE_SIZE = 100;
-const OWN_URL = `${location.protocol === 'https:' ? 'wss' : 'ws'}://${location.host}/`;
+/** Includes the path: behind a proxy, the root may belong to another service, which must not get the auth token. */
+const OWN_URL = `${location.protocol === 'https:' ? 'wss' : 'ws'}://${location.host}${location.pathname}`;
 
 const login = byId('login');
 const prefix = byId<HTMLInputElement>('prefix');

@@ -1,0 +1,123 @@
+/** Options of the SDK that need a real node, a real socket or a real process. */
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { Agent, createServer, type IncomingHttpHeaders } from 'node:http';
+import { type AddressInfo, createConnection, createServer as createTcpServer } from 'node:net';
+import { promisify } from 'node:util';
+import { connect } from '@lockd/client';
+import { readHeaders } from '@lockd/client/protocol';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { TestNodes } from '../support/nodes.ts';
+import { lockd } from '../support/processes.ts';
+
+let cluster: TestNodes;
+let url: string;
+beforeAll(async () => {
+  cluster = await TestNodes.start(1, { clientToken: 'a-token-for-this-test' });
+  url = (await cluster.leader()).clientUrl;
+});
+afterAll(() => cluster.stop());
+const credentials = 'a-token-for-this-test';
+
+/** A web server that responds to every request in the same way, and records its headers. */
+async function webServer(status: number, headers = {}): Promise<{ endpoint: string; seen: IncomingHttpHeaders[] }> {
+  const seen: IncomingHttpHeaders[] = [];
+  const server = createServer((request, response) => {
+    seen.push(request.headers);
+    response.writeHead(status, headers).end();
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  onTestFinished(() => void server.close());
+  return { endpoint: `ws://127.0.0.1:${(server.address() as AddressInfo).port}/locks`, seen };
+}
+
+describe('unref()', () => {
+  const SDK = new URL('../../../client/dist/index.js', import.meta.url).href;
+  async function outputOf(options: object, program: string): Promise<string> {
+    const source = `import { connect } from '${SDK}';
+      const client = (await connect(${JSON.stringify(options)})).unref();\n${program}`;
+    const args = ['--input-type=module', '-e', source];
+    return (await promisify(execFile)(process.execPath, args, { timeout: 25_000 })).stdout;
+  }
+
+  test('lets the process exit without close(), after its pending calls and bodies', async () => {
+    const program = `
+      await client.acquire('left', { lease: '300ms' });
+      await client.withLock('left', () => new Promise((resolve) => setTimeout(resolve, 200).unref()));
+      await client.semaphore('s', { limit: 2 }).setLimit(1);
+      await (await client.acquire('released')).release();
+      await client.acquire('kept');
+      console.log((await client.inspect('kept')).holderCount);`;
+    expect(await outputOf({ endpoints: [url], credentials, sessionTtl: '1h' }, program)).toBe('1\n');
+  });
+
+  test('lets the process exit while a server accepts connections and never responds', async () => {
+    const server = createTcpServer((socket) => socket.on('error', () => {})).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    onTestFinished(() => void server.close());
+    const endpoints = ['a', 'b', 'c'].map((path) => `ws://127.0.0.1:${(server.address() as AddressInfo).port}/${path}`);
+    const program = "await client.tryLock('a', { timeout: '700ms' }).catch((error) => console.log(error.code));";
+    expect(await outputOf({ endpoints, background: true }, program)).toBe('LOCKD_NO_QUORUM\n');
+  });
+});
+
+test('a background client with a wrong auth token warns, and its calls name the cause', async () => {
+  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  await using client = await connect({
+    endpoints: [url],
+    credentials: 'wrong',
+    background: true,
+    connectTimeout: 1500,
+  });
+  for (const call of [client.tryLock('a', { timeout: '2s' }), client.inspect('a', { timeout: '2s' })].map((each) =>
+    each.catch((error: unknown) => error),
+  ))
+    expect(await call).toMatchObject({ code: 'LOCKD_UNAUTHORIZED' });
+  expect(warnings).toHaveBeenCalledWith(expect.stringContaining('keeps trying'), expect.anything());
+});
+
+test('`agent` opens the connections', async () => {
+  const agent = new Agent();
+  agent.createConnection = () => createConnection(Number(new URL(url).port), '127.0.0.1');
+  // Only the agent leads to the node.
+  const { endpoint, seen } = await webServer(500);
+  await using client = await connect({ endpoints: [endpoint], credentials, agent });
+  expect(await client.withLock('a', () => 'ran')).toBe('ran');
+  expect(seen).toEqual([]);
+});
+
+describe('headers', () => {
+  test('are sent by the SDK, from the option or the environment', async () => {
+    const { endpoint, seen } = await webServer(403);
+    const connectTimeout = 1000;
+    vi.stubEnv('LOCKD_ENDPOINTS', endpoint);
+    vi.stubEnv('LOCKD_HEADER', 'X-Key: a:b, c\nX-Other: 2');
+    await Promise.allSettled([connect({ headers: { 'X-Key': 'given' }, connectTimeout }), connect({ connectTimeout })]);
+    expect(seen).toContainEqual(expect.objectContaining({ 'x-key': 'given' }));
+    expect(seen).toContainEqual(expect.objectContaining({ 'x-key': 'a:b, c', 'x-other': '2' }));
+  });
+
+  test('are sent by commands, which explain the response', async () => {
+    const { endpoint, seen } = await webServer(302, { location: 'https://login.example/?secret=1' });
+    const { stdout, stderr } = await lockd('status', '--endpoints', endpoint, '--header', 'A: 1', '--header', 'B: 2');
+    expect(seen).toMatchObject([{ a: '1', b: '2' }]);
+    expect(stdout + stderr).toContain('HTTP 302, a redirect to https://login.example/?…');
+  });
+
+  test.each<[object, string]>([
+    [{ headers: { 'X-Key': undefined } }, 'must be a string'],
+    [{ headers: { 'X-Key': 'hidden\n' } }, 'line break'],
+    [{ headers: { 'X-Key: hidden': '' } }, 'header name'],
+    [{ headers: new Map([['a', 'b']]) }, 'an object of strings'],
+    [{ headers: { Upgrade: 'h2c' } }, 'handshake'],
+    [{ agent: 'http://proxy:3128' }, 'http.Agent'],
+  ])('connect refuses %j without showing a value', async (options, cause) => {
+    const error = await connect({ endpoints: [url], ...options }).catch((reason: unknown) => reason);
+    expect(error).toMatchObject({ code: 'LOCKD_INVALID', message: expect.stringContaining(cause) });
+    expect(String(error)).not.toContain('hidden');
+  });
+
+  test('a line without a colon is refused', () => {
+    expect(readHeaders('X-Key=1')).toEqual({ problem: "expected 'NAME: VALUE'" });
+  });
+});

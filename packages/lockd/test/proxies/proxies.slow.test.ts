@@ -1,0 +1,202 @@
+/** Runs the configurations of docs/proxies.md in the real programs, in front of three real nodes. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { get } from 'node:https';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { canSign, TestAuthority } from '../support/certificates.ts';
+import { TestNodes } from '../support/nodes.ts';
+import { freePorts } from '../support/ports.ts';
+import { lockd } from '../support/processes.ts';
+import { until } from '../support/until.ts';
+
+const PAGE = readFileSync(new URL('../../../../docs/proxies.md', import.meta.url), 'utf8');
+const NAMES = ['n1', 'n2', 'n3'];
+
+interface Proxy {
+  readonly program: string;
+  /** Completes the documented text to a whole configuration file. */
+  readonly file: (documented: string, folder: string) => string;
+  readonly args: (file: string, folder: string) => readonly string[];
+  /** Changes the documented text so that upgrades are not passed. */
+  readonly withoutUpgrade: (documented: string) => string;
+  /** Changes the documented text so that requests need the header `X-Key: open`. */
+  readonly withKey: (documented: string) => string;
+}
+
+const PROXIES: readonly Proxy[] = [
+  {
+    program: 'nginx',
+    file(documented, folder) {
+      const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((each) => `${each}_temp_path ${folder};`);
+      return `daemon off; master_process off; pid ${folder}/pid; error_log stderr; events {}
+        http { access_log off; ${paths.join(' ')}\n${documented}}`;
+    },
+    args: (file, folder) => ['-e', 'stderr', '-p', folder, '-c', file],
+    withoutUpgrade: (documented) => documented.replaceAll(/proxy_set_header (Upgrade|Connection) .*/g, ''),
+    withKey: (documented) => documented.replace('proxy_http_version', 'if ($http_x_key != open) { return 403; } $&'),
+  },
+  {
+    program: 'haproxy',
+    file: (documented) => `global\n  maxconn 200\n${documented}`,
+    args: (file) => ['-db', '-f', file],
+    withoutUpgrade: (documented) => `${documented}  http-request del-header Upgrade\n`,
+    withKey: (documented) => `${documented}  http-request deny unless { hdr(x-key) -m str open }\n`,
+  },
+];
+
+describe.for(PROXIES)('behind $program', (proxy) => {
+  const folders = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin'];
+  const executable = folders.map((folder) => join(folder, proxy.program)).find((file) => existsSync(file));
+
+  describe.runIf(executable !== undefined && canSign)(`if ${proxy.program} and openssl are installed`, () => {
+    let folder: string;
+    let authority: TestAuthority;
+    let ca: Buffer;
+    let cluster: TestNodes;
+    let port: number;
+    let nodePorts: number[];
+    let stopProxy: () => Promise<void>;
+
+    const urlAt = (at: number, path = '/locks/'): string => `wss://localhost:${at}${path}`;
+    const startNode = (name: string): Promise<unknown> =>
+      cluster.startNode(name, {
+        listenClient: { host: '127.0.0.1', port: nodePorts[NAMES.indexOf(name)] as number },
+        advertiseClient: urlAt(port, `/locks/${name}/`),
+      });
+
+    async function fetchText(at: number, path: string): Promise<{ status: number | undefined; body: string }> {
+      const request = get(`https://localhost:${at}${path}`, { ca, headers: { accept: 'text/html' }, agent: false });
+      const [response] = await once(request, 'response');
+      return { status: response.statusCode, body: await text(response) };
+    }
+
+    /** Resolves with a function that stops the proxy. */
+    async function startProxy(at: number, change = (documented: string) => documented): Promise<() => Promise<void>> {
+      const documented = (new RegExp(`\`\`\`${proxy.program}\n([^\`]*)`).exec(PAGE)?.[1] ?? '')
+        .replaceAll(/10\.0\.0\.(\d):7101/g, (_, node: string) => `127.0.0.1:${nodePorts[Number(node) - 1]}`)
+        .replace(/:?443/, `127.0.0.1:${at}`)
+        .replaceAll('/etc/ssl', folder);
+      const file = join(folder, `${at}.conf`);
+      writeFileSync(file, proxy.file(change(documented), folder));
+      const child = spawn(executable as string, proxy.args(file, folder), { stdio: ['ignore', 'ignore', 'pipe'] });
+      const output = text(child.stderr);
+      await until(`${proxy.program} to listen`, async () => {
+        if (child.exitCode !== null) throw new Error(await output);
+        return fetchText(at, '/locks/readyz').catch(() => undefined);
+      });
+      return async () => {
+        child.kill('SIGKILL');
+        await output;
+      };
+    }
+
+    async function startVariant(change: (documented: string) => string): Promise<number> {
+      const [at = 0] = await freePorts(1);
+      onTestFinished(await startProxy(at, change));
+      return at;
+    }
+
+    async function connectTo(url: string, options: ConnectOptions = {}): Promise<LockClient> {
+      const client = await connect({ endpoints: [url], tls: { ca }, ...options });
+      onTestFinished(() => client.close());
+      return client;
+    }
+
+    const command = (url: string, name: string, ...args: string[]): ReturnType<typeof lockd> =>
+      lockd(...name.split(' '), '--endpoints', url, '--tls-ca', authority.ca, ...args);
+
+    beforeAll(async () => {
+      folder = mkdtempSync(join(tmpdir(), 'lockd-proxy-'));
+      authority = new TestAuthority();
+      ca = readFileSync(authority.ca);
+      const { cert, key } = authority.sign('proxy');
+      writeFileSync(join(folder, 'example.com.pem'), Buffer.concat([readFileSync(cert), readFileSync(key)]));
+      [port = 0, ...nodePorts] = await freePorts(4);
+      cluster = await TestNodes.start(3, { electionTimeoutMs: 1000 });
+      for (const name of NAMES) await cluster.stopNode(name);
+      await Promise.all(NAMES.map(startNode));
+      await until('all nodes to be ready', () =>
+        [...cluster.nodes.values()].every((node) => node.status().isReady) ? true : undefined,
+      );
+      stopProxy = await startProxy(port);
+    }, 120_000);
+
+    afterAll(async () => {
+      await stopProxy();
+      await cluster.stop();
+      authority.remove();
+      rmSync(folder, { recursive: true, force: true });
+    });
+
+    test('lockd status reaches every node at its own path', async () => {
+      const { code, stdout } = await command(urlAt(port), 'status', '-o', 'json');
+      expect(JSON.parse(stdout).nodes).toMatchObject(NAMES.map((name) => ({ name, reachable: true })));
+      expect(code).toBe(0);
+    });
+
+    test.for([
+      ['status', '--check'],
+      ['run', 'job', '--', 'true'],
+      ['ls'],
+      ['inspect', 'job'],
+      ['why', 'job'],
+      ['member list'],
+      ['finish-upgrade'],
+      ['backup', 'FILE'],
+    ])('lockd %s works under the path', async ([name = '', ...args]) => {
+      const { code, stderr } = await command(
+        urlAt(port),
+        name,
+        ...args.map((arg) => arg.replace('FILE', join(folder, 'backup'))),
+      );
+      expect({ code, stderr }).toMatchObject({ code: 0 });
+    });
+
+    test('the status page is served under the path', async () => {
+      for (const path of ['/locks/', '/locks/n2/'])
+        expect(await fetchText(port, path)).toEqual({ status: 200, body: expect.stringContaining('<script>') });
+    });
+
+    test('without Upgrade, the errors of the SDK and of commands name that header', async () => {
+      const url = urlAt(await startVariant(proxy.withoutUpgrade));
+      const cause = /HTTP 200 instead of a WebSocket upgrade.*Upgrade/;
+      await expect(connectTo(url, { connectTimeout: '2s' })).rejects.toThrow(cause);
+      expect(await command(url, 'member list')).toMatchObject({ code: 69, stderr: expect.stringMatching(cause) });
+    });
+
+    test('a proxy that requires a header admits the SDK and commands that send it', async () => {
+      const url = urlAt(await startVariant(proxy.withKey));
+      await expect(connectTo(url, { connectTimeout: '2s' })).rejects.toThrow(/HTTP 403.*`headers`/);
+      await connectTo(url, { headers: { 'X-Key': 'open' } });
+      for (const name of ['status', 'ls'])
+        expect(await command(url, name, '--header', 'X-Key: open')).toMatchObject({ code: 0 });
+    });
+
+    test('without the final slash, the error names the redirect or the wrong path', async () => {
+      const connecting = connectTo(urlAt(port, '/locks'), { connectTimeout: '2s' });
+      await expect(connecting).rejects.toThrow(
+        proxy.program === 'nginx' ? `a redirect to https://localhost:${port}/locks/` : 'the path is wrong',
+      );
+    });
+
+    test("a lock survives a restart of the proxy and the leader's failure", async () => {
+      const client = await connectTo(urlAt(port), { sessionTtl: '60s' });
+      const lock = await client.acquire('kept');
+      await stopProxy();
+      stopProxy = await startProxy(port);
+      const { name } = await cluster.leader();
+      await cluster.stopNode(name);
+      const rival = await connectTo(urlAt(port), { connectTimeout: '20s' });
+      expect(await rival.tryLock('kept', { wait: '1s', timeout: '20s' })).toBeUndefined();
+      await lock.release();
+      expect((await rival.acquire('kept')).token).toBeGreaterThan(lock.token);
+      // No other node may respond at the stopped node's address.
+      expect((await fetchText(port, `/locks/${name}/livez`)).status).toBeGreaterThanOrEqual(502);
+    }, 60_000);
+  });
+});
