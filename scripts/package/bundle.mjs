@@ -1,6 +1,6 @@
 // Makes the `dist` of a published package: ES modules, the same as CommonJS, and modules for browsers. Other packages
 // are bundled, so an installation needs no other package and runs no script.
-import { cpSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { dirname, join } from 'node:path';
 import { build } from 'esbuild';
@@ -33,6 +33,7 @@ export async function bundle(description, folder) {
   const results = await Promise.all([
     build({
       ...forNode,
+      plugins: [embedOutsideWebpack, ...forNode.plugins],
       entryPoints: { ...entries, ...description.programs },
       outdir: join(dist, 'esm'),
       format: 'esm',
@@ -100,28 +101,49 @@ const builtins = {
 };
 
 /**
- * The binaries of LevelDB are beside the bundle. If none fits the machine, the application can install `classic-level`
- * itself.
+ * Replaces the loader of LevelDB's binaries, which are beside the bundle. Each binary is named in a literal
+ * `new URL(…, import.meta.url)`, because bundlers and file tracers, such as those of Next.js, copy only such files.
  */
 const nativeLevel = {
   name: 'native-level',
-  setup({ onLoad }) {
+  setup({ onLoad, onResolve }) {
     onLoad({ filter: /[/\\]classic-level[/\\]binding\.js$/ }, () => ({
+      contents: `module.exports = require(${JSON.stringify(shim('level-binding.mjs'))}).loadBinding(require('prebuilds').prebuilds);`,
+    }));
+    onResolve({ filter: /^prebuilds$/ }, ({ resolveDir }) => ({
+      path: 'prebuilds',
+      namespace: 'prebuilds',
+      pluginData: join(resolveDir, 'prebuilds'),
+    }));
+    onLoad({ filter: /./, namespace: 'prebuilds' }, ({ pluginData: folder }) => {
+      const files = readdirSync(folder, { recursive: true }).filter((file) => file.endsWith('.node'));
+      const entries = files.sort().map((file) => `'${file}': new URL('../prebuilds/${file}', import.meta.url)`);
+      return { contents: `export const prebuilds = { ${entries.join(', ')} };` };
+    });
+  },
+};
+
+/**
+ * The webpack build of Next.js leaves worker threads out of its standalone output. So if webpack has bundled lockd,
+ * `embed` imports the installed package instead, which Next.js then copies with all its files.
+ */
+const embedOutsideWebpack = {
+  name: 'embed-outside-webpack',
+  setup({ onLoad, onResolve }) {
+    const index = join(root, 'packages/lockd/src/index.ts');
+    onResolve({ filter: /lockd[/\\]src[/\\]index\.ts$/ }, ({ kind }) =>
+      kind === 'entry-point' ? { path: 'index', namespace: 'entry' } : undefined,
+    );
+    onResolve({ filter: /^lockd$/, namespace: 'entry' }, ({ path }) => ({ path, external: true }));
+    onLoad({ filter: /./, namespace: 'entry' }, () => ({
+      resolveDir: root,
       contents: `
-        const { createRequire } = require('node:module');
-        const { fileURLToPath } = require('node:url');
-        const load = createRequire(moduleUrl);
-        let file;
-        try {
-          file = require('node-gyp-build').resolve(fileURLToPath(new URL('..', moduleUrl)));
-        } catch (error) {
-          try {
-            file = load.resolve('classic-level/binding.js');
-          } catch {
-            throw new Error('lockd brings no LevelDB for this kind of machine: install the package "classic-level" beside it, which compiles one', { cause: error });
-          }
-        }
-        module.exports = load(file);`,
+        import { embed as bundled } from ${JSON.stringify(index)};
+        export * from ${JSON.stringify(index)};
+        export async function embed(options) {
+          if (typeof __webpack_require__ !== 'function') return bundled(options);
+          return (await import(/* webpackIgnore: true */ 'lockd')).embed(options);
+        }`,
     }));
   },
 };

@@ -1,0 +1,78 @@
+// Exercises embed() and the shared secret on the runtime that executes this file, in a project that has installed lockd.
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { get } from 'node:https';
+import process from 'node:process';
+import { createNode, embed } from 'lockd';
+import { connect } from 'lockd/client';
+
+const port = Number(process.env.PORT);
+const dataDir = process.env.DATA_DIR;
+const options = { peers: 'this-machine', port, dataDir: `${dataDir}/machine` };
+
+// A process that hangs, or does not exit by itself, is a failure.
+setTimeout(() => process.exit(3), 120_000).unref();
+
+if (process.env.IS_HOST === undefined) {
+  await checkTakeover();
+  await checkSecret();
+} else {
+  await embed(options);
+  process.stdout.write('hosting\n');
+}
+
+async function checkTakeover() {
+  const [command, ...args] = JSON.parse(process.env.COMMAND);
+  const host = spawn(command, args, { env: { ...process.env, IS_HOST: '1' }, stdio: ['ignore', 'pipe', 'inherit'] });
+  try {
+    await once(host.stdout, 'data');
+    const locks = await embed(options);
+    const held = await locks.acquire('held');
+    assert.equal((await locks.cluster.status()).isHost, false);
+    host.kill('SIGKILL');
+    await once(host, 'exit');
+    assert.ok((await locks.withLock('other', (lock) => lock.token)) > held.token);
+    assert.ok(held.held && (await locks.cluster.status()).isHost);
+    await locks.close();
+  } finally {
+    host.kill('SIGKILL');
+  }
+}
+
+async function checkSecret() {
+  const [one, two, wrong] = ['1', '2', '3'].map((digit) => digit.repeat(32));
+  const address = (offset) => ({ host: '127.0.0.1', port: port + offset });
+  const initialCluster = new Map([1, 2].map((n) => [`n${n}`, `127.0.0.1:${port + 2 + n}`]));
+  const start = (n, secret) =>
+    createNode({
+      name: `n${n}`,
+      dataDir: `${dataDir}/n${n}`,
+      listenClient: address(n),
+      listenPeer: address(2 + n),
+      initialCluster,
+      secret,
+    });
+  // The middle of a rotation: the nodes sign with different secrets.
+  const nodes = await Promise.all([start(1, [one, two]), start(2, [two, one])]);
+  const endpoints = [`localhost:${port + 1}`, nodes[1].clientUrl];
+  const client = await connect({ endpoints, secret: [two, one], connectTimeout: '60s' });
+  await client.withLock('name', () => {});
+  await client.close();
+
+  const atFirst = { endpoints: [nodes[0].clientUrl], connectTimeout: '3s' };
+  await assert.rejects(connect({ ...atFirst, secret: wrong }), /another secret/);
+  await assert.rejects(connect({ ...atFirst, secret: [wrong, one] }), { code: 'LOCKD_UNAUTHORIZED' });
+  await assert.rejects(connect({ ...atFirst, tls: { rejectUnauthorized: false } }), { code: 'LOCKD_UNAUTHORIZED' });
+  assert.equal(await statusWithoutCertificate(port + 1, '/livez'), 200);
+  assert.equal(await statusWithoutCertificate(port + 1, '/'), 403);
+  await assert.rejects(statusWithoutCertificate(port + 3, '/'));
+  await Promise.all(nodes.map((node) => node.stop()));
+}
+
+function statusWithoutCertificate(to, path) {
+  return new Promise((resolve, reject) => {
+    const request = { host: '127.0.0.1', port: to, path, rejectUnauthorized: false, agent: false };
+    get(request, (response) => resolve(response.resume().statusCode)).on('error', reject);
+  });
+}

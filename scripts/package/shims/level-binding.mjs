@@ -1,0 +1,45 @@
+// Loads LevelDB's native addon in a published package, also after the application has been bundled and moved.
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+
+/**
+ * Returns the addon. `prebuilds` maps paths such as `linux-x64/classic-level.node` to their URLs. If
+ * none fits the machine, the application can install `classic-level` itself.
+ */
+export function loadBinding(prebuilds) {
+  // Bundlers would rewrite an imported `createRequire`.
+  const load = process.getBuiltinModule('node:module').createRequire(import.meta.url);
+  const isMusl = existsSync('/etc/alpine-release');
+  const names = Object.keys(prebuilds).filter(fitsMachine);
+  const files = names
+    .toSorted((one, other) => Number(one.includes('.musl.') !== isMusl) - Number(other.includes('.musl.') !== isMusl))
+    .map((name) => prebuilds[name])
+    // webpack turns them into paths on a web server.
+    .flatMap((url) => (url.protocol === 'file:' ? [fileURLToPath(url.href)] : []))
+    .filter((file) => existsSync(file));
+  let cause;
+  for (const file of files) {
+    try {
+      return load(file);
+    } catch (error) {
+      cause ??= error;
+    }
+  }
+  try {
+    return load('classic-level/binding.js');
+  } catch (error) {
+    const message =
+      names.length > 0 && files.length === 0
+        ? `lockd cannot find its LevelDB binary: if the application is bundled, mark lockd as external (in Next.js: serverExternalPackages), and deploy all of node_modules/lockd`
+        : 'lockd has no LevelDB binary for this platform: install the package "classic-level" beside it, which compiles one';
+    throw new Error(message, { cause: cause ?? error });
+  }
+}
+
+/** A folder is named like `darwin-x64+arm64`. 32-bit Arm has one binary for each version. */
+function fitsMachine(name) {
+  const [platform, architectures] = name.split('/')[0].split('-');
+  const armVersion = process.arch === 'arm' ? /\.armv(\d+)\./.exec(name)?.[1] : undefined;
+  const isTooNew = Number(armVersion) > Number(process.config?.variables?.arm_version);
+  return platform === process.platform && architectures.split('+').includes(process.arch) && !isTooNew;
+}
