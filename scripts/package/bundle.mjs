@@ -116,7 +116,9 @@ const nativeLevel = {
       pluginData: join(resolveDir, 'prebuilds'),
     }));
     onLoad({ filter: /./, namespace: 'prebuilds' }, ({ pluginData: folder }) => {
-      const files = readdirSync(folder, { recursive: true }).filter((file) => file.endsWith('.node'));
+      const files = readdirSync(folder, { recursive: true })
+        .map(String)
+        .filter((file) => file.endsWith('.node'));
       const entries = files.sort().map((file) => `'${file}': new URL('../prebuilds/${file}', import.meta.url)`);
       return { contents: `export const prebuilds = { ${entries.join(', ')} };` };
     });

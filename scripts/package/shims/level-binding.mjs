@@ -28,12 +28,13 @@ export function loadBinding(prebuilds) {
   try {
     return load('classic-level/binding.js');
   } catch (error) {
-    const message =
-      names.length > 0 && files.length === 0
-        ? `lockd cannot find its LevelDB binary: if the application is bundled, mark lockd as external (in Next.js: serverExternalPackages), and deploy all of node_modules/lockd`
-        : 'lockd has no LevelDB binary for this platform: install the package "classic-level" beside it, which compiles one';
-    throw new Error(message, { cause: cause ?? error });
+    cause ??= error;
   }
+  const message =
+    names.length > 0 && files.length === 0
+      ? `lockd cannot find its LevelDB binary: if the application is bundled, mark lockd as external (in Next.js: serverExternalPackages), and deploy all of node_modules/lockd`
+      : 'lockd has no LevelDB binary for this platform: install the package "classic-level" beside it, which compiles one';
+  throw new Error(message, { cause });
 }
 
 /** A folder is named like `darwin-x64+arm64`. 32-bit Arm has one binary for each version. */

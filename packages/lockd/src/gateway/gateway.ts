@@ -254,10 +254,19 @@ export class Gateway {
     });
     const connection: Connection = new Connection(socket, codec, cancel, this.#events);
     connection.isOverflow = isOverflow;
+    connection.whyNotServing = this.#whyNotServing;
     connection.caller = origin;
     this.#connections.add(connection);
     if (refusal !== undefined) this.#refuse(connection, refusal);
   }
+
+  /** A node that is not admitted, for example, must not blame the cluster. */
+  readonly #whyNotServing = (): string | undefined => {
+    const { self, driver, health } = this.#dependencies;
+    if (driver.condition() === 'serving') return undefined;
+    const { role, reason } = health.status([]);
+    return reason === null ? undefined : `no leader, because ${self} is not serving (${role}): ${reason}`;
+  };
 
   #refuse(connection: Connection, reason: string): void {
     this.#authenticator.noteRefused(connection.caller);

@@ -19,7 +19,6 @@ import type { Clock } from '../support/clock.ts';
 import type { CommandOwner } from './command-batch.ts';
 import type { CommandRoute } from './command-route.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
-import { NO_LEADER } from './local-session.ts';
 import type { MemoryGuard } from './memory-guard.ts';
 import type { Reads } from './reads.ts';
 import type { Responder } from './responder.ts';
@@ -141,7 +140,7 @@ export class KeyedRequests {
         if (table.level < KEYED_LEVEL) responder.sendError(0, id, 'LOCKD_UNSUPPORTED', text, 'not-applied', false);
         else if (!responder.isClosed) this.#admit(responder, id, request);
       },
-      fail: () => responder.sendError(0, id, 'LOCKD_NO_QUORUM', NO_LEADER, 'not-applied', true),
+      fail: () => responder.sendNoLeader(0, id),
     });
   }
 

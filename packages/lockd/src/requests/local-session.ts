@@ -115,8 +115,6 @@ export class LocalSession implements CommandOwner {
   }
 }
 
-export const NO_LEADER = 'no leader: the cluster has no majority, or is electing; try again';
-
 /** An `open` that has no answer yet. */
 export class PendingOpen implements CommandOwner {
   readonly id: number;
@@ -144,5 +142,5 @@ export class PendingOpen implements CommandOwner {
 function refuse(responder: Responder, session: number, number: number, reason: 'no-leader' | 'invalid'): void {
   if (reason === 'invalid')
     responder.sendError(session, number, 'LOCKD_LIMIT', 'the request is too large', 'not-applied', false);
-  else responder.sendError(session, number, 'LOCKD_NO_QUORUM', NO_LEADER, 'not-applied', true);
+  else responder.sendNoLeader(session, number);
 }

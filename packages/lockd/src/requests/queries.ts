@@ -13,7 +13,6 @@ import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Audit } from './audit.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
-import { NO_LEADER } from './local-session.ts';
 import type { Reads } from './reads.ts';
 import type { Responder } from './responder.ts';
 
@@ -84,7 +83,7 @@ export class Queries {
       },
       fail: (reason) => {
         responder.requestCount--;
-        if (reason === 'no-leader') responder.sendError(0, id, 'LOCKD_NO_QUORUM', NO_LEADER, 'not-applied', true);
+        if (reason === 'no-leader') responder.sendNoLeader(0, id);
         else responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many reads are pending', 'not-applied', true);
       },
     });

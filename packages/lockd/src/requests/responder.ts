@@ -1,6 +1,8 @@
 import type { ErrorCode, ErrorDetail, Outcome, ServerMessage } from '@lockd/client/protocol';
 import type { LocalSession, PendingOpen } from './local-session.ts';
 
+const NO_LEADER = 'no leader: the cluster has no majority, or is electing; try again';
+
 /** Who sends a request, as far as the node knows. */
 export interface Caller {
   /** IP address. Undefined if the client is in this process. */
@@ -23,6 +25,8 @@ export abstract class Responder {
   /** Number of opens and reads without an answer. */
   requestCount = 0;
   attachCount = 0;
+  /** Returns why this node cannot serve even if the cluster is healthy, with the remedy, or undefined. */
+  whyNotServing: (() => string | undefined) | undefined;
 
   /** Whether the client is gone. Messages to it are then dropped. */
   abstract get isClosed(): boolean;
@@ -31,6 +35,11 @@ export abstract class Responder {
 
   /** Sends what is queued, and disconnects the client. `code` is a WebSocket close code. */
   abstract close(code: number, reason: string): void;
+
+  /** Refuses a request because this node knows no leader. */
+  sendNoLeader(session: number, number: number): void {
+    this.sendError(session, number, 'LOCKD_NO_QUORUM', this.whyNotServing?.() ?? NO_LEADER, 'not-applied', true);
+  }
 
   /** Sends an error, either for a request of the connection (`session` is 0) or for an operation of a session. */
   sendError(
