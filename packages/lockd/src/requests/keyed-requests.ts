@@ -12,6 +12,7 @@ import {
 import type { Random } from '@lockd/raft';
 import type { TurnSchedule } from '@lockd/raft/node';
 import { type Command, MODE, OP, OPTION } from '../lock-table/commands/definitions.ts';
+import { FIRST_INDEX_MIN, FIRST_LEVEL } from '../lock-table/commands/levels.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { commandBytes } from '../lock-table/state/footprint.ts';
 import type { KeyedAnswer } from '../lock-table/state/sink.ts';
@@ -44,6 +45,7 @@ export interface KeyedDependencies {
 
 /** Number of a request's attempts that are detached when its connection closes. Usually there is only one. */
 const ATTEMPTS_KEPT = 4;
+const LEVEL_POLL_MS = 100;
 
 /** The fields of an acquire that other keyed requests lack. */
 interface Acquisition {
@@ -128,17 +130,31 @@ export class KeyedRequests {
       responder.sendError(0, id, problem.code, problem.message, 'not-applied', false);
       return;
     }
-    const { table, reads } = this.#dependencies;
-    if (table.level >= KEYED_LEVEL) {
-      this.#admit(responder, id, request);
-      return;
-    }
-    // This node may only be behind the log.
+    const { table, clock, timeoutMs } = this.#dependencies;
+    if (table.level >= KEYED_LEVEL) this.#admit(responder, id, request);
+    else this.#awaitLevel(responder, id, request, clock.nowMs() + timeoutMs);
+  }
+
+  /** This node may only be behind the log. A new cluster also needs a moment to raise its level, so the request waits until `deadlineMs`. */
+  #awaitLevel(responder: Responder, id: number, request: Validated, deadlineMs: number): void {
+    const { table, reads, clock } = this.#dependencies;
     reads.add({
       answer: () => {
-        const text = `keyed locks need cluster level ${KEYED_LEVEL}, and this cluster is at level ${table.level}: upgrade all nodes, then run lockd finish-upgrade`;
-        if (table.level < KEYED_LEVEL) responder.sendError(0, id, 'LOCKD_UNSUPPORTED', text, 'not-applied', false);
-        else if (!responder.isClosed) this.#admit(responder, id, request);
+        if (responder.isClosed) return;
+        const isNew = table.level === FIRST_LEVEL && table.index >= FIRST_INDEX_MIN;
+        if (table.level >= KEYED_LEVEL) {
+          this.#admit(responder, id, request);
+        } else if (isNew && clock.nowMs() < deadlineMs && this.#count < GATEWAY_LIMITS.maxKeyedPerNode) {
+          this.#count++;
+          clock.after(LEVEL_POLL_MS, () => {
+            this.#count--;
+            this.#awaitLevel(responder, id, request, deadlineMs);
+          });
+        } else {
+          const remedy = `${isNew ? 'start' : 'upgrade'} all nodes, then run lockd finish-upgrade`;
+          const text = `keyed locks need cluster level ${KEYED_LEVEL}, and this cluster is at level ${table.level}: ${remedy}`;
+          responder.sendError(0, id, 'LOCKD_UNSUPPORTED', text, 'not-applied', false);
+        }
       },
       fail: () => responder.sendNoLeader(0, id),
     });
