@@ -20,6 +20,7 @@ const PROGRAMS = new Set([
   'apt-get',
   'cd',
   'chmod',
+  'curl',
   'docker',
   'kill',
   'kubectl',

@@ -300,7 +300,12 @@ export const NODE_SETTINGS: NodeSettings = {
       clientTokenFiles?.length === 0 ? `--client-token-file lists no file${ADMITS_EVERYONE}` : undefined,
   },
   allowOrigins: {
-    flags: [flag('--allow-origin <URL>', 'comma-separated web origins that may connect if no auth token is required')],
+    flags: [
+      flag(
+        '--allow-origin <URL>',
+        'comma-separated web origins that may use the HTTP API, and WebSocket if no auth token is required',
+      ),
+    ],
     isClusterFlag: true,
     type: optional(ORIGINS),
     read: (flags) => flags.list('allow-origin'),

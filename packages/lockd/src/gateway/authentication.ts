@@ -2,11 +2,16 @@
  * Decides who may use the client port, for WebSocket and HTTP alike. `ClientPolicy` checks the certificate and the
  * origin of a connection. `Authenticator` then checks the auth token, and returns the `Caller` of all requests.
  */
+import type { Member } from '@lockd/client/protocol';
+import { asksForToken, siteOf, type TokenSettings } from '../config/config.ts';
+import type { NodeConfiguration } from '../config/settings.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { Caller } from '../requests/responder.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
+import { hostProblem, type KnownOrigins, originProblem } from './browser-origin.ts';
 import type { ClientTokens } from './credentials.ts';
+import type { SocketRequest } from './listener.ts';
 import { RefusalLog } from './refusal-log.ts';
 
 /** What the listener knows about a new connection. */
@@ -24,6 +29,49 @@ export interface Arrival extends Pick<Caller, 'address' | 'certificate'> {
 export interface HttpArrival extends Arrival {
   /** The request's origin, if `--allow-origin` lists it. Only then may a web page of another origin read the response. */
   readonly allowedOrigin?: string | undefined;
+}
+
+const NOT_CERTIFIED = 'this cluster requires a TLS client certificate signed by its CA (`tls.cert`, --tls-cert)';
+export const NO_SECRET =
+  "this cluster requires its shared secret (`secret`, LOCKD_SECRET): the client's first secret must be one of the node's";
+
+export type PolicySettings = TokenSettings & Pick<NodeConfiguration, 'clientTls' | 'secret' | 'allowOrigins'>;
+
+export class ClientPolicy {
+  /** The refusal for a client without a trusted certificate. Undefined if it needs none. */
+  readonly #uncertified: string | undefined;
+  /** If an auth token is required, any origin and host may be used, because a foreign page does not have the auth token. */
+  readonly #checksPages: boolean;
+  readonly #allowed: readonly string[];
+  readonly #members: () => readonly Member[];
+
+  constructor(settings: PolicySettings, members: () => readonly Member[]) {
+    const { secret, clientTls, allowOrigins = [] } = settings;
+    this.#uncertified = secret !== undefined ? NO_SECRET : clientTls?.ca === undefined ? undefined : NOT_CERTIFIED;
+    this.#checksPages = !asksForToken(settings);
+    this.#allowed = allowOrigins.flatMap((site) => siteOf(site) ?? []);
+    this.#members = members;
+  }
+
+  arrivalOf(sender: SocketRequest): Arrival {
+    const { address, certificate, isOverflow } = sender;
+    return { address, certificate, isVisitor: isOverflow, refusal: this.#refusal(sender, false) };
+  }
+
+  httpArrivalOf(sender: SocketRequest, method: string | undefined): HttpArrival {
+    const { address, certificate, isOverflow, origin } = sender;
+    const allowedOrigin = origin !== undefined && this.#allowed.includes(origin) ? origin : undefined;
+    const refusal = this.#refusal(sender, method === 'GET');
+    return { address, certificate, isVisitor: isOverflow, refusal, allowedOrigin };
+  }
+
+  /** `mayOmitOrigin` is true if a browser could have sent this request without an origin. */
+  #refusal({ isCertified, origin, host }: SocketRequest, mayOmitOrigin: boolean): string | undefined {
+    if (!isCertified && this.#uncertified !== undefined) return this.#uncertified;
+    if (!this.#checksPages || (origin === undefined && !mayOmitOrigin)) return undefined;
+    const known: KnownOrigins = { host, members: this.#members(), allowed: this.#allowed };
+    return origin === undefined ? hostProblem(known) : originProblem(origin, known);
+  }
 }
 
 export interface AuthenticatorDependencies {

@@ -216,11 +216,6 @@ function certificateOf(stream: Partial<TLSSocket>): X509Certificate | undefined 
   return stream.authorized === true ? stream.getPeerX509Certificate?.() : undefined;
 }
 
-/** Whether the client of an HTTP request has shown a certificate of the trusted CA. */
-export function isCertifiedRequest({ socket }: IncomingMessage): boolean {
-  return certificateOf(socket as Partial<TLSSocket>) !== undefined;
-}
-
 /** Returns the subject in one line. It may be missing, because a certificate can have other names instead. */
 function subjectOf(certificate: X509Certificate | undefined): string | undefined {
   const subject: string | undefined = certificate?.subject;

@@ -1,11 +1,10 @@
 /** Opens the two ports of a node or of an embedded instance, and checks who connects to them. */
 import type { SecretTls } from '@lockd/client/node';
 import { codecFor, LIMITS } from '@lockd/client/protocol';
-import { asksForToken, siteOf, type TokenSettings } from '../config/config.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
-import { originProblem } from '../gateway/browser-origin.ts';
-import { type HttpViews, handleHttp } from '../gateway/http.ts';
-import { isCertifiedRequest, Listener, type ListenerOptions } from '../gateway/listener.ts';
+import { ClientPolicy, NO_SECRET, type PolicySettings } from '../gateway/authentication.ts';
+import { type HttpViews, handleHttp } from '../gateway/http/pages.ts';
+import { Listener, type ListenerOptions } from '../gateway/listener.ts';
 import { PEER_LIMITS } from '../peers/limits.ts';
 import { PeerLog } from '../peers/peer-log.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
@@ -15,8 +14,10 @@ import type { Pem } from '../tls/certificates.ts';
 import type { NodeService } from './node-service.ts';
 import { connectionShares, openFilesLimit, rejectionLog } from './open-files.ts';
 
-/** What is behind the ports. */
-export type Served = HttpViews & Pick<NodeService, 'acceptClient' | 'acceptPeer' | 'status'>;
+/** What is behind the ports. Without `httpApi`, the client port does not serve the HTTP API. */
+export type Served = HttpViews &
+  Pick<NodeService, 'acceptClient' | 'acceptPeer' | 'status'> &
+  Partial<Pick<NodeService, 'httpApi'>>;
 
 interface Listening {
   readonly served: Served;
@@ -48,21 +49,17 @@ function boundOf(
   return { maxConnections, onTurnedAway: rejectionLog(log, clock, maxConnections) };
 }
 
-const NOT_CERTIFIED = 'this cluster requires a TLS client certificate signed by its CA (`tls.cert`, --tls-cert)';
-
-const NO_SECRET =
-  "this cluster requires its shared secret (`secret`, LOCKD_SECRET): the client's first secret must be one of the node's";
 /** With a secret, only these paths work without a client certificate. */
 const PUBLIC_PATHS = /^\/(?:livez|readyz|metrics)(?:\?|$)/;
 
 /** `otherProtocol` is a subprotocol to accept besides those of clients. Rejects with a `ListenError`. */
 export function listenForClients(
-  configuration: TokenSettings & Pick<NodeConfiguration, 'listenClient' | 'clientTls' | 'secret' | 'allowOrigins'>,
+  configuration: PolicySettings & Pick<NodeConfiguration, 'listenClient'>,
   { served, pem, log, clock }: Listening,
   otherProtocol?: string,
 ): Promise<Listener> {
-  const { listenClient, clientTls, secret, allowOrigins = [] } = configuration;
-  const allowed = allowOrigins.flatMap((site) => siteOf(site) ?? []);
+  const { listenClient, secret } = configuration;
+  const policy = new ClientPolicy(configuration, () => served.status().members);
   const shares = connectionShares(openFilesLimit());
   return Listener.open({
     address: listenClient,
@@ -74,21 +71,17 @@ export function listenForClients(
     // Accept more than the frame limit, so that an oversized frame gets an error response.
     maxPayloadBytes: 4 * LIMITS.maxFrameBytes,
     chooseProtocol: (offered) => [...offered].find((name) => codecFor(name) !== undefined || name === otherProtocol),
-    onSocket: (socket, { isCertified, isOverflow, origin, host, ...arrival }) => {
-      let refusal = clientTls?.ca === undefined || isCertified ? undefined : NOT_CERTIFIED;
-      if (secret !== undefined && !isCertified) refusal = NO_SECRET;
-      // If an auth token is required, any origin may connect, because a foreign page does not have the auth token.
-      if (!asksForToken(configuration) && origin !== undefined)
-        refusal ??= originProblem(origin, { host, members: served.status().members, allowed });
-      served.acceptClient(socket, socket.protocol, { ...arrival, isVisitor: isOverflow, refusal });
-    },
-    onRequest: (request, response) => {
-      if (secret !== undefined && !isCertifiedRequest(request) && !PUBLIC_PATHS.test(request.url ?? '')) {
+    onSocket: (socket, sender) => served.acceptClient(socket, socket.protocol, policy.arrivalOf(sender)),
+    onRequest: (request, response, sender) => {
+      const { url = '', method } = request;
+      if (served.httpApi !== undefined && url.startsWith('/v1/')) {
+        served.httpApi.accept(request, response, policy.httpArrivalOf(sender, method));
+      } else if (secret !== undefined && !sender.isCertified && !PUBLIC_PATHS.test(url)) {
         response.writeHead(403, { 'content-type': 'text/plain', 'x-content-type-options': 'nosniff' });
         response.end(`lockd: ${NO_SECRET}\n`);
-        return;
+      } else {
+        handleHttp(served, request, response);
       }
-      handleHttp(served, request, response);
     },
   });
 }

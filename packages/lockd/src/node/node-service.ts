@@ -3,7 +3,8 @@ import type { NodeId } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
 import type { Seats } from '../autopilot/seats.ts';
 import { DEFAULTS } from '../config/settings.ts';
-import type { Arrival } from '../gateway/gateway.ts';
+import type { Arrival } from '../gateway/authentication.ts';
+import type { HttpApi } from '../gateway/http/api.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type NodeParts, openParts, type ServiceConfiguration, type ServiceEnvironment } from './node-parts.ts';
@@ -92,6 +93,11 @@ export class NodeService {
     }
     socket.on('error', () => {});
     socket.close(1002, 'offer the subprotocol lockd.v1.json or lockd.v1.msgpack');
+  }
+
+  /** Takes the requests of the HTTP API. */
+  get httpApi(): HttpApi {
+    return this.#parts.gateway.http;
   }
 
   /** Accepts an open connection of another node. */

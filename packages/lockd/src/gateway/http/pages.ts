@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { printable } from '@lockd/client/protocol';
-import { PAGE, PAGE_POLICY } from '../page/page.ts';
+import { PAGE, PAGE_POLICY } from '../../page/page.ts';
 
-/** What the HTTP side of the client listener shows. */
+/** What the probes and `/metrics` show. */
 export interface HttpViews {
   /** Why this process should be restarted, or undefined. */
   whyNotLive(): string | undefined;
@@ -14,6 +14,7 @@ export interface HttpViews {
 }
 
 const HELP = `lockd: clients connect with WebSocket (subprotocol lockd.v1.json or lockd.v1.msgpack).
+/v1/      HTTP API: POST /v1/acquire, /v1/extend and /v1/release; GET /v1/lock?name=
 /         status page: leader, holders and waiters
 /livez    liveness probe: fails only if a restart would help
 /readyz   readiness probe: succeeds while the node serves requests
@@ -32,6 +33,7 @@ const HEADERS = {
   'cache-control': 'no-store',
 };
 
+/** Serves every path outside the HTTP API. */
 export function handleHttp(views: HttpViews, request: IncomingMessage, response: ServerResponse): void {
   if (request.method !== 'GET' && request.method !== 'HEAD') {
     reply(response, 405, 'only GET\n');

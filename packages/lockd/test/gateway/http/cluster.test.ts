@@ -1,0 +1,179 @@
+/** The HTTP API of real nodes. */
+import { connect } from '@lockd/client';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import type { NodeConfiguration } from '../../../src/index.ts';
+import { canSign, pemIn, TestAuthority } from '../../support/certificates.ts';
+import { HttpClient, type Reply } from '../../support/http-client.ts';
+import { TestNodes } from '../../support/nodes.ts';
+import { until } from '../../support/until.ts';
+
+async function start(count: number, configuration: Partial<NodeConfiguration> = {}) {
+  const nodes = await TestNodes.start(count, configuration);
+  onTestFinished(() => nodes.stop());
+  return { nodes, http: new HttpClient((await nodes.leader()).clientUrl) };
+}
+
+/** Repeats a request after status 503. */
+function served(send: () => Promise<Reply>): Promise<Reply> {
+  return until('a response', async () => {
+    const reply = await send();
+    return reply.status !== 503 && reply;
+  });
+}
+
+const waiters = (http: HttpClient, count: number) =>
+  until(`${count} waiters`, async () => (await http.inspect('a')).body['waiterCount'] === count);
+
+test('a lock and its queue survive when the leader stops', async () => {
+  const { nodes, http: leader } = await start(3);
+  const { name } = await nodes.leader();
+  const follower = new HttpClient((await nodes.follower()).clientUrl);
+  // The new cluster may not have raised its level yet.
+  const grant = await served(() => follower.acquire('a', 'holder'));
+  expect(grant.status).toBe(200);
+  const { token } = grant.body;
+  const first = leader.acquire('a', 'first', { waitMs: 20_000 });
+  await waiters(follower, 1);
+  const second = served(() => follower.acquire('a', 'second', { waitMs: 20_000 }));
+  await waiters(follower, 2);
+
+  await nodes.stopNode(name);
+  expect(await first).toMatchObject({ status: 503, body: { outcome: 'unknown', retryable: true } });
+  expect((await served(() => follower.extend('a', 'holder'))).body['token']).toBe(token);
+  const repeat = served(() => follower.acquire('a', 'first', { waitMs: 20_000 }));
+  await until('the repeat', async () =>
+    String((await follower.send('GET', '/metrics')).body['content']).includes('\nlockd_http_waits 2\n'),
+  );
+  await served(() => follower.release('a', 'holder'));
+  expect(BigInt((await repeat).body['token'] as string)).toBeGreaterThan(BigInt(token as string));
+  await served(() => follower.release('a', 'first'));
+  expect((await second).status).toBe(200);
+});
+
+test('HTTP and the SDK share names, queues and fencing tokens', async () => {
+  const { nodes, http } = await start(1);
+  const client = await connect({ endpoints: [(await nodes.leader()).clientUrl] });
+  onTestFinished(() => client.close());
+  const lock = await client.acquire('a', { metadata: { job: 'sdk' } });
+  expect((await http.acquire('a', 'k')).body['holder']).toMatchObject({
+    token: `${lock.token}`,
+    metadata: { job: 'sdk' },
+  });
+  const waiting = http.acquire('a', 'k', { waitMs: 20_000 });
+  await waiters(http, 1);
+  const next = client.acquire('a', { minHold: '1m' });
+  await waiters(http, 2);
+  await lock.release();
+  const token = Number((await waiting).body['token']);
+  expect(token).toBeGreaterThan(lock.token);
+  await http.release('a', 'k');
+  expect((await next).token).toBeGreaterThan(token);
+  await (await next).release();
+  expect(await http.acquire('a', 'other')).toMatchObject({ status: 409, body: { because: 'minHold' } });
+  expect((await http.inspect('a')).body['reservations']).toMatchObject([{ why: 'minHold' }]);
+
+  const odd = '\ufdd0 \ud800';
+  await http.acquire(odd, 'k');
+  expect((await client.tryAcquire(odd)).ok).toBe(false);
+  await client.acquire(odd, { steal: true });
+  expect((await http.extend(odd, 'k')).status).toBe(410);
+});
+
+test.each([1, 2])('a cluster at level %i returns 501 with the remedy, and serves reads', async (clusterLevel) => {
+  const { http } = await start(1, { clusterLevel, electionTimeoutMs: 150, heartbeatMs: 20 });
+  for (const reply of await Promise.all([http.acquire('a', 'k'), http.extend('a', 'k'), http.release('a', 'k')]))
+    expect(reply).toMatchObject({
+      status: 501,
+      body: { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('finish-upgrade'), retryable: false },
+    });
+  expect((await http.inspect('a')).status).toBe(200);
+});
+
+test('a node with auth tokens requires one for every call, from any origin and host', async () => {
+  const { http } = await start(1, { clientToken: 'secret', clientTokens: ['pässword'] });
+  for (const authorization of ['', 'Bearer wrong', 'Basic secret', 'secret']) {
+    const client = http.with({ headers: { authorization } });
+    for (const send of ['acquire', 'extend', 'release', 'inspect'] as const)
+      expect(await client[send]('a', 'k')).toMatchObject({ status: 401, headers: { 'www-authenticate': 'Bearer' } });
+  }
+  expect((await http.send('GET', '/metrics')).body['content']).toContain('\nlockd_refused_unauthorized_total 16\n');
+  const page = http.with({ headers: { authorization: 'bearer secret', origin: 'https://any.example' } });
+  const grant = await page.acquire('a', 'k');
+  expect(grant.status).toBe(200);
+  expect(grant.headers['access-control-allow-origin']).toBeUndefined();
+  const utf8 = Buffer.from('Bearer pässword').toString('latin1');
+  expect((await http.with({ headers: { authorization: utf8, host: 'any.example' } }).inspect('a')).status).toBe(200);
+});
+
+test.skipIf(!canSign)('a node with mTLS requires a client certificate of its CA', async () => {
+  const [authority, stranger] = [new TestAuthority(), new TestAuthority()];
+  onTestFinished(() => {
+    authority.remove();
+    stranger.remove();
+  });
+  const { http } = await start(1, { clientTls: authority.sign('node') });
+  const own = pemIn(authority.sign('client'));
+  for (const pem of [{}, pemIn(stranger.sign('client'))])
+    expect((await http.with({ ...pem, ca: own.ca }).acquire('a', 'k')).status).toBe(403);
+  expect((await http.with(own).acquire('a', 'k')).status).toBe(200);
+});
+
+test('a node with a shared secret refuses a client without its certificate', async () => {
+  const { http } = await start(1, { secret: 'a long and random secret of this test: 5f0c9a17e3b84d26' });
+  expect(await http.with({ rejectUnauthorized: false }).acquire('a', 'k')).toMatchObject({
+    status: 403,
+    body: { code: 'LOCKD_UNAUTHORIZED' },
+  });
+});
+
+describe('a node without auth tokens', () => {
+  const allowed = 'https://admin.example';
+  let nodes: TestNodes;
+  let http: HttpClient;
+  beforeAll(async () => {
+    nodes = await TestNodes.start(1, { allowOrigins: [allowed] });
+    http = new HttpClient((await nodes.leader()).clientUrl);
+  });
+  afterAll(() => nodes.stop());
+
+  test.each([
+    ['another web site', { origin: 'https://other.example' }],
+    ['a sandboxed page', { origin: 'null' }],
+    ['a page whose name now resolves to the node', { origin: 'http://rebound.example', host: 'rebound.example' }],
+  ])('refuses every request of %s', async (_, headers) => {
+    const page = http.with({ headers });
+    for (const reply of [
+      await page.acquire('a', 'k'),
+      await page.inspect('a'),
+      await page.send('OPTIONS', '/v1/acquire'),
+    ]) {
+      expect(reply.status).toBe(403);
+      expect(reply.headers['access-control-allow-origin']).toBeUndefined();
+    }
+    expect((await http.inspect('a')).body['holderCount']).toBe(0);
+  });
+
+  test('refuses only the read of a lock if the host name is unknown', async () => {
+    const client = http.with({ headers: { host: 'lockd.example:7101' } });
+    expect(await client.inspect('b')).toMatchObject({
+      status: 403,
+      body: { message: expect.stringContaining('--allow-origin http://lockd.example:7101') },
+    });
+    expect((await client.acquire('b', 'k')).status).toBe(200);
+    for (const path of ['/metrics', '/livez', '/readyz']) expect((await client.send('GET', path)).status).toBe(200);
+    expect((await http.with({ headers: { host: 'admin.example' } }).inspect('b')).status).toBe(200);
+  });
+
+  test('sends CORS headers only to an origin of --allow-origin', async () => {
+    const cors = { 'access-control-allow-origin': allowed };
+    const page = http.with({ headers: { origin: allowed } });
+    expect(await page.send('OPTIONS', '/v1/acquire')).toMatchObject({
+      status: 204,
+      headers: { ...cors, 'access-control-allow-headers': 'authorization, content-type' },
+    });
+    expect(await page.acquire('c', 'k')).toMatchObject({ status: 200, headers: cors });
+    expect(await page.acquire('c', 'other')).toMatchObject({ status: 409, headers: cors });
+    const local = await http.with({ headers: { origin: 'http://localhost:3000' } }).inspect('c');
+    expect([local.status, local.headers['access-control-allow-origin']]).toEqual([200, undefined]);
+  });
+});
