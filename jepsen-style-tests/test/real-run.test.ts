@@ -32,12 +32,14 @@ test.skipIf(!existsSync(main))(
     const { code, text } = await run([
       ...['--seconds', '15', '--seed', '20261123', '--clients', '2', '--out', out],
       ...['--faults', 'kill-leader,isolate-leader,members,freeze-holder,cut-acks'],
-      ...['--workload', 'exclusive,fifo,lease,unfenced,fenced'],
+      ...['--workload', 'exclusive,fifo,lease,http,unfenced,fenced'],
     ]);
     expect(text).toMatch(/^seed 20261123\n/);
     expect({ code, text: code === 0 ? '' : text }).toEqual({ code: 0, text: '' });
     const files = readdirSync(out);
-    expect(files).toEqual(expect.arrayContaining(['history-exclusive.jsonl', 'history-fifo.jsonl', 'report.html']));
+    expect(files).toEqual(
+      expect.arrayContaining(['history-exclusive.jsonl', 'history-fifo.jsonl', 'history-http.jsonl', 'report.html']),
+    );
     expect(readFileSync(join(out, 'report.html'), 'utf8')).toContain('CLEAN');
     const checked = await run(['--check', join(out, 'history-exclusive.jsonl')]);
     expect(checked.code).toBe(0);

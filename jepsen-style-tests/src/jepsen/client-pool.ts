@@ -1,7 +1,7 @@
 import { waitFor } from '../clock.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { FakeClock } from '../cluster/fake-clock.ts';
-import { WORKLOADS, type WorkerSpec, type WorkloadName } from '../workload/messages.ts';
+import { PROCESS_WORKLOADS, type ProcessWorkload, type WorkerSpec } from '../workload/messages.ts';
 import { ClientProcess } from './client-process.ts';
 import type { Collector } from './collector.ts';
 import type { JepsenOptions } from './options.ts';
@@ -43,7 +43,7 @@ export class ClientPool {
 
   /** How much of the default workload this run has, from 0 to 1. */
   get share(): number {
-    const all = WORKLOADS.length - 2;
+    const all = PROCESS_WORKLOADS.length - 2;
     const mixed = this.#options.workloads.length - this.#sets.length;
     return (this.#options.clients * mixed + 2 * this.#sets.length) / (4 * all + 2 * 2);
   }
@@ -52,14 +52,14 @@ export class ClientPool {
     return this.#sets.length > 0;
   }
 
-  get #sets(): readonly WorkloadName[] {
+  get #sets(): readonly ProcessWorkload[] {
     return this.#options.workloads.filter((name) => name === 'fenced' || name === 'unfenced');
   }
 
   async start(): Promise<void> {
     const mixed = this.#options.workloads.filter((name) => !this.#sets.includes(name));
     // The plain lock gets two lanes in each client, because it should be most of what happens.
-    const lanes: WorkloadName[] = mixed.flatMap((name) => (name === 'exclusive' ? [name, name] : [name]));
+    const lanes: ProcessWorkload[] = mixed.flatMap((name) => (name === 'exclusive' ? [name, name] : [name]));
     const starting: Promise<void>[] = [];
     if (lanes.length > 0) for (let i = 0; i < this.#options.clients; i++) starting.push(this.#add(lanes));
     if (this.#sets.length > 0) for (let i = 0; i < 2; i++) starting.push(this.#add(this.#sets));
@@ -100,7 +100,7 @@ export class ClientPool {
     for (const client of this.#processes) if (client.pid !== undefined) void client.stop(0);
   }
 
-  async #add(lanes: readonly WorkloadName[]): Promise<void> {
+  async #add(lanes: readonly ProcessWorkload[]): Promise<void> {
     const name = `c${++this.#names}`;
     const spec: WorkerSpec = {
       name,

@@ -13,7 +13,7 @@ import { ALL_FAULTS } from '../nemesis/nemesis.ts';
 import { Random } from '../random.ts';
 import { renderReport } from '../report/report.ts';
 import { UsageError } from '../usage.ts';
-import { WORKLOADS } from '../workload/messages.ts';
+import { PROCESS_WORKLOADS } from '../workload/messages.ts';
 import { parseCommand, USAGE } from './options.ts';
 import { PLANTED_IN_NODES } from './planted-bugs.ts';
 import { commandOf, runJepsen } from './run.ts';
@@ -39,7 +39,7 @@ async function main(args: readonly string[]): Promise<number> {
     case 'list':
       print('faults');
       for (const { kind, track, what } of ALL_FAULTS) print(`  ${kind.padEnd(20)} ${track.padEnd(7)} ${what}`);
-      print(`workloads\n  ${WORKLOADS.join(', ')}`);
+      print(`workloads\n  ${PROCESS_WORKLOADS.join(', ')}`);
       return 0;
     case 'list-planted':
       for (const { name, what, check } of PLANTED_IN_NODES) print(`  ${name.padEnd(24)} ${what}: seen by "${check}"`);

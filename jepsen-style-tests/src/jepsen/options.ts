@@ -1,6 +1,6 @@
 import { chooseFaults } from '../nemesis/nemesis.ts';
 import { readArguments, UsageError, wholeNumber } from '../usage.ts';
-import { WORKLOADS, type WorkloadName } from '../workload/messages.ts';
+import { PROCESS_WORKLOADS, type ProcessWorkload } from '../workload/messages.ts';
 import { PLANTED_IN_NODES } from './planted-bugs.ts';
 
 export interface JepsenOptions {
@@ -8,7 +8,7 @@ export interface JepsenOptions {
   readonly nodes: number;
   readonly seed: number;
   readonly out: string | undefined;
-  readonly workloads: readonly WorkloadName[];
+  readonly workloads: readonly ProcessWorkload[];
   readonly faults: readonly string[];
   readonly ttlMs: number;
   readonly electionTimeoutMs: number;
@@ -23,7 +23,7 @@ export const USAGE: string = `npm run jepsen -- [options]
   --nodes N         3 to 9 (default 3)
   --seed N          schedule of faults and workload (default: random, printed first)
   --out DIR         histories, logs and report.html: missing or empty (default: a new one in ./jepsen-out)
-  --workload A,B    ${WORKLOADS.join(', ')} (default: all)
+  --workload A,B    ${PROCESS_WORKLOADS.join(', ')} (default: all)
   --faults A,B      all, none, kill, pause, partition, network, disk, members, clock, client, or single kinds (default: all)
   --clients N       client processes that mix all workloads, beside two for the protected sets (default 4)
   --ttl MS          session TTL, at least four election time-outs (default 2500)
@@ -97,10 +97,11 @@ export function parseCommand(args: readonly string[], seed: number): Command {
   if (values['planted'] !== undefined && planted === undefined)
     throw new UsageError(`unknown bug ${values['planted']}: see --planted list`);
   const chosen = names('workload') ?? ['all'];
-  const workloads = new Set<WorkloadName>();
+  const workloads = new Set<ProcessWorkload>();
   for (const name of chosen) {
-    const matches = WORKLOADS.filter((workload) => name === 'all' || name === workload);
-    if (matches.length === 0) throw new UsageError(`unknown workload ${name}: choose from ${WORKLOADS.join(', ')}`);
+    const matches = PROCESS_WORKLOADS.filter((workload) => name === 'all' || name === workload);
+    if (matches.length === 0)
+      throw new UsageError(`unknown workload ${name}: choose from ${PROCESS_WORKLOADS.join(', ')}`);
     for (const workload of matches) workloads.add(workload);
   }
   const faults = names('faults') ?? planted?.faults ?? ['all'];

@@ -17,6 +17,8 @@ export interface PlantedInNodes {
 const NAME_RECORD = 'lockd/dist/lock-table/state/name-record';
 const SESSION_COMMANDS = 'lockd/dist/lock-table/apply/session-commands';
 const GRANTS = 'lockd/dist/lock-table/apply/grants';
+const KEYED = 'lockd/dist/lock-table/apply/keyed';
+const KEYED_REQUESTS = 'lockd/dist/requests/keyed-requests';
 const LEASES = 'lockd/dist/leases/lease-manager';
 
 export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
@@ -73,6 +75,28 @@ export const PLANTED_IN_NODES: readonly PlantedInNodes[] = [
       },
     ],
     check: 'token monotonicity',
+    faults: ['none'],
+    seconds: 10,
+  },
+  {
+    name: 'released-key-acquires',
+    what: 'a delayed HTTP acquire is granted after its key was released',
+    edits: [{ module: KEYED, find: 'known !== undefined || state.endedKeys.has(key)', replace: 'known !== undefined' }],
+    check: 'linearizability',
+    faults: ['none'],
+    seconds: 10,
+  },
+  {
+    name: 'valid-for-too-long',
+    what: 'an HTTP grant promises twice its lease',
+    edits: [
+      {
+        module: KEYED_REQUESTS,
+        find: 'usableMs(pending.leaseMs, true)',
+        replace: 'usableMs(2 * pending.leaseMs, true)',
+      },
+    ],
+    check: 'linearizability',
     faults: ['none'],
     seconds: 10,
   },

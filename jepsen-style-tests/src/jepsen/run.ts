@@ -15,7 +15,7 @@ import { mountSmallVolume } from '../nemesis/disk-faults.ts';
 import type { Fault, FaultContext, FaultRecord } from '../nemesis/fault.ts';
 import { chooseFaults, runNemesis } from '../nemesis/nemesis.ts';
 import { Random } from '../random.ts';
-import { WORKLOADS } from '../workload/messages.ts';
+import { PROCESS_WORKLOADS } from '../workload/messages.ts';
 import { ClientPool } from './client-pool.ts';
 import { Collector } from './collector.ts';
 import type { JepsenOptions } from './options.ts';
@@ -267,7 +267,7 @@ export function commandOf(options: JepsenOptions): string {
   const parts = [`--seconds ${options.seconds}`, `--nodes ${options.nodes}`, `--seed ${options.seed}`];
   if (options.planted !== undefined) parts.push(`--planted ${options.planted}`);
   if (options.faults.join() !== 'all') parts.push(`--faults ${options.faults.join(',')}`);
-  if (options.workloads.length < WORKLOADS.length) parts.push(`--workload ${options.workloads.join(',')}`);
+  if (options.workloads.length < PROCESS_WORKLOADS.length) parts.push(`--workload ${options.workloads.join(',')}`);
   if (options.clients !== 4) parts.push(`--clients ${options.clients}`);
   if (options.ttlMs !== 2500) parts.push(`--ttl ${options.ttlMs}`);
   if (options.electionTimeoutMs !== 500) parts.push(`--election-timeout ${options.electionTimeoutMs}`);

@@ -1,6 +1,6 @@
 import type { Verdict } from '../checker/verdict.ts';
 import type { Fault, FaultRecord } from '../nemesis/fault.ts';
-import type { WorkloadName } from '../workload/messages.ts';
+import type { ProcessWorkload } from '../workload/messages.ts';
 import type { JepsenOptions } from './options.ts';
 
 /** How many answered operations a run of ten minutes needs. Other runs need a share of it. */
@@ -9,7 +9,7 @@ const EACH_FAULT_IN_600_S = 5;
 /** How many cases each workload must give to a check of something rare, with four clients. */
 const JUDGED_IN_600_S: readonly {
   readonly check: string;
-  readonly workloads: readonly WorkloadName[];
+  readonly workloads: readonly ProcessWorkload[];
   readonly count: number;
 }[] = [
   { check: 'expiry upper bound', workloads: ['lease', 'maxhold', 'minhold', 'lockdelay'], count: 5 },

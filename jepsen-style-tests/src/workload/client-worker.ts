@@ -3,7 +3,8 @@ import { monotonicNs, realTime, sleep, wallMs } from '../clock.ts';
 import { readJsonLines } from '../cluster/json-lines.ts';
 import { errorText } from '../error-text.ts';
 import { Random } from '../random.ts';
-import { LANES } from './lanes.ts';
+import { httpLane } from './http-lane.ts';
+import { LANES, type LaneContext } from './lanes.ts';
 import type { WorkerCommand, WorkerReport, WorkerSpec } from './messages.ts';
 import { Recorder } from './recorder.ts';
 import { StoreClient } from './store-client.ts';
@@ -46,12 +47,14 @@ async function main(spec: WorkerSpec): Promise<void> {
   }
   const recorder = new Recorder(spec.name, client, tap, report, realTime);
   const store = new StoreClient(spec.storePort);
+  const urls = spec.endpoints.map((endpoint) => (spec.links[endpoint] as string).replace(/^ws/, 'http'));
+  const lanes = { ...LANES, http: (context: LaneContext) => httpLane(context, urls) };
   report({ type: 'ready' });
   await Promise.all(
     spec.lanes.map(async (name, index) => {
       const random = Random.split(spec.seed, `${spec.name} ${name} ${index}`);
       try {
-        await LANES[name]({
+        await lanes[name]({
           client: spec.name,
           recorder,
           time: realTime,

@@ -11,7 +11,7 @@ export interface WorkerSpec {
   readonly links: Readonly<Record<string, string>>;
   readonly codec: 'msgpack' | 'json';
   /** The lanes that run in the process. All use one session. */
-  readonly lanes: readonly WorkloadName[];
+  readonly lanes: readonly ProcessWorkload[];
   /** The port of the protected store. */
   readonly storePort: number;
 }
@@ -35,6 +35,10 @@ export const WORKLOADS = [
   'fenced',
 ] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
+
+/** The workloads on real processes. The simulator has no HTTP. */
+export const PROCESS_WORKLOADS: readonly ProcessWorkload[] = [...WORKLOADS, 'http'];
+export type ProcessWorkload = WorkloadName | 'http';
 
 /** What the harness sends to a client: one JSON object for each line of stdin. */
 export type WorkerCommand =
