@@ -10,7 +10,15 @@ import type { SplitBrainGuard } from '../peers/split-brain-guard.ts';
 import type { StatusSource } from '../requests/queries.ts';
 import { durationText } from '../support/duration-text.ts';
 import type { ServiceConfiguration } from './node-parts.ts';
-import { BOOTSTRAP_REMEDY, damageRemedy, describeCopy, emptyRemedy, movedRemedy, STALL_REMEDY } from './remedies.ts';
+import {
+  BOOTSTRAP_REMEDY,
+  damageRemedy,
+  describeCopy,
+  emptyRemedy,
+  movedRemedy,
+  STALL_REMEDY,
+  singleNodeRemedy,
+} from './remedies.ts';
 
 export interface HealthDependencies {
   readonly configuration: ServiceConfiguration;
@@ -26,6 +34,8 @@ export interface HealthDependencies {
   readonly problem: (() => string | undefined) | undefined;
   /** Whether the node belongs to an embedded instance, which replaces it without an operator. */
   readonly hasSeats: boolean;
+  /** Whether this node is the only member for good. */
+  readonly isSingleNode?: boolean | undefined;
 }
 
 /** With more unapplied entries than this, a follower responds noticeably late. */
@@ -105,12 +115,12 @@ export class Health implements StatusSource {
 
   /** Returns the reason for a condition, and what an operator can do about it. */
   withRemedy(condition: NodeCondition, reason: string): string {
-    const { configuration, driver, addresses, hasSeats } = this.#dependencies;
+    const { configuration, driver, addresses, hasSeats, isSingleNode } = this.#dependencies;
     if (hasSeats) return reason;
     const { name, dataDir } = configuration;
     switch (condition) {
       case 'damaged':
-        return `${reason}. ${damageRemedy(name, dataDir)}`;
+        return `${reason}. ${isSingleNode ? singleNodeRemedy(dataDir) : damageRemedy(name, dataDir)}`;
       case 'quarantined':
         return `${reason}. ${quarantineRemedy(driver.quarantined()?.cause, name, dataDir)}`;
       case 'removed':

@@ -117,6 +117,7 @@ export class LockNode {
       pid: process.pid,
       tableBudgetBytes: tableBudgetBytes(),
       isEmbedded: environment.isEmbedded,
+      isSingleNode: singleNode !== undefined,
       upgradedSince: (start) => upgradedSince(configuration.dataDir, LATEST_LEVEL, start, clock.wallMs()),
       onFatal: (reason) => environment.onFatal?.(reason),
     });

@@ -89,6 +89,8 @@ export interface ServiceEnvironment {
   readonly isEmbedded?: boolean | undefined;
   /** Whether the node belongs to an instance that joins and leaves by itself, so that the autopilot manages all members. */
   readonly hasSeats?: boolean | undefined;
+  /** Whether this node is the only member for good. Default false. */
+  readonly isSingleNode?: boolean | undefined;
   /** Called at most once, if the node stops because of a fatal error such as a storage failure. */
   readonly onFatal: (reason: string) => void;
   /** Returns an external problem to report in the status, such as an expired certificate, or undefined. */
@@ -204,6 +206,7 @@ export async function openParts(
     pid,
     problem,
     hasSeats,
+    isSingleNode: environment.isSingleNode,
   });
   const piloting = { self, own: software, clock, log, metrics, electionTimeoutMs, driver, transport, addresses };
   const seats = hasSeats ? new Seats({ ...piloting, turns, levels }) : undefined;

@@ -15,6 +15,11 @@ export function damageRemedy(name: string, dataDir: string): string {
   return `While lockd status shows a leader, and ${name} runs nowhere else: stop this node, move ${dataDir} away, start it again, and run: lockd member replace ${name}. If there is no leader, leave the directory in place and restart the other nodes first. ${QUORUM_LOSS_REMEDY}`;
 }
 
+/** For the node of `embed({ peers: 'this-machine' })`, which has no other copy of its data. */
+export function singleNodeRemedy(dataDir: string): string {
+  return `Stop all processes of the application, move ${dataDir} away, and start them again. Its \`once\` records are lost`;
+}
+
 /** For a member that has started without its data. */
 export function emptyRemedy(name: string, dataDir: string): string {
   return `${dataDir} was empty. If the data of ${name} is elsewhere, such as on an unmounted disk, restart it with that data. If the data is lost and lockd status shows a leader, run: lockd member replace ${name}`;

@@ -169,6 +169,14 @@ describe("embed({ peers: 'this-machine' })", { timeout: 60_000 }, () => {
     });
   });
 
+  test('reports a damaged directory, with a remedy that needs no other node', async () => {
+    const client = await embed();
+    await client.withLock('name', () => {});
+    rmSync(join(options.dataDir, 'raft'), { recursive: true });
+    const reason = await until('the damage', async () => (await client.cluster.status()).reason ?? undefined);
+    expect(reason).toMatch(/was removed or replaced.*Stop all processes of the application/);
+  });
+
   test('under an orchestrator, it requires an explicit directory and still warns', async () => {
     vi.stubEnv('KUBERNETES_SERVICE_HOST', 'set');
     await expect(embed({ dataDir: undefined })).rejects.toMatchObject({
