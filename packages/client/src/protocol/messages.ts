@@ -126,11 +126,19 @@ export interface AcquireOptions {
   /** Key of `once`: answered `ok` with `{"done": true}` if its work is recorded as done for this name. */
   readonly onceKey?: string;
   /**
+   * With `onceKey`: if the holder is running another key when the request arrives, it is answered `ok` with
+   * `{"done": true, "skipped": true}` instead of waiting. Level 3.
+   */
+  readonly skipIfRunning?: boolean;
+  /**
    * The request waits until so many keys, up to 1,000, are counted in the latch of this name, and is then answered `ok`
    * with `{"done": true}`. It holds nothing, and a lock of the same name is independent. Level 2.
    */
   readonly latch?: number;
 }
+
+/** Metadata of a forced operation. The keys `by` and `reason` go into the audit log. */
+type AuditMetadata = Readonly<Record<string, string>> | null;
 
 /** The messages from client to server. Each comment names the answers; any of them may also be answered by `error`. */
 export type ClientMessage =
@@ -198,6 +206,33 @@ export type ClientMessage =
    * `{"ended": …, "isMore": …}`. Level 2.
    */
   | readonly ['unreserve', session: number, seq: number, acked: number, name: string]
+  /** Removes one completion of `once`. Answer: `ok` with `{"existed": …}`. Level 3. */
+  | readonly [
+      'reset-completion',
+      session: number,
+      seq: number,
+      acked: number,
+      name: string,
+      key: string,
+      metadata: AuditMetadata,
+    ]
+  /** Removes all counted keys of a latch. Answer: `ok` with `{"existed": …}`. Level 3. */
+  | readonly ['reset-latch', session: number, seq: number, acked: number, name: string, metadata: AuditMetadata]
+  /**
+   * Ends one holder's permits with the reason `forced`, and reserves their slots for `lockDelayMs`. Answer: `ok` with
+   * `{"existed": …}`. Level 3.
+   */
+  | readonly [
+      'revoke-permit',
+      session: number,
+      seq: number,
+      acked: number,
+      name: string,
+      holderSession: number,
+      holderHandle: number,
+      lockDelayMs: number,
+      metadata: AuditMetadata,
+    ]
   /** Records the work of `once` as done. Answer: `ok`. The lock stays until it is released. */
   | readonly ['complete', session: number, seq: number, acked: number, handle: number, onceKey: string, keepMs: number]
   /** Releases everything, and ends the session. Answer: `ok` or `session-ended`. */
@@ -427,7 +462,26 @@ export interface ReservationInfo {
   readonly metadata?: Readonly<Record<string, string>> | undefined;
 }
 
-/** Value of `inspect`, and one row of `list`. */
+/** A recorded key of `once` or `cronJob`. */
+export interface CompletionInfo {
+  readonly key: string;
+  /** Approximate time of the completion, in milliseconds since the Unix epoch. Absent if it is unknown. */
+  readonly completedAt?: number;
+  /** Milliseconds until the record expires. It may be a few minutes too long. */
+  readonly restMs: number;
+}
+
+/** The state of a countdown latch. */
+export interface LatchInfo {
+  /** Number of distinct keys that were counted. */
+  readonly counted: number;
+  /** The last 20 of them, newest first. */
+  readonly keys: readonly string[];
+  /** Milliseconds until the latch resets itself. It may be a few minutes too long. */
+  readonly restMs: number;
+}
+
+/** The state of a lock name: the result of `inspect`, and one row of `list`. */
 export interface NameInfo {
   readonly name: string;
   readonly kind: 'lock' | 'semaphore';
@@ -448,6 +502,12 @@ export interface NameInfo {
   /** Reservations that `minHold` and `lockDelay` have left. Absent if there are none. */
   readonly reservations?: readonly ReservationInfo[];
   readonly reservationCount?: number;
+  /** The 20 latest completions of `once` and `cronJob`, newest first. Absent if there are none, in `list`, and before 0.3.0. */
+  readonly completions?: readonly CompletionInfo[];
+  /** Total number of completions. */
+  readonly completionCount?: number;
+  /** The latch of this name. Absent if it has counted nothing, in `list`, and before 0.3.0. */
+  readonly latch?: LatchInfo;
   /** Log index of the state shown. */
   readonly index: number;
 }

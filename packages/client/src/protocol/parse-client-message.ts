@@ -101,6 +101,25 @@ export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
       operation(raw);
       name(raw[4]);
       break;
+    case 'reset-completion':
+      operation(raw);
+      name(raw[4]);
+      name(raw[5]);
+      raw[6] = isAbsent(raw[6]) ? null : metadata(raw[6], 'metadata');
+      break;
+    case 'reset-latch':
+      operation(raw);
+      name(raw[4]);
+      raw[5] = isAbsent(raw[5]) ? null : metadata(raw[5], 'metadata');
+      break;
+    case 'revoke-permit':
+      operation(raw);
+      name(raw[4]);
+      uint(raw[5], 'holderSession');
+      uint(raw[6], 'holderHandle');
+      uint(raw[7], 'lockDelayMs');
+      raw[8] = isAbsent(raw[8]) ? null : metadata(raw[8], 'metadata');
+      break;
     case 'count-down':
       operation(raw);
       name(raw[4]);
@@ -180,6 +199,7 @@ export function parseAcquireOptions(value: unknown): AcquireOptions {
   const holding = given['holding'];
   const steal = given['steal'];
   const onceKey = given['onceKey'];
+  const skipIfRunning = given['skipIfRunning'];
   const confirms = given['confirms'];
   const count = given['count'];
   const latch = given['latch'];
@@ -195,6 +215,7 @@ export function parseAcquireOptions(value: unknown): AcquireOptions {
     ...(isAbsent(holding) ? undefined : { holding: uints(holding, 'options.holding', MAX_HANDLES_PER_OPTION) }),
     ...(isAbsent(steal) ? undefined : { steal: bool(steal, 'options.steal') }),
     ...(isAbsent(onceKey) ? undefined : { onceKey: text(onceKey, 'options.onceKey', LIMITS.maxFrameBytes) }),
+    ...(isAbsent(skipIfRunning) ? undefined : { skipIfRunning: bool(skipIfRunning, 'options.skipIfRunning') }),
     ...(isAbsent(confirms) ? undefined : { confirms: bool(confirms, 'options.confirms') }),
     ...(isAbsent(count) ? undefined : { count: uint(count, 'options.count') }),
     ...(isAbsent(latch) ? undefined : { latch: uint(latch, 'options.latch') }),

@@ -1,5 +1,6 @@
 import {
   type BlockedBy,
+  type CompletionInfo,
   type HolderInfo,
   type NameInfo,
   type RequestState,
@@ -9,11 +10,12 @@ import {
 import { keyedMark, limitInUse, metadataOf } from './apply/acquire.ts';
 import { grantDetail } from './apply/grants.ts';
 import { reservationInfo } from './apply/reservation-info.ts';
+import { completionKey, MINUTE_MS, restMs as restOfCompletion } from './state/completions.ts';
 import { KeyedLock } from './state/keyed-lock.ts';
-import { LATCH_QUEUE_PREFIX } from './state/latches.ts';
+import { LATCH_QUEUE_PREFIX, latchKey } from './state/latches.ts';
 import { type LockRequest, modeName, partsOf } from './state/lock-request.ts';
 import { type NameRecord, POSITIONS_COUNTED } from './state/name-record.ts';
-import type { TableState } from './state/state.ts';
+import type { Completion, TableState } from './state/state.ts';
 import { restMs } from './state/steps.ts';
 
 /** Most holders, and most waiters, that are shown of one name. A list of names shows fewer of each. */
@@ -21,6 +23,8 @@ const SHOWN = 1000;
 const SHOWN_IN_LIST = 20;
 /** Most reservations that are shown of one name. */
 const RESERVATIONS_SHOWN = 20;
+/** Most completions, and most keys of a latch, that are shown. */
+const KEYS_SHOWN = 20;
 /** Names that a list visits in one step. That takes 2 ms, and a few more if many of them have to be sorted. */
 const NAMES_PER_STEP = 20_000;
 /** Most names of an acquire-all whose queues `requestState` reads. */
@@ -46,6 +50,42 @@ export function inspectName(state: TableState, name: string, wallMs?: number): N
   const record = state.recordOf(name);
   const room = { metadata: SHOWN_METADATA_LENGTH, waits: WAITS_SHOWN, isList: false, wallMs };
   return record === undefined ? undefined : nameInfo(state, record, SHOWN, room);
+}
+
+export function inspectJobs(
+  state: TableState,
+  name: string,
+  wallMs: number,
+): Pick<NameInfo, 'completions' | 'completionCount' | 'latch'> {
+  const list = state.completionsByName.get(name);
+  const completions: CompletionInfo[] = [];
+  for (let each = list?.newest; each !== undefined && completions.length < KEYS_SHOWN; each = each.older) {
+    const key = each.key.slice(completionKey(name, '').length);
+    completions.push({ key, ...completedAt(state, each, wallMs), restMs: restOfCompletion(state, each) });
+  }
+  const latch = state.completions.get(latchKey(name));
+  const keys = [...(latch?.keys ?? [])];
+  return {
+    ...(list && { completions, completionCount: list.count }),
+    ...(latch && {
+      latch: {
+        counted: keys.length,
+        keys: keys.slice(-KEYS_SHOWN).toReversed(),
+        restMs: restOfCompletion(state, latch),
+      },
+    }),
+  };
+}
+
+function completedAt(
+  state: TableState,
+  { generation, minute }: Completion,
+  wallMs: number,
+): Pick<CompletionInfo, 'completedAt'> {
+  if (state.level < 2 || state.times.isTooOld(generation)) return {};
+  // Both are upper bounds. The time notes are more precise, but they begin anew after a recovery.
+  const byMinutes = wallMs - Math.max(0, state.minutes - minute - 1) * MINUTE_MS;
+  return { completedAt: Math.min(state.times.timeOf(generation) ?? wallMs, byMinutes) };
 }
 
 export function firstHolderOf(state: TableState, name: string): HolderInfo | undefined {

@@ -11,6 +11,7 @@ import {
   expireWait,
   standingDeadlines,
 } from './apply/deadlines.ts';
+import { permitOf, resetRecord, revokePermit } from './apply/forced-operations.ts';
 import { settleDue } from './apply/grants.ts';
 import { blockerOf, expireKeyedWait, keyedAcquire, keyedDetach, keyedExtend, keyedRelease } from './apply/keyed.ts';
 import { awaitLatch, countDown } from './apply/latch-operations.ts';
@@ -42,12 +43,13 @@ import {
 } from './commands/definitions.ts';
 import { breakDeadlock } from './deadlocks/check.ts';
 import { type Deadlock, searchDeadlocks } from './deadlocks/search.ts';
-import { firstHolderOf, inspectName, listNames, requestState } from './inspection.ts';
+import { firstHolderOf, inspectJobs, inspectName, listNames, requestState } from './inspection.ts';
 import { TableSnapshotReader } from './snapshot/reader.ts';
 import { Restoration } from './snapshot/restoration.ts';
 import { hashOf, quickHashOf, StateSum, stateLines } from './snapshot/state-hash.ts';
 import { TableSnapshotWriter } from './snapshot/writer.ts';
 import { completionKey } from './state/completions.ts';
+import { latchKey } from './state/latches.ts';
 import { MAX_OVERTAKING_STEPS, TABLE_LIMITS, type TableLimits } from './state/limits.ts';
 import { NO_EXPIRY_MS } from './state/lock-request.ts';
 import type { StateRecord } from './state/records.ts';
@@ -374,6 +376,16 @@ export class LockTable {
     return inspectName(this.#state, name, wallMs);
   }
 
+  /** Returns a name's latest completions and its latch. Has no fields if there are none. */
+  inspectJobs(name: string, wallMs: number): Pick<NameInfo, 'completions' | 'completionCount' | 'latch'> {
+    return inspectJobs(this.#state, name, wallMs);
+  }
+
+  /** Returns the fencing token of the permits that this handle holds on the name, or undefined. */
+  permitToken(name: string, session: number, handle: number): number | undefined {
+    return permitOf(this.#state, name, session, handle)?.token;
+  }
+
   /** Names with this prefix that follow `after`, ordered by UTF-16 code units. Run the generator to its end, a step at a time. */
   list(prefix: string, limit: number, after: string | undefined, wallMs?: number): Generator<void, NameInfo[], void> {
     return listNames(this.#state, prefix, limit, after, wallMs);
@@ -608,6 +620,17 @@ function operate(state: TableState, session: Session, command: SessionCommand): 
       return;
     case OP.redisDelete:
       redisDelete(state, session, seq, command[COMMAND.redisDelete.names]);
+      return;
+    case OP.resetCompletion: {
+      const { name, key } = COMMAND.resetCompletion;
+      resetRecord(state, session, seq, completionKey(command[name], command[key]));
+      return;
+    }
+    case OP.resetLatch:
+      resetRecord(state, session, seq, latchKey(command[COMMAND.resetLatch.name]));
+      return;
+    case OP.revokePermit:
+      revokePermit(state, session, seq, command);
       return;
     case OP.unreserve:
       unreserve(state, session, seq, command[COMMAND.unreserve.name]);

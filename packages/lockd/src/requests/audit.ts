@@ -68,6 +68,26 @@ export class Audit {
     );
   }
 
+  /** Logs that a client removes the completion of `key`. Without a key, it resets the latch. */
+  reset(lock: string, key: string | undefined, caller: Caller, statement: Statement): void {
+    const message = key === undefined ? 'a client resets a latch' : 'a client resets the completion of a job';
+    this.#record(forcedBy(caller), message, caller, statement, { lock: originalName(lock), key: text(key) });
+  }
+
+  /** Logs that a client revokes a permit. `token` is undefined if this node knows no such holder. */
+  revokedPermit(
+    lock: string,
+    holder: { readonly session: number; readonly token: number | undefined },
+    caller: Caller,
+    statement: Statement,
+  ): void {
+    this.#record(forcedBy(caller), 'a client revokes a permit', caller, statement, {
+      lock: originalName(lock),
+      fromSession: holder.session,
+      fromToken: holder.token,
+    });
+  }
+
   /** Logs what an operator has changed. Does nothing if `op` changes nothing, or was refused. */
   operated(op: string, args: Statement & { readonly name?: unknown }, answer: AdminAnswer, caller: Caller): void {
     const change = CHANGES.get(op);

@@ -140,12 +140,17 @@ export class Queries {
   // oxlint-disable-next-line require-yield -- one name takes a single slice
   *#inspect(responder: Responder, id: number, name: string): Answering {
     const { table, clock } = this.#dependencies;
-    const info = table.inspect(storedName(name), clock.wallMs()) ?? nothingOn(name, table.index);
+    const [stored, wallMs] = [storedName(name), clock.wallMs()];
+    const info = {
+      ...(table.inspect(stored, wallMs) ?? nothingOn(name, table.index)),
+      ...table.inspectJobs(stored, wallMs),
+    };
     responder.send(['result', id, info]);
     // To find what it shows, `inspect` may walk past all holders and reservations.
     const walked = info.reservationCount === undefined ? 0 : info.holderCount + info.reservationCount;
     const waits = info.holders.filter(({ waitsFor }) => waitsFor !== undefined).length * ROWS_OF_WAITS;
-    return 1 + info.holders.length + info.waiters.length + waits + Math.floor(walked / WALKED_PER_ROW);
+    const keys = (info.completions?.length ?? 0) + (info.latch?.keys.length ?? 0);
+    return 1 + keys + info.holders.length + info.waiters.length + waits + Math.floor(walked / WALKED_PER_ROW);
   }
 
   // oxlint-disable-next-line require-yield -- one name takes a single slice

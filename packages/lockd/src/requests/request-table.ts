@@ -10,6 +10,7 @@ import type { Renewals } from './renewals.ts';
 import type { Caller, Responder } from './responder.ts';
 import type { Sessions } from './sessions.ts';
 import {
+  count,
   duration,
   handleOf,
   Invalid,
@@ -18,6 +19,7 @@ import {
   keyedLease,
   keyedNamesOf,
   lease,
+  metadataOf,
   nameOf,
   namesOf,
   onceKeyOf,
@@ -257,6 +259,64 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
       const name = nameOf(message[at.name]);
       const keepMs = keepTime(message[at.keepMs]);
       return [OP.countDown, session, epoch, seq, acked, name, onceKeyOf(message[at.key]), keepMs];
+    },
+  },
+  'reset-completion': {
+    kind: 'operation',
+    level: 3,
+    access: () => 'force',
+    names: (message) => [message[REQUEST['reset-completion'].name]],
+    command(message, session, epoch, seq, acked) {
+      const at = REQUEST['reset-completion'];
+      return [OP.resetCompletion, session, epoch, seq, acked, nameOf(message[at.name]), onceKeyOf(message[at.key])];
+    },
+    audit({ audit }, caller, message) {
+      const at = REQUEST['reset-completion'];
+      audit.reset(message[at.name], message[at.key], caller, message[at.metadata] ?? {});
+    },
+  },
+  'reset-latch': {
+    kind: 'operation',
+    level: 3,
+    access: () => 'force',
+    names: (message) => [message[REQUEST['reset-latch'].name]],
+    command(message, session, epoch, seq, acked) {
+      return [OP.resetLatch, session, epoch, seq, acked, nameOf(message[REQUEST['reset-latch'].name])];
+    },
+    audit({ audit }, caller, message) {
+      const at = REQUEST['reset-latch'];
+      audit.reset(message[at.name], undefined, caller, message[at.metadata] ?? {});
+    },
+  },
+  'revoke-permit': {
+    kind: 'operation',
+    level: 3,
+    access: () => 'force',
+    names: (message) => [message[REQUEST['revoke-permit'].name]],
+    command(message, session, epoch, seq, acked) {
+      const at = REQUEST['revoke-permit'];
+      const holder = [
+        count(message[at.holderSession], 'holderSession'),
+        count(message[at.holderHandle], 'holderHandle'),
+      ] as const;
+      const lockDelayMs = duration(message[at.lockDelayMs], 'lockDelayMs');
+      return [
+        OP.revokePermit,
+        session,
+        epoch,
+        seq,
+        acked,
+        nameOf(message[at.name]),
+        ...holder,
+        lockDelayMs,
+        metadataOf(message[at.metadata]),
+      ];
+    },
+    audit({ table, audit }, caller, message) {
+      const at = REQUEST['revoke-permit'];
+      const [name, session] = [nameOf(message[at.name]), message[at.holderSession]];
+      const token = table.permitToken(name, session, message[at.holderHandle]);
+      audit.revokedPermit(name, { session, token }, caller, message[at.metadata] ?? {});
     },
   },
   unreserve: {

@@ -93,7 +93,7 @@ export function isOperation(message: readonly unknown[]): boolean {
   );
 }
 
-function count(value: unknown, what: string): number {
+export function count(value: unknown, what: string): number {
   if (!isCount(value)) throw new Invalid(`${what} must be a non-negative integer below 2^53`);
   return value;
 }
@@ -261,6 +261,12 @@ export function optionsOf(value: unknown, seq: number, level: number): Options {
   if (stealAfterMs > 0) {
     if (!steal) throw new Invalid('stealAfterMs requires steal');
     requireLevel(level, 'stealAfterMs needs');
+  }
+  if (flag(options.skipIfRunning, 'skipIfRunning')) {
+    if (first[OPTION.onceKey] === '') throw new Invalid('skipIfRunning requires onceKey');
+    if (level < 3)
+      throw new Invalid('skipIfRunning needs cluster level 3: see lockd finish-upgrade', 'LOCKD_UNSUPPORTED');
+    return [...first, isConfirmed ? 1 : 0, count, stealAfterMs, 1];
   }
   const isLater = isConfirmed || count > 1 || stealAfterMs > 0;
   return isLater ? [...first, isConfirmed ? 1 : 0, count, stealAfterMs] : first;

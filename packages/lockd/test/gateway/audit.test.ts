@@ -10,6 +10,22 @@ function opened(bench: GatewayBench, connection: BenchConnection, nonce: string)
   return connection.all('opened')[0]?.[2] as number;
 }
 
+test('resets and revoked permits are logged with their author and reason', () => {
+  const bench = new GatewayBench();
+  const operator = bench.connect('n1', OPERATOR, { client: 'lockd-cli' });
+  const session = opened(bench, operator, 'operator');
+  const metadata = { by: 'ops', reason: 'rerun' };
+  operator.say(['reset-completion', session, 1, 0, 'invoices', '2026-12', metadata]);
+  operator.say(['reset-latch', session, 2, 0, 'import', metadata]);
+  operator.say(['revoke-permit', session, 3, 0, 'exports', 7, 1, 0, metadata]);
+  bench.turn();
+  expect(bench.node('n1').lines).toEqual([
+    expect.stringMatching(/resets the completion of a job lock=invoices key=2026-12 by=ops .*reason=rerun/),
+    expect.stringMatching(/resets a latch lock=import .*by=ops .*reason=rerun/),
+    expect.stringMatching(/revokes a permit lock=exports fromSession=7 .*by=ops .*reason=rerun/),
+  ]);
+});
+
 describe('who takes a lock from its holder', () => {
   test('is in the log, with the reason; who finds the name free is not', () => {
     const bench = new GatewayBench();

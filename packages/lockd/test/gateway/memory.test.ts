@@ -112,10 +112,10 @@ describe('when the table is at the budget of the smallest member', () => {
     const { bench, greedy } = full();
     bench.budgets.delete('n2');
     bench.node('n1').follow();
-    expect(greedy.call('acquire', 'more', 0)).toBe('LOCKD_OVERLOADED');
+    expect(greedy.call('acquire', 'more', 0, null, OPTIONS)).toBe('LOCKD_OVERLOADED');
     bench.views.set('n1', { members: ['n1'] });
     bench.node('n1').follow();
-    expect(greedy.call('acquire', 'more', 0)).toBe('granted');
+    expect(greedy.call('acquire', 'more', 0, null, OPTIONS)).toBe('granted');
   });
 });
 

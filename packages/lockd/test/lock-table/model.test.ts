@@ -69,6 +69,9 @@ function compare(table: LockTable, model: Model, withTokens: boolean): void {
     expect(holders, `holders of ${name}`).toEqual(expected);
     const waiters = (info?.waiters ?? []).map((w) => `${w.session}/${w.handle}`);
     expect(waiters, `waiters of ${name}`).toEqual(model.waitersOf(name).map((r) => `${r.session}/${r.handle}`));
+    const keys = (table.inspectJobs(name, 0).completions ?? []).map(({ key }) => `1:${name}${key}`);
+    const completed = model.completions.map(({ key }) => key).filter((key) => key.startsWith(`1:${name}`));
+    expect(keys, `completions of ${name}`).toEqual(completed.toReversed());
     expect(info?.limit ?? undefined, `limit of ${name}`).toBe(model.limitOf(name));
   }
   expect(table.counters().sessions).toBe(model.sessions.length);

@@ -235,7 +235,10 @@ export class Model {
   }
 
   private operation(
-    command: Extract<Command, readonly [1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 13, ...unknown[]]>,
+    command: Extract<
+      Command,
+      readonly [1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 13 | 14 | 15 | 16, ...unknown[]]
+    >,
   ): void {
     const [, id, epoch, seq, acked] = command;
     const session = this.session(id);
@@ -321,6 +324,25 @@ export class Model {
         this.latches.set(command[5], keys.add(command[6]));
         return `ok:${JSON.stringify({ counted: keys.size })}`;
       }
+      case 14: {
+        const existed = this.isCompleted(command[5], command[6]);
+        this.completions = this.completions.filter(
+          ({ key }) => key !== `${command[5].length}:${command[5]}${command[6]}`,
+        );
+        return `ok:${JSON.stringify({ existed })}`;
+      }
+      case 15:
+        return `ok:${JSON.stringify({ existed: this.latches.delete(command[5]) })}`;
+      case 16: {
+        const permit = this.holdersOf(command[5]).find(
+          (r) => r.mode === PERMIT && r.session === command[6] && r.handle === command[7],
+        );
+        if (permit !== undefined) {
+          permit.lockDelayMs = Math.max(permit.lockDelayMs, command[8]);
+          this.endHold(permit, 'forced', true);
+        }
+        return `ok:${JSON.stringify({ existed: permit !== undefined })}`;
+      }
       case 12: {
         const alone = this.reservations.filter((r) => r.name === command[5] && r.isAlone);
         this.reservations = this.reservations.filter((r) => !alone.includes(r));
@@ -396,6 +418,7 @@ export class Model {
       confirms,
       count = 1,
       stealAfterMs = 0,
+      skipIfRunning = 0,
     ] = options ?? [EXCLUSIVE, 0, 0, 0, 0, [], [], [], 0, ''];
     const request: ModelRequest = {
       session: session.id,
@@ -438,6 +461,10 @@ export class Model {
       return undefined;
     }
     if (onceKey !== '' && this.isCompleted(names[0]!, onceKey)) return 'ok:{"done":true}';
+    const isOtherJob = (r: ModelRequest): boolean =>
+      r.onceKey !== '' && r.onceKey !== onceKey && !this.isCompleted(names[0]!, r.onceKey);
+    if (skipIfRunning === 1 && this.holdersOf(names[0]!).slice(0, 1).some(isOtherJob))
+      return 'ok:{"done":true,"skipped":true}';
     const holds = (handle: number, name: string): ModelRequest | undefined => {
       const held = this.request(session.id, handle);
       if (held?.state !== 'held' || held.isOrphan) return undefined;

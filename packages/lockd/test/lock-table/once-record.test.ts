@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
-import { Bench } from './bench-client.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
+import { Bench, chunksOf, restored } from './bench-client.ts';
 
 test('a next leader keeps a record of once for its whole time, where the minute of its beginning was almost over', () => {
   const bench = new Bench();
@@ -35,4 +36,18 @@ test('a completion answers the waiters of its key, wherever they are in the queu
   expect(bench.waiters('job')).toEqual([`${b.id}/1`, `${away.id}/1`]);
   away.attach();
   expect(bench.said(away.id, 1)).toEqual({ ok: { done: true } });
+});
+
+test('a restored table shows the same latest completions', () => {
+  const bench = new Bench();
+  const a = bench.open('a');
+  const { handle } = a.acquire('job', 0);
+  // With this many, a snapshot has them in the order of their hashes.
+  for (let day = 1; day <= 5000; day++) {
+    const command = [OP.complete, a.id, a.epoch, day + 1, day, handle, `day ${day}`, 60_000] as const;
+    bench.table.apply(command, bench.table.index + 1, bench.term, SILENT_SINK);
+  }
+  const shown = bench.table.inspectJobs('job', 0);
+  expect([shown.completionCount, shown.completions?.[0]?.key]).toEqual([5000, 'day 5000']);
+  expect(restored(chunksOf(bench.table.beginSnapshot())).inspectJobs('job', 0)).toEqual(shown);
 });

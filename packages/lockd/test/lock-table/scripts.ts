@@ -36,7 +36,12 @@ export type Step =
   | { readonly do: 'minute' }
   | { readonly do: 'step' }
   | { readonly do: 'time' }
-  | { readonly do: 'unreserve' | 'count-down'; readonly by: number; readonly name: number };
+  | { readonly do: 'revoke'; readonly by: number; readonly name: number; readonly of: number; readonly back: number }
+  | {
+      readonly do: 'unreserve' | 'count-down' | 'reset-completion' | 'reset-latch';
+      readonly by: number;
+      readonly name: number;
+    };
 
 /** A command of a keyed lock. `secret` selects the key, or the value of the Redis adapter. */
 interface KeyedStep {
@@ -60,6 +65,8 @@ interface OptionsDraw {
   readonly holding: readonly number[];
   readonly steal: boolean;
   readonly once: boolean;
+  /** With `once`: uses another key, and skips at level 3. */
+  readonly skips?: boolean;
   readonly confirms: boolean;
   readonly several: boolean;
 }
@@ -77,6 +84,7 @@ const options: fc.Arbitrary<OptionsDraw> = fc.record({
   holding: fc.oneof({ weight: 4, arbitrary: fc.constant([]) }, fc.array(back, { maxLength: 3 })),
   steal: rarely,
   once: rarely,
+  skips: fc.boolean(),
   confirms: fc.boolean(),
   several: fc.boolean(),
 });
@@ -164,6 +172,8 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
     weight: 2,
     arbitrary: fc.record({ do: fc.constantFrom('unreserve' as const, 'count-down' as const), by, name: fc.nat(3) }),
   },
+  fc.record({ do: fc.constantFrom('reset-completion' as const, 'reset-latch' as const), by, name: fc.nat(3) }),
+  fc.record({ do: fc.constant('revoke' as const), by, name: fc.nat(3), of: by, back }),
 );
 
 export const script = (maxLength: number): fc.Arbitrary<Step[]> => fc.array(step, { maxLength, size: 'max' });
@@ -274,6 +284,29 @@ const scene: fc.Arbitrary<Step[]> = fc.oneof(
   },
   {
     weight: 3,
+    // A permit is revoked, perhaps while a re-entry shares it.
+    arbitrary: fc
+      .tuple(actor, actor, fc.boolean(), fc.boolean())
+      .map(([by, of, minHold, reenters]): Step[] => [
+        acquireOf(of, 0, { mode: MODE.permit, minHold }),
+        acquireOf(of, 0, { mode: MODE.permit, reenter: reenters ? [0] : [] }),
+        { do: 'revoke', by, name: 0, of, back: 1 },
+      ]),
+  },
+  {
+    weight: 3,
+    // A tick arrives before or after the completion of a job, which is then reset.
+    arbitrary: fc
+      .tuple(actor, actor, fc.boolean())
+      .map(([by, other, isCompleted]): Step[] => [
+        acquireOf(by, 1, { once: true }),
+        ...(isCompleted ? [onHandle(OP.complete, by, 0)] : []),
+        acquireOf(other, 1, { once: true, skips: true }),
+        { do: 'reset-completion', by: other, name: 1 },
+      ]),
+  },
+  {
+    weight: 3,
     // Gives a permit back whose slot stays reserved.
     arbitrary: actor.map((by) => [acquireOf(by, 0, { mode: MODE.permit, minHold: true }), onHandle(OP.release, by, 0)]),
   },
@@ -373,6 +406,7 @@ export class ScriptWriter {
     const isLater =
       step.do === 'unreserve' || step.do === 'count-down' || (step.do === 'on-handle' && step.op === OP.confirm);
     if (isLater && this.#view.level < 2) return undefined;
+    if (/^(?:reset|revoke)/.test(step.do) && this.#view.level < 3) return undefined;
     if (step.do === 'open') return [OP.open, `nonce-${step.nonce}`, 15_000, this.index, step.flags, []];
     if (step.do === 'keyed') return this.#view.level < 3 ? undefined : this.#keyed(step);
     if (step.do === 'repeat') return this.sent[this.sent.length - 1 - step.back];
@@ -455,6 +489,26 @@ export class ScriptWriter {
         return [OP.close, id, epoch, seq, acked];
       case 'count-down':
         return [OP.countDown, id, epoch, seq, acked, NAMES[step.name]!, `key ${seq % 5}`, 60_000];
+      case 'reset-completion':
+        return [OP.resetCompletion, id, epoch, seq, acked, NAMES[step.name]!, 'k'];
+      case 'reset-latch':
+        return [OP.resetLatch, id, epoch, seq, acked, NAMES[step.name]!];
+      case 'revoke': {
+        const holder = this.#authors.at(-1 - step.of) ?? author;
+        const handle = Math.max(1, holder.seq - step.back - (holder === author ? 1 : 0));
+        return [
+          OP.revokePermit,
+          id,
+          epoch,
+          seq,
+          acked,
+          NAMES[step.name]!,
+          holder.id,
+          handle,
+          seq % 2 === 0 ? 0 : 200,
+          ['by', 'ops'],
+        ];
+      }
       case 'unreserve':
         return [OP.unreserve, id, epoch, seq, acked, NAMES[step.name]!];
       default:
@@ -483,12 +537,13 @@ function optionsOf(draw: OptionsDraw | null, older: (distance: number) => number
     draw.reenter.map(older),
     draw.holding.map(older),
     draw.steal && draw.mode === MODE.exclusive ? 1 : 0,
-    draw.once ? 'k' : '',
+    draw.once ? (draw.skips === true ? 'j' : 'k') : '',
   ] as const;
   if (level < 2) return first;
   if (draw.mode === MODE.latch) return [MODE.latch, draw.limit, 0, 0, 0, [], [], [], 0, '', 0, 1, 0];
   const count = draw.several && draw.mode === MODE.permit ? Math.min(2, draw.limit) : 1;
   const stealAfterMs = draw.several && first[8] === 1 ? 400 : 0;
+  if (level >= 3 && draw.once && draw.skips === true) return [...first, draw.confirms ? 1 : 0, count, stealAfterMs, 1];
   return draw.confirms || count > 1 || stealAfterMs > 0
     ? [...first, draw.confirms ? 1 : 0, count, stealAfterMs]
     : first;

@@ -248,10 +248,21 @@ function passesOptions(
     return false;
   }
   if (record === undefined) return true;
+  if ((options[OPTION.skipIfRunning] ?? 0) !== 0 && runsAnotherKey(state, record, onceKey)) {
+    state.done(session, seq, { done: true, skipped: true });
+    return false;
+  }
   const [held] = reenter.length === 0 ? [] : grantsOn(holdsOf(session, reenter), record);
   if (held === undefined) return true;
   reenterHold(state, session, seq, held, options);
   return false;
+}
+
+/** Whether the holder of the name runs a job with another key. A job that has completed is about to release the lock. */
+function runsAnotherKey(state: TableState, record: NameRecord, onceKey: string): boolean {
+  const holder = record.firstHolding;
+  const runningKey = holder === undefined || holder.session.isDead ? '' : (holder.extra?.onceKey ?? '');
+  return runningKey !== '' && runningKey !== onceKey && !state.completions.has(completionKey(record.name, runningKey));
 }
 
 /** The holds behind these handles, each once and in the order of the handles. */

@@ -13,7 +13,7 @@ export function isVoid(state: TableState, term: number, isCurrent: boolean): boo
 }
 
 /** Returns the hold of `handle`, even if its owner has released it and only re-entries still share it. */
-function holdOf(state: TableState, session: number, handle: number): LockRequest | undefined {
+export function holdOf(state: TableState, session: number, handle: number): LockRequest | undefined {
   const owner = state.ownerOf(session);
   const request = owner?.requests.get(handle);
   if (request !== undefined) return request.isGranted && request.hold === request ? request : undefined;

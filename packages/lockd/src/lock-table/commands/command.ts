@@ -50,7 +50,8 @@ function levelOf(command: Command): number {
   if (op <= OP.acquireAll) {
     // An acquire-all has its options at the same position.
     const { options } = COMMAND.acquire;
-    return command.length > options && (command[options] as Options).length > OPTION.confirms ? 2 : FIRST_LEVEL;
+    const length = command.length > options ? (command[options] as Options).length : 0;
+    return length > OPTION.skipIfRunning ? 3 : length > OPTION.confirms ? 2 : FIRST_LEVEL;
   }
   return LEVELS[op] ?? FIRST_LEVEL;
 }

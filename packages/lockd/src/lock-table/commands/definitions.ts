@@ -36,6 +36,14 @@ const DEFINITIONS = {
   confirm: { op: 11, level: 2, isOperation: true, fields: ['handle: count'] },
   unreserve: { op: 12, level: 2, isOperation: true, fields: ['name: string'] },
   countDown: { op: 13, level: 2, isOperation: true, fields: ['name: string', 'key: string', 'keepMs: count'] },
+  resetCompletion: { op: 14, level: 3, isOperation: true, fields: ['name: string', 'key: string'] },
+  resetLatch: { op: 15, level: 3, isOperation: true, fields: ['name: string'] },
+  revokePermit: {
+    op: 16,
+    level: 3,
+    isOperation: true,
+    fields: ['name: string', 'holderSession: count', 'holderHandle: count', 'lockDelayMs: count', 'metadata: strings'],
+  },
 
   open: {
     op: 20,
@@ -127,6 +135,11 @@ const OPTION_FIELDS = [
  */
 const LATER_OPTION_FIELDS = ['confirms: count', 'count: count', 'stealAfterMs: count'] as const;
 
+/** Options from cluster level 3 on. With `skipIfRunning`, a request with a `onceKey` does not wait for a job with another key. */
+const LEVEL_3_OPTION_FIELDS = ['skipIfRunning: count'] as const;
+
+type AllOptionFields = [...typeof OPTION_FIELDS, ...typeof LATER_OPTION_FIELDS, ...typeof LEVEL_3_OPTION_FIELDS];
+
 // Everything below derives from the declarations above.
 
 interface FieldTypes {
@@ -167,7 +180,8 @@ type AllFields<Name extends CommandName> = Definitions[Name] extends {
 
 export type Options =
   | Values<typeof OPTION_FIELDS>
-  | Values<readonly [...typeof OPTION_FIELDS, ...typeof LATER_OPTION_FIELDS]>;
+  | Values<readonly [...typeof OPTION_FIELDS, ...typeof LATER_OPTION_FIELDS]>
+  | Values<AllOptionFields>;
 
 /** The commands with these names. */
 export type CommandOf<Name extends CommandName> = {
@@ -204,9 +218,10 @@ export const COMMAND: { readonly [Name in CommandName]: Positions<['op', ...AllF
 /** Positions that all operations of a session share. */
 export const SESSION_COMMAND: Positions<['op', ...typeof OPERATION_FIELDS]> = positionsOf(['op', ...OPERATION_FIELDS]);
 
-export const OPTION: Positions<[...typeof OPTION_FIELDS, ...typeof LATER_OPTION_FIELDS]> = positionsOf([
+export const OPTION: Positions<AllOptionFields> = positionsOf([
   ...OPTION_FIELDS,
   ...LATER_OPTION_FIELDS,
+  ...LEVEL_3_OPTION_FIELDS,
 ]);
 
 const LETTERS: Readonly<Record<keyof FieldTypes, string>> = {
@@ -225,7 +240,7 @@ export function shapeOf(required: readonly Field[], ...optional: readonly (reado
   return [required, ...optional.filter((group) => group.length > 0)].map(letters).join('?');
 }
 
-export const OPTIONS_SHAPE: string = shapeOf(OPTION_FIELDS, LATER_OPTION_FIELDS);
+export const OPTIONS_SHAPE: string = shapeOf(OPTION_FIELDS, LATER_OPTION_FIELDS, LEVEL_3_OPTION_FIELDS);
 
 function byOp<Value>(valueOf: (definition: Definition) => Value): readonly (Value | undefined)[] {
   const values: (Value | undefined)[] = [];

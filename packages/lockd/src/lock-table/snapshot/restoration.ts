@@ -1,6 +1,7 @@
 import { assertNever } from '@lockd/raft';
 import { addOrphan, addRevoked, indexWaiter } from '../apply/grants.ts';
 import { MODE } from '../commands/definitions.ts';
+import { link } from '../state/completions.ts';
 import { completionBytes, reservationBytes } from '../state/footprint.ts';
 import { type EndedKey, KEYED_HANDLE, KeyedLock } from '../state/keyed-lock.ts';
 import { LimitTally } from '../state/limit-tally.ts';
@@ -24,7 +25,7 @@ import {
 } from '../state/records.ts';
 import { NOBODY, Session } from '../state/session.ts';
 import { Slots } from '../state/slots.ts';
-import { TableState } from '../state/state.ts';
+import { type Completion, TableState } from '../state/state.ts';
 import { sortedInSteps } from './sorted-in-steps.ts';
 
 /** Requests, grouped by the name that they hold or wait for. */
@@ -156,6 +157,10 @@ export class Restoration {
     state.endedNonces.watermark = this.#watermark;
     for (const ended of yield* sortedInSteps(this.#endedKeys, (a, b) => a.number - b.number))
       yield void state.endedKeys.add(ended);
+    const completions: Completion[] = [];
+    for (const completion of state.completions.values()) yield void completions.push(completion);
+    for (const completion of yield* sortedInSteps(completions, (a, b) => a.generation - b.generation))
+      yield link(state, completion);
     const { position } = FIELD.work;
     for (const record of yield* sortedInSteps(this.#work, (a, b) => a[position] - b[position]))
       yield this.#addWork(record);
@@ -172,6 +177,8 @@ export class Restoration {
       minute: record[FIELD.completion.minute] ?? 0,
       keys,
       stamp: 0,
+      older: undefined,
+      newer: undefined,
     });
     this.#state.footprint.bytes += completionBytes({ key, keys });
   }

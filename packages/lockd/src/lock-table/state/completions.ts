@@ -1,5 +1,5 @@
 import { completionBytes } from './footprint.ts';
-import type { Completion, TableState } from './state.ts';
+import type { Completion, CompletionList, TableState } from './state.ts';
 
 /** Length of the minutes that leaders count in the log. */
 export const MINUTE_MS = 60_000;
@@ -8,6 +8,12 @@ export const MINUTE_MS = 60_000;
 export function completionKey(name: string, onceKey: string): string {
   // The length keeps ('a', 'bc') and ('ab', 'c') apart.
   return `${name.length}:${name}${onceKey}`;
+}
+
+/** Returns the name in a key that `completionKey` has made. */
+function nameIn(key: string): string {
+  const start = key.indexOf(':') + 1;
+  return key.slice(start, start + Number.parseInt(key, 10));
 }
 
 /** Records for `keepMs` that the work is done, or which `keys` a latch has counted. Returns undefined if the table has no room for another record. */
@@ -22,8 +28,18 @@ export function complete(state: TableState, key: string, keepMs: number, keys?: 
     state.footprint.bytes += completionBytes({ key, keys });
   }
   const { index, minutes, freshStamp } = state;
-  const completion: Completion = { key, keepMs, generation: index, minute: minutes, stamp: freshStamp, keys };
+  const completion: Completion = {
+    key,
+    keepMs,
+    generation: index,
+    minute: minutes,
+    stamp: freshStamp,
+    keys,
+    older: undefined,
+    newer: undefined,
+  };
   state.completions.set(key, completion);
+  link(state, completion);
   state.sink.deadlineStarted('once', 0, 0, key, keepMs, completion.generation);
   return completion;
 }
@@ -43,5 +59,32 @@ export function dropCompletion(state: TableState, completion: Completion): void 
 function remove(state: TableState, completion: Completion): void {
   state.touchCompletion(completion);
   state.completions.delete(completion.key);
+  unlink(state, completion);
   state.sink.deadlineEnded('once', 0, 0, completion.key);
+}
+
+/** Adds a completion to the list of its name, as the newest. */
+export function link(state: TableState, completion: Completion): void {
+  if (completion.keys !== undefined) return;
+  const name = nameIn(completion.key);
+  const list = state.completionsByName.get(name);
+  if (list === undefined) {
+    state.completionsByName.set(name, { newest: completion, count: 1 });
+    return;
+  }
+  completion.older = list.newest;
+  list.newest.newer = completion;
+  list.newest = completion;
+  list.count++;
+}
+
+function unlink(state: TableState, { key, keys, older, newer }: Completion): void {
+  if (keys !== undefined) return;
+  const name = nameIn(key);
+  const list = state.completionsByName.get(name) as CompletionList;
+  list.count--;
+  if (older !== undefined) older.newer = newer;
+  if (newer !== undefined) newer.older = older;
+  else if (older !== undefined) list.newest = older;
+  else state.completionsByName.delete(name);
 }

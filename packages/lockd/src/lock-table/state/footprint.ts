@@ -51,7 +51,7 @@ export const BYTES = {
   session: 1400,
   /** A `KeyedLock` without its request, in both maps and among the leader's leases. */
   keyedLock: 700,
-  completion: 300,
+  completion: 440,
   latch: 200,
   latchKey: 40,
   refusal: 400,

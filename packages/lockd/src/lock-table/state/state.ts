@@ -33,6 +33,15 @@ export interface Completion {
   /** Keys that a latch has counted. */
   readonly keys: Set<string> | undefined;
   stamp: number;
+  /** Neighbors among the completions of the same name. Latches have none. */
+  older: Completion | undefined;
+  newer: Completion | undefined;
+}
+
+/** The completions of one name, as a linked list. Only `inspect` uses it. */
+export interface CompletionList {
+  newest: Completion;
+  count: number;
 }
 
 /** Work: visit the names for which a session waits, because its waiters began or ceased to be skipped. */
@@ -113,6 +122,7 @@ export class TableState {
   /** Waiters with a key of `once`, by the key of its completion, in the order of their arrival. */
   readonly onceWaiters: Map<string, Set<LockRequest>> = new Map();
   readonly completions: ShardedMap<string, Completion> = new ShardedMap();
+  readonly completionsByName: ShardedMap<string, CompletionList> = new ShardedMap();
   readonly work: WorkQueue = new WorkQueue();
   /**
    * Sessions that are eligible again, but whose waiters have not all been visited since. While there is one, queues are searched from the front, because
