@@ -214,7 +214,7 @@ function shownHolder(state: TableState, holder: LockRequest, room: Room, isFirst
     ...keyedMark(holder),
     ...shownLease(state, holder),
     ...shownMetadata(holder, room),
-    ...(isFirst || !room.isList ? shownSince(state, holder.extra?.grantedAt || holder.token, room) : {}),
+    ...(isFirst || !room.isList ? shownSince(state, holder.grantIndex, room) : {}),
     ...((holder.extra?.count ?? 1) > 1 ? { permits: holder.extra?.count as number } : {}),
     ...(holder.session.isDetached && !room.isList ? { isDisconnected: true } : {}),
     ...(waitsFor.length > 0 ? { waitsFor } : {}),

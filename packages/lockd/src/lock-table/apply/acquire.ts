@@ -441,6 +441,7 @@ export function hasRoomToWait(state: TableState, session: Session, seq: number, 
 }
 
 function refuseTaken(state: TableState, session: Session, seq: number, { name }: NameRecord, why: ErrorDetail): void {
+  state.sink.foundBusy?.(name);
   state.refuse(session, seq, 'LOCKD_BUSY', `${JSON.stringify(name)} is taken`, why);
 }
 

@@ -213,10 +213,12 @@ export function grant(state: TableState, request: LockRequest): void {
   state.heldCount++;
   if (extra === undefined) {
     hold(state, request);
+    state.sink.holdBegan?.(request);
     state.sink.granted(request.session.id, request.handle, request.token, null);
     return;
   }
   for (const part of partsOf(request)) hold(state, part);
+  state.sink.holdBegan?.(request);
   const session = request.session.id;
   const { handle, name } = request;
   if (extra.leaseMs > 0 || extra.maxHoldMs > 0) extra.after = request.session.highestSeq;
@@ -313,6 +315,7 @@ export function holdCount(holder: LockRequest): number {
 
 /** Takes a waiter out of its queues and ends its wait deadline. It stays in its session's `requests`. */
 export function leaveQueue(state: TableState, request: LockRequest): void {
+  state.sink.waitEnded?.(request);
   state.touchRequest(request);
   for (const part of partsOf(request)) part.record.removeWaiter(part);
   request.session.waitingCount--;
@@ -448,6 +451,7 @@ export function endHold(
   isUnclean: boolean,
   stolen?: string,
 ): void {
+  state.sink.holdEnded?.(request, reason, isUnclean);
   const { session, handle } = request;
   state.touchSession(session);
   state.touchRequest(request);

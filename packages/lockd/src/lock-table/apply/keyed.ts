@@ -77,7 +77,10 @@ export function begin(state: TableState, wanted: Wanted, createLock: () => Keyed
     if (record === undefined) {
       missing++;
     } else if (state.firstEligible(record) !== undefined || !record.hasRoomFor(mode, limit)) {
-      if (waitMs === 0) return taken(state, record, mode, limit);
+      if (waitMs === 0) {
+        state.sink.foundBusy?.(name);
+        return taken(state, record, mode, limit);
+      }
       if ((record.queue?.count ?? 0) >= maxWaitersPerName)
         return refusal('LOCKD_LIMIT', `at most ${maxWaitersPerName} requests wait for one name`);
       isFree = false;

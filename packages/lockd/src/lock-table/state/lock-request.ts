@@ -136,6 +136,11 @@ export class LockRequest {
     this.#tokenAbove = token === 0 ? undefined : token - this.#session.id;
   }
 
+  /** Index of the entry that granted the request. An upgrade restarts it, unless the request was granted as shared. 0 while waiting. */
+  get grantIndex(): number {
+    return this.extra?.grantedAt || this.token;
+  }
+
   /** From now on the request belongs to no session. */
   disown(): void {
     const { token } = this;

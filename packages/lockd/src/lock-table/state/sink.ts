@@ -1,11 +1,28 @@
 import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
+import type { LockRequest } from './lock-request.ts';
+
+/**
+ * What happens to names, for statistics. Each event is reported once, on every replica, also when a log is replayed. Keyed locks and permits are included, and
+ * re-entries are not. For an acquire-all, `request` is the main part: see `partsOf`. Implementations must not change or keep it, and must not read its `record`
+ * while it `isAlone`.
+ */
+export interface LockObserver {
+  /** Called after the grant. `request.grantIndex` is the index of the current entry. */
+  holdBegan(request: LockRequest): void;
+  /** Called before anything changes. `reason` is undefined for a release. `isUnclean` means that the owner may still act as the holder. */
+  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean): void;
+  /** Called before the request leaves its queues, whether for a grant or not. It has waited since the entry `Math.abs(request.order)`. */
+  waitEnded(request: LockRequest): void;
+  /** A request that does not wait was refused, because the name is taken. */
+  foundBusy(name: string): void;
+}
 
 /**
  * The table makes these calls when it applies a command, in log order. Every replica makes the same calls. The node that has the session's connection turns
  * them into answers, and the leader's lease manager turns them into deadlines. Frequent calls take primitives, so that nodes that do not answer allocate
  * nothing. Implementations must not call back into the table.
  */
-export interface TableSink {
+export interface TableSink extends Partial<LockObserver> {
   /** `nonce` identifies the connection that asked. If a live session is opened again, this is called again with the same id. */
   sessionOpened(session: number, nonce: string, ttlMs: number): void;
   openRefused(nonce: string, code: ErrorCode, message: string): void;
