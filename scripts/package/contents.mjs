@@ -15,6 +15,7 @@ export const publicPackages = [
     programs: {
       main: 'packages/lockd/src/cli/process.ts',
       'node-worker': 'packages/lockd/src/embedded/node-worker.ts',
+      'instance-worker': 'packages/lockd/src/embedded/instance-worker.ts',
       level,
     },
     inBrowsers: ['client'],

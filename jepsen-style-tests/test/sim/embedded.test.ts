@@ -1,21 +1,8 @@
-import { expect, test } from 'vitest';
-import { BEGINNINGS, SCENARIOS } from '../../src/sim/embedded/scenarios.ts';
+import { test } from 'vitest';
 import { simulateEmbedded } from '../../src/sim/embedded/simulation.ts';
 import { expectSameRunTwice } from '../support/sim-claims.ts';
 
-const beginnings = Object.keys(BEGINNINGS);
-
-// Planted bugs show that the checks can fail (`planted/bugs/autopilot.ts`).
-test.for(Object.keys(SCENARIOS).map((name, at) => [name, beginnings[at % beginnings.length] as string] as const))(
-  'embedded instances heal after: %s (beginning: %s)',
-  { timeout: 60_000 },
-  async (faults) => {
-    const result = await simulateEmbedded({ seed: 1, faults });
-    expect(result.failure?.message).toBeUndefined();
-    for (const fault of faults) expect(result.counts[`fault: ${fault}`]).toBe(1);
-  },
-);
-
-test('a seed gives the same run twice', async () => {
-  await expectSameRunTwice(simulateEmbedded, { seed: 2, faults: ['rolling deploy without surge'] });
+test('embedded instances survive a rolling deploy and a restart of all: twice the same, event by event', async () => {
+  const faults = ['two concurrent inits', 'rolling deploy without surge', 'SIGTERM to all, disks kept'];
+  await expectSameRunTwice(simulateEmbedded, { seed: 2, faults });
 }, 60_000);

@@ -153,7 +153,7 @@ export class Connector implements LinkOwner {
 
   /** The last connection failure, for error messages. */
   get lastFailure(): string {
-    return this.#identity.rollback ?? this.#lastFailure.text(this.#link);
+    return this.#knownCause ?? this.#lastFailure.text(this.#link);
   }
 
   /** The message of a node that rejected the client's credentials. Undefined while there is a link. */
@@ -163,7 +163,11 @@ export class Connector implements LinkOwner {
 
   /** Why requests get no response, for error messages. */
   get silence(): string {
-    return this.#identity.rollback ?? this.#lastFailure.silence(this.#link);
+    return this.#knownCause ?? this.#lastFailure.silence(this.#link);
+  }
+
+  get #knownCause(): string | undefined {
+    return this.#identity.rollback ?? this.#transport.diagnose?.();
   }
 
   /**

@@ -13,6 +13,8 @@ export interface Transport {
    * never called synchronously.
    */
   open(endpoint: string, handler: ConnectionHandler): Connection;
+  /** Returns why the cluster is unavailable, if the transport knows. Errors then show this instead of the last connection failure. */
+  diagnose?(): string | undefined;
 }
 
 export interface TransportDefaults {

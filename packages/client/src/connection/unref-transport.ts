@@ -14,6 +14,10 @@ export class UnrefTransport implements Transport {
     return this.#isUnreferenced;
   }
 
+  diagnose(): string | undefined {
+    return this.#transport.diagnose?.();
+  }
+
   open(endpoint: string, handler: ConnectionHandler): Connection {
     const connection = this.#transport.open(endpoint, {
       onOpen: (subprotocol) => handler.onOpen(subprotocol),

@@ -47,15 +47,21 @@ async function readBackup(path: string): Promise<RecoverySource> {
 }
 
 async function readDataDirectory(path: string): Promise<RecoverySource> {
-  const { table, machine } = unusedTable();
   const directory = logDirectory(path);
-  const log = await asOwnerOf(directory, () => replayStoppedNode(directory, LATEST_LEVEL, machine));
-  if (log === undefined) {
+  const source = await asOwnerOf(directory, () => readDirectory(directory));
+  if (source === undefined) {
     const near = await directoriesNear(path);
     const meant = near.length === 0 ? '' : `. Give a data directory: ${near.join(' or ')}`;
     throw new RecoverySourceError(`${path} contains no node data${meant}`);
   }
-  return { header: undefined, ...describeLog(log, table) };
+  return source;
+}
+
+/** Like {@link readDisk}, for the directory of a log. */
+export async function readDirectory(directory: string): Promise<RecoverySource | undefined> {
+  const { table, machine } = unusedTable();
+  const log = await replayStoppedNode(directory, LATEST_LEVEL, machine);
+  return log === undefined ? undefined : { header: undefined, ...describeLog(log, table) };
 }
 
 /**

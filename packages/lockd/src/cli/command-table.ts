@@ -67,10 +67,13 @@ const MEMBER_CLIENT = flag('--client <URL>', 'URL at which clients reach the nod
 });
 const MEMBER_TIMEOUT = flag('--timeout <SECONDS>', 'maximum time to wait for the node to catch up', { default: '600' });
 const MEMBER_FORCE = flag('--force', 'remove the member even if no quorum of the remaining members is reachable');
+const SECRET = flag('--secret <SECRET>', "the cluster's shared secret; prefer LOCKD_SECRET");
+// Kubernetes sets LOCKD_PORT for a Service named lockd.
+const PORT = flag('--port <PORT>', "with --peers: the application's `port`", { sources: ['flag', 'file'] });
 
 /** For clusters that require a secret, an auth token or TLS. */
 const ACCESS = [
-  flag('--secret <SECRET>', "the cluster's shared secret; prefer LOCKD_SECRET"),
+  SECRET,
   flag('--credentials <TOKEN>', 'auth token; prefer LOCKD_CREDENTIALS'),
   flag('--credentials-file <FILE>', 'file with the auth token on its first line'),
   flag('--tls-ca <FILE>', "CA (PEM) that signed the nodes' certificates", { default: 'the CAs that Node.js trusts' }),
@@ -86,8 +89,7 @@ const CONNECTION = [
     default: DEFAULT_ENDPOINTS.join(','),
   }),
   flag('--peers <PEERS>', "instead of --endpoints: the application's `peers`, such as this-machine or dns:NAME"),
-  // Kubernetes sets LOCKD_PORT for a Service named lockd.
-  flag('--port <PORT>', "with --peers: the application's `port`", { sources: ['flag', 'file'] }),
+  PORT,
   flag('--data-dir <DIR>', "with --peers this-machine: the application's `dataDir`"),
   flag('--cluster-id <ID>', 'refuse nodes of any other cluster'),
   ...ACCESS,
@@ -126,6 +128,26 @@ ${EXIT_CODES_HELP}`,
       CONFIG,
     ],
     load: async () => (await import('./commands/cluster.ts')).cluster,
+  }),
+  command({
+    name: 'init',
+    summary: 'create the cluster of an application that calls embed(), once',
+    flags: [
+      flag('--peers <PEERS>', "the application's `peers`: dns:NAME, or a list of HOST or HOST:PORT"),
+      PORT,
+      SECRET,
+      flag('--pause <TIME>', 'time to wait for the locks of an earlier cluster to expire', {
+        default: 'none; with --replaces the longest TTL, at least 1m',
+      }),
+      flag('--replaces <ID>', 'create the successor of this cluster, which has lost its quorum', { sources: ['flag'] }),
+      flag('--force', 'ignore unreachable instances, and confirm that missing voters are gone', { sources: ['flag'] }),
+      OUTPUT,
+      CONFIG,
+    ],
+    details: `
+Run it by hand, when all instances are running. Never put it in startup code or a
+deploy script: if discovery misses a running cluster, two clusters grant the same locks.`,
+    load: async () => (await import('./commands/init.ts')).init,
   }),
   command({
     name: 'status',

@@ -114,7 +114,7 @@ export class Controller {
     this.#id = newName();
     this.#nextName = newName();
     this.#ledMs = clock.nowMs();
-    this.#member = new Member(environment, record);
+    this.#member = new Member({ ...environment, node: { ...environment.node, status: () => this.status() } }, record);
     this.#surveyor = new Surveyor({
       clock,
       random,

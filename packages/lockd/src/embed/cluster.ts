@@ -1,11 +1,19 @@
-import { type LockClient, LockdError } from '@lockd/client';
+import { type Duration, type LockClient, LockdError } from '@lockd/client';
+import { DURATION_UNITS, durationMs, LIMITS } from '@lockd/client/protocol';
+import type { InitRequest, InitResult } from '../discovery/init.ts';
 import { type Clock, pause } from '../support/clock.ts';
-import { warn } from '../support/log.ts';
+import { type Logger, warn } from '../support/log.ts';
 import type { Instance, InstanceStatus, SettledState } from './instance.ts';
 
 const POLL_MS = 50;
 /** A problem that lasts this long causes a process warning. A takeover or an election is much shorter. */
 const WARN_AFTER_MS = 10_000;
+
+/** Options of `cluster.init()`, which are the flags of `lockd init`. */
+export interface InitOptions extends Omit<InitRequest, 'pauseMs'> {
+  /** Time to wait before the cluster is created. @default none, and with `replaces` until the old leases have expired */
+  readonly pause?: Duration | undefined;
+}
 
 /** The cluster behind a client from `embed`. */
 export interface EmbeddedCluster {
@@ -16,15 +24,20 @@ export interface EmbeddedCluster {
    * readiness probe, never for liveness. Rejects with LOCKD_CLOSED if the client is closed first.
    */
   settled(): Promise<SettledState>;
+  /**
+   * Creates the cluster, like `lockd init`, and logs what that assumes. Never call it in startup code or a deploy script:
+   * if discovery misses a running cluster, two clusters grant the same locks. Rejects with an `InitError`.
+   */
+  init(options?: InitOptions): Promise<InitResult>;
 }
 
-/** Creates `client.cluster`, and emits one process warning for each lasting problem. */
+/** Creates `client.cluster`, and emits one process warning for each lasting problem. The client itself warns if it gets no first session. */
 export function clusterOf(
   client: LockClient,
   instance: Instance,
-  parts: { readonly clock: Clock; readonly isClosing: () => boolean },
+  parts: { readonly clock: Clock; readonly log: Logger | undefined; readonly isClosing: () => boolean },
 ): EmbeddedCluster {
-  const { clock, isClosing } = parts;
+  const { clock, log, isClosing } = parts;
   const status = (): Promise<InstanceStatus> => instance.status(client);
 
   /** Set from the start of a problem until the client has recovered, so that the warning is not repeated. */
@@ -43,10 +56,10 @@ export function clusterOf(
   };
   for (const event of ['disconnected', 'suspect'] as const) client.on(event, troubled);
   for (const event of ['connected', 'opened', 'recovered'] as const) client.on(event, recovered);
-  if (client.session === 0) troubled();
 
   return {
     status,
+    init: async (options) => instance.init(parseInitOptions(options), (line) => log?.info(line)),
     async settled() {
       while (!isClosing()) {
         const { state } = await status();
@@ -59,4 +72,28 @@ export function clusterOf(
       });
     },
   };
+}
+
+/** Unknown options are rejected, because a misspelt `replaces` or `pause` would skip the pause. */
+function parseInitOptions(options: InitOptions | undefined): InitRequest {
+  if (options !== undefined && typeof options !== 'object') throw invalid('init takes an object with options');
+  const { pause: given, force, replaces, ...rest } = options ?? {};
+  const [unknown] = Object.keys(rest);
+  if (unknown !== undefined) throw invalid(`init has no option \`${unknown}\`: it takes pause, force and replaces`);
+  if (force !== undefined && typeof force !== 'boolean') throw invalid('`force` must be true or false');
+  if (replaces !== undefined && (typeof replaces !== 'string' || replaces.trim() === ''))
+    throw invalid('`replaces` must be the ID of a cluster');
+  return { pauseMs: parseDuration(given, '`pause`'), force, replaces: replaces?.trim() };
+}
+
+/** Returns milliseconds, or undefined if the option is not set. Throws LOCKD_INVALID. */
+export function parseDuration(given: unknown, what: string): number | undefined {
+  if (given === undefined) return undefined;
+  const ms = durationMs(given);
+  if (ms !== undefined && ms >= 0 && ms <= LIMITS.maxTtlMs * 2) return ms;
+  throw invalid(`${what} must be at most two days, in milliseconds or with units (${DURATION_UNITS})`);
+}
+
+function invalid(message: string): LockdError {
+  return new LockdError('LOCKD_INVALID', message, { retryable: false, outcome: 'not-applied' });
 }

@@ -1,24 +1,37 @@
 import { AsyncResource } from 'node:async_hooks';
 import { mkdir, realpath } from 'node:fs/promises';
-import { type CloseOptions, connect, type LockClient } from '@lockd/client';
+import { type CloseOptions, connect, type Duration, type LockClient } from '@lockd/client';
 import { ConfigurationError } from '../config/config.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { realClock } from '../support/clock.ts';
-import { clusterOf, type EmbeddedCluster } from './cluster.ts';
+import type { Logger } from '../support/log.ts';
+import { clusterOf, type EmbeddedCluster, parseDuration } from './cluster.ts';
+import { Clustered } from './clustered.ts';
 import { type Instance, type InstanceReference, referenceInstance } from './instance.ts';
 import { refuseOrchestrator } from './local-checks.ts';
 import { type EmbedOptions, type InstanceSettings, parseOptions } from './options.ts';
 import { ThisMachine } from './this-machine.ts';
 
+const HANDOVER_MS = 10_000;
+
+export interface EmbeddedCloseOptions extends CloseOptions {
+  /** How long to wait until other instances have taken over this one's part in the cluster. Overlaps with `drain`. @default '10s' */
+  readonly handover?: Duration | undefined;
+}
+
 /** The client that `embed` returns. Its `close()` also stops this process's node, unless another client shares that. */
-export type EmbeddedClient = LockClient & { readonly cluster: EmbeddedCluster };
+export type EmbeddedClient = LockClient & {
+  readonly cluster: EmbeddedCluster;
+  close(options: EmbeddedCloseOptions | undefined): Promise<void>;
+};
 
 /**
  * Returns a lock client whose cluster runs inside the application's own processes. Installs no signal handlers: call
  * `close()` before the process exits. Calls with the same data directory share one node.
  *
  * Rejects with a `NodeStartError` for a local fault: an invalid option, an unusable data directory, or a port that another
- * program uses. Invalid session options are rejected as by `connect`.
+ * program uses. Invalid session options are rejected as by `connect`. Except with `'this-machine'`, it resolves even if
+ * there is no cluster: see `cluster.settled()`.
  *
  * @example
  * const locks = await embed({ peers: 'this-machine' });
@@ -31,7 +44,7 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
     if (given.peers.type === 'this-machine') refuseOrchestrator(given);
     const settings = { ...given, dataDir: await makeDirectory(given.dataDir) };
     reference = await referenceInstance(settings, () => startInstance(settings));
-    return withCluster(await connect({ ...session, ...reference.instance.target }), reference);
+    return withCluster(await connect({ ...session, ...reference.instance.target }), reference, settings.log);
   } catch (error) {
     await reference?.release();
     throw error instanceof ConfigurationError ? new NodeStartError('configuration', error.message, error) : error;
@@ -39,8 +52,10 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
 }
 
 async function startInstance(settings: InstanceSettings): Promise<Instance> {
-  if (settings.peers.type === 'this-machine') return ThisMachine.start(settings, realClock);
-  throw new ConfigurationError("this version supports only peers: 'this-machine'");
+  const { peers } = settings;
+  return peers.type === 'this-machine'
+    ? ThisMachine.start(settings, realClock)
+    : Clustered.start(settings, peers, realClock);
 }
 
 /** Resolves to the real path, so that two paths of one directory share an instance. */
@@ -54,13 +69,18 @@ async function makeDirectory(dataDir: string): Promise<string> {
   }
 }
 
-function withCluster(client: LockClient, reference: InstanceReference): EmbeddedClient {
+function withCluster(client: LockClient, reference: InstanceReference, log: Logger | undefined): EmbeddedClient {
   const closeClient = client.close.bind(client);
   // Inside a lock's body, `close` resolves before that body has ended. The node must run until the body's lock is released.
   const closeOutsideBodies = AsyncResource.bind((options: CloseOptions | undefined) => closeClient(options));
   let isClosing = false;
-  async function close(options?: CloseOptions): Promise<void> {
-    await closeClient(options);
+  async function close(given?: EmbeddedCloseOptions): Promise<void> {
+    const [options, handoverMs] = splitCloseOptions(given);
+    const closing = closeClient(options);
+    // Invalid options reject at once, and must not make the instance leave.
+    await Promise.race([closing, Promise.resolve()]);
+    reference.beginRelease(handoverMs);
+    await closing;
     isClosing = true;
     let isClosed = false;
     const released = closeOutsideBodies(options).then(() => {
@@ -70,6 +90,13 @@ function withCluster(client: LockClient, reference: InstanceReference): Embedded
     await new Promise<void>((resolve) => realClock.endOfTurn(resolve));
     if (isClosed) await released;
   }
-  const cluster = clusterOf(client, reference.instance, { clock: realClock, isClosing: () => isClosing });
+  const cluster = clusterOf(client, reference.instance, { clock: realClock, log, isClosing: () => isClosing });
   return Object.assign(client, { cluster, close });
+}
+
+/** `close` may also be called as an event listener, with any argument. */
+function splitCloseOptions(given: EmbeddedCloseOptions | undefined): [CloseOptions | undefined, handoverMs: number] {
+  if (typeof given !== 'object' || given === null || !('handover' in given)) return [given, HANDOVER_MS];
+  const { handover, ...options } = given;
+  return [options, parseDuration(handover, '`handover`') ?? HANDOVER_MS];
 }

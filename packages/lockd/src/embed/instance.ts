@@ -1,5 +1,6 @@
 import type { ConnectOptions, LockClient, NodeStatus } from '@lockd/client';
 import { ConfigurationError } from '../config/config.ts';
+import type { InitRequest, InitResult } from '../discovery/init.ts';
 import type { InstanceSettings } from './options.ts';
 
 /** Why `cluster.settled()` has resolved. */
@@ -11,8 +12,10 @@ export interface InstanceStatus {
   readonly state: SettledState | 'pending';
   /** Why this process cannot get locks, and how to fix that. Null if `state` is `'ready'`. */
   readonly reason: string | null;
+  /** Risks that do not prevent locks yet, such as a cluster with only one voter. */
+  readonly warnings: readonly string[];
   readonly clusterId: string | null;
-  /** Whether this process hosts a node. */
+  /** Whether this process hosts the machine's instance. With `'this-machine'`, that is the node. */
   readonly isHost: boolean;
   readonly dataDir: string;
   /** Status of the node that this client is connected to. Null if no node responds. */
@@ -22,9 +25,13 @@ export interface InstanceStatus {
 /** A process's part in a cluster. Each mode of `peers` implements this. All clients of one data directory share it. */
 export interface Instance {
   /** Options with which `connect` reaches the cluster. */
-  readonly target: Pick<ConnectOptions, 'endpoints' | 'clusterId' | 'transport'>;
+  readonly target: Pick<ConnectOptions, 'endpoints' | 'clusterId' | 'transport' | 'background'>;
   /** Resolves within a bounded time, and never rejects. */
   status(client: LockClient): Promise<InstanceStatus>;
+  /** Rejects with an `InitError`. */
+  init(request: InitRequest, notify: (line: string) => void): Promise<InitResult>;
+  /** Starts to hand the instance's seat over. Called once, when the last client begins to close. `stop` waits for it. */
+  leave?(handoverMs: number): void;
   /** Called once, when the last client has closed. Never rejects. */
   stop(): Promise<void>;
 }
@@ -32,6 +39,8 @@ export interface Instance {
 /** One client's reference to an instance. */
 export interface InstanceReference {
   readonly instance: Instance;
+  /** Notes that the client has begun to close. The instance leaves its cluster if all its clients have. */
+  beginRelease(handoverMs: number): void;
   /** Stops the instance if this was the last reference. Repeated calls return the same promise. */
   release(): Promise<void>;
 }
@@ -41,7 +50,11 @@ interface Shared {
   readonly signature: string;
   readonly started: Promise<Instance>;
   references: number;
+  /** Number of references whose clients have begun to close. */
+  closing: number;
+  /** Set once the instance takes no new clients. Resolves when it has stopped. */
   stopped?: Promise<void>;
+  onStopped?: () => void;
 }
 
 /** Instances by data directory. The map is global, because hot reloading evaluates modules again. */
@@ -61,22 +74,36 @@ export async function referenceInstance(
   const instances = sharedInstances();
   while (instances.get(dataDir)?.stopped !== undefined) await instances.get(dataDir)?.stopped;
   const signature = JSON.stringify([peers, secrets, host, port]);
-  const shared = instances.get(dataDir) ?? { signature, started: start(), references: 0 };
+  const shared = instances.get(dataDir) ?? { signature, started: start(), references: 0, closing: 0 };
   if (shared.signature !== signature)
     throw new ConfigurationError(
       `this process already uses ${dataDir} with other \`peers\`, \`secret\`, \`host\` or \`port\`: close that client first, or use another \`dataDir\``,
     );
   instances.set(dataDir, shared);
   shared.references++;
+  const refuseNewClients = (): void => {
+    shared.stopped ??= new Promise((resolve) => {
+      shared.onStopped = resolve;
+    });
+  };
+  let isClosing = false;
+  const beginRelease = (instance: Instance, handoverMs: number): void => {
+    if (isClosing) return;
+    isClosing = true;
+    if (++shared.closing < shared.references || instance.leave === undefined) return;
+    refuseNewClients();
+    instance.leave(handoverMs);
+  };
   const dropReference = async (): Promise<void> => {
+    if (isClosing) shared.closing--;
     if (--shared.references > 0) return;
-    shared.stopped = shared.started
-      .then(
-        (instance) => instance.stop(),
-        () => {},
-      )
-      .finally(() => instances.delete(dataDir));
-    await shared.stopped;
+    refuseNewClients();
+    await shared.started.then(
+      (instance) => instance.stop(),
+      () => {},
+    );
+    instances.delete(dataDir);
+    shared.onStopped?.();
   };
   let released: Promise<void> | undefined;
   const release = (): Promise<void> => {
@@ -84,7 +111,8 @@ export async function referenceInstance(
     return released;
   };
   try {
-    return { instance: await shared.started, release };
+    const instance = await shared.started;
+    return { instance, beginRelease: (handoverMs) => beginRelease(instance, handoverMs), release };
   } catch (error) {
     await release();
     throw error;

@@ -8,6 +8,7 @@ import {
   type Transport,
   webSocketTransport,
 } from '@lockd/client';
+import { InitError } from '../discovery/init.ts';
 import type { EmbeddedNode } from '../embedded/embedded-node.ts';
 import { logDirectory } from '../storage/data-directory.ts';
 import { NodeStartError } from '../storage/node-error.ts';
@@ -110,11 +111,16 @@ export class ThisMachine implements Instance {
     return {
       state: problem === undefined ? 'ready' : isDown ? 'no-quorum' : 'pending',
       reason: problem ?? null,
+      warnings: node?.warnings ?? [],
       clusterId: this.#identity.clusterId,
       isHost: this.#node !== undefined,
       dataDir: this.#settings.dataDir,
       node,
     };
+  }
+
+  async init(): Promise<never> {
+    throw new InitError('initialized', "peers: 'this-machine' creates its cluster by itself");
   }
 
   async stop(): Promise<void> {

@@ -44,7 +44,8 @@ export function localTransport(node: LocalNode, toOthers?: WebSocketTransportOpt
   };
 }
 
-function openPort(end: PortSocketEnd, handler: ConnectionHandler): Connection {
+/** Opens a client's connection over a message port. */
+export function openPort(end: PortSocketEnd, handler: ConnectionHandler): Connection {
   const socket = new PortSocket(end);
   let reason = 'the connection was closed';
   socket.on('message', (frame) => handler.onFrame(frame));

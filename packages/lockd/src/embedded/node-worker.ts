@@ -3,8 +3,8 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { assertNever, invariant } from '@lockd/raft';
 import { LockNode } from '../node/lock-node.ts';
 import { NodeStartError } from '../storage/node-error.ts';
-import { type Logger, silentLogger } from '../support/log.ts';
-import type { MessageFromNode, MessageToNode, ThreadData } from './messages.ts';
+import { silentLogger } from '../support/log.ts';
+import { type MessageFromNode, type MessageToNode, postingLogger, type ThreadData } from './messages.ts';
 import { PortSocket } from './port-socket.ts';
 
 const port = parentPort;
@@ -12,13 +12,6 @@ invariant(port !== null, 'this file is run by createNode');
 const { configuration, isLogged, mode } = workerData as ThreadData;
 
 const post = (message: MessageFromNode): void => port.postMessage(message);
-
-const log: Logger = {
-  debug: (message, fields) => post({ type: 'log', level: 'debug', message, fields }),
-  info: (message, fields) => post({ type: 'log', level: 'info', message, fields }),
-  warn: (message, fields) => post({ type: 'log', level: 'warn', message, fields }),
-  error: (message, fields) => post({ type: 'log', level: 'error', message, fields }),
-};
 
 function serve(node: LockNode, message: MessageToNode): void {
   switch (message.type) {
@@ -43,7 +36,7 @@ try {
   const node = await LockNode.start(configuration, {
     ...mode,
     isEmbedded: true,
-    log: isLogged ? log : silentLogger,
+    log: isLogged ? postingLogger(post) : silentLogger,
     onFatal: (reason) => post({ type: 'fatal', reason }),
   });
   port.on('message', (message: MessageToNode) => serve(node, message));

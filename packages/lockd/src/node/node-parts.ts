@@ -1,3 +1,4 @@
+import type { NodeStatus } from '@lockd/client/protocol';
 import { type NodeId, nodeId, type Random } from '@lockd/raft';
 import {
   bootstrapHash,
@@ -91,6 +92,8 @@ export interface ServiceEnvironment {
   readonly hasSeats?: boolean | undefined;
   /** Whether this node is the only member for good. Default false. */
   readonly isSingleNode?: boolean | undefined;
+  /** Answers the `status` requests of clients, for an owner that knows more than the node. Default: the node's own status. */
+  readonly status?: () => NodeStatus;
   /** Called at most once, if the node stops because of a fatal error such as a storage failure. */
   readonly onFatal: (reason: string) => void;
   /** Returns an external problem to report in the status, such as an expired certificate, or undefined. */
@@ -233,7 +236,7 @@ export async function openParts(
     leases,
     driver,
     addresses,
-    health,
+    health: environment.status === undefined ? health : { status: environment.status },
     operations,
     peers: transport,
     tableBudgetOf: (member) => (member === self ? software : transport.versionOf(member))?.tableBudgetBytes,

@@ -10,7 +10,7 @@ import type { Pem } from '../tls/certificates.ts';
 import { PEER_LIMITS } from './limits.ts';
 
 const systemLookup: LookupFunction = lookup;
-const queuedLookup: LookupFunction = oneAtATime(systemLookup);
+export const queuedLookup: LookupFunction = oneAtATime(systemLookup);
 
 /**
  * Opens a WebSocket to a peer's listener, with TLS if this node has a certificate. Throws if `address` is not

@@ -38,6 +38,11 @@ export function keepAlive(): () => void {
   return () => clearInterval(timer);
 }
 
+/** Keeps the process alive until `work` has settled. */
+export function keptAlive<Value>(work: Promise<Value>): Promise<Value> {
+  return work.finally(keepAlive());
+}
+
 /** Waits for `work`, but at most `timeoutMs`. Resolves to undefined after that. */
 export async function within<Value>(
   clock: Pick<Clock, 'after'>,

@@ -12,6 +12,7 @@ const commands = {
     return held.get(name).token;
   },
   isHeld: (name) => held.get(name).held,
+  cycle: (name) => locks.withLock(name, (lock) => lock.token),
   isFree: async (name) => (await locks.inspect(name)).holders.length === 0,
   hasLevelDb: () => process.report.getReport().sharedObjects.some((file) => file.includes('classic-level')),
   close: () => locks.close(),

@@ -523,7 +523,7 @@ async function attempt<Result>(what: string, action: () => Promise<Result>): Pro
   }
 }
 
-function openingError(error: unknown, directory: string): StorageError {
+export function openingError(error: unknown, directory: string): StorageError {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   const text = cause instanceof Error ? cause.message : String(cause);
   const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;

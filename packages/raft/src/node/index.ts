@@ -1,5 +1,6 @@
 export { ContentHash } from '../log/digest.ts';
 export { claimDirectory } from '../log/directory-claim.ts';
+export { lockDirectory } from '../log/directory-lock.ts';
 export type { DatabaseOperation, Disk, FileSink, FileSource, LogDatabase, SlotFile } from '../log/disk.ts';
 export { levelStorage } from '../log/level-storage.ts';
 export { beginLog, type LogBeginning } from '../log/log-beginning.ts';

@@ -6,7 +6,7 @@ import { askNode, NodeConnection } from '../../support/node-connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import type { Settings } from '../common/settings.ts';
 import { type Access, accessOf } from './access.ts';
-import { endpointsOf } from './target.ts';
+import { endpointsOf, peersOf } from './target.ts';
 
 const ANSWER_TIMEOUT_MS = 1200;
 /** A node truncates longer reasons. */
@@ -50,7 +50,8 @@ export async function askCluster(
     noLeader = answer ?? noLeader;
     urls.push(...(connection?.memberUrls ?? []).filter(allowedBeside(given)).filter((other) => !urls.includes(other)));
   }
-  if (noLeader?.ok === false) return { ...noLeader, message: `${noLeader.message}. ${QUORUM_LOSS_REMEDY}` };
+  const remedy = peersOf(settings) === undefined ? QUORUM_LOSS_REMEDY : 'For the remedy, run lockd status';
+  if (noLeader?.ok === false) return { ...noLeader, message: `${noLeader.message}. ${remedy}` };
   throw new CommandFailure(
     `no node responds (${reasons.join('; ')}): check --endpoints and LOCKD_CREDENTIALS`,
     EXIT.unavailable,

@@ -30,6 +30,8 @@ export interface StatusRow {
   readonly peers: readonly string[] | null;
   /** Risks of a split brain. Null before 0.3.0. */
   readonly warnings: readonly string[] | null;
+  /** Set for an embedded instance whose cluster manages its members by itself. */
+  readonly instance?: true;
 }
 
 export interface ClusterStatus {
@@ -193,6 +195,7 @@ function reachableRow(status: NodeStatus, address: string): StatusRow {
     ready: status.isReady ?? null,
     peers: Array.isArray(status.peers) ? status.peers : null,
     warnings: Array.isArray(status.warnings) ? status.warnings : null,
+    ...(status.isInstance === true ? { instance: true } : undefined),
   };
 }
 

@@ -58,9 +58,10 @@ export function describeStatus(status: ClusterStatus): string {
             : 'The reachable nodes know of no leader. The unreachable nodes may have one.';
   const sentences = [
     verdict,
-    describeQuorumLoss(status),
-    describeLearners(status.nodes),
-    describeUpgrade(status.nodes, status.leader),
+    // Embedded instances need no operator for their members, and give their own remedies.
+    ...(status.nodes.some(({ instance }) => instance)
+      ? [describeInstanceUpgrade(status.nodes)]
+      : [describeQuorumLoss(status), describeLearners(status.nodes), describeUpgrade(status.nodes, status.leader)]),
     ...new Set(status.nodes.flatMap(({ warnings }) => warnings ?? []).map((warning) => `Warning: ${warning}.`)),
   ].filter((sentence) => sentence !== undefined);
   return `${[...table([header, ...lines]), '', ...sentences.map((sentence) => printable(sentence))].join('\n')}\n`;
@@ -111,6 +112,14 @@ export function describeUpgrade(nodes: readonly StatusRow[], leader: string | nu
   if (missing.length > 0)
     return `An upgrade is not finished, because ${listOf(missing)} cannot be reached. Start it. If it is permanently lost, remove it with lockd member remove.`;
   return 'All members are upgraded. You can roll back to the earlier version until a day after the last upgrade, or until you run lockd finish-upgrade.';
+}
+
+/** Embedded instances never raise their cluster level by themselves. */
+function describeInstanceUpgrade(nodes: readonly StatusRow[]): string | undefined {
+  const current = Math.max(0, ...nodes.filter(({ role }) => role === 'leader').map(({ level }) => level ?? 0));
+  return current > 0 && nodes.every(({ reachable, latestLevel }) => !reachable || (latestLevel ?? 0) > current)
+    ? 'All instances are upgraded. When you no longer need to roll the application back, run lockd finish-upgrade.'
+    : undefined;
 }
 
 /** Whether the node runs this version, with its level pinned by a setting. */

@@ -1,0 +1,57 @@
+import { createInterface } from 'node:readline/promises';
+import { readSecrets, secretTls } from '@lockd/client/node';
+import { printable } from '@lockd/client/protocol';
+import { dialControl } from '../../discovery/dial.ts';
+import { InitError, initCluster } from '../../discovery/init.ts';
+import { discoveryOf } from '../../embed/locate.ts';
+import { parsePeers } from '../../embed/peers.ts';
+import { keepAlive, realClock } from '../../support/clock.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { print, printJson } from '../common/output.ts';
+import { type Settings, usage } from '../common/settings.ts';
+
+/** `lockd init`: creates the cluster of an application's embedded instances, or the successor of a lost one. */
+export async function init(settings: Settings): Promise<number> {
+  const given = settings.required('peers', 'dns:shop-headless');
+  const { peers, port } = parsePeers(given, settings.text('port'), { peers: '--peers', port: '--port' });
+  if (peers.type === 'this-machine') throw usage("peers: 'this-machine' creates its cluster by itself");
+  const secret = settings.secret('secret');
+  if (secret === undefined) throw usage("--peers needs the application's secret: set LOCKD_SECRET");
+  const read = readSecrets(secret);
+  if ('problem' in read) throw usage(`--secret (or LOCKD_SECRET) ${read.problem}`);
+  const tls = secretTls(read.secrets);
+  const replaces = settings.text('replaces')?.trim();
+  // An unset shell variable must not turn a recovery into a plain init, which does not pause.
+  if (settings.sourceOf('replaces') !== undefined && (replaces ?? '') === '')
+    throw usage('--replaces is empty: give the cluster ID that lockd status shows');
+  const request = { pauseMs: settings.duration('pause'), force: settings.flag('force'), replaces };
+  const release = keepAlive();
+  try {
+    const result = await initCluster(request, {
+      clock: realClock,
+      dial: (client) => dialControl(client, tls),
+      discover: discoveryOf(peers, port),
+      notify: (message) => (settings.isJson ? printJson({ event: 'progress', message }) : print(message)),
+      confirm: process.stdin.isTTY && !settings.isJson ? confirm : undefined,
+    });
+    const { clusterId, leader, already } = result;
+    const outcome = already ? 'has already replaced the lost cluster' : 'was created';
+    if (settings.isJson) printJson({ event: 'initialized', ...result });
+    else print(`Cluster ${clusterId} ${outcome}. Its leader is ${leader}, and the other instances join by themselves.`);
+    return EXIT.ok;
+  } catch (error) {
+    if (!(error instanceof InitError)) throw error;
+    throw new CommandFailure(error.message, error.code === 'unreachable' ? EXIT.unavailable : EXIT.failed);
+  } finally {
+    release();
+  }
+}
+
+async function confirm(question: string): Promise<boolean> {
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  // Ctrl-C and Ctrl-D close the interface, and leave the question unanswered.
+  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')));
+  const answer = await Promise.race([terminal.question(`${printable(question)} Type yes: `).catch(() => ''), closed]);
+  terminal.close();
+  return answer.trim().toLowerCase() === 'yes';
+}

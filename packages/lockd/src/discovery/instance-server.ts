@@ -1,0 +1,111 @@
+import { randomBytes, randomInt, randomUUID } from 'node:crypto';
+import { mkdir } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { secretTls } from '@lockd/client/node';
+import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
+import { lockDirectory } from '@lockd/raft/node';
+import { formatHostPort, type HostPort } from '../config/addresses.ts';
+import { ListenError, type Listener } from '../gateway/listener.ts';
+import { FIRST_INDEX_MIN } from '../lock-table/commands/levels.ts';
+import { listenForClients, listenForPeers, type Served } from '../node/listeners.ts';
+import { tableBudgetBytes } from '../node/table-budget.ts';
+import { dialPeer } from '../peers/dial.ts';
+import { NodeStartError } from '../storage/node-error.ts';
+import { realClock as clock } from '../support/clock.ts';
+import type { FrameSocket } from '../support/frame-socket.ts';
+import type { Logger } from '../support/log.ts';
+import { Controller } from './controller.ts';
+import { dialControl } from './dial.ts';
+import { MemberDirectory } from './member-directory.ts';
+import { PEER_PORT_OFFSET, SUBPROTOCOL_CONTROL } from './protocol.ts';
+import type { Discover } from './survey.ts';
+
+export interface InstanceConfiguration {
+  readonly dataDir: string;
+  /** The client port, as bound and advertised. */
+  readonly address: HostPort;
+  readonly secrets: readonly string[];
+  /** See `ControllerEnvironment`. */
+  readonly initCommand: string;
+}
+
+/** An embedded instance with its data directory and its two ports. */
+export interface InstanceServer {
+  /** Accepts a client in this process. */
+  acceptLocal(socket: FrameSocket): void;
+  leave(timeoutMs: number): Promise<void>;
+  stop(): Promise<void>;
+}
+
+/** Rejects with a {@link NodeStartError}, and then leaves nothing open. */
+export async function startInstanceServer(
+  { dataDir, address, secrets, initCommand }: InstanceConfiguration,
+  discover: Discover,
+  log: Logger,
+): Promise<InstanceServer> {
+  const listeners: Listener[] = [];
+  let unlock: (() => Promise<void>) | undefined;
+  const close = async (): Promise<void> => {
+    await Promise.all(listeners.map((listener) => listener.close()));
+    await unlock?.();
+  };
+  try {
+    await mkdir(join(dataDir, 'lock'), { recursive: true, mode: 0o700 });
+    unlock = await lockDirectory(join(dataDir, 'lock'));
+    const pem = secretTls(secrets);
+    const controller = await Controller.open({
+      client: `wss://${formatHostPort(address)}`,
+      store: new MemberDirectory(dataDir, clock),
+      dial: (client) => dialControl(client, pem),
+      discover,
+      newName,
+      initCommand,
+      node: {
+        log,
+        clock,
+        random: (bound) => randomInt(bound),
+        dialPeer: (peer) => dialPeer(peer, pem),
+        newClusterId: randomUUID,
+        firstIndexMin: FIRST_INDEX_MIN,
+        pid: process.pid,
+        tableBudgetBytes: tableBudgetBytes(),
+      },
+    });
+    const listening = { pem, log, clock, served: servedBy(controller) };
+    const listenPeer = { host: address.host, port: address.port + PEER_PORT_OFFSET };
+    listeners.push(await listenForPeers({ listenPeer, secret: secrets }, listening));
+    listeners.push(await listenForClients({ listenClient: address, secret: secrets }, listening, SUBPROTOCOL_CONTROL));
+    // A rejection is a bug, and ends the thread.
+    void controller.run();
+    return {
+      acceptLocal: (socket) => controller.acceptClient(socket, SUBPROTOCOL_MSGPACK),
+      leave: (timeoutMs) => controller.leave(timeoutMs),
+      stop: () => controller.stop().then(close),
+    };
+  } catch (error) {
+    await close();
+    const { message } = error as Error;
+    if (error instanceof ListenError) throw new NodeStartError('listen', message, error);
+    throw new NodeStartError('data-directory', `${dataDir}: ${message}`, error);
+  }
+}
+
+/** Starts with the host name, which is the pod's name in Kubernetes, so that an operator can find the instance. */
+function newName(): string {
+  const host = hostname().replace(/[^A-Za-z0-9-].*/, '');
+  return `${host.slice(0, 48).replace(/^-+/, '') || 'instance'}-${randomBytes(6).toString('hex')}`;
+}
+
+function servedBy(controller: Controller): Served {
+  return {
+    acceptClient: (socket, subprotocol, arrival) => controller.acceptClient(socket, subprotocol, arrival),
+    acceptPeer: (socket) => controller.acceptPeer(socket),
+    status: () => controller.status(),
+    // The instance restarts or replaces its node by itself.
+    whyNotLive: () => undefined,
+    whyOut: () => undefined,
+    whyNotReady: () => controller.report().reason ?? undefined,
+    metrics: () => controller.service?.metrics() ?? '',
+  };
+}

@@ -1,0 +1,111 @@
+import { existsSync } from 'node:fs';
+import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type LogStorage, levelStorage, syncDirectory } from '@lockd/raft/node';
+import { type RecoverySource, readDirectory } from '../backup/recovery-source.ts';
+import { isNodeName } from '../config/config.ts';
+import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
+import { logDirectory } from '../storage/data-directory.ts';
+import type { Clock } from '../support/clock.ts';
+import type { MemberRecord, MemberStore } from './member.ts';
+import { isClusterRecord } from './protocol.ts';
+
+const RECORD_FILE = 'member.json';
+
+/**
+ * Keeps an instance's member in `DIR/member`, which is an ordinary data directory plus the member's name and cluster.
+ * Whole directories are renamed, so a name never meets another log. The caller must hold the lock of `DIR`.
+ */
+export class MemberDirectory implements MemberStore {
+  readonly path: string;
+  readonly #dataDir: string;
+  readonly #clock: Clock;
+  /** Being created. It is complete once it has its record. */
+  readonly #next: string;
+  readonly #previous: string;
+  readonly #trash: string;
+
+  constructor(dataDir: string, clock: Clock) {
+    this.#dataDir = dataDir;
+    this.#clock = clock;
+    this.path = join(dataDir, 'member');
+    this.#next = `${this.path}.next`;
+    this.#previous = `${this.path}.previous`;
+    this.#trash = `${this.path}.trash`;
+  }
+
+  async read(): Promise<MemberRecord | undefined> {
+    // A crash between the two renames of `create` must not lose a recovered log.
+    if (!existsSync(this.path) && existsSync(join(this.#next, RECORD_FILE))) await this.#move(this.#next, this.path);
+    await remove(this.#next);
+    await remove(this.#trash);
+    if (!existsSync(this.path)) return undefined;
+    const file = join(this.path, RECORD_FILE);
+    const record = await readFile(file, 'utf8').then(parseRecord, (error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error;
+    });
+    if (record === undefined)
+      throw new Error(`${file} is missing or corrupt. While the cluster has a leader, delete ${this.path}`);
+    return record;
+  }
+
+  async create(record: MemberRecord, fill?: (storage: LogStorage) => Promise<void>): Promise<void> {
+    await remove(this.#next);
+    await mkdir(logDirectory(this.#next), { recursive: true, mode: 0o700 });
+    await fill?.(this.#logIn(this.#next));
+    const temporary = join(this.#next, `${RECORD_FILE}.tmp`);
+    const file = await open(temporary, 'w', 0o600);
+    try {
+      await file.writeFile(`${JSON.stringify(record)}\n`);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    await rename(temporary, join(this.#next, RECORD_FILE));
+    await syncDirectory(this.#next);
+    await this.setAside();
+    await this.#move(this.#next, this.path);
+  }
+
+  openLog(): LogStorage {
+    return this.#logIn(this.path);
+  }
+
+  readLog(): Promise<RecoverySource | undefined> {
+    return readDirectory(logDirectory(this.path));
+  }
+
+  async setAside(): Promise<void> {
+    if (!existsSync(this.path)) return;
+    await remove(this.#previous);
+    await this.#move(this.path, this.#previous);
+  }
+
+  async discard(): Promise<void> {
+    if (!existsSync(this.path)) return;
+    await this.#move(this.path, this.#trash);
+    await remove(this.#trash);
+  }
+
+  #logIn(directory: string): LogStorage {
+    return levelStorage(logDirectory(directory), this.#clock, { latestFormat: LATEST_LEVEL });
+  }
+
+  async #move(from: string, to: string): Promise<void> {
+    await rename(from, to);
+    await syncDirectory(this.#dataDir);
+  }
+}
+
+function remove(directory: string): Promise<void> {
+  return rm(directory, { recursive: true, force: true });
+}
+
+function parseRecord(text: string): MemberRecord | undefined {
+  try {
+    const { name, cluster } = JSON.parse(text) as Record<string, unknown>;
+    return typeof name === 'string' && isNodeName(name) && isClusterRecord(cluster) ? { name, cluster } : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,239 @@
+import { dirname } from 'node:path';
+import { type LockClient, type NodeStatus, type Transport, webSocketTransport } from '@lockd/client';
+import { secretTls } from '@lockd/client/node';
+import { formatHostPort, type HostPort } from '../config/addresses.ts';
+import { ConfigurationError } from '../config/config.ts';
+import { DEFAULTS } from '../config/settings.ts';
+import { ControlConnection, type Dialer } from '../discovery/control-connection.ts';
+import { dialControl } from '../discovery/dial.ts';
+import { type InitRequest, type InitResult, initCluster } from '../discovery/init.ts';
+import type { Report } from '../discovery/protocol.ts';
+import { InstanceThread } from '../embedded/instance-thread.ts';
+import { openPort } from '../embedded/local-transport.ts';
+import { NodeStartError } from '../storage/node-error.ts';
+import { type Clock, keptAlive, pause, within } from '../support/clock.ts';
+import type { Instance, InstanceStatus } from './instance.ts';
+import { type ClusterPeers, clientUrlOf, discoveryOf, findOwnHost, initCommandOf, resolvePeers } from './locate.ts';
+import type { InstanceSettings } from './options.ts';
+import { StartTurn } from './start-turn.ts';
+
+/** The client's only endpoint stands for this machine's instance, whose address may not be known yet. */
+const OWN_INSTANCE = 'wss://this-instance.invalid';
+/** Interval at which the state of the instance is read, for error messages and to replace its host. */
+const CHECK_MS = 1000;
+/** Interval at which a process checks whether another one has started the instance. */
+const POLL_MS = 20;
+const LOCATE_MS = 5000;
+const RESPONSE_MS = 2000;
+
+/**
+ * Every `peers` but `'this-machine'`. One process of a machine hosts the instance, in a thread, and all ask it for their
+ * state. The client starts at that instance, which directs it to the leader. So it uses the cluster that the instance has
+ * chosen, whatever else discovery returns.
+ */
+export class Clustered implements Instance {
+  readonly target: Instance['target'];
+  readonly #settings: InstanceSettings;
+  readonly #peers: ClusterPeers;
+  readonly #clock: Clock;
+  readonly #dialer: Dialer;
+  readonly #turn: StartTurn;
+  #address: HostPort | undefined;
+  /** The instance, while this process hosts it. */
+  #thread: InstanceThread | undefined;
+  #control: ControlConnection | undefined;
+  /** The instance's last report, or why there is none. */
+  #state: Report | string = 'this instance is starting';
+  #checking: Promise<void> | undefined;
+  /** The next attempt to host the instance is made after this time. */
+  #hostAfterMs = 0;
+  #hostFailure: Error | undefined;
+  #cancelCheck: (() => void) | undefined;
+  /** Set when the last client has begun to close. This process then no longer takes the instance over. */
+  #leaving: Promise<void> | undefined;
+  #isStopped = false;
+
+  private constructor(settings: InstanceSettings, peers: ClusterPeers, clock: Clock) {
+    this.#settings = settings;
+    this.#peers = peers;
+    this.#clock = clock;
+    const tls = secretTls(settings.secrets);
+    // Only pending calls keep the process alive.
+    this.#dialer = { clock, dial: (client) => dialControl(client, tls).on('upgrade', ({ socket }) => socket.unref()) };
+    this.#turn = new StartTurn(settings.dataDir, clock);
+    this.target = { background: true, transport: this.#transport(webSocketTransport({ secret: settings.secrets })) };
+  }
+
+  /** Hosts the instance unless another process does. Rejects for a local fault, but not if discovery fails. */
+  static async start(settings: InstanceSettings, peers: ClusterPeers, clock: Clock): Promise<Clustered> {
+    const instance = new Clustered(settings, peers, clock);
+    try {
+      await keptAlive(instance.#findOrHost());
+    } catch (error) {
+      if (error instanceof ConfigurationError || error instanceof NodeStartError) throw error;
+      instance.#state = (error as Error).message;
+    }
+    await instance.#refuseOtherDirectory();
+    instance.#checkLater();
+    return instance;
+  }
+
+  /** This process would take the instance over with another directory, and so lose its vote. */
+  async #refuseOtherDirectory(): Promise<void> {
+    const { dataDir, port } = this.#settings;
+    const theirs = typeof this.#state === 'string' ? dataDir : dirname(this.#state.directory);
+    if (theirs === dataDir) return;
+    await this.stop();
+    const message = `port ${port} belongs to an instance with the data directory ${theirs}. Use that \`dataDir\`, or another \`port\``;
+    throw new NodeStartError('listen', message, undefined);
+  }
+
+  async status(client: LockClient): Promise<InstanceStatus> {
+    await keptAlive(within(this.#clock, RESPONSE_MS, this.#check()));
+    const report = typeof this.#state === 'string' ? undefined : this.#state;
+    let problem = this.#problem;
+    let node: NodeStatus | null = null;
+    try {
+      if (client.session === 0) problem ??= 'the client has no session yet';
+      else if (typeof report?.leader === 'string') node = await client.status({ timeout: RESPONSE_MS });
+    } catch (error) {
+      problem ??= (error as Error).message;
+    }
+    return {
+      state: report === undefined || (report.state === 'ready' && problem !== undefined) ? 'pending' : report.state,
+      reason: problem ?? null,
+      warnings: report?.warnings ?? [],
+      clusterId: report?.cluster?.id ?? null,
+      isHost: this.#thread !== undefined,
+      dataDir: this.#settings.dataDir,
+      node,
+    };
+  }
+
+  init(request: InitRequest, notify: (line: string) => void): Promise<InitResult> {
+    const discover = discoveryOf(this.#peers, this.#settings.port);
+    return keptAlive(initCluster(request, { ...this.#dialer, discover, notify }));
+  }
+
+  leave(handoverMs: number): void {
+    this.#leaving ??= this.#thread?.leave(handoverMs) ?? Promise.resolve();
+  }
+
+  async stop(): Promise<void> {
+    await this.#leaving;
+    this.#isStopped = true;
+    this.#cancelCheck?.();
+    this.#control?.close();
+    // A check that is starting the thread stops it by itself.
+    await keptAlive(within(this.#clock, RESPONSE_MS, this.#checking ?? Promise.resolve()));
+    await this.#thread?.stop();
+    this.#thread = undefined;
+  }
+
+  get #problem(): string | undefined {
+    return typeof this.#state === 'string' ? this.#state : (this.#state.reason ?? undefined);
+  }
+
+  #transport(sockets: Transport): Transport {
+    return {
+      takesUrls: true,
+      defaults: { endpoints: [OWN_INSTANCE], credentials: undefined },
+      diagnose: () => (typeof this.#state === 'string' || this.#state.leader === null ? this.#problem : undefined),
+      open: (endpoint, handler) => {
+        const own = this.#address === undefined ? undefined : clientUrlOf(this.#address);
+        const url = endpoint === OWN_INSTANCE ? own : endpoint;
+        const end = url === own ? this.#thread?.connect() : undefined;
+        if (end !== undefined) return openPort(end, handler);
+        if (url !== undefined) return sockets.open(url, handler);
+        queueMicrotask(() => handler.onClose(this.#problem ?? ''));
+        return { send() {}, close() {} };
+      },
+    };
+  }
+
+  #checkLater(): void {
+    if (this.#isStopped) return;
+    this.#cancelCheck = this.#clock.after(CHECK_MS, () => void this.#check().then(() => this.#checkLater()));
+  }
+
+  /** Updates the state. Concurrent callers share one check. Never rejects. */
+  #check(): Promise<void> {
+    this.#checking ??= this.#findOrHost()
+      .catch((error: unknown) => {
+        this.#state = (error as Error).message;
+      })
+      .finally(() => {
+        this.#checking = undefined;
+      });
+    return this.#checking;
+  }
+
+  /** Reads the instance's report, and first starts the instance if no process hosts it. */
+  async #findOrHost(): Promise<void> {
+    if (this.#isStopped) return;
+    this.#address ??= await this.#locate();
+    const address = this.#address;
+    if (this.#thread?.hasEnded === true) this.#thread = undefined;
+    while (!this.#isStopped) {
+      const failure = await this.#readReport(address);
+      if (failure === undefined) return this.#turn.reset();
+      const silence = `the instance at ${formatHostPort(address)} does not respond: ${failure}`;
+      if (this.#thread !== undefined || this.#leaving !== undefined) throw new Error(silence);
+      if (this.#clock.nowMs() < this.#hostAfterMs) throw this.#hostFailure ?? new Error(silence);
+      const endTurn = this.#turn.take();
+      if (endTurn === undefined) await pause(POLL_MS);
+      else if (!(await this.#host(address).finally(endTurn)) && (await this.#readReport(address)) !== undefined)
+        throw new Error(`another process uses ${this.#settings.dataDir}, but ${silence}`);
+    }
+  }
+
+  /** Resolves to the reason if the instance does not respond. */
+  async #readReport(address: HostPort): Promise<string | undefined> {
+    if (this.#isStopped) return undefined;
+    if (this.#control?.isClosed !== false)
+      this.#control = new ControlConnection(clientUrlOf(address), this.#dialer, () => void this.#check());
+    try {
+      this.#state = await this.#control.report();
+      return undefined;
+    } catch (error) {
+      return (error as Error).message;
+    }
+  }
+
+  /** Resolves to false if another process has the data directory. */
+  async #host(address: HostPort): Promise<boolean> {
+    const { dataDir, secrets, port, log } = this.#settings;
+    const configuration = {
+      dataDir,
+      address,
+      secrets,
+      initCommand: initCommandOf(this.#peers, port, DEFAULTS.clientPort),
+    };
+    try {
+      this.#thread = await InstanceThread.start(configuration, discoveryOf(this.#peers, port), log);
+      this.#hostFailure = undefined;
+    } catch (error) {
+      this.#hostFailure = error as Error;
+      throw error;
+    } finally {
+      this.#hostAfterMs = this.#clock.nowMs() + CHECK_MS;
+    }
+    if (this.#isStopped) await this.#thread?.stop();
+    return this.#thread !== undefined;
+  }
+
+  async #locate(): Promise<HostPort> {
+    const { host: given, port } = this.#settings;
+    if (given !== undefined) return { host: given, port };
+    try {
+      const finding = resolvePeers(this.#peers, port).then((discovered) => findOwnHost(discovered, port));
+      const host = await within(this.#clock, LOCATE_MS, finding);
+      if (host === undefined) throw new Error('discovery timed out');
+      return { host, port };
+    } catch (error) {
+      if (error instanceof ConfigurationError) throw error;
+      const reason = error instanceof Error ? error.message : String(error);
+      throw new Error(`this instance cannot find its own address (${reason}). Check \`peers\``, { cause: error });
+    }
+  }
+}

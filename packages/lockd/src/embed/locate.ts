@@ -1,0 +1,94 @@
+/** Resolves `peers` to the addresses of the instances, and finds this instance's own address among them. */
+import { createSocket } from 'node:dgram';
+import { isIP, isIPv4 } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import { addressesOf } from '@lockd/client/node';
+import { formatHostPort, type HostPort, isLoopback } from '../config/addresses.ts';
+import { ConfigurationError } from '../config/config.ts';
+import type { Discover } from '../discovery/survey.ts';
+import { shellWord } from '../support/shell-word.ts';
+import type { Peers } from './peers.ts';
+
+/** The routes to this many instances decide which network they are in. */
+const ROUTES_CHECKED = 8;
+
+export type ClusterPeers = Exclude<Peers, { readonly type: 'this-machine' }>;
+
+export function clientUrlOf(address: HostPort): string {
+  return `wss://${formatHostPort(address)}`;
+}
+
+/** Rejects if DNS or the application's function fails. Has no timeout. */
+export async function resolvePeers(peers: ClusterPeers, port: number): Promise<readonly HostPort[]> {
+  if (peers.type === 'list') return peers.addresses;
+  if (peers.type === 'function') return peers.list();
+  return (await ipAddressesOf(peers.name)).map((host) => ({ host, port }));
+}
+
+export function discoveryOf(peers: ClusterPeers, port: number): Discover {
+  return async () => (await resolvePeers(peers, port)).map(clientUrlOf);
+}
+
+/** Returns the `lockd init` command for these instances. */
+export function initCommandOf(peers: ClusterPeers, port: number, defaultPort: number): string {
+  if (peers.type === 'function') return 'lockd init --peers HOST:PORT,…';
+  if (peers.type === 'list') return `lockd init --peers ${shellWord(peers.addresses.map(formatHostPort).join())}`;
+  return `lockd init --peers ${shellWord(`dns:${peers.name}`)}${port === defaultPort ? '' : ` --port ${port}`}`;
+}
+
+/**
+ * Returns the discovered address that is local, and otherwise the source address of the routes to the others. Throws a
+ * {@link ConfigurationError} if there are several, and another error if there is none yet.
+ */
+export async function findOwnHost(discovered: readonly HostPort[], port: number): Promise<string> {
+  const resolved = await Promise.all(
+    discovered.map(async (address) => {
+      const [host] = isIP(address.host) === 0 ? await ipAddressesOf(address.host).catch(() => []) : [address.host];
+      return host === undefined ? [] : [{ host, port: address.port }];
+    }),
+  );
+  const all = resolved.flat();
+  // A machine may resolve its own name to loopback, where the other machines cannot reach it.
+  const remote = all.filter(({ host }) => !isLoopback(host));
+  const candidates = remote.length > 0 ? remote : all;
+  const local = candidates.filter((address) => address.port === port && isLocal(address.host));
+  const found =
+    local.length > 0
+      ? local.map(({ host }) => host)
+      : await Promise.all(candidates.slice(0, ROUTES_CHECKED).map(sourceOf));
+  const [host, ...others] = new Set(found.filter((each) => each !== undefined));
+  if (host === undefined)
+    throw new Error(discovered.length === 0 ? 'discovery returned no address' : 'no discovered address has a route');
+  if (others.length > 0)
+    throw new ConfigurationError(`this instance could be at ${[host, ...others].join(' or ')}: set \`host\``);
+  return host;
+}
+
+/** A dual-stack name has two records for each instance, which listens on one. So AAAA records count only without A records. */
+async function ipAddressesOf(name: string): Promise<readonly string[]> {
+  const addresses = await addressesOf(name);
+  return addresses.some(isIPv4) ? addresses.filter(isIPv4) : addresses;
+}
+
+function isLocal(host: string): boolean {
+  if (isLoopback(host)) return true;
+  const normal = (address: string): string => (isIPv4(address) ? address : new URL(`ws://[${address}]`).hostname);
+  return Object.values(networkInterfaces()).some((list) =>
+    list?.some(({ address }) => normal(address) === normal(host)),
+  );
+}
+
+/** Connecting a UDP socket selects a route, and sends nothing. */
+function sourceOf({ host, port }: HostPort): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const socket = createSocket(isIPv4(host) ? 'udp4' : 'udp6');
+    const end = (source: string | undefined): void => {
+      socket.close();
+      resolve(source);
+    };
+    socket.once('error', () => end(undefined));
+    socket.once('connect', () => end(socket.address().address));
+    // Without `exclusive`, a worker of node:cluster would ask its primary for the socket.
+    socket.bind({ port: 0, exclusive: true }, () => socket.connect(port, host));
+  });
+}

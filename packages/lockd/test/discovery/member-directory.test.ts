@@ -1,0 +1,50 @@
+import { mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { lockDirectory } from '@lockd/raft/node';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { MemberDirectory } from '../../src/discovery/member-directory.ts';
+import { realClock } from '../../src/support/clock.ts';
+
+const cluster = { id: 'x', family: 'x', firstIndex: 10, replaces: null };
+let dataDir: string;
+let store: MemberDirectory;
+
+beforeEach(async () => {
+  dataDir = mkdtempSync(join(tmpdir(), 'lockd-member-'));
+  store = new MemberDirectory(dataDir, realClock);
+  await store.create({ name: 'old', cluster });
+});
+
+afterEach(() => rmSync(dataDir, { recursive: true, force: true }));
+
+test('a new member sets the old one aside, and a discarded one leaves nothing', async () => {
+  await store.create({ name: 'new', cluster });
+  expect(await store.read()).toEqual({ name: 'new', cluster });
+  await store.discard();
+  expect(await store.read()).toBeUndefined();
+  expect(readdirSync(dataDir)).toEqual(['member.previous']);
+});
+
+test('the old member stays if the new log cannot be written', async () => {
+  await expect(store.create({ name: 'new', cluster }, () => Promise.reject(new Error('full')))).rejects.toThrow('full');
+  expect(await store.read()).toMatchObject({ name: 'old' });
+});
+
+test('a crash before the last rename does not lose the new member', async () => {
+  renameSync(store.path, `${store.path}.next`);
+  expect(await store.read()).toMatchObject({ name: 'old' });
+});
+
+test('a corrupt record is reported, and not taken for an empty directory', async () => {
+  writeFileSync(join(store.path, 'member.json'), '{');
+  await expect(store.read()).rejects.toThrow('member.json is missing or corrupt');
+});
+
+test('the directory lock has one holder, and survives the corruption of its files', async () => {
+  const unlock = await lockDirectory(dataDir);
+  await expect(lockDirectory(dataDir)).rejects.toMatchObject({ code: 'STORAGE_LOCKED' });
+  await unlock();
+  writeFileSync(join(dataDir, 'log', 'CURRENT'), '');
+  await (await lockDirectory(dataDir))();
+});

@@ -1,0 +1,137 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { WebSocket } from 'ws';
+import { ControlConnection } from '../../src/discovery/control-connection.ts';
+import { SUBPROTOCOL_CONTROL } from '../../src/discovery/protocol.ts';
+import { findOwnHost } from '../../src/embed/locate.ts';
+import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../src/index.ts';
+import { realClock } from '../../src/support/clock.ts';
+import { startWorker } from '../support/embed-worker.ts';
+import { builtPackage } from '../support/embedded.ts';
+import { neighbouringPorts } from '../support/ports.ts';
+import { Process } from '../support/processes.ts';
+import { until } from '../support/until.ts';
+
+const secret = 's'.repeat(32);
+const cleanups: (() => unknown)[] = [];
+let directory: string;
+let port: number;
+
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'lockd-cluster-'));
+  cleanups.push(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
+  port = await neighbouringPorts(102);
+  vi.spyOn(process, 'emitWarning').mockReturnValue();
+});
+
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
+});
+
+/** Embeds the first or the second of two instances on 127.0.0.1 in this process. */
+async function embed(offset: number, more: Partial<EmbedOptions> = {}): Promise<EmbeddedClient> {
+  const peers = `127.0.0.1:${port},127.0.0.1:${port + 1}`;
+  const options = { peers, secret, port: port + offset, dataDir: join(directory, String(offset)), releaseTimeout: 200 };
+  const client = await (await builtPackage()).embed({ ...options, ...more });
+  cleanups.push(() => client.close({ handover: 0 }));
+  return client;
+}
+
+async function lockd(args: readonly string[]) {
+  const run = new Process(args, { LOCKD_SECRET: secret });
+  return { code: await run.ended(), output: run.stdout + run.stderr };
+}
+
+const reasonOf = (client: EmbeddedClient, pattern: RegExp): Promise<InstanceStatus> =>
+  until(`the reason ${pattern}`, async () => {
+    const status = await client.cluster.status();
+    return pattern.test(status.reason ?? '') ? status : undefined;
+  });
+
+describe('two instances', { timeout: 60_000 }, () => {
+  test('name the command that helps before init and after a lost quorum, and need no restart', async () => {
+    const first = await embed(0, { sessionTtl: '2s' });
+    await reasonOf(first, /no cluster exists/);
+    const command = `lockd init --peers 127.0.0.1:${port},127.0.0.1:${port + 1}`;
+    await expect(first.acquire('name', { wait: 100 })).rejects.toMatchObject({
+      cause: { code: 'LOCKD_NO_QUORUM' },
+      retryable: true,
+      message: expect.stringContaining(command),
+    });
+    await expect(first.cluster.init()).rejects.toMatchObject({ name: 'InitError', code: 'unreachable' });
+    await expect(first.cluster.init({ replace: 'x' } as never)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+    const { clusterId } = await first.cluster.init({ force: true });
+    const second = await embed(1, { sessionTtl: '2s' });
+    expect(await second.cluster.settled()).toBe('ready');
+    expect((await second.cluster.status()).warnings).toEqual([expect.stringContaining('only one voter')]);
+    const job = vi.fn<() => void>();
+    await second.once('job', { key: 'today' }, job);
+    const { token } = await second.acquire('name');
+    await expect(second.cluster.init({ replaces: clusterId })).rejects.toMatchObject({ code: 'has-leader' });
+
+    await first.close({ handover: 0 });
+    const replace = [...command.split(' ').slice(1), '--replaces', clusterId];
+    await reasonOf(second, new RegExp(replace.join(' ')));
+    const status = await lockd(['status', ...replace.slice(1, 3)]);
+    expect(status.output).toContain(`--replaces ${clusterId}`);
+    expect(status.output).not.toMatch(/lockd recover|lockd member/);
+    expect(await lockd([...replace, '--force', '--pause', '2.5s'])).toMatchObject({ code: 0 });
+    await until('a new session', async () => (await second.cluster.status()).state === 'ready', 30_000);
+    expect((await second.acquire('name')).token).toBeGreaterThan(token);
+    await second.once('job', { key: 'today' }, job);
+    expect(job).toHaveBeenCalledOnce();
+
+    // The old voter returns with its disk, and must not lead its old cluster.
+    const returned = await embed(0);
+    expect(await returned.cluster.settled()).toBe('ready');
+    expect((await returned.inspect('name')).holders).toHaveLength(1);
+  });
+
+  test('refuse a control connection without a certificate', async () => {
+    await embed(0);
+    const dial = (client: string) => new WebSocket(client, SUBPROTOCOL_CONTROL, { rejectUnauthorized: false });
+    const connection = new ControlConnection(`wss://127.0.0.1:${port}`, { clock: realClock, dial });
+    await expect(connection.request('reserve')).rejects.toThrow('requires its shared secret');
+  });
+
+  test('stay pending if their secrets differ', async () => {
+    const [, other] = await Promise.all([embed(0), embed(1, { secret: 't'.repeat(32) })]);
+    expect(await reasonOf(other, /secret/)).toMatchObject({ state: 'pending' });
+  });
+
+  test('are hosted by one process for each data directory, and another takes over', async () => {
+    const host = await startWorker({ peers: `127.0.0.1:${port}`, secret, port, dataDir: join(directory, '0') });
+    const guest = await embed(0, { peers: `127.0.0.1:${port}` });
+    await guest.cluster.init();
+    const lock = await guest.acquire('name');
+    expect(await guest.cluster.status()).toMatchObject({ isHost: false });
+    await expect(embed(0, { dataDir: join(directory, 'other') })).rejects.toMatchObject({ code: 'listen' });
+    host.child.kill('SIGKILL');
+    expect((await guest.inspect('name')).holders).toMatchObject([{ token: lock.token }]);
+    expect(await guest.cluster.status()).toMatchObject({ isHost: true });
+  });
+});
+
+describe('local faults', () => {
+  test('embed resolves if discovery fails, and reports that', async () => {
+    const client = await embed(0, { peers: () => Promise.reject(new Error('the registry is down')) });
+    expect(await reasonOf(client, /the registry is down/)).toMatchObject({ state: 'pending' });
+    await expect(client.close({ handover: 'soon' as never })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
+  });
+
+  test('embed rejects if another program has the peer port', async () => {
+    const server = createServer().listen(port + 100, '127.0.0.1');
+    cleanups.push(() => server.close());
+    await expect(embed(0)).rejects.toMatchObject({ name: 'NodeStartError', code: 'listen' });
+  });
+
+  test('the own address is the local one with the own port, or else the source of the route', async () => {
+    const at = (host: string, offset = 0) => ({ host, port: port + offset });
+    expect(await findOwnHost([at('127.0.0.2', 1), at('127.0.0.3')], port)).toBe('127.0.0.3');
+    expect(await findOwnHost([at('127.0.0.1', 1)], port)).toBe('127.0.0.1');
+    await expect(findOwnHost([at('127.0.0.2'), at('127.0.0.3')], port)).rejects.toThrow('set `host`');
+  });
+});
