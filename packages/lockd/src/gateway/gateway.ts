@@ -38,8 +38,6 @@ import { Connection, type ConnectionEvents } from './connection.ts';
 import type { ClientTokens } from './credentials.ts';
 import { HttpApi } from './http/api.ts';
 
-export type { Arrival };
-
 /** Number of messages between two readings of the clock. */
 const MESSAGES_PER_CLOCK_CHECK = 16;
 
@@ -201,6 +199,7 @@ export class Gateway {
       authenticator: this.#authenticator,
       dispatcher: this.#dispatcher,
       keyed: this.keyed,
+      whyNotServing: this.#whyNotServing,
       whyOut: () => {
         const condition = driver.condition();
         return this.#isStopping ? 'stopping' : OUT_OF_SERVICE.has(condition) ? condition : undefined;

@@ -9,7 +9,7 @@ import {
 } from '@lockd/client/protocol';
 import type { NodeId, ProposeResult, RaftStatus, ReadRound } from '@lockd/raft';
 import { type NodeCondition, TurnSchedule } from '@lockd/raft/node';
-import type { Arrival } from '../../src/gateway/gateway.ts';
+import type { Arrival } from '../../src/gateway/authentication.ts';
 import { Gateway } from '../../src/gateway/gateway.ts';
 import { LeaseDriver } from '../../src/leases/lease-driver.ts';
 import { LeaseManager } from '../../src/leases/lease-manager.ts';

@@ -6,6 +6,7 @@ import type { Counter, MetricsRegistry } from '../../metrics/registry.ts';
 import type { Dispatcher } from '../../requests/dispatcher.ts';
 import type { KeyedRequests } from '../../requests/keyed-requests.ts';
 import { GATEWAY_LIMITS } from '../../requests/limits.ts';
+import type { Responder } from '../../requests/responder.ts';
 import type { Authenticator, HttpArrival } from '../authentication.ts';
 import { BadInput, CALLS, type Call, fieldsOfBody, fieldsOfQuery } from './calls.ts';
 import { Exchange, type ExchangeEvents } from './exchange.ts';
@@ -28,6 +29,7 @@ export interface HttpApiDependencies {
   readonly authenticator: Authenticator;
   readonly dispatcher: Dispatcher;
   readonly keyed: KeyedRequests;
+  readonly whyNotServing: Responder['whyNotServing'];
   /** Returns why this node serves no requests any more, or undefined. */
   readonly whyOut: () => string | undefined;
 }
@@ -194,6 +196,7 @@ export class HttpApi {
       if (isWait) this.#waits.add(exchange);
     }
     exchange.isDispatched = true;
+    exchange.whyNotServing = this.#dependencies.whyNotServing;
     this.#dependencies.dispatcher.dispatch(exchange, message);
   }
 }

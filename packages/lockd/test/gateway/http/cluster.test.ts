@@ -89,6 +89,16 @@ test.each([1, 2])('a cluster at level %i returns 501 with the remedy, and serves
   expect((await http.inspect('a')).status).toBe(200);
 });
 
+test('a node that is not admitted to its cluster returns 503 with that reason', async () => {
+  const { nodes } = await start(2);
+  await Promise.all(['n1', 'n2'].map((name) => nodes.stopNode(name)));
+  const joining = await nodes.startNode('n1', { dataDir: nodes.dataDirOf('empty') });
+  expect(await new HttpClient(joining.clientUrl).acquire('a', 'k')).toMatchObject({
+    status: 503,
+    body: { message: expect.stringContaining('n1 is not serving (joining)') },
+  });
+});
+
 test('a node with auth tokens requires one for every call, from any origin and host', async () => {
   const { http } = await start(1, { clientToken: 'secret', clientTokens: ['pässword'] });
   for (const authorization of ['', 'Bearer wrong', 'Basic secret', 'secret']) {
