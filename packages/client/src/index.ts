@@ -7,6 +7,7 @@ export type { ConnectOptions } from './api/connect-options.ts';
 export type { CronJobOptions } from './api/cron-job.ts';
 export type { CandidateOptions, Election } from './api/election.ts';
 export { type EndpointsFunction, endpointsFrom } from './api/endpoints.ts';
+export type { ForceOptions, RevokeOptions } from './api/forced-call.ts';
 export type { HeldLock, HeldLockInfo, LockBody, LockState, ReleaseOptions } from './api/held-lock.ts';
 export type { Latch, LatchWaitOptions } from './api/latch.ts';
 export type { LockClient, OnceResult } from './api/lock-client.ts';
@@ -22,7 +23,16 @@ export {
   webSocketTransport,
 } from './connection/websocket-transport.ts';
 export { LockdError, LockLost, type LossReason } from './errors/errors.ts';
-export type { Duration, ErrorCode, HolderInfo, NameInfo, NodeStatus, Outcome } from './protocol/index.ts';
+export type {
+  CompletionInfo,
+  Duration,
+  ErrorCode,
+  HolderInfo,
+  LatchInfo,
+  NameInfo,
+  NodeStatus,
+  Outcome,
+} from './protocol/index.ts';
 export type { HeldMessage, LostMessage, WaitedMessage } from './requests/diagnostics-channels.ts';
 export type { ClientEvents } from './session/events.ts';
 export type { Clock, Instant } from './time/clock.ts';

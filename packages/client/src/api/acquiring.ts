@@ -24,7 +24,7 @@ import { LOCK } from './results.ts';
 import type { PermitOptions } from './semaphore.ts';
 import type { Shutdown } from './shutdown.ts';
 
-type Extra = Pick<AcquireOptions, 'permits' | 'onceKey' | 'count' | 'latch'>;
+type Extra = Pick<AcquireOptions, 'permits' | 'onceKey' | 'skipIfRunning' | 'count' | 'latch'>;
 
 /** What a request declares about the locks that its caller holds. */
 interface CallerContext {

@@ -18,6 +18,14 @@ export interface CronJobOptions extends AcquireLockOptions {
    * @defaultValue `Infinity`
    */
   readonly wait?: Duration | undefined;
+  /**
+   * Skips this run if the job is still running with a different key when the request arrives. The call then resolves with
+   * `{ ran: false, skipped: true }`, and nothing is recorded. Calls with the running key still wait as standbys. Needs
+   * cluster level 3.
+   *
+   * @defaultValue false
+   */
+  readonly skipIfRunning?: boolean | undefined;
 }
 
 /**

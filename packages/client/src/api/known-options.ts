@@ -1,12 +1,27 @@
 /** The options that each call has. */
+
 import { warnOnce } from '../errors/warnings.ts';
 import { CALL_OPTIONS } from './bounded-call.ts';
 import type { ConnectOptions } from './connect-options.ts';
+import type { CronJobOptions } from './cron-job.ts';
+import type { ForceOptions, RevokeOptions } from './forced-call.ts';
 import { checkNames, type Kind, type Kinds } from './option-names.ts';
 import type { AcquireLockOptions, OnceOptions } from './options.ts';
 import type { CloseOptions } from './shutdown.ts';
 
-type Call = 'connect' | 'acquire' | 'once' | 'cronJob' | 'list' | 'close' | 'semaphore' | 'latch' | 'latch.wait';
+type Call =
+  | 'connect'
+  | 'acquire'
+  | 'once'
+  | 'cronJob'
+  | 'list'
+  | 'close'
+  | 'semaphore'
+  | 'latch'
+  | 'latch.wait'
+  | 'latch.reset'
+  | 'resetCompletion'
+  | 'revokePermit';
 
 const ACQUIRE: Kinds<AcquireLockOptions> = {
   wait: 'any',
@@ -23,6 +38,9 @@ const ACQUIRE: Kinds<AcquireLockOptions> = {
   steal: 'flag or duration',
 };
 const ONCE: Kinds<OnceOptions> = { key: 'any', keep: 'any', ...ACQUIRE };
+const CRON_JOB: Kinds<CronJobOptions> = { ...ONCE, skipIfRunning: 'flag' };
+const FORCE: Kinds<ForceOptions> = { ...CALL_OPTIONS, metadata: 'any' };
+const REVOKE: Kinds<RevokeOptions> = { ...FORCE, lockDelay: 'any' };
 const CLOSE: Kinds<CloseOptions> = { drain: 'any', force: 'flag' };
 const CONNECT: Kinds<ConnectOptions> = {
   endpoints: 'any',
@@ -58,7 +76,10 @@ const KNOWN: Readonly<Record<Call, Readonly<Record<string, Kind>>>> = {
   connect: CONNECT,
   acquire: ACQUIRE,
   once: ONCE,
-  cronJob: ONCE,
+  cronJob: CRON_JOB,
+  resetCompletion: FORCE,
+  revokePermit: REVOKE,
+  'latch.reset': FORCE,
   list: { limit: 'any', after: 'any', ...CALL_OPTIONS },
   close: CLOSE,
   semaphore: { limit: 'any' },

@@ -1,6 +1,7 @@
 import type { Duration } from '../protocol/index.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
 import type { CallOptions } from './bounded-call.ts';
+import type { ForceOptions } from './forced-call.ts';
 import { lossesFirst } from './public-calls.ts';
 
 /** What a latch needs of its client. */
@@ -9,6 +10,7 @@ export interface LatchParts {
   /** Counts a key, and returns the number of counted keys. */
   count(key: string, options: CallOptions | undefined): Promise<number>;
   wait(options: LatchWaitOptions | undefined): Promise<void>;
+  reset(options: ForceOptions | undefined): Promise<boolean>;
 }
 
 export interface LatchWaitOptions {
@@ -62,5 +64,13 @@ export class Latch {
    */
   wait(options?: LatchWaitOptions): Promise<void> {
     return this.#parts.wait(options);
+  }
+
+  /**
+   * Removes all counted keys, so that the latch is closed. Current waiters keep waiting. Resolves with whether it had
+   * counted any. Rejects with LOCKD_UNSUPPORTED below cluster level 3.
+   */
+  reset(options?: ForceOptions): Promise<boolean> {
+    return this.#parts.reset(options);
   }
 }

@@ -1,6 +1,13 @@
 import type { ClientCore } from '../core/client-core.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
-import { type Duration, LIMITS, type NameInfo, type NodeStatus } from '../protocol/index.ts';
+import {
+  type Duration,
+  type HolderInfo,
+  LIMITS,
+  type NameInfo,
+  type NodeStatus,
+  withGrace,
+} from '../protocol/index.ts';
 import type { ClientEvents } from '../session/events.ts';
 import { Acquiring } from './acquiring.ts';
 import { boundedCall, type CallOptions, repeatableCall } from './bounded-call.ts';
@@ -9,6 +16,7 @@ import { CriticalSections } from './critical-sections.ts';
 import { type CronJobOptions, rememberedFor, warnOfKey } from './cron-job.ts';
 import { Election } from './election.ts';
 import { withinWait } from './endless-wait.ts';
+import { type ForceOptions, forcedCall, type RevokeOptions } from './forced-call.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
 import { checkOptions } from './known-options.ts';
@@ -16,13 +24,18 @@ import { Latch } from './latch.ts';
 import { Names } from './names.ts';
 import { type AcquireLockOptions, type OnceOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
-import { LOCK, TRY, type TryResult } from './results.ts';
+import { JOB, LOCK, TRY, type TryResult } from './results.ts';
 import { checkLimit, Semaphore } from './semaphore.ts';
 import { type CloseOptions, Shutdown } from './shutdown.ts';
 import { WebLocks } from './web-locks.ts';
 
-export type OnceResult<Value> = { readonly ran: true; readonly value: Value } | { readonly ran: false };
+/** The result of `once` and `cronJob`. If `ran` is false, the key has completed, unless `skipped` is set by `skipIfRunning`. */
+export type OnceResult<Value> =
+  | { readonly ran: true; readonly value: Value }
+  | { readonly ran: false; readonly skipped?: true };
 
+/** Covers a holder with the default session TTL. */
+const DEFAULT_REVOKE_DELAY_MS = withGrace(15_000);
 const DEFAULT_KEEP_MS = 24 * 3600 * 1000;
 
 function checkKeep(keep: Duration | undefined): number {
@@ -258,6 +271,19 @@ export class LockClient implements AsyncDisposable {
         });
         return (answer as { readonly counted: number }).counted;
       },
+      reset: async (options) => {
+        checkIsObject(options, "{ metadata: { reason: 'rerun' } }");
+        checkOptions('latch.reset', options, true);
+        this.#shutdown.refuseFromOutside();
+        return forcedCall(this.#core, 'resetting a latch', options, (session, seq, acked, metadata) => [
+          'reset-latch',
+          session,
+          seq,
+          acked,
+          canonical,
+          metadata,
+        ]);
+      },
       wait: async (options) => {
         checkIsObject(options, "{ wait: '1h' }");
         checkOptions('latch.wait', options, true);
@@ -308,6 +334,15 @@ export class LockClient implements AsyncDisposable {
    * ```
    */
   async once<Value>(name: string, options: OnceOptions, body: LockBody<Value>): Promise<OnceResult<Value>> {
+    return await this.#once(name, options, body, false);
+  }
+
+  async #once<Value>(
+    name: string,
+    options: OnceOptions,
+    body: LockBody<Value>,
+    skipIfRunning: boolean,
+  ): Promise<OnceResult<Value>> {
     if (typeof options === 'function')
       throw invalid('once(name, { key }, body) runs a job once: to listen for an event, use on(event, listener)');
     if (typeof body !== 'function') throw invalid('once(name, { key }, body) needs a function to run');
@@ -318,8 +353,12 @@ export class LockClient implements AsyncDisposable {
     const key = checkName(options.key, '`key`');
     warnOfKey(key, false);
     const keepMs = checkKeep(options.keep);
-    const lock = await this.#acquiring.acquire(LOCK, name, options, { onceKey: key });
+    const lock = await this.#acquiring.acquire(JOB, name, options, {
+      onceKey: key,
+      ...(skipIfRunning && { skipIfRunning }),
+    });
     if (lock === undefined) return { ran: false };
+    if (lock === 'skipped') return { ran: false, skipped: true };
     // Once the completion is recorded, the job counts as done, even if the lock is lost right afterwards.
     const value = await this.#sections.within(lock, async () => {
       const result = await this.#sections.job(lock, body);
@@ -352,12 +391,73 @@ export class LockClient implements AsyncDisposable {
     if (typeof options?.key !== 'string' || typeof body !== 'function')
       throw invalid("cronJob(name, { key }, body) needs a `key`, like { key: '2026-12-24' }, and a function to run");
     warnOfKey(options.key, true);
-    const { wait = Number.POSITIVE_INFINITY, keep = rememberedFor(options.key) } = options;
-    return this.once(name, { ...options, wait, keep }, body);
+    const { wait = Number.POSITIVE_INFINITY, keep = rememberedFor(options.key), skipIfRunning, ...others } = options;
+    if (skipIfRunning === true) this.#core.requireLevel(3, '`skipIfRunning`');
+    return await this.#once(name, { ...others, wait, keep }, body, skipIfRunning === true);
   }
 
   /**
-   * Resolves with the holders and waiters of a name. The read is linearizable.
+   * Removes the completion of one key of `once` or `cronJob`, so that the job can run again. Resolves with whether the
+   * key was recorded. It does not affect a running job. Rejects with LOCKD_UNSUPPORTED below cluster level 3.
+   *
+   * @example
+   * ```ts
+   * await client.resetCompletion('invoices', '2026-12', { metadata: { reason: 'the input was empty' } });
+   * ```
+   */
+  async resetCompletion(name: string, key: string, options?: ForceOptions): Promise<boolean> {
+    checkIsObject(options, "{ metadata: { reason: 'rerun' } }");
+    checkOptions('resetCompletion', options, true);
+    const [canonical, canonicalKey] = [this.#names.wire(name), checkName(key, 'a key')];
+    this.#shutdown.refuseFromOutside();
+    return forcedCall(this.#core, 'resetting a completion', options, (session, seq, acked, metadata) => [
+      'reset-completion',
+      session,
+      seq,
+      acked,
+      canonical,
+      canonicalKey,
+      metadata,
+    ]);
+  }
+
+  /**
+   * Takes the permits of one holder, as `inspect` returns it. The holder's `signal` aborts with the reason `forced`.
+   * Resolves with whether it still held them. Rejects with LOCKD_UNSUPPORTED below cluster level 3.
+   *
+   * @example
+   * ```ts
+   * const [oldest] = (await client.inspect('exports')).holders;
+   * if (oldest !== undefined) await client.revokePermit('exports', oldest);
+   * ```
+   */
+  async revokePermit(
+    name: string,
+    holder: Pick<HolderInfo, 'session' | 'handle'>,
+    options?: RevokeOptions,
+  ): Promise<boolean> {
+    checkIsObject(options, "{ lockDelay: '30s' }");
+    checkOptions('revokePermit', options, true);
+    const canonical = this.#names.wire(name);
+    if (![holder?.session, holder?.handle].every((number) => Number.isSafeInteger(number) && number >= 0))
+      throw invalid('revokePermit(name, holder) needs a holder from `inspect`, with its `session` and `handle`');
+    const target = [holder.session, holder.handle] as const;
+    const delayMs = checkDuration(options?.lockDelay ?? DEFAULT_REVOKE_DELAY_MS, '`lockDelay`', 0);
+    this.#shutdown.refuseFromOutside();
+    return forcedCall(this.#core, 'revoking a permit', options, (session, seq, acked, metadata) => [
+      'revoke-permit',
+      session,
+      seq,
+      acked,
+      canonical,
+      ...target,
+      delayMs,
+      metadata,
+    ]);
+  }
+
+  /**
+   * Resolves with the holders and waiters of a name, its latest completions, and its latch. The read is linearizable.
    *
    * @example
    * ```ts

@@ -132,7 +132,9 @@ function checkHold(duration: Duration, what: string, minMs: number): number {
 /** Returns the options map of the wire message, or null if it is empty. */
 export function wireOptions(
   options: AcquireLockOptions,
-  extra: Pick<AcquireOptions, 'permits' | 'reenter' | 'holding' | 'onceKey' | 'count' | 'latch'> | undefined,
+  extra:
+    | Pick<AcquireOptions, 'permits' | 'reenter' | 'holding' | 'onceKey' | 'skipIfRunning' | 'count' | 'latch'>
+    | undefined,
 ): AcquireOptions | null {
   const { mode, metadata, maxHold, minHold, lockDelay, steal } = options;
   // Fast path for the usual case.

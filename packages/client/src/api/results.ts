@@ -20,3 +20,6 @@ export const TRY: Answers<TryResult> = {
   held: (hold) => ({ ok: true, lock: lockOf(hold) }),
   busy: (busy) => ({ ok: false, ...busy }),
 };
+
+/** For `once` and `cronJob`. */
+export const JOB: Answers<HeldLock | 'skipped'> = { held: lockOf, skipped: 'skipped' };

@@ -273,7 +273,7 @@ export class ClientCore implements RequestHost {
    * their features in `newestFeature` instead.
    */
   requireLevel(level: number, what: string): void {
-    if (this.#incoming.level < level) throw unsupportedError(what, this.#incoming.level);
+    if (this.#incoming.level < level) throw unsupportedError(what, level, this.#incoming.level);
   }
 
   /** Reads the lock table. Rejects if the endpoints belong to two clusters. */

@@ -26,12 +26,14 @@ export function shownHolder(holder: HolderInfo): HolderInfo {
 }
 
 export function shownInfo(info: NameInfo): NameInfo {
-  const { name, holders, waiters } = info;
+  const { name, holders, waiters, completions, latch } = info;
   return {
     ...info,
     name: originalName(name),
     holders: holders.map(shownHolder),
     waiters: waiters.map((waiter) => withMetadata(waiter)),
+    ...(completions && { completions: completions.map((each) => ({ ...each, key: originalName(each.key) })) }),
+    ...(latch && { latch: { ...latch, keys: latch.keys.map(originalName) } }),
   };
 }
 

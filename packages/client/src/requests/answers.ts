@@ -16,4 +16,6 @@ export interface Answers<Answer> {
   held(hold: Hold): Answer;
   /** Set only for tries. For other requests a busy lock is an error. */
   readonly busy?: (busy: Busy) => Answer;
+  /** The result of a job that is skipped because another key runs. */
+  readonly skipped?: Answer;
 }

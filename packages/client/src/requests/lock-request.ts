@@ -291,11 +291,12 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.host.flushSoon();
   }
 
-  /** The response `ok` to an acquire: `once` finds a completion record. */
-  override succeeded(_value: unknown): void {
+  /** The response `ok` to an acquire: the job has completed or is skipped, or the latch is open. */
+  override succeeded(value: unknown): void {
     if (this.#state === 'over' || this.#state === 'held') return;
     this.#finish();
-    if (!this.#isCancelled) this.deferred.resolve(undefined);
+    const isSkipped = (value as { readonly skipped?: unknown } | null)?.skipped === true;
+    if (!this.#isCancelled) this.deferred.resolve(isSkipped ? this.#answers.skipped : undefined);
   }
 
   override refused(refusal: Refusal): 'retry' | undefined {

@@ -1,5 +1,5 @@
 import { connect, type LockClient } from '@lockd/client';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { release } from '../../src/cli/commands/release.ts';
 import { explain } from '../../src/cli/commands/why.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
@@ -69,7 +69,7 @@ test('removes the reservation of a lock without holders', async () => {
   expect(await client.tryAcquire('report')).toMatchObject({ ok: true });
 });
 
-test('requires --force, and refuses semaphores', async () => {
+test('requires --force, and --holder for a semaphore', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl } = await cluster.leader();
   const client = await connect({ endpoints: [clientUrl] });
@@ -101,4 +101,51 @@ test('JSON output lists the former holders', async () => {
     { ok: true, name: 'invoice:7', from: [{ session: expect.any(Number) as number, token }], freeInMs: 7000 },
     { ok: true, name: 'nobody', from: [], freeInMs: 0 },
   ]);
+});
+
+/** Starts a node at the latest level. `lockd` runs a command against it, and returns its exit code and all output. */
+async function setUp(): Promise<{ client: LockClient; lockd: (...args: string[]) => Promise<[number, string]> }> {
+  cluster = await TestNodes.start(1);
+  const leader = await cluster.leader();
+  await until('the latest level', () => leader.status().level === LATEST_LEVEL);
+  const client = await connect({ endpoints: [leader.clientUrl] });
+  clients.push(client);
+  const written: string[] = [];
+  for (const stream of [process.stdout, process.stderr])
+    vi.spyOn(stream, 'write').mockImplementation((text) => written.push(String(text)) > 0);
+  onTestFinished(() => void vi.restoreAllMocks());
+  return {
+    client,
+    lockd: async (...args) => [await main([...args, '--endpoints', leader.clientUrl]), written.splice(0).join('')],
+  };
+}
+
+test('--holder takes the permit of exactly one holder, and why reports the break', async () => {
+  const { client, lockd } = await setUp();
+  const semaphore = client.semaphore('api', { limit: 2 });
+  const [stuck, other] = [await semaphore.acquire(), await semaphore.acquire()];
+  const id = `${stuck.session}/${stuck.handle}`;
+  const force = (holder: string) => lockd('release', 'api', '--force', '--holder', holder, '--reason', 'hangs');
+  expect(await force(String(stuck.session))).toEqual([1, expect.stringMatching(`several permits.*${id}`)]);
+  expect(await force('')).toEqual([64, expect.stringContaining('expected SESSION')]);
+  expect(await force(id)).toEqual([0, expect.stringContaining('free in 17.5 s')]);
+  await until('the loss', () => !stuck.held);
+  expect([other.held, (await semaphore.tryAcquire()).ok]).toEqual([true, false]);
+  expect(await force(id)).toEqual([1, expect.stringContaining('holds no permit')]);
+  expect((await lockd('why', 'api'))[1]).toMatch(/A permit is in the break after a forced release .*reason=hangs/);
+});
+
+test('inspect and why show completed keys and latches, and reset removes them', async () => {
+  const { client, lockd } = await setUp();
+  await client.cronJob('invoices', { key: '2026-12' }, () => {});
+  await client.latch('invoices', { count: 2 }).countDown('europe');
+  expect((await lockd('inspect', 'invoices'))[1]).toMatch(
+    /key 2026-12 completed .* ago, kept for.*\n.*1 counted \(europe\)/,
+  );
+  expect((await lockd('why', 'invoices'))[1]).toMatch(/not run again: 2026-12\. .*lockd reset --key KEY invoices/);
+  expect((await lockd('reset', 'invoices'))[0]).toBe(64);
+  expect(await lockd('reset', 'invoices', '--key', '2026-11')).toEqual([1, expect.stringContaining('no record')]);
+  expect(await lockd('reset', 'invoices', '--key', '2026-12')).toEqual([0, 'key 2026-12 of invoices is reset\n']);
+  expect(await lockd('reset', 'invoices', '--latch', '-o', 'json')).toEqual([0, '{"ok":true,"name":"invoices"}\n']);
+  expect(await lockd('why', 'invoices')).toEqual([0, 'invoices is free.\n']);
 });

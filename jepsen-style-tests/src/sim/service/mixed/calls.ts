@@ -7,7 +7,7 @@ import { Violation } from '../../world/violation.ts';
 import * as OPTIONS from './options.ts';
 import type { Step } from './program.ts';
 import { asJob, underLock } from './requests.ts';
-import { clusterName, type Grant, type Scope, THROWN, withSignal } from './scope.ts';
+import { clusterName, type Grant, jobOf, type Scope, THROWN, withSignal } from './scope.ts';
 
 export interface Call<Args extends OPTIONS.Table = OPTIONS.Table, Options extends OPTIONS.Table = OPTIONS.Table> {
   /** Relative frequency. */
@@ -192,7 +192,7 @@ const LOCKS = {
   cronJob: call({
     weight: 2,
     args: JOB,
-    options: OPTIONS.JOB,
+    options: OPTIONS.CRON_JOB,
     body: 'locked',
     run: (scope, step) =>
       asJob(scope, step, true, ({ name, options, body }) =>
@@ -442,6 +442,36 @@ const OTHERS = {
     run(scope, { name, options = {} }) {
       scope.stage.witness.unreserving?.(clusterName(scope.actor, name));
       return scope.actor.client.unreserve(name, withSignal(scope, options));
+    },
+  }),
+  resetCompletion: call({
+    weight: 0.5,
+    args: { ...NAME, key: JOB.key },
+    options: OPTIONS.FORCE,
+    run(scope, { name, key, options = {} }) {
+      scope.stage.witness.resetting?.(jobOf({ names: [clusterName(scope.actor, name)] }, key));
+      return scope.actor.client.resetCompletion(name, key, withSignal(scope, options));
+    },
+  }),
+  resetLatch: call({
+    weight: 0.5,
+    args: LATCH,
+    options: OPTIONS.FORCE,
+    run(scope, { latch: { name, count }, options = {} }) {
+      scope.stage.latches.resets(clusterName(scope.actor, name));
+      return scope.actor.client.latch(name, { count }).reset(withSignal(scope, options));
+    },
+  }),
+  revokePermit: call({
+    weight: 1,
+    args: NAME,
+    options: OPTIONS.REVOKE,
+    async run(scope, { name, options = {} }) {
+      const { stage, actor } = scope;
+      const holder = (await actor.client.inspect(name)).holders.find(({ mode }) => mode === 'permit');
+      if (holder === undefined) return;
+      stage.witness.revoking?.(holder);
+      await actor.client.revokePermit(name, holder, withSignal(scope, options));
     },
   }),
   setLimit: call({

@@ -18,6 +18,12 @@ interface KnownLatch {
  */
 export class LatchBook {
   readonly #latches = new Map<string, KnownLatch>();
+  readonly #reset = new Set<string>();
+
+  /** A client is about to reset the latch. It may be closed at any later time. */
+  resets(name: string): void {
+    this.#reset.add(name);
+  }
 
   /** A client is about to count `key`. */
   counts(name: string, count: number, keepMs: number, key: string, nowNs: number): void {
@@ -37,7 +43,7 @@ export class LatchBook {
   /** A client that asked at `askedNs` has learnt that the latch is closed. */
   isClosed(name: string, askedNs: number, nowNs: number): void {
     const latch = this.#latches.get(name);
-    if (latch === undefined || askedNs <= latch.openNs) return;
+    if (latch === undefined || askedNs <= latch.openNs || this.#reset.has(name)) return;
     const openedNs = [...latch.sentNs.values()].sort((a, b) => a - b)[latch.count - 1] as number;
     if (nowNs < openedNs + SURE * latch.keepNs)
       throw new Violation(

@@ -1,4 +1,4 @@
-import { LockdError, LockLost, type NameInfo } from '@lockd/client';
+import { type HeldLock, LockdError, LockLost, type NameInfo } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
@@ -47,6 +47,9 @@ export class Observer implements Witness {
   readonly #seen = new Map<Grant, Seen>();
   readonly #runs = new Map<JobRun, { recordedMs?: number }>();
   readonly #unreserved = new Set<string>();
+  readonly #resetJobs = new Set<string>();
+  /** Session and handle of permits that a client has tried to revoke. */
+  readonly #revoked = new Set<string>();
   readonly #highestLimits = new Map<string, number>();
 
   constructor(parts: ObserverParts) {
@@ -132,7 +135,7 @@ export class Observer implements Witness {
     const seen = this.#seen.get(run.grant) as Seen;
     const isAlone = request.options.reentrant === undefined && this.#isCertain(seen, request.names[0] as string);
     for (const [earlier, { recordedMs }] of this.#runsOf(job)) {
-      if (recordedMs === undefined || (!isAlone && recordedMs >= request.askedMs)) continue;
+      if (recordedMs === undefined || this.#resetJobs.has(job) || (!isAlone && recordedMs >= request.askedMs)) continue;
       // A later completion of the same job replaces the record, and may have a shorter `keep`.
       const keepMs = Math.min(...this.#runsOf(job).map(([each]) => each.keepMs));
       if (nowMs < (earlier.finishedMs ?? 0) + keepMs - ROUNDING_MS)
@@ -171,6 +174,20 @@ export class Observer implements Witness {
         throw new Violation('never two holders', what);
       }
     }
+  }
+
+  jobSkipped(name: string, key: string): void {
+    const isOtherJob = (each: Request): boolean => each.names[0] === name && (each.key ?? key) !== key;
+    if (![...this.#requests.keys()].some(isOtherJob))
+      throw new Violation('no undue refusal', `${name} ${key} is skipped, and no other key was requested`);
+  }
+
+  resetting(job: string): void {
+    this.#resetJobs.add(job);
+  }
+
+  revoking({ session, handle }: Pick<HeldLock, 'session' | 'handle'>): void {
+    this.#revoked.add(`${session} ${handle}`);
   }
 
   unreserving(name: string): void {
@@ -290,11 +307,12 @@ export class Observer implements Witness {
   }
 
   /**
-   * Whether the cluster still has the grant if its `held` is true. The documented exceptions are a steal, an `unreserve` after
+   * Whether the cluster still has the grant if its `held` is true. The documented exceptions are a steal, a revoked permit, an `unreserve` after
    * the steal of another name, and a broken connection with `onDisconnect: 'release'`.
    */
   #isCertain(seen: Seen, name: string): boolean {
-    const { request } = seen.grant;
+    const { request, lock } = seen.grant;
+    if (this.#revoked.has(`${lock?.session} ${lock?.handle}`)) return false;
     if (this.#unreserved.has(name) && this.#wasRobbed(seen.root ?? seen)) return false;
     if (this.isDisturbed && request.actor.options.onDisconnect === 'release') return false;
     return !this.#isStolenSince(name, request.askedMs, request);
@@ -329,6 +347,7 @@ export class Observer implements Witness {
       'session-ended': this.isDisturbed || actor.isClosing,
       'lease-expired': own.some(({ options }) => options.lease !== undefined),
       'max-hold': own.some(({ options }) => options.maxHold !== undefined),
+      forced: this.#revoked.size > 0,
       stolen: requests.some(({ options }) => options.steal !== undefined),
     };
     return reason === 'unknown' ? Object.values(causes).includes(true) : causes[reason] === true;

@@ -68,6 +68,12 @@ export const JOB = {
   keep: [3_600_000, 2000],
 } as const satisfies Table;
 
+export const CRON_JOB = { ...JOB, skipIfRunning: [true] } as const satisfies Table;
+
+export const FORCE = { ...CALL, metadata: METADATA } as const satisfies Table;
+
+export const REVOKE = { ...FORCE, lockDelay: [0, 1000] } as const satisfies Table;
+
 export const CANDIDATE = { signal: SIGNAL, metadata: METADATA } as const satisfies Table;
 
 export const WEB_LOCK = {

@@ -13,6 +13,7 @@ const GIVE_UP_MS = 6000;
 
 export interface LockStep<Options> {
   readonly options?: Options;
+  readonly key?: string;
   /** Time that the body works before its steps, and again after them. */
   readonly workMs: number;
   /** Whether the body releases the enclosing lock after its steps, and goes on under its own lock alone. */
@@ -59,6 +60,7 @@ export async function underLock<Options extends RequestOptions, Result>(
     actor,
     names,
     options,
+    key: step.key,
     limit: wanted.limit,
     isTracked: wanted.style === 'body' && actor.options.trackHolding !== false,
     enclosing: scope.grants,
@@ -134,7 +136,7 @@ export async function asJob<Options extends RequestOptions & { readonly keep?: n
   const { stage, actor } = scope;
   let run: JobRun | undefined;
   let ran: boolean | undefined;
-  let job = '';
+  let name = '';
   const around: Wanted['around'] = async (grant, runSteps) => {
     const keepMs = step.options?.keep ?? Number.POSITIVE_INFINITY;
     run = { grant, key: step.key, keepMs, isCutShort: false, finishedMs: undefined };
@@ -147,12 +149,19 @@ export async function asJob<Options extends RequestOptions & { readonly keep?: n
     if (!run.isCutShort) run.finishedMs = stage.nowMs();
   };
   try {
-    ({ ran } = await underLock(scope, step, { names: [step.name], style: 'body', isEndless, around }, (prepared) => {
-      job = jobOf({ names: [clusterName(actor, prepared.name)] }, step.key);
-      return call(prepared);
-    }));
+    const result = await underLock(
+      scope,
+      step,
+      { names: [step.name], style: 'body', isEndless, around },
+      (prepared) => {
+        name = clusterName(actor, prepared.name);
+        return call(prepared);
+      },
+    );
+    if (!result.ran && result.skipped === true) stage.witness.jobSkipped?.(name, step.key);
+    else ran = result.ran;
   } finally {
-    stage.witness.jobEnded?.(job, run, ran);
+    stage.witness.jobEnded?.(jobOf({ names: [name] }, step.key), run, ran);
   }
 }
 

@@ -17,6 +17,8 @@ export interface Request {
   /** Names as the cluster has them, with the client's prefix. */
   readonly names: readonly string[];
   readonly options: RequestOptions;
+  /** The key, for a job. */
+  readonly key: string | undefined;
   /** The limit of the semaphore, for permits. */
   readonly limit: number | undefined;
   /** Whether the SDK tells the cluster that calls in the body hold this lock. */
@@ -65,6 +67,10 @@ export interface Witness {
   jobStarted?(run: JobRun): void;
   /** `ran` is undefined if the call rejected; `run` is undefined if the body never started. */
   jobEnded?(job: string, run: JobRun | undefined, ran: boolean | undefined): void;
+  resetting?(job: string): void;
+  revoking?(holder: Pick<HeldLock, 'session' | 'handle'>): void;
+  /** A `cronJob` of this name was skipped. */
+  jobSkipped?(name: string, key: string): void;
   unreserving?(name: string): void;
   settingLimit?(name: string, limit: number): void;
   /** A step has ended, or failed with `error`. */

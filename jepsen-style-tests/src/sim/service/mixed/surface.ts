@@ -65,6 +65,8 @@ members<sdk.LockClient>()({
   inspect: CALLS.inspect,
   list: CALLS.list,
   unreserve: CALLS.unreserve,
+  resetCompletion: CALLS.resetCompletion,
+  revokePermit: { options: CALLS.revokePermit.options, args: { session: READ, handle: READ } },
   status: CALLS.status,
   close: CALLS.close,
   [Symbol.asyncDispose]: CALLS.close,
@@ -106,7 +108,13 @@ members<sdk.Semaphore>()({
   limit: DESCRIPTIVE,
 });
 
-members<sdk.Latch>()({ countDown: CALLS.countDown, wait: CALLS.awaitLatch, name: DESCRIPTIVE, count: DESCRIPTIVE });
+members<sdk.Latch>()({
+  countDown: CALLS.countDown,
+  wait: CALLS.awaitLatch,
+  reset: CALLS.resetLatch,
+  name: DESCRIPTIVE,
+  count: DESCRIPTIVE,
+});
 
 members<sdk.Election>()({ run: CALLS.elect, leader: CALLS.leader, isLeader: READ, name: DESCRIPTIVE });
 

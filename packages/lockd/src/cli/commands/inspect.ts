@@ -7,6 +7,7 @@ import { EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
+import { isBreak } from './release.ts';
 
 const PAGE_ROWS = 1000;
 
@@ -74,12 +75,19 @@ function describe(info: NameInfo): readonly string[] {
   if (info.holders.length === 0) lines.push('  nobody holds it');
   for (const holder of info.holders) {
     const how = holder.permits === undefined ? holder.mode : `${holder.permits} permits`;
+    // `lockd release --holder` needs it.
+    const handle = holder.mode === 'permit' ? `, handle ${holder.handle}` : '';
     const expiry = holder.restMs === undefined ? '' : `, expires within ${durationText(holder.restMs)}`;
-    lines.push(`  held (${how}) by ${ownerText(holder)}, fencing token ${holder.token}${more(holder)}${expiry}`);
+    lines.push(
+      `  held (${how}) by ${ownerText(holder)}, fencing token ${holder.token}${more(holder)}${expiry}${handle}`,
+    );
   }
   for (const reservation of info.reservations ?? []) {
     const reason = reservation.isRecovered === true ? `${RECOVERED} with` : `${REASONS[reservation.why]} of`;
-    lines.push(`  ${reservedText(reservation)}: ${reason} fencing token ${reservation.token}`);
+    const cause = isBreak(reservation)
+      ? 'break after a forced release'
+      : `${reason} fencing token ${reservation.token}`;
+    lines.push(`  ${reservedText(reservation)}: ${cause}`);
   }
   for (const waiter of info.waiters)
     lines.push(`  ${waiter.position}. ${ownerText(waiter)} waits (${waiter.mode})${more(waiter)}`);
@@ -88,7 +96,26 @@ function describe(info: NameInfo): readonly string[] {
   const reservations = (info.reservationCount ?? 0) - (info.reservations?.length ?? 0);
   if (holders > 0 || waiters > 0) lines.push(`  not shown: ${holders} more holders, ${waiters} more waiters`);
   if (reservations > 0) lines.push(`  not shown: ${reservations} more reservations`);
+  return [...lines, ...describeJobs(info)];
+}
+
+function describeJobs({ completions = [], completionCount = 0, latch }: NameInfo): readonly string[] {
+  const lines = completions.map(({ key, completedAt, restMs }) => {
+    const age = completedAt === undefined ? '' : ` ${durationText(Math.max(0, realClock.wallMs() - completedAt))} ago`;
+    return `  key ${printable(key, 'name')} completed${age}, kept for another ${durationText(restMs)}`;
+  });
+  if (completionCount > completions.length)
+    lines.push(`  not shown: ${completionCount - completions.length} older keys`);
+  if (latch !== undefined)
+    lines.push(
+      `  latch: ${latch.counted} counted (${keyList(latch.keys, latch.counted)}), resets in ${durationText(latch.restMs)}`,
+    );
   return lines;
+}
+
+/** Joins the first of `total` keys. */
+export function keyList(keys: readonly string[], total: number): string {
+  return [...keys.map((key) => printable(key, 'name')), ...(total > keys.length ? ['…'] : [])].join(', ');
 }
 
 /** Returns the metadata of a holder or waiter, and for how long it has held or waited. */

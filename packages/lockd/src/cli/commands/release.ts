@@ -1,5 +1,5 @@
 import type { HolderInfo, NameInfo } from '@lockd/client';
-import { LIMITS, metadataWords, printable, withGrace } from '@lockd/client/protocol';
+import { LIMITS, metadataWords, printable, type ReservationInfo, withGrace } from '@lockd/client/protocol';
 import { durationText } from '../../support/duration-text.ts';
 import { statementOf } from '../client/admin-client.ts';
 import { withClient } from '../client/connection.ts';
@@ -15,9 +15,17 @@ const DEFAULT_BREAK_MS = 15_000;
 /** Metadata that distinguishes the break of a forced release from an application's `minHold`. */
 const BREAK_MARK = { command: 'lockd release' } as const;
 
+/** The error for a missing --holder lists at most this many. */
+const HOLDERS_SHOWN = 20;
+
+/** Whether the reservation is the break of a forced release. */
+export function isBreak({ metadata }: ReservationInfo): boolean {
+  return metadata?.['command'] === BREAK_MARK.command;
+}
+
 /** Describes the break of a forced release that keeps the name reserved. Returns undefined if there is none. */
 export function describeBreak({ reservations = [] }: NameInfo): string | undefined {
-  const found = reservations.find(({ metadata }) => metadata?.['command'] === BREAK_MARK.command);
+  const found = reservations.find(isBreak);
   if (found === undefined) return undefined;
   const { command: _command, ...statement } = found.metadata ?? {};
   return `the break after a forced release (${metadataWords(statement).join(', ')}), with ${durationText(found.restMs)} left`;
@@ -25,7 +33,7 @@ export function describeBreak({ reservations = [] }: NameInfo): string | undefin
 
 /**
  * `lockd release NAME --force`: takes a lock from its holder. The name stays reserved for the break period. If nobody holds
- * the name, ends what keeps it reserved.
+ * the name, ends what keeps it reserved. For a semaphore, `--holder` selects one holder.
  */
 export async function release(name: string, settings: Settings): Promise<number> {
   if (!settings.flag('force'))
@@ -34,6 +42,10 @@ export async function release(name: string, settings: Settings): Promise<number>
   // An unreachable holder measures its session by its own clock, which may run slower than the leader's.
   const minHold = Math.max(breakMs, Math.min(withGrace(breakMs), LIMITS.maxDurationMs));
   const conclude = (words: string, from: readonly HolderInfo[] = [], freeInMs = 0): number => {
+    if (from.some(({ isKeyed }) => isKeyed === true))
+      printError(
+        'lockd: the holder of a keyed lock is not notified, and may work until its next extend fails or its lease ends',
+      );
     const taken = from.map(({ session, token }) => ({ session, token }));
     if (settings.isJson) printJson({ ok: true, name, from: taken, freeInMs });
     else print(words);
@@ -43,29 +55,47 @@ export async function release(name: string, settings: Settings): Promise<number>
     const info = await client.inspect(name);
     const { kind, holders, reservationCount = 0 } = info;
     await noteCopiedName(client, info);
+    const named = settings.sourceOf('holder') === undefined ? undefined : (settings.text('holder') ?? '');
+    const metadata = { ...statementOf(settings), ...BREAK_MARK };
+    if (named !== undefined || (kind === 'semaphore' && holders.length > 0)) {
+      const holder = permitHolder(info, named);
+      if (!(await client.revokePermit(name, holder, { lockDelay: minHold, metadata })))
+        return conclude(`session ${holder.session} no longer holds this permit of ${printable(name, 'name')}`);
+      return conclude(`taken from ${holderText(holder)}; its permit is free in ${minHold / 1000} s`, [holder], minHold);
+    }
     if (holders.length === 0 && reservationCount > 0) {
       await client.unreserve(name);
       const ended = describeBreak(info);
       const warning = ended === undefined ? '' : `. This ended ${ended}: the former holder may still be working`;
       return conclude(`${printable(name, 'name')} was reserved, and is free now${warning}`);
     }
-    if (kind === 'semaphore')
-      throw new CommandFailure(
-        `${printable(name, 'name')} is a semaphore: its permits cannot be released by force, and become free when their sessions close or expire`,
-        EXIT.failed,
-      );
     if (holders.length === 0) return conclude(`nobody holds ${printable(name, 'name')}`);
-    const lock = await client.acquire(name, {
-      steal: true,
-      minHold,
-      metadata: { ...statementOf(settings), ...BREAK_MARK },
-    });
+    const lock = await client.acquire(name, { steal: true, minHold, metadata });
     await lock.release();
-    const from = holders.map((holder) => `${ownerText(holder)} (fencing token ${holder.token})`).join(', ');
-    if (holders.some(({ isKeyed }) => isKeyed === true))
-      printError(
-        'lockd: the holder of a keyed lock is not notified, and may work until its next extend fails or its lease ends',
-      );
+    const from = holders.map(holderText).join(', ');
     return conclude(`taken from ${from}; ${printable(name, 'name')} is free in ${minHold / 1000} s`, holders, minHold);
   });
+}
+
+function holderText(holder: HolderInfo): string {
+  return `${ownerText(holder)} (fencing token ${holder.token})`;
+}
+
+/** Returns the one holder of permits that `named` selects: `SESSION`, or `SESSION/HANDLE` if the session has several. */
+function permitHolder({ name, kind, holders }: NameInfo, named: string | undefined): HolderInfo {
+  if (named !== undefined && !/^\d+(?:\/\d+)?$/.test(named))
+    throw usage(`--holder ${named}: expected SESSION or SESSION/HANDLE, as lockd inspect NAME shows them`);
+  const shown = printable(name, 'name');
+  if (kind !== 'semaphore' && holders.length > 0) throw usage(`${shown} is not a semaphore: remove --holder`);
+  const idOf = ({ session, handle }: HolderInfo): string => `${session}/${handle}`;
+  const matches = holders.filter((holder) => named === idOf(holder) || named === String(holder.session));
+  const [holder] = matches;
+  if (holder !== undefined && matches.length === 1) return holder;
+  const problem =
+    named === undefined
+      ? `${shown} is a semaphore`
+      : `session ${named} holds ${matches.length === 0 ? 'no permit' : 'several permits'} of ${shown}`;
+  const choices = (matches.length === 0 ? holders : matches).slice(0, HOLDERS_SHOWN).map(idOf);
+  const advice = choices.length === 0 ? '' : `: select one holder with --holder, from ${choices.join(', ')}`;
+  throw new CommandFailure(`${problem}${advice}`, EXIT.failed);
 }

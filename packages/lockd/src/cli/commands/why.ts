@@ -8,11 +8,12 @@ import { EXIT } from '../common/exit-codes.ts';
 import { print, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
-import { ownerText, RECOVERED, reservedText } from './inspect.ts';
+import { keyList, ownerText, RECOVERED, reservedText } from './inspect.ts';
 import { describeBreak } from './release.ts';
 
 /** Maximum number of locks to follow in a chain of waiting holders. */
 const LINKS_MAX = 20;
+const KEYS_SHOWN = 5;
 
 /** `lockd why NAME`: explains what blocks a lock. */
 export async function why(name: string, settings: Settings): Promise<number> {
@@ -67,6 +68,7 @@ export function explain(names: readonly NameInfo[], nowMs: number): string[] {
       sentences.push(`Session ${holder.session} is itself waiting for ${printable(wait.name, 'name')}${perhaps}.`);
     }
   }
+  if (names[0] !== undefined) sentences.push(...jobsOf(names[0]));
   if (isCycle(names))
     sentences.push(
       'This is a deadlock: the sessions are waiting for each other. Acquire these locks in a consistent order, or with acquireAll.',
@@ -74,21 +76,40 @@ export function explain(names: readonly NameInfo[], nowMs: number): string[] {
   return sentences;
 }
 
+function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo): string[] {
+  const sentences: string[] = [];
+  const operand = `${name.startsWith('-') ? '-- ' : ''}${shellWord(name)}`;
+  if (completions.length > 0) {
+    const keys = completions.slice(0, KEYS_SHOWN).map(({ key }) => key);
+    sentences.push(
+      `Jobs with these keys have completed and will not run again: ${keyList(keys, completionCount)}. To allow one, run lockd reset --key KEY ${operand}.`,
+    );
+  }
+  if (latch !== undefined) {
+    const keys = keyList(latch.keys.slice(0, KEYS_SHOWN), latch.counted);
+    sentences.push(
+      `The latch of this name has counted ${latch.counted} (${keys}), and resets in ${durationText(latch.restMs)}.`,
+    );
+  }
+  return sentences;
+}
+
 function stateOf(info: NameInfo, since: (time: number | undefined) => string): string {
   const name = printable(info.name, 'name');
   const [holder] = info.holders;
+  const forced = describeBreak(info);
   if (holder !== undefined) {
     const held = since(holder.since);
     const permits = holder.permits === undefined ? '' : ` with ${holder.permits} permits`;
     const others = info.holderCount > 1 ? `, and by ${info.holderCount - 1} more` : '';
     const limit = info.limit === null ? '' : ` It is a semaphore with ${info.limit} permits.`;
+    const revoked = forced === undefined ? '' : ` A permit is in ${forced}.`;
     const gone =
       holder.isDisconnected === true
         ? ' Its client is disconnected. Unless it reconnects, the lock is released when the session expires.'
         : '';
-    return `${name} is held by ${ownerOf(holder)}${permits}${held === '' ? '' : ` for ${held}`}${others}.${limit}${gone}${leaseOf(holder)}`;
+    return `${name} is held by ${ownerOf(holder)}${permits}${held === '' ? '' : ` for ${held}`}${others}.${limit}${gone}${leaseOf(holder)}${revoked}`;
   }
-  const forced = describeBreak(info);
   if (forced !== undefined)
     return `Nobody holds ${name}. It is in ${forced}. Wait for it to end: the former holder may still be working.`;
   const { reservations = [] } = info;

@@ -1,0 +1,52 @@
+import type { ClientCore } from '../core/client-core.ts';
+import type { ClientMessage, Duration } from '../protocol/index.ts';
+import { boundedCall, type CallOptions } from './bounded-call.ts';
+import { checkMetadata } from './checks.ts';
+
+/** Options of calls that override other clients: resets and revocations. */
+export interface ForceOptions extends CallOptions {
+  /**
+   * Labels for this operation. The node writes the keys `by` and `reason` to its audit log.
+   *
+   * @defaultValue none
+   */
+  readonly metadata?: Readonly<Record<string, string>> | undefined;
+}
+
+/** Options of `revokePermit`. */
+export interface RevokeOptions extends ForceOptions {
+  /**
+   * How long the slots stay reserved, so that an unreachable holder can detect the loss. Use its `sessionTtl` plus a
+   * sixth, or 0 if it is dead. A longer `lockDelay` of the holder takes precedence.
+   *
+   * @defaultValue `'17.5s'`, which covers the default `sessionTtl`
+   */
+  readonly lockDelay?: Duration | undefined;
+}
+
+type Build = (
+  session: number,
+  seq: number,
+  acked: number,
+  metadata: Readonly<Record<string, string>> | null,
+) => ClientMessage;
+
+/**
+ * Sends a forced operation, and resolves with whether its target existed. It is not repeated in a new session: a second
+ * reset could remove a newer completion.
+ */
+export async function forcedCall(
+  core: ClientCore,
+  what: string,
+  options: ForceOptions | undefined,
+  build: Build,
+): Promise<boolean> {
+  const metadata = options?.metadata === undefined ? null : checkMetadata(options.metadata);
+  const send = (): Promise<unknown> => {
+    core.requireLevel(3, what);
+    return core.operate((session, seq, acked) => build(session, seq, acked, metadata));
+  };
+  const bounds = { timeout: options?.timeout, signal: options?.signal };
+  const response = await boundedCall(core, bounds, 'unknown', send, core.requestTimeoutMs);
+  return (response as { readonly existed: boolean }).existed;
+}

@@ -1,0 +1,133 @@
+import type { LockClient } from '@lockd/client';
+import { TestCluster } from 'lockd/service';
+import { describe, expect, onTestFinished, test } from 'vitest';
+
+async function setUp(level?: number): Promise<{ cluster: TestCluster; a: LockClient; b: LockClient }> {
+  const { cluster } = await TestCluster.open(level);
+  onTestFinished(() => cluster.close());
+  return { cluster, a: await cluster.connect(), b: await cluster.connect() };
+}
+
+const keysOf = async (client: LockClient, name: string): Promise<string[] | undefined> =>
+  (await client.inspect(name)).completions?.map(({ key }) => key);
+
+describe('duplicates', () => {
+  test('a waiting duplicate resolves at the completion, while other keys are ahead of it', async () => {
+    const { cluster, a, b } = await setUp();
+    const first = a.once('payments', { key: '1' }, () => cluster.sleep('1s'));
+    const slow = a.once('payments', { key: '2' }, () => cluster.sleep('1m'));
+    await cluster.advance(100);
+    expect(await cluster.advanceUntil(b.once('payments', { key: '1' }, () => {}))).toEqual({ ran: false });
+    await cluster.advanceUntil(Promise.all([first, slow]));
+  });
+
+  test('with the key in the name, 60 events that arrive twice are each handled once', async () => {
+    const { cluster, a, b } = await setUp();
+    const calls = Array.from({ length: 60 }, (_, id) => String(id)).flatMap((key) =>
+      [a, b].map((client) => client.once(`webhook:${key}`, { key }, () => cluster.sleep('1s').then(() => key))),
+    );
+    const handled = (await cluster.advanceUntil(Promise.all(calls))).flatMap((each) => (each.ran ? [each.value] : []));
+    expect([handled.length, new Set(handled).size]).toEqual([60, 60]);
+  });
+});
+
+describe('skipIfRunning', () => {
+  test('skips another key, also after a failover, and keeps a standby for the running key', async () => {
+    const { cluster, a, b } = await setUp();
+    const tick = (client: LockClient, key: string, body: () => unknown = () => key) =>
+      client.cronJob('sync', { key, skipIfRunning: true }, body);
+    const failing = tick(a, '18:00', () => cluster.sleep('1m').then(() => Promise.reject(new Error('failed'))));
+    const failure = expect(failing).rejects.toThrow('failed');
+    await cluster.advance(100);
+    const standby = tick(b, '18:00');
+    await cluster.killLeader();
+    expect(await cluster.advanceUntil(tick(b, '18:01'))).toEqual({ ran: false, skipped: true });
+    expect(await cluster.advanceUntil(standby)).toEqual({ ran: true, value: '18:00' });
+    await failure;
+    expect(await tick(a, '18:00')).toEqual({ ran: false });
+    expect(await keysOf(a, 'sync')).toEqual(['18:00']);
+  });
+
+  test('waits for a plain lock on the name', async () => {
+    const { cluster, a, b } = await setUp();
+    const maintenance = a.withLock('sync', () => cluster.sleep('5s'));
+    await cluster.advance(100);
+    const tick = b.cronJob('sync', { key: '18:00', skipIfRunning: true }, () => 1);
+    expect(await cluster.advanceUntil(tick)).toEqual({ ran: true, value: 1 });
+    await maintenance;
+  });
+});
+
+describe('inspecting and resetting', () => {
+  test('inspect shows the 20 latest keys until they are reset or expire', async () => {
+    const { cluster, a } = await setUp();
+    await a.once('report', { key: 'brief', keep: '10s' }, () => {});
+    for (let day = 1; day <= 21; day++) await a.once('report', { key: `day ${day}` }, () => {});
+    await a.once('reports', { key: 'other' }, () => {});
+    const info = await a.inspect('report');
+    expect([info.completionCount, info.completions?.length]).toEqual([22, 20]);
+    expect(info.completions?.[0]).toMatchObject({ key: 'day 21', restMs: 24 * 3600_000 });
+
+    expect([await a.resetCompletion('report', 'day 20'), await a.resetCompletion('report', 'day 20')]).toEqual([
+      true,
+      false,
+    ]);
+    await cluster.advance('20s');
+    expect((await a.inspect('report')).completionCount).toBe(20);
+    expect(await a.once('report', { key: 'day 21' }, () => 1)).toEqual({ ran: false });
+    expect(await a.once('report', { key: 'day 20' }, () => 1)).toEqual({ ran: true, value: 1 });
+    expect((await keysOf(a, 'report'))?.slice(0, 3)).toEqual(['day 20', 'day 21', 'day 19']);
+  });
+
+  test('a client with a prefix gets back the key that it wrote', async () => {
+    const { cluster, a } = await setUp();
+    const prefixed = await cluster.connect({ prefix: 'shop:' });
+    await prefixed.once('report', { key: '\ud800' }, () => {});
+    expect([await keysOf(prefixed, 'report'), await keysOf(a, 'report')]).toEqual([['\ud800'], undefined]);
+    expect(await prefixed.resetCompletion('report', '\ud800')).toBe(true);
+  });
+
+  test('a reset latch counts from zero, and its waiters keep waiting', async () => {
+    const { cluster, a, b } = await setUp();
+    const latch = a.latch('import', { count: 2 });
+    await latch.countDown('one');
+    const opened = b.latch('import', { count: 2 }).wait();
+    expect((await a.inspect('import')).latch).toMatchObject({ counted: 1, keys: ['one'] });
+    expect([await latch.reset(), await latch.reset()]).toEqual([true, false]);
+    expect([await latch.countDown('two'), await latch.countDown('one')]).toEqual([1, 0]);
+    await cluster.advanceUntil(opened);
+  });
+});
+
+test('revokePermit ends one holder, and reserves its slot across a failover', async () => {
+  const { cluster, a, b } = await setUp();
+  const [stuck, other] = [
+    await a.semaphore('api', { limit: 2 }).acquire(),
+    await a.semaphore('api', { limit: 2 }).acquire(),
+  ];
+  const { signal } = stuck;
+  expect(await b.revokePermit('another name', stuck)).toBe(false);
+  expect(await b.revokePermit('api', stuck, { lockDelay: '20s' })).toBe(true);
+  await cluster.killLeader();
+  await cluster.advance('10s');
+  expect([signal.reason, other.held]).toMatchObject([{ reason: 'forced' }, true]);
+  const semaphore = b.semaphore('api', { limit: 2 });
+  expect((await semaphore.tryAcquire()).ok).toBe(false);
+  expect((await cluster.advanceUntil(semaphore.acquire())).slot).toBe(stuck.slot);
+});
+
+test('below level 3 the new calls reject with LOCKD_UNSUPPORTED, and inspect still shows completions', async () => {
+  const { a } = await setUp(2);
+  await a.once('report', { key: 'monday' }, () => {});
+  for (const call of [
+    () => a.resetCompletion('report', 'monday'),
+    () => a.latch('import', { count: 1 }).reset(),
+    () => a.revokePermit('api', { session: 1, handle: 1 }),
+    () => a.cronJob('report', { key: 'tuesday', skipIfRunning: true }, () => {}),
+  ])
+    await expect(call()).rejects.toMatchObject({
+      code: 'LOCKD_UNSUPPORTED',
+      message: expect.stringContaining('0.3') as string,
+    });
+  expect(await keysOf(a, 'report')).toEqual(['monday']);
+});
