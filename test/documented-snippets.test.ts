@@ -20,7 +20,7 @@ declare const connect: typeof import('lockd/client').connect;
 declare const client: import('lockd/client').LockClient;
 declare const lock: import('lockd/client').HeldLock;
 declare const isRetryable: typeof import('lockd/fencing').isRetryable;
-declare const pool: any, pg: any, tx: any, sql: any, server: any, seat: any;
+declare const pool: any, pg: any, tx: any, sql: any, server: any, seat: any, Redlock: any, oldRedis: any;
 declare function hostname(): string;
 declare function save(...values: any[]): Promise<void>;
 declare function sendInvoices(): Promise<void>;
@@ -41,6 +41,7 @@ const CONFIGURATION = {
       'lockd/client': [join(PACKAGES, 'client/src/index.ts')],
       'lockd/fencing': [join(PACKAGES, 'client/src/fencing/index.ts')],
       lockd: [join(PACKAGES, 'lockd/src/index.ts')],
+      'lockd/redis': [join(PACKAGES, 'client/src/redis/index.ts')],
       'lockd/testing': [join(PACKAGES, 'lockd/src/testing/index.ts')],
     },
   },

@@ -61,7 +61,13 @@ const areas: readonly Area[] = [
   },
   {
     path: 'packages/lockd/src/embedded/',
-    workspace: ['@lockd/raft', '@lockd/client', '@lockd/client/fencing', '@lockd/client/protocol'],
+    workspace: [
+      '@lockd/raft',
+      '@lockd/client',
+      '@lockd/client/fencing',
+      '@lockd/client/protocol',
+      '@lockd/client/redis',
+    ],
     external: 'any',
   },
   {

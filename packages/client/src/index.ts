@@ -9,6 +9,7 @@ export type { CandidateOptions, Election } from './api/election.ts';
 export { type EndpointsFunction, endpointsFrom } from './api/endpoints.ts';
 export type { ForceOptions, RevokeOptions } from './api/forced-call.ts';
 export type { HeldLock, HeldLockInfo, LockBody, LockState, ReleaseOptions } from './api/held-lock.ts';
+export type { KeyedAcquireOptions, KeyedLock, KeyedLocks } from './api/keyed-locks.ts';
 export type { Latch, LatchWaitOptions } from './api/latch.ts';
 export type { LockClient, OnceResult } from './api/lock-client.ts';
 export type { AcquireLockOptions, OnceOptions } from './api/options.ts';

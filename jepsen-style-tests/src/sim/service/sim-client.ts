@@ -11,6 +11,7 @@ import type { Counters } from '../world/counters.ts';
 import type { Trace } from '../world/trace.ts';
 import type { Belief } from './belief.ts';
 import { ClientTrace } from './client-trace.ts';
+import type { KeyedClaims } from './mixed/keyed-claims.ts';
 import type { LatchBook } from './mixed/latch-book.ts';
 import { MixedLane } from './mixed/mixed-lane.ts';
 import { runLane } from './mixed/run-lane.ts';
@@ -28,6 +29,7 @@ export interface ClientContext {
   readonly collector: Pick<Collector, 'take' | 'died'>;
   readonly endpoints: readonly string[];
   readonly latches: LatchBook;
+  readonly keyedClaims: KeyedClaims;
   /** The cluster level in force. */
   readonly level: () => number;
   /** The client has received a frame and has handled it. */
@@ -307,6 +309,7 @@ export class SimClient {
       stop: signal,
       counters,
       latches: this.#context.latches,
+      keyedClaims: this.#context.keyedClaims,
       level: this.#context.level,
     });
     this.#mixed = mixed;

@@ -18,6 +18,7 @@ import { Beliefs } from './beliefs.ts';
 import { BoundClient } from './bound-client.ts';
 import { CrowdClient } from './crowd-client.ts';
 import { LogTrace } from './log-trace.ts';
+import { KeyedClaims } from './mixed/keyed-claims.ts';
 import { LatchBook } from './mixed/latch-book.ts';
 import { CLOCKS_CORRECTED, LEADER_LIMITED, SERVICE_FAULTS, ServiceNemesis } from './nemesis.ts';
 import { CORRECTION_PPM, drawServiceProfile, SERVICE_CALM, type ServiceProfile } from './profile.ts';
@@ -135,6 +136,7 @@ class ServiceSimulation implements Run {
     const lanes = Chance.of(seed, 'service lanes');
     const kinds = lanes.sample(LANE_NAMES, lanes.between(3, LANE_NAMES.length));
     const latches = new LatchBook();
+    const keyedClaims = new KeyedClaims();
     const endpoints = all.map(clientUrlOf);
     this.#clients = Array.from(
       { length: profile.clients },
@@ -149,6 +151,7 @@ class ServiceSimulation implements Run {
           collector: this.#collector,
           endpoints,
           latches,
+          keyedClaims,
           level: () => this.#truth.table.level,
           onReceived: (client) => this.#beliefs.received(client),
         }),

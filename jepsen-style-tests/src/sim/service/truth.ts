@@ -258,6 +258,8 @@ export class Truth implements TableSink {
     token: number,
     detail: { readonly slot?: number; readonly slots?: readonly number[]; readonly shares?: number } | null,
   ): void {
+    // A keyed lock. Its holders check each other: see keyed-claims.ts.
+    if (handle === 0) return;
     const request = this.request(session, handle);
     if (request === undefined)
       throw new Violation('at most once', `handle ${handle} of session ${session} is granted, but was never requested`);

@@ -19,11 +19,13 @@ import { withinWait } from './endless-wait.ts';
 import { type ForceOptions, forcedCall, type RevokeOptions } from './forced-call.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
+import { KeyedLocks } from './keyed-locks.ts';
 import { checkOptions } from './known-options.ts';
 import { Latch } from './latch.ts';
 import { Names } from './names.ts';
 import { type AcquireLockOptions, type OnceOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
+import { RedisPort } from './redis-port.ts';
 import { JOB, LOCK, TRY, type TryResult } from './results.ts';
 import { checkLimit, Semaphore } from './semaphore.ts';
 import { type CloseOptions, Shutdown } from './shutdown.ts';
@@ -54,6 +56,8 @@ export interface LockClientSettings {
 export class LockClient implements AsyncDisposable {
   /** The Web Locks API across the cluster, as a replacement for `navigator.locks`. */
   readonly locks: WebLocks;
+  /** Locks that belong to a secret key and a lease, and that outlive this client. */
+  readonly keyed: KeyedLocks;
 
   readonly #core: ClientCore;
   readonly #names: Names;
@@ -80,6 +84,16 @@ export class LockClient implements AsyncDisposable {
       shutdown: this.#shutdown,
       deadlockAfterMs: settings.deadlockAfterMs,
     });
+    this.keyed = new KeyedLocks({
+      core,
+      names: this.#names,
+      admit: () => {
+        this.#shutdown.refuseFromOutside();
+        return this.#sections.isInside;
+      },
+    });
+    // For `redisForLocks`, which may belong to another copy of the SDK.
+    Object.defineProperty(this, Symbol.for('lockd.redisPort'), { value: new RedisPort(core, this.#names) });
     this.locks = new WebLocks({
       timers: core.timers,
       acquire: (name, options, onWaiting) =>

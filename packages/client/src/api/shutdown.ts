@@ -95,6 +95,7 @@ export class Shutdown {
     this.#stage = 'draining';
     for (const request of this.#core.requests())
       if (!request.spec.isInside) request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
+    this.#core.keyed.cancelAcquires(true);
     // Leaders run until they are asked to stop, so waiting for them would use up the whole drain time.
     for (const lock of this.#sections.leading) HeldLock.holdOf(lock).askToStop();
   }

@@ -19,12 +19,13 @@ import {
 } from '../errors/errors.ts';
 import { countAsHandled } from '../errors/expected-errors.ts';
 import { warnOf } from '../errors/warnings.ts';
-import { type ClientMessage, type OpenOptions, type ServerMessage } from '../protocol/index.ts';
+import { type ClientMessage, type OpenOptions, type Outcome, type ServerMessage } from '../protocol/index.ts';
 import type { Answers } from '../requests/answers.ts';
 import { Blockers } from '../requests/blockers.ts';
 import { traceWait } from '../requests/diagnostics-channels.ts';
 import { EarlyCalls } from '../requests/early-calls.ts';
 import type { Hold } from '../requests/hold.ts';
+import { KEYED_LEVEL, type KeyedCallSpec, KeyedCalls, type KeyedResponse } from '../requests/keyed-calls.ts';
 import { LockRequest } from '../requests/lock-request.ts';
 import { Queries } from '../requests/queries.ts';
 import { ReleaseTimeout } from '../requests/release-timeout.ts';
@@ -75,6 +76,8 @@ export class ClientCore implements RequestHost {
   readonly timers: TimerQueue;
   readonly connector: Connector;
   readonly releaseTimeout: ReleaseTimeout;
+  readonly random: Random;
+  readonly keyed: KeyedCalls = new KeyedCalls(this);
   readonly keepContext: KeepContext;
   readonly blockers: Blockers = new Blockers((build) => this.query(build));
   earlyCalls: EarlyCalls | undefined;
@@ -111,6 +114,7 @@ export class ClientCore implements RequestHost {
     this.#clock = parts.clock;
     this.#transport = new UnrefTransport(parts.transport);
     this.keepContext = parts.keepContext;
+    this.random = parts.random;
     this.events = new Emitter(options.onListenerError, parts.keepContext);
     const random = (): number => parts.random.next();
     this.#routing = new LeaderRouting(options.endpoints, random);
@@ -131,6 +135,7 @@ export class ClientCore implements RequestHost {
       routing: this.#routing,
       sessionManager: this.#sessionManager,
       queries: this.#queries,
+      keyed: this.keyed,
     });
     if (options.clusterId === undefined && (options.endpoints.length > 1 || options.resolveEndpoints !== undefined))
       this.#clusterIdCheck = new ClusterIdCheck(this, options, { clock: parts.clock, transport: this.#transport });
@@ -146,6 +151,10 @@ export class ClientCore implements RequestHost {
 
   get requestTimeoutMs(): number {
     return this.#options.requestTimeoutMs;
+  }
+
+  get maxPending(): number {
+    return this.#options.maxPending;
   }
 
   get isOnRealTime(): boolean {
@@ -204,6 +213,7 @@ export class ClientCore implements RequestHost {
       const error = this.#unsupportedIn(request.spec);
       if (error !== undefined) request.cancel(error);
     }
+    if (this.level < KEYED_LEVEL) this.keyed.failAll(this.#keyedUnsupported());
     earlyCalls.end();
   }
 
@@ -253,6 +263,22 @@ export class ClientCore implements RequestHost {
     return settledAs(answer, [spec], showCallers);
   }
 
+  /** Sends a request for a keyed lock, and repeats it until it has a response. */
+  callKeyed(spec: KeyedCallSpec): Promise<KeyedResponse> {
+    const { maxPending } = this.#options;
+    if (this.#isClosing) return rejection(closedError('not-applied'));
+    if (spec.signal?.aborted === true) return rejection(spec.signal.reason);
+    if (this.#clusterIdCheck?.refusal !== undefined) return rejection(this.#clusterIdCheck.refusal);
+    if (spec.acquire !== undefined && this.keyed.size >= maxPending)
+      return rejection(overloadedError(`${maxPending} calls for keyed locks are pending: wait for earlier ones`));
+    if (this.earlyCalls === undefined && this.level < KEYED_LEVEL) return rejection(this.#keyedUnsupported());
+    return this.keyed.add(spec);
+  }
+
+  #keyedUnsupported(): LockdError {
+    return unsupportedError('a keyed lock', this.level, KEYED_LEVEL);
+  }
+
   /** Sends an operation of the session that is not a request for a lock. */
   operate(build: (session: number, seq: number, acked: number) => ClientMessage): Promise<unknown> {
     if (this.#isClosing) return rejection(closedError('not-applied'));
@@ -278,9 +304,18 @@ export class ClientCore implements RequestHost {
 
   /** Reads the lock table. Rejects if the endpoints belong to two clusters. */
   async read(build: (id: number) => ClientMessage): Promise<unknown> {
+    await this.checkCluster();
+    return this.query(build);
+  }
+
+  /** Rejects if the endpoints belong to two clusters. */
+  async checkCluster(): Promise<void> {
     await this.#clusterIdCheck?.decided;
     if (this.#clusterIdCheck?.refusal !== undefined) throw this.#clusterIdCheck.refusal;
-    return this.query(build);
+  }
+
+  noResponse(timeoutMs: number, outcome: Outcome): LockdError {
+    return this.#noAnswer(`no response within ${timeoutMs} ms: ${this.connector.silence}`, outcome);
   }
 
   /** Sends a read, and repeats it on the next connection. Rejects with LOCKD_NO_QUORUM after `requestTimeoutMs`. */
@@ -296,10 +331,10 @@ export class ClientCore implements RequestHost {
   }
 
   /** Makes the error for a read without a response, which has changed nothing. */
-  #noAnswer(message: string): LockdError {
+  #noAnswer(message: string, outcome: Outcome = 'not-applied'): LockdError {
     return this.connector.authFailure === undefined
-      ? noQuorumError(message, 'not-applied')
-      : unauthorizedError(this.connector.authFailure, 'not-applied');
+      ? noQuorumError(message, outcome)
+      : unauthorizedError(this.connector.authFailure, outcome);
   }
 
   requests(): readonly LockRequest[] {
@@ -318,6 +353,7 @@ export class ClientCore implements RequestHost {
    */
   leave(why: LockdError): () => void {
     // A wait that stayed in its queue could be granted to nobody, or make another client's wait look like a deadlock.
+    this.keyed.cancelAcquires(false);
     for (const request of this.requests()) request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
     this.#flush();
     const isBound = this.#options.openOptions?.releaseOnDisconnect === true;
@@ -346,6 +382,8 @@ export class ClientCore implements RequestHost {
   }
 
   async #close(timeoutMs: number): Promise<void> {
+    // First, because this may add releases.
+    this.keyed.cancelAcquires(false);
     this.#isClosing = true;
     const now = this.timers.now();
     this.timers.enforce(now);
@@ -355,7 +393,9 @@ export class ClientCore implements RequestHost {
     let isClean = true;
     if (session.id !== 0 && !session.isOver) {
       // Queued after pending releases, so that their callers get the real outcome.
-      const ended = this.#sessionManager.finish();
+      const finish = (): Promise<void> => this.#sessionManager.finish();
+      // Keyed calls are sent only while the session is attached.
+      const ended = this.keyed.size === 0 ? finish() : this.keyed.whenIdle().then(finish);
       const what = 'the end of the session was not acknowledged';
       isClean = await this.releaseTimeout.wait(ended, now, what, 'it expires after its TTL', timeoutMs);
     }
@@ -388,6 +428,7 @@ export class ClientCore implements RequestHost {
   #stop(isClean: boolean): void {
     this.#isClosing = true;
     this.#sessionManager.stop(isClean ? closedError() : unacknowledgedError());
+    this.keyed.failAll();
     this.#isStopped = true;
     this.#cancelConnectWarning?.();
     this.earlyCalls?.end(closedError('not-applied'));
@@ -408,7 +449,7 @@ export class ClientCore implements RequestHost {
   }
 
   get isAwaited(): boolean {
-    return this.session.isAwaited || this.#hasRunningBodies();
+    return this.session.isAwaited || this.keyed.size > 0 || this.#hasRunningBodies();
   }
 
   get hasRequests(): boolean {
@@ -464,6 +505,8 @@ export class ClientCore implements RequestHost {
     if (this.connector.link !== link) return;
     const out = this.#control.splice(0);
     this.#queries.take(out);
+    // An attached session shows that this node belongs to the right cluster.
+    if (this.mayAcquire && this.session.isAttached) this.keyed.take(out);
     this.#sessionManager.take(now, out);
     if (out.length === 0) {
       // An operation that cannot be sent yet must keep the process alive too.
@@ -490,6 +533,7 @@ export class ClientCore implements RequestHost {
     this.earlyCalls?.end(error);
     if (this.isOpening) this.failOpening(error);
     else for (const request of this.requests()) request.cancel(error);
+    this.keyed.failAll(error);
   }
 
   // From the connector.
@@ -524,6 +568,7 @@ export class ClientCore implements RequestHost {
     this.#control.length = 0;
     this.#sessionManager.linked(isAttaching, new Set(link.hello?.sessions?.map(([session]) => session)), now);
     this.#queries.repeat();
+    this.keyed.repeatAll();
     this.#clusterIdCheck?.begin(now);
     this.flushSoon();
     this.arm(now);

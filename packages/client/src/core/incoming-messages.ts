@@ -11,6 +11,7 @@ import {
   type ServerMessage,
   TYPE,
 } from '../protocol/index.ts';
+import type { KeyedCalls } from '../requests/keyed-calls.ts';
 import type { Queries } from '../requests/queries.ts';
 import type { Emitter } from '../session/events.ts';
 import type { SessionManager } from '../session/session-manager.ts';
@@ -36,6 +37,7 @@ export interface MessageParts {
   readonly routing: LeaderRouting;
   readonly sessionManager: SessionManager;
   readonly queries: Queries;
+  readonly keyed: KeyedCalls;
 }
 
 /** Dispatches messages from nodes, and emits connection and session events. */
@@ -47,6 +49,7 @@ export class IncomingMessages {
   readonly #routing: LeaderRouting;
   readonly #sessionManager: SessionManager;
   readonly #queries: Queries;
+  readonly #keyed: KeyedCalls;
   /** The link for which `connected` was emitted. */
   #announced: Link | undefined;
   #level = 1;
@@ -59,6 +62,7 @@ export class IncomingMessages {
     this.#routing = parts.routing;
     this.#sessionManager = parts.sessionManager;
     this.#queries = parts.queries;
+    this.#keyed = parts.keyed;
   }
 
   /** The cluster level that a node has reported last. */
@@ -147,7 +151,8 @@ export class IncomingMessages {
         return;
       }
       case 'result':
-        this.#queries.answered(message[REPLY.result.id], message[REPLY.result.value]);
+        if (!this.#keyed.answered(message[REPLY.result.id], message[REPLY.result.value]))
+          this.#queries.answered(message[REPLY.result.id], message[REPLY.result.value]);
         return;
       case 'error':
         if (message[REPLY.error.session] !== 0 || message[REPLY.error.number] !== 0) this.#refused(message);
@@ -248,7 +253,7 @@ export class IncomingMessages {
     };
     const now = this.#timers.now();
     if (session !== 0) this.#sessionManager.refused(session, number, refusal, now);
-    else if (!this.#queries.failed(number, refusalError(refusal)))
+    else if (!this.#keyed.refused(number, refusal) && !this.#queries.failed(number, refusalError(refusal)))
       this.#sessionManager.requestRefused(number, refusal, now);
   }
 

@@ -145,7 +145,7 @@ export class Session {
    * them, and another client would come in between.
    */
   #queueOf(operation: Operation): OperationQueue {
-    return operation instanceof Acquire && operation.isReentry ? this.#urgent : this.#queue;
+    return operation instanceof Acquire && !operation.isReentry ? this.#queue : this.#urgent;
   }
 
   state(now: Instant): LeaseState {

@@ -6,6 +6,7 @@ import { type HeldLock, LockdError, LockLost } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
 import * as OPTIONS from './options.ts';
 import type { Step } from './program.ts';
+import { refusalOf } from './refusals.ts';
 import { asJob, underLock } from './requests.ts';
 import { clusterName, type Grant, jobOf, type Scope, THROWN, withSignal } from './scope.ts';
 
@@ -52,6 +53,9 @@ const LATCH = {
 } as const;
 
 const DEFAULT_RELEASE_TIMEOUT_MS = 5000;
+
+/** Makes keys unique. Their text has no effect on a run. */
+let keyCount = 0;
 
 /** Runs `body` under a lock that the program has to release itself. */
 async function using(
@@ -217,6 +221,59 @@ const LOCKS = {
         }, prepared.options);
         if (isClosing) throw new Violation('elections', `a candidacy of ${who} that began after close() has resolved`);
       }),
+  }),
+  /** After half of its lease, the lock is extended or acquired again. `calls` has the options of extend and release. */
+  keyed: call({
+    weight: 3,
+    args: {
+      ...LOCK,
+      lease: OPTIONS.ACQUIRE.lease,
+      permits: [false, false, false, 2],
+      key: ['generated', 'own'],
+      renewal: ['extend', 'acquire', 'none'],
+      end: ['release', 'expire'],
+      calls: [
+        { timeout: 10_000, signal: undefined },
+        { timeout: 2000, signal: 300 },
+      ],
+    },
+    options: OPTIONS.KEYED,
+    body: 'locked',
+    run(scope, { lease, permits, key: kind, renewal, end, calls, ...step }) {
+      const { stage, actor } = scope;
+      const { keyed } = actor.client;
+      const { mode, ...others } = step.options ?? {};
+      const wanted = { names: [step.name], style: 'keyed', ...(permits !== false && { limit: permits }) } as const;
+      const given = { ...others, lease, ...(permits === false ? mode && { mode } : { permits }) };
+      return underLock(scope, { ...step, options: given }, wanted, async ({ name, options, body }) => {
+        let startMs = stage.nowMs();
+        const ownKey = kind === 'own' ? { key: `the own key number ${++keyCount}` } : undefined;
+        const { key, token, slot, validMs } = await keyed.acquire(name, { ...options, ...ownKey });
+        let untilMs = startMs + validMs;
+        const renew = async (): Promise<void> => {
+          await stage.sleep(lease / 2);
+          startMs = stage.nowMs();
+          const again = await (renewal === 'extend'
+            ? keyed.extend(name, key, lease, withSignal(scope, calls))
+            : keyed.acquire(name, { ...options, key, wait: 0, signal: undefined }));
+          if (again.token !== token) throw new Violation('one key, one acquisition', `${token} became ${again.token}`);
+          untilMs = Math.max(untilMs, startMs + again.validMs);
+        };
+        if (renewal !== 'none')
+          stage.spawn(renew().catch((error: unknown) => void refusalOf(actor, { call: 'keyed' }, error)));
+        try {
+          const { signal } = new AbortController();
+          await body({
+            token,
+            signal,
+            slots: slot === undefined ? [] : [slot],
+            isValid: () => stage.nowMs() < untilMs,
+          });
+        } finally {
+          if (end === 'release') await keyed.release(name, key, withSignal(scope, calls));
+        }
+      });
+    },
   }),
   webLock: call({
     weight: 2,

@@ -4,6 +4,7 @@ import type { Random } from '../../../random.ts';
 import type { WorkerReport } from '../../../workload/messages.ts';
 import type { Counters } from '../../world/counters.ts';
 import type { Belief } from '../belief.ts';
+import type { KeyedClaims } from './keyed-claims.ts';
 import type { LatchBook } from './latch-book.ts';
 
 export interface MixedSurroundings {
@@ -15,6 +16,7 @@ export interface MixedSurroundings {
   readonly stop: AbortSignal;
   readonly counters: Counters;
   readonly latches: LatchBook;
+  readonly keyedClaims: KeyedClaims;
   /** The cluster level in force. */
   readonly level: () => number;
 }

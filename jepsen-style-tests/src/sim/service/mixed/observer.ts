@@ -117,7 +117,7 @@ export class Observer implements Witness {
   }
 
   left(grant: Grant): void {
-    this.#event(`${describe(grant.request)} ends its body as ${grant.lock?.state ?? 'a Web Lock'}`);
+    this.#event(`${describe(grant.request)} ends its body as ${grant.lock?.state ?? 'a Web Lock or a keyed lock'}`);
     (this.#seen.get(grant) as Seen).isInBody = false;
   }
 
@@ -299,7 +299,7 @@ export class Observer implements Witness {
 
   #checkLimit(grants: readonly Seen[], name: string): void {
     const held = grants.filter((each) => each.grant.mode === 'permit' && isHeld(each) && this.#isCertain(each, name));
-    const permits = held.reduce((sum, { grant }) => sum + (grant.lock?.slots.length ?? 0), 0);
+    const permits = held.reduce((sum, { grant }) => sum + grant.slots.length, 0);
     const stated = Math.min(...held.map(({ grant }) => grant.request.limit ?? 1));
     const limit = Math.max(stated, this.#highestLimits.get(name) ?? 0);
     if (permits > limit)
@@ -404,8 +404,7 @@ function hasDeadline({ grant: { request } }: Seen): boolean {
 }
 
 function conflicts(one: Grant, other: Grant): boolean {
-  if (one.mode === 'permit' && other.mode === 'permit')
-    return one.lock?.slots.some((slot) => other.lock?.slots.includes(slot)) === true;
+  if (one.mode === 'permit' && other.mode === 'permit') return one.slots.some((slot) => other.slots.includes(slot));
   return one.mode !== 'shared' || other.mode !== 'shared';
 }
 

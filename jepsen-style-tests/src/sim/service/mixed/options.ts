@@ -74,6 +74,8 @@ export const FORCE = { ...CALL, metadata: METADATA } as const satisfies Table;
 
 export const REVOKE = { ...FORCE, lockDelay: [0, 1000] } as const satisfies Table;
 
+export const KEYED = { ...WAIT, mode: ACQUIRE.mode, metadata: METADATA } as const satisfies Table;
+
 export const CANDIDATE = { signal: SIGNAL, metadata: METADATA } as const satisfies Table;
 
 export const WEB_LOCK = {

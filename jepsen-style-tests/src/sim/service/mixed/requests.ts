@@ -26,7 +26,7 @@ export interface LockStep<Options> {
 export interface Wanted {
   readonly names: readonly string[];
   /** `body`: the SDK runs the body. `bare`: the program releases the lock. */
-  readonly style: 'body' | 'bare' | 'web';
+  readonly style: 'body' | 'bare' | 'web' | 'keyed';
   /** The limit of the semaphore, for permits. */
   readonly limit?: number;
   /** Whether the call waits without end if it has no `wait`. */
@@ -39,7 +39,13 @@ export interface Prepared<Options> {
   /** The first name. It differs from the wanted one for a re-entry. */
   readonly name: string;
   readonly options: RealOptions<Options>;
-  readonly body: (lock: HeldLock | WebLock) => Promise<void>;
+  readonly body: (lock: HeldLock | WebLock | KeyedView) => Promise<void>;
+}
+
+/** A keyed lock, as its program tracks it. */
+export interface KeyedView extends Pick<HeldLock, 'token' | 'signal'> {
+  readonly slots: readonly number[];
+  isValid(): boolean;
 }
 
 /** Makes a request with `call`, runs the body of `step` under the lock, and tells the witness of both. */
@@ -74,14 +80,15 @@ export async function underLock<Options extends RequestOptions, Result>(
     isAnswered = true;
     stage.witness.answered?.(request, error);
   };
-  const body = async (view: HeldLock | WebLock): Promise<void> => {
+  const body = async (view: HeldLock | WebLock | KeyedView): Promise<void> => {
     const lock = 'held' in view ? view : undefined;
     const grant: Grant = {
       request,
       lock,
       view,
       // The request of a Web Lock rejects when the lock is lost.
-      isHeld: () => lock?.held ?? !isSettled,
+      isHeld: () => ('isValid' in view ? view.isValid() : (lock?.held ?? !isSettled)),
+      slots: 'slots' in view ? view.slots : [],
       mode: wanted.limit === undefined ? (options.mode ?? 'exclusive') : 'permit',
       modeChanges: 0,
     };
@@ -194,7 +201,7 @@ function isDeadlockDetectable(
   names: readonly string[],
 ): boolean {
   if (stage.level < 2) return false;
-  if (grants.length > 0 && (background === true || style === 'web')) return false;
+  if (grants.length > 0 && (background === true || style === 'web' || style === 'keyed')) return false;
   const isNestedPermit = ({ mode, request }: Grant): boolean =>
     limit !== undefined && mode === 'permit' && request.names[0] === names[0];
   return grants.every((grant) => grant.request.isTracked && (stage.level >= 3 || !isNestedPermit(grant)));

@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { LockdError } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
+import { KEYED_PROGRAMS } from './keyed-lane.ts';
 import { PROGRAMS, RING_PROGRAM } from './lane-programs.ts';
 import { LaneStage } from './lane-stage.ts';
 import type { MixedLane } from './mixed-lane.ts';
@@ -30,7 +31,7 @@ export async function runLane(lane: MixedLane): Promise<void> {
   // Every sleep of every nested step listens to it.
   setMaxListeners(0, lane.around.stop);
   const generated = Array.from({ length: GENERATED_AT_ONCE }, () => runGenerated(lane));
-  await Promise.all([runFixed(lane), ...generated]);
+  await Promise.all([runFixed(lane, pickFixed), runFixed(lane, pickKeyed), ...generated]);
 }
 
 async function runGenerated(lane: MixedLane): Promise<void> {
@@ -42,11 +43,17 @@ async function runGenerated(lane: MixedLane): Promise<void> {
   }
 }
 
-async function runFixed(lane: MixedLane): Promise<void> {
+type Picker = (lane: MixedLane) => (typeof PROGRAMS)[number];
+
+const pickFixed: Picker = ({ around: { random, time } }) =>
+  time.nowNs() % RING_EVERY_NS < RING_LASTS_NS ? RING_PROGRAM : random.pick(PROGRAMS);
+
+const pickKeyed: Picker = ({ around }) => around.random.pick(KEYED_PROGRAMS);
+
+async function runFixed(lane: MixedLane, pick: Picker): Promise<void> {
   const { random, time, stop, counters, level } = lane.around;
   while (!stop.aborted) {
-    const isRingTime = time.nowNs() % RING_EVERY_NS < RING_LASTS_NS;
-    const [what, program] = isRingTime ? RING_PROGRAM : random.pick(PROGRAMS);
+    const [what, program] = pick(lane);
     const levelBefore = level();
     try {
       await program(lane);

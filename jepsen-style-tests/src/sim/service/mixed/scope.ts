@@ -33,11 +33,13 @@ export interface Request {
 /** A lock whose body runs. */
 export interface Grant {
   readonly request: Request;
-  /** Undefined for a Web Lock. */
+  /** Undefined for a Web Lock or a keyed lock. */
   readonly lock: HeldLock | undefined;
   /** The lock or the Web Lock. Only programs may read its `signal`, because that changes what `close()` does to jobs. */
   readonly view: Pick<HeldLock, 'token' | 'signal'>;
   isHeld(): boolean;
+  /** The slots of a permit. */
+  readonly slots: readonly number[];
   /** The mode that the program relies on. */
   mode: 'exclusive' | 'shared' | 'permit';
   /** Number of upgrades and downgrades that have begun. */

@@ -62,6 +62,7 @@ members<sdk.LockClient>()({
   latch: { options: {}, args: CALLS.countDown.args.latch[0] },
   election: READ,
   locks: READ,
+  keyed: READ,
   inspect: CALLS.inspect,
   list: CALLS.list,
   unreserve: CALLS.unreserve,
@@ -73,6 +74,12 @@ members<sdk.LockClient>()({
   session: READ,
   unref: skipped('simulated clients have no process to keep alive'),
   on: READ,
+});
+
+members<sdk.KeyedLocks>()({
+  acquire: CALLS.keyed,
+  extend: { options: CALLS.keyed.args.calls[1] },
+  release: { options: CALLS.keyed.args.calls[1] },
 });
 
 members<sdk.HeldLock>()({

@@ -12,6 +12,7 @@ import type { Trace } from '../../world/trace.ts';
 import { Violation } from '../../world/violation.ts';
 import { Beliefs } from '../beliefs.ts';
 import { LogTrace } from '../log-trace.ts';
+import { KeyedClaims } from '../mixed/keyed-claims.ts';
 import { LatchBook } from '../mixed/latch-book.ts';
 import { drawServiceProfile, SERVICE_CALM, type ServiceProfile } from '../profile.ts';
 import { SimClient } from '../sim-client.ts';
@@ -100,6 +101,7 @@ class Restores implements Run {
     this.#machines = members.map((id) => new Machine(id, machines, this.#chance.split('machines')));
     const endpoints = members.map(clientUrlOf);
     const latches = new LatchBook();
+    const keyedClaims = new KeyedClaims();
     const lanes = this.#chance.split('lanes');
     this.#clients = Array.from({ length: profile.clients }, (_, position) => {
       const host = `c${position + 1}`;
@@ -112,6 +114,7 @@ class Restores implements Run {
         profile,
         endpoints,
         latches,
+        keyedClaims,
         collector: {
           take: (client, report) => this.#judged(() => this.#tokens.take(client, report)),
           died: () => undefined,

@@ -1,0 +1,73 @@
+/** Keyed locks, the Redis adapter and session locks of the simulator's clients compete for the same names. */
+import { LockdError } from '@lockd/client';
+import { redisForLocks } from '@lockd/client/redis';
+import { Violation } from '../../world/violation.ts';
+import type { MixedLane } from './mixed-lane.ts';
+
+const NAMES = ['keyed:1', 'keyed:2'] as const;
+/** A holder counts on its own clock, which may run fast by a twelfth. Claims are in true time. */
+const CERTAIN_SHARE = 11 / 12;
+const RELEASE = 'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) else return 0 end';
+
+type Program = (lane: MixedLane, name: string) => Promise<void>;
+
+/** Acquires twice at once, extends by random lengths, and then releases the lock or lets it expire. */
+const keyed: Program = async ({ around }, name) => {
+  const { client, random, time, stop, keyedClaims } = around;
+  const key = `key of ${around.name} at ${time.nowNs()}`;
+  const options = { key, lease: random.between(300, 3000), wait: random.pick([0, 500, 4000]) };
+  const untilNs = (startNs: number, validMs: number): number => startNs + validMs * CERTAIN_SHARE * 1e6;
+  let startNs = time.nowNs();
+  const duplicate = random.chance(0.3) ? client.keyed.acquire(name, options).catch(() => undefined) : undefined;
+  const { token, validMs } = await client.keyed.acquire(name, options);
+  const claim = { who: key, token, untilNs: untilNs(startNs, validMs) };
+  keyedClaims.add(name, claim, time.nowNs());
+  if (((await duplicate)?.token ?? token) !== token) throw new Violation('at most once', `${key} acquires twice`);
+  while (!stop.aborted && random.chance(0.5)) {
+    await time.sleep(random.between(0, 400), stop);
+    startNs = time.nowNs();
+    const extended = await client.keyed.extend(name, key, random.between(250, 3000)).catch((error: unknown) => {
+      if (error instanceof LockdError && error.code === 'LOCKD_NOT_HELD' && time.nowNs() < claim.untilNs)
+        throw new Violation('leases last', `${key} has lost ${name} before its lease ended`);
+      throw error;
+    });
+    claim.untilNs = Math.max(claim.untilNs, untilNs(startNs, extended.validMs));
+    keyedClaims.add(name, claim, time.nowNs());
+  }
+  if (random.chance(0.2)) return;
+  claim.untilNs = 0;
+  await client.keyed.release(name, key);
+  if (!random.chance(0.1)) return;
+  await client.keyed.acquire(name, { ...options, wait: 0 });
+  throw new Violation('at most once', `${key} acquires ${name} after its release`);
+};
+
+const adapter: Program = async ({ around }, name) => {
+  const { client, random, time, stop, keyedClaims } = around;
+  type Command = (...args: readonly (string | number)[]) => Promise<unknown>;
+  const redis = redisForLocks<Record<'set' | 'eval', Command>>(client, { onError: () => {} });
+  const [startNs, durationMs] = [time.nowNs(), random.between(500, 3000)];
+  const value = `value of ${around.name} at ${startNs}`;
+  if ((await redis.set(name, value, 'PX', durationMs, 'NX')) === null) return;
+  const claim = { who: value, token: undefined, untilNs: startNs + (durationMs - 2) * CERTAIN_SHARE * 1e6 };
+  keyedClaims.add(name, claim, time.nowNs());
+  await time.sleep(random.between(0, 400), stop);
+  if (random.chance(0.2)) return;
+  claim.untilNs = 0;
+  await redis.eval(RELEASE, 1, name, value);
+};
+
+const session: Program = async (lane, name) => {
+  const { client, time, keyedClaims } = lane.around;
+  const lock = await client.acquire(name, { wait: 4000 });
+  const claim = { who: lane.around.name, token: lock.token, untilNs: time.nowNs() };
+  if (lock.held) keyedClaims.add(name, claim, time.nowNs());
+  await lane.keep(lock, () => lane.work(lock));
+};
+
+export const KEYED_PROGRAMS: readonly (readonly [what: string, program: (lane: MixedLane) => Promise<void>])[] = [
+  ['keyed lock', (lane) => keyed(lane, lane.around.random.pick(NAMES))],
+  ['keyed lock', (lane) => keyed(lane, lane.around.random.pick(NAMES))],
+  ['Redis adapter', (lane) => adapter(lane, lane.around.random.pick(NAMES))],
+  ['session lock beside keyed locks', (lane) => session(lane, lane.around.random.pick(NAMES))],
+];

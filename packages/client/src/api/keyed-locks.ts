@@ -1,0 +1,208 @@
+import type { ClientCore } from '../core/client-core.ts';
+import { invalid, LockdError } from '../errors/errors.ts';
+import { type Duration, type KeyedGrant, type KeyedOptions, LIMITS } from '../protocol/index.ts';
+import type { KeyedResponse } from '../requests/keyed-calls.ts';
+import { CALL_OPTIONS, type CallOptions } from './bounded-call.ts';
+import { checkDuration, checkSignal } from './checks.ts';
+import type { Names } from './names.ts';
+import { checkNames, type Kinds } from './option-names.ts';
+import { checkWait, DEFAULT_WAIT_MS, wireOptions } from './options.ts';
+import { lossesFirst } from './public-calls.ts';
+import { checkLimit } from './semaphore.ts';
+
+/** The node ends a wait. The client allows this much longer for that response, or `requestTimeout` if it is shorter. */
+const RESPONSE_MS = 1000;
+
+/** Options of `keyed.acquire`. */
+export interface KeyedAcquireOptions {
+  /** How long the lock lasts unless it is extended, from 250 ms to 7 days. */
+  readonly lease: Duration;
+  /**
+   * The lock's secret, with 16 to 256 characters. Use each key for one acquisition. A repeat with the same key returns
+   * the same lock.
+   *
+   * @defaultValue a random key
+   */
+  readonly key?: string | undefined;
+  /**
+   * How long to wait for the lock, up to 7 days. 0 tries once, and `Infinity` waits indefinitely.
+   *
+   * @defaultValue '30s'
+   */
+  readonly wait?: Duration | undefined;
+  /** Aborts the call, which then releases the key and rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+  /** @defaultValue 'exclusive' */
+  readonly mode?: 'exclusive' | 'shared' | undefined;
+  /** Takes one permit of a semaphore with this limit. */
+  readonly permits?: number | undefined;
+  /** Strings that `inspect` and busy errors show. Never put the key here. */
+  readonly metadata?: Readonly<Record<string, string>> | undefined;
+}
+
+const ACQUIRE_OPTIONS: Kinds<KeyedAcquireOptions> = {
+  lease: 'any',
+  key: 'any',
+  wait: 'any',
+  signal: 'any',
+  mode: 'any',
+  permits: 'any',
+  metadata: 'any',
+};
+
+/** A keyed lock, as plain data. `fence.guard` accepts it. */
+export interface KeyedLock {
+  readonly name: string;
+  /** The client's `prefix`, if it has one. */
+  readonly prefix?: string;
+  /** The secret. Everyone who has it can extend and release the lock. */
+  readonly key: string;
+  /** The fencing token. */
+  readonly token: number;
+  /** How long the lock may be relied on, in milliseconds from the start of the call that returned it. */
+  readonly validMs: number;
+  /** The slot of a permit, from 1 to the limit. */
+  readonly slot?: number;
+}
+
+/** What keyed locks need of their client. */
+export interface KeyedParts {
+  readonly core: ClientCore;
+  readonly names: Names;
+  /** Throws LOCKD_CLOSED if the client accepts no new acquire. Otherwise returns whether a running body calls. */
+  readonly admit: () => boolean;
+}
+
+/**
+ * Locks that belong to a secret key and a lease, not to this client. They outlive the client, and any client with the
+ * key can extend or release them. Nothing renews them, and nothing notifies their holder of a loss.
+ */
+export class KeyedLocks {
+  readonly #parts: KeyedParts;
+
+  static {
+    lossesFirst(KeyedLocks, (keyed) => keyed.#parts.core.timers);
+  }
+
+  /** @internal */
+  constructor(parts: KeyedParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Acquires a keyed lock, in the same queue as all other requests for the name.
+   *
+   * Rejects with LOCKD_WAIT_TIMEOUT after `wait`, with LOCKD_BUSY if that is 0, and with LOCKD_NOT_HELD if the lock of
+   * this key has ended. If you pass your own `key` and the call fails, repeat it or release the key.
+   *
+   * @example
+   * ```ts
+   * const { key, token } = await client.keyed.acquire('doc:7', { lease: '10m' });
+   * ```
+   */
+  async acquire(name: string, options: KeyedAcquireOptions): Promise<KeyedLock> {
+    const { core, names, admit } = this.#parts;
+    const wireName = names.wire(name);
+    if (options?.lease === undefined)
+      throw invalid("keyed.acquire(name, { lease }) needs a `lease`, like { lease: '10m' }");
+    checkNames('keyed.acquire', ACQUIRE_OPTIONS, options, true);
+    const leaseMs = checkKeyedLease(options.lease);
+    const wait = options.wait ?? DEFAULT_WAIT_MS;
+    const waitMs = wait === Number.POSITIVE_INFINITY ? wait : checkWait(wait);
+    const signal = checkSignal(options.signal);
+    const { mode, metadata, permits } = options;
+    if (permits !== undefined) checkLimit(permits);
+    const wire: KeyedOptions | null = wireOptions({ mode, metadata }, permits === undefined ? undefined : { permits });
+    const isOwnKey = options.key === undefined;
+    const key = isOwnKey ? core.random.secret() : checkKey(options.key);
+    const isInside = admit();
+    try {
+      const response = await core.callKeyed({
+        build: (id, restMs) => ['keyed-acquire', id, [wireName], key, restMs, leaseMs, wire],
+        waitMs,
+        timeoutMs: waitMs === 0 ? core.requestTimeoutMs : waitMs + Math.min(core.requestTimeoutMs, RESPONSE_MS),
+        signal,
+        acquire: {
+          isInside,
+          onUncertain: () => {
+            // A caller with its own key may repeat the call.
+            if (isOwnKey || signal?.aborted === true) this.#release(wireName, key, undefined).catch(() => {});
+          },
+        },
+      });
+      return this.#lockOf(name, key, response);
+    } catch (error) {
+      if (waitMs === 0 || !(error instanceof LockdError) || error.code !== 'LOCKD_BUSY' || error === signal?.reason)
+        throw error;
+      const message = `${JSON.stringify(name)} was not granted within ${waitMs} ms`;
+      const { holder, because, retryAfterMs, outcome } = error;
+      const timeout = new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: true, outcome });
+      throw Object.assign(timeout, { holder, because, retryAfterMs });
+    }
+  }
+
+  /**
+   * Makes the lock last at least `lease` from now. It never shortens a lease. Rejects with LOCKD_NOT_HELD if the key
+   * does not hold the lock.
+   */
+  async extend(name: string, key: string, lease: Duration, options?: CallOptions): Promise<KeyedLock> {
+    const wireName = this.#parts.names.wire(name);
+    checkKey(key);
+    const leaseMs = checkKeyedLease(lease);
+    const response = await this.#parts.core.callKeyed({
+      build: (id) => ['keyed-extend', id, [wireName], key, leaseMs],
+      ...this.#boundsOf(options),
+    });
+    return this.#lockOf(name, key, response);
+  }
+
+  /**
+   * Releases the lock, or cancels its wait. The key cannot acquire afterwards. Resolves with true if this call ended a
+   * hold. After a reconnect it may resolve with false although its first attempt did.
+   */
+  async release(name: string, key: string, options?: CallOptions): Promise<boolean> {
+    const { value } = await this.#release(this.#parts.names.wire(name), checkKey(key), options);
+    return (value as { readonly released: boolean }).released;
+  }
+
+  #release(wireName: string, key: string, options: CallOptions | undefined): Promise<KeyedResponse> {
+    return this.#parts.core.callKeyed({
+      build: (id) => ['keyed-release', id, [wireName], key],
+      ...this.#boundsOf(options),
+    });
+  }
+
+  #boundsOf(options: CallOptions | undefined): { waitMs: 0; timeoutMs: number; signal: AbortSignal | undefined } {
+    checkNames(undefined, CALL_OPTIONS, options, true);
+    const { timeout = this.#parts.core.requestTimeoutMs, signal } = options ?? {};
+    return { waitMs: 0, timeoutMs: checkDuration(timeout, '`timeout`', 1), signal: checkSignal(signal) };
+  }
+
+  #lockOf(name: string, key: string, { value, sentAfterMs }: KeyedResponse): KeyedLock {
+    const { prefix, connector } = this.#parts.core;
+    const { token, validMs, slot } = value as KeyedGrant;
+    connector.saw(token);
+    return {
+      name,
+      ...(prefix !== '' && { prefix }),
+      key,
+      token,
+      validMs: sentAfterMs + validMs,
+      ...(slot !== undefined && { slot }),
+    };
+  }
+}
+
+function checkKeyedLease(lease: Duration): number {
+  return checkDuration(lease, '`lease`', LIMITS.minKeyedLeaseMs);
+}
+
+/** The message never contains the key, which is a secret. */
+function checkKey(key: unknown): string {
+  const { minKeyLength, maxKeyLength } = LIMITS;
+  if (typeof key !== 'string' || key.length < minKeyLength || key.length > maxKeyLength)
+    throw invalid(`\`key\` must be a random string of ${minKeyLength} to ${maxKeyLength} characters, such as a UUID`);
+  // MessagePack would replace a lone surrogate, and JSON would not.
+  if (/\p{Surrogate}/u.test(key)) throw invalid('`key` must not contain a lone surrogate');
+  return key;
+}

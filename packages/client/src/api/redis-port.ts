@@ -1,0 +1,190 @@
+/** The operations that the Redis adapter (../redis) needs of a client. */
+import type { ClientCore } from '../core/client-core.ts';
+import { Deferred } from '../errors/deferred.ts';
+import { closedError, invalid, LockdError, overloadedError } from '../errors/errors.ts';
+import { type ClientMessage, canonicalName, LIMITS, originalName, type RedisEntry } from '../protocol/index.ts';
+import { KEYED_LEVEL } from '../requests/keyed-calls.ts';
+import { AwaitedOperation } from '../session/operation.ts';
+import type { Session } from '../session/session.ts';
+import { elapsedMs } from '../time/lease-clock.ts';
+import { boundedCall } from './bounded-call.ts';
+import type { Names } from './names.ts';
+
+/** Delay before an operation that had no effect is sent again. */
+const RETRY_MS = 50;
+
+type Build = (session: number, seq: number, acked: number) => ClientMessage;
+
+/** Each method rejects with a `LockdError`. An operation whose outcome is unknown is never sent on another session. */
+export class RedisPort {
+  readonly #core: ClientCore;
+  readonly #names: Names;
+  #pendingCount = 0;
+  /** Settles after the latest operation. Reads wait for it, because they would overtake it. */
+  #latest: Promise<unknown> = Promise.resolve();
+
+  constructor(core: ClientCore, names: Names) {
+    this.#core = core;
+    this.#names = names;
+  }
+
+  get requestTimeoutMs(): number {
+    return this.#core.requestTimeoutMs;
+  }
+
+  /** Returns a function that returns the milliseconds since this call. */
+  stopwatch(): () => number {
+    const { timers } = this.#core;
+    const start = timers.now();
+    return () => elapsedMs(start, timers.now());
+  }
+
+  pause(ms: number): Promise<void> {
+    return this.#core.pause(ms);
+  }
+
+  /** Settles like `promise`, or rejects with the result of `onTimeout` after `timeoutMs`. */
+  within<Value>(timeoutMs: number, promise: Promise<Value>, onTimeout: () => Error): Promise<Value> {
+    const { timers } = this.#core;
+    const result = new Deferred<Value>();
+    const alarm = timers.alarmIn(timeoutMs, timers.now(), () => result.reject(onTimeout()));
+    void promise.finally(() => timers.waits.remove(alarm)).then(result.resolve, result.reject);
+    return result.promise;
+  }
+
+  /** Resolves with the fencing token, or with 0 if a name is taken. A grant that arrives after the timeout is released. */
+  async acquire(names: readonly string[], value: string, leaseMs: number | null): Promise<number> {
+    const [wireNames, wireValue] = [this.#wire(names), checkValue(value)];
+    const { token = 0 } = await this.#run(
+      (session, seq, acked) => ['redis-acquire', session, seq, acked, wireNames, wireValue, leaseMs],
+      this.requestTimeoutMs,
+      (late) => {
+        if (late.token !== undefined && late.token > 0) this.release(names, value, late.token).catch(() => {});
+      },
+    );
+    this.#core.connector.saw(token);
+    return token;
+  }
+
+  /** Resolves with whether the value holds all names. */
+  async extend(
+    names: readonly string[],
+    value: string,
+    token: number | null,
+    leaseMs: number,
+    timeoutMs: number,
+  ): Promise<boolean> {
+    const [wireNames, wireValue] = [this.#wire(names), checkValue(value)];
+    const { count = 0 } = await this.#run(
+      (session, seq, acked) => ['redis-extend', session, seq, acked, wireNames, wireValue, token, leaseMs],
+      timeoutMs,
+    );
+    return count > 0;
+  }
+
+  /** Resolves with the number of names that were released. A `value` of null matches every lock of the adapter. */
+  async release(names: readonly string[], value: string | null, token: number | null): Promise<number> {
+    const wireNames = this.#wire(names);
+    const wireValue = value === null ? null : checkValue(value);
+    const { count = 0 } = await this.#run(
+      (session, seq, acked) =>
+        wireValue === null
+          ? ['redis-delete', session, seq, acked, wireNames]
+          : ['redis-release', session, seq, acked, wireNames, wireValue, token],
+      this.requestTimeoutMs,
+    );
+    return count;
+  }
+
+  /** Resolves with null if the name is free. */
+  async get(name: string): Promise<RedisEntry | null> {
+    const wireName = this.#names.wire(name);
+    await this.#latest;
+    await this.#whenReady();
+    this.#core.requireLevel(KEYED_LEVEL, 'the Redis adapter');
+    const entry = (await this.#core.read((id) => ['redis-get', id, wireName])) as RedisEntry | null;
+    return entry === null || entry.value === null ? entry : { ...entry, value: originalName(entry.value) };
+  }
+
+  /** Waits until the cluster and its level are known. A client may connect in the background. */
+  #whenReady(): Promise<void> {
+    return boundedCall(this.#core, undefined, 'not-applied', () => this.#core.checkCluster());
+  }
+
+  #wire(names: readonly string[]): readonly string[] {
+    const distinct = [...new Set(names)];
+    if (distinct.length > LIMITS.maxNamesPerAcquire)
+      throw invalid(`a lock has at most ${LIMITS.maxNamesPerAcquire} names, not ${distinct.length}`);
+    return distinct.map((name) => this.#names.wire(name));
+  }
+
+  /** `onLate` receives a response that arrives after the timeout. */
+  #run(build: Build, timeoutMs: number, onLate?: (result: Result) => void): Promise<Result> {
+    const core = this.#core;
+    if (this.#pendingCount >= core.maxPending)
+      throw overloadedError(`${core.maxPending} commands of the Redis adapter are pending: wait for earlier ones`);
+    let sent: { readonly session: Session; readonly operation: RedisOperation } | undefined;
+    let isOver = false;
+    const send = async (): Promise<Result> => {
+      await this.#whenReady();
+      for (;;) {
+        if (core.isClosing || isOver) throw closedError('not-applied');
+        core.requireLevel(KEYED_LEVEL, 'the Redis adapter');
+        const operation = new RedisOperation(build);
+        sent = { session: core.session, operation };
+        core.session.submit(operation);
+        core.flushSoon();
+        try {
+          const result = await operation.deferred.promise;
+          if (isOver) onLate?.(result);
+          return result;
+        } catch (error) {
+          if (!operation.maySendAgainAfter(error)) throw error;
+        }
+        sent = undefined;
+        await core.pause(RETRY_MS);
+      }
+    };
+    this.#pendingCount++;
+    const result = this.within(timeoutMs, send(), () => {
+      isOver = true;
+      if (sent?.operation.seq === 0) sent.session.withdraw(sent.operation);
+      return core.noResponse(Math.ceil(timeoutMs), (sent?.operation.seq ?? 0) === 0 ? 'not-applied' : 'unknown');
+    });
+    const onEnd = (): void => void this.#pendingCount--;
+    this.#latest = result.then(onEnd, onEnd);
+    return result;
+  }
+}
+
+interface Result {
+  readonly token?: number;
+  readonly count?: number;
+}
+
+class RedisOperation extends AwaitedOperation<Result> {
+  readonly message: Build;
+
+  constructor(build: Build) {
+    super();
+    this.message = build;
+  }
+
+  succeeded(value: unknown): void {
+    this.deferred.resolve(value as Result);
+  }
+
+  /** Whether the operation failed for a moment, and certainly had no effect. */
+  maySendAgainAfter(error: unknown): boolean {
+    if (!(error instanceof LockdError)) return false;
+    if (error.code !== 'LOCKD_NO_QUORUM' && error.code !== 'LOCKD_SESSION_EXPIRED') return false;
+    return this.seq === 0 || (error.outcome === 'not-applied' && !this.isRepeated);
+  }
+}
+
+function checkValue(value: string): string {
+  const canonical = value.length > LIMITS.maxRedisValueLength ? value : canonicalName(value);
+  if (canonical.length > LIMITS.maxRedisValueLength)
+    throw invalid(`the value of a lock must have at most ${LIMITS.maxRedisValueLength} characters`);
+  return canonical;
+}

@@ -1,0 +1,87 @@
+import type { RedisPort } from '../api/redis-port.ts';
+import { LockdError } from '../errors/errors.ts';
+
+/** The part of a Redis client that a migration needs. ioredis has it, and so has node-redis up to version 3. */
+export interface RedisClient {
+  eval(...args: never[]): unknown;
+}
+
+/** The keys of a command as Redis knows them. `database` is undefined for that of the connection. */
+export interface RedisKeys {
+  readonly keys: readonly string[];
+  readonly database: number | undefined;
+}
+
+// ARGV has the database, the value and the duration. An empty database or duration is absent.
+const SELECT = `if ARGV[1] ~= '' then redis.pcall('select', ARGV[1]) end`;
+const SCRIPTS = {
+  acquire: `${SELECT}
+    if redis.call('exists', unpack(KEYS)) > 0 then return 0 end
+    for _, key in ipairs(KEYS) do
+      if ARGV[3] == '' then redis.call('set', key, ARGV[2]) else redis.call('set', key, ARGV[2], 'px', ARGV[3]) end
+    end
+    return 1`,
+  extend: `${SELECT}
+    for _, key in ipairs(KEYS) do if redis.call('get', key) ~= ARGV[2] then return 0 end end
+    for _, key in ipairs(KEYS) do redis.call('pexpire', key, ARGV[3]) end
+    return 1`,
+  release: `${SELECT}
+    local released = 0
+    for _, key in ipairs(KEYS) do
+      if redis.call('get', key) == ARGV[2] then released = released + redis.call('del', key) end
+    end
+    return released`,
+  delete: `return redis.call('del', unpack(KEYS))`,
+  get: `return redis.call('get', KEYS[1])`,
+};
+
+/** The Redis that a migration still locks in. Every call settles within its timeout. */
+export class OldRedis {
+  readonly #client: RedisClient;
+  readonly #port: RedisPort;
+
+  constructor(client: RedisClient, port: RedisPort) {
+    this.#client = client;
+    this.#port = port;
+  }
+
+  async acquire(keys: RedisKeys, value: string, durationMs: number | null): Promise<boolean> {
+    return Number(await this.#run('acquire', keys, [value, durationMs ?? ''])) === 1;
+  }
+
+  async extend(keys: RedisKeys, value: string, durationMs: number, timeoutMs: number): Promise<boolean> {
+    return Number(await this.#run('extend', keys, [value, durationMs], timeoutMs)) === 1;
+  }
+
+  /** Resolves with the number of keys that were deleted. A `value` of null matches any. */
+  async release(keys: RedisKeys, value: string | null): Promise<number> {
+    return Number(await (value === null ? this.#run('delete', keys, []) : this.#run('release', keys, [value])));
+  }
+
+  async get(key: string): Promise<string | null> {
+    return (await this.#run('get', { keys: [key], database: undefined }, [])) as string | null;
+  }
+
+  #run(
+    script: keyof typeof SCRIPTS,
+    { keys, database }: RedisKeys,
+    args: readonly (string | number)[],
+    timeoutMs: number = this.#port.requestTimeoutMs,
+  ): Promise<unknown> {
+    const response = new Promise<unknown>((resolve, reject) => {
+      const callback = (error: Error | null, result: unknown): void => (error ? reject(error) : resolve(result));
+      const all = [SCRIPTS[script], keys.length, ...keys, database ?? '', ...args, callback];
+      const returned = this.#client.eval(...(all as never[])) as Partial<PromiseLike<unknown>> | undefined;
+      returned?.then?.(resolve, reject);
+    });
+    const wrapped = response.catch((cause: unknown) => {
+      throw failure(`failed: ${cause instanceof Error ? cause.message : String(cause)}`, cause);
+    });
+    return this.#port.within(timeoutMs, wrapped, () => failure(`did not respond within ${Math.ceil(timeoutMs)} ms`));
+  }
+}
+
+function failure(what: string, cause?: unknown): LockdError {
+  const message = `the Redis in \`also\` ${what}`;
+  return new LockdError('LOCKD_OUTCOME_UNKNOWN', message, { retryable: true, outcome: 'unknown', cause });
+}

@@ -1,0 +1,191 @@
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { registerStoreTestSuite } from '@verrou/core/test_suite';
+import type { Redis } from 'ioredis';
+import { redisForLocks } from 'lockd/redis';
+import { afterAll, assert, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { RedisStore, Redlock5 } from './libraries.ts';
+import { SCENARIOS } from './scenarios.ts';
+import { LACKS_REDIS, LockdProcesses, type RedisServer, startRedis } from './servers.ts';
+
+let lockd: LockdProcesses;
+beforeAll(async () => {
+  lockd = await LockdProcesses.start();
+  await lockd.connect();
+});
+afterAll(() => lockd.stop());
+
+let prefixCount = 0;
+
+/** Returns a function that connects adapters with a namespace of their own. Their failures fail the test. */
+function adapters(): (also?: Redis) => Promise<Redis> {
+  const prefix = `${++prefixCount}:`;
+  const errors: unknown[] = [];
+  onTestFinished(() => assert.deepEqual(errors, []));
+  return async (also) => {
+    const client = await lockd.connect(prefix);
+    onTestFinished(() => client.close());
+    return redisForLocks<Redis>(client, { also, onError: (error) => errors.push(error) });
+  };
+}
+
+describe.skipIf(LACKS_REDIS)('beside a real Redis', () => {
+  let server: RedisServer;
+  beforeAll(async () => {
+    server = await startRedis();
+  });
+  afterAll(() => server.stop());
+
+  const undisturbed = async (): Promise<void> => {};
+
+  test.each(Object.entries(SCENARIOS))('%s', { timeout: 90_000 }, async (_, scenario) => {
+    await server.connect().flushall();
+    const run = async (connect: () => Redis | Promise<Redis>, disturb = undisturbed): Promise<unknown> =>
+      await scenario({ one: await connect(), two: await connect(), disturb });
+    const [inRedis, inLockd] = await Promise.all([run(() => server.connect()), run(adapters())]);
+    expect(inLockd).toEqual(inRedis);
+
+    await server.connect().flushall();
+    const migrating = adapters();
+    expect(await run(() => migrating(server.connect())), 'in both').toEqual(inRedis);
+
+    expect(await run(adapters(), () => lockd.killLeader()), 'through a leader kill').toEqual(inRedis);
+    await lockd.restartNodes();
+  });
+
+  /** Replaces four instances one by one in each deploy, while all compete for two names. Returns how often two held one. */
+  async function deploy(versions: readonly (() => Redis | Promise<Redis>)[]): Promise<number> {
+    const holders = new Set<string>();
+    let overlaps = 0;
+    const start = async (connect: () => Redis | Promise<Redis>) => {
+      const redlock = new Redlock5([await connect()], { retryCount: -1, retryDelay: 5, retryJitter: 5 });
+      const instance = { grants: 0, isStopped: false, work: Promise.resolve<unknown>(undefined) };
+      const work = async (name: string): Promise<void> => {
+        while (!instance.isStopped) {
+          await redlock.using([name], 10_000, { automaticExtensionThreshold: 9000 }, async () => {
+            if (holders.has(name)) overlaps++;
+            holders.add(name);
+            await sleep(5);
+            holders.delete(name);
+            instance.grants++;
+          });
+          await sleep(10);
+        }
+      };
+      instance.work = Promise.all(['a', 'b'].map(work));
+      return instance;
+    };
+    const instances = await Promise.all([0, 1, 2, 3].map(() => start(versions[0]!)));
+    for (const version of versions.slice(1)) {
+      for (const [place, old] of instances.entries()) {
+        const replacement = await start(version);
+        while (replacement.grants < 20) await sleep(10);
+        old.isStopped = true;
+        await old.work;
+        instances[place] = replacement;
+      }
+    }
+    for (const instance of instances) instance.isStopped = true;
+    await Promise.all(instances.map(({ work }) => work));
+    return overlaps;
+  }
+
+  test('a rolling migration and its rollback never have two holders', { timeout: 180_000 }, async () => {
+    const connect = adapters();
+    const [redis, both] = [() => server.connect(), () => connect(server.connect())];
+    expect(await deploy([redis, both, connect, both, redis])).toBe(0);
+  });
+
+  test('a migration in one deploy does have two holders', { timeout: 180_000 }, async () => {
+    expect(await deploy([() => server.connect(), adapters()])).toBeGreaterThan(0);
+  });
+
+  test('with `also`, a lock that lockd refuses is undone in Redis', async () => {
+    const [connect, redis] = [adapters(), server.connect()];
+    await (await connect()).setnx('taken', 'theirs');
+    const both = await connect(redis);
+    expect([await both.setnx('taken', 'mine'), await redis.get('taken'), await both.get('taken')]).toEqual([
+      0,
+      null,
+      'theirs',
+    ]);
+  });
+});
+
+describe('the conformance suite of Verrou', () => {
+  /** These cases allow at most 10 ms for an expiry, which needs a commit here. */
+  const TIGHT = new Set(['custom ttl should be used', 'extend extends the lock ttl']);
+  const japaAssert = {
+    ...assert,
+    rejects: (call: () => Promise<unknown>, message: string) => expect(call()).rejects.toThrow(message),
+  };
+  let connection: Redis;
+  /** The part of Japa's `test` that the suite uses. */
+  const japaTest = (title: string, body: (context: object) => Promise<void>) => {
+    let expectedError: string | undefined;
+    test(`Verrou: ${title}`, { retry: TIGHT.has(title) ? 20 : 0 }, async () => {
+      connection = await adapters()();
+      const error = await body({ assert: japaAssert }).catch((thrown: Error) => thrown);
+      expect(error?.message).toBe(expectedError);
+      // Some cases leave a release behind.
+      await connection.exists('foo');
+    });
+    return {
+      throws(_message: unknown, kind: new () => Error) {
+        expectedError = new kind().message;
+      },
+    };
+  };
+  registerStoreTestSuite({ test: japaTest as never, createStore: () => new RedisStore({ connection }) });
+});
+
+test('the adapter type-checks with each library', { timeout: 120_000 }, () => {
+  const inPackage = (path: string): string => fileURLToPath(new URL(`../../${path}`, import.meta.url));
+  const folder = mkdtempSync(join(tmpdir(), 'lockd-redis-types-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const typesOf = (path: string): string[] => [inPackage(`node_modules/${path}`)];
+  const compilerOptions = {
+    ...{ strict: true, noEmit: true, skipLibCheck: true, target: 'ESNext', module: 'Preserve' },
+    ...{ allowImportingTsExtensions: true, customConditions: ['lockd-source'] },
+    ...{ types: ['node'], typeRoots: [inPackage('../../node_modules/@types')] },
+    paths: {
+      'lockd/*': [inPackage('src/embedded/*.ts')],
+      ioredis: typesOf('ioredis'),
+      redlock4: typesOf('@types/redlock'),
+      redlock5: typesOf('redlock-5/dist/index.d.ts'),
+      sesame: typesOf('@sesamecare-oss/redlock/build/index.d.ts'),
+      semaphore: typesOf('redis-semaphore/lib/index.d.ts'),
+      verrou: typesOf('@verrou/core/build/src/drivers/redis.d.ts'),
+    },
+  };
+  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
+  writeFileSync(
+    join(folder, 'program.ts'),
+    `import { Redis } from 'ioredis';
+    import { redisForLocks } from 'lockd/redis';
+    import Redlock4 from 'redlock4';
+    import Redlock5 from 'redlock5';
+    import { Mutex } from 'semaphore';
+    import { Redlock } from 'sesame';
+    import { redisStore } from 'verrou';
+    declare const client: import('lockd/sdk').LockClient;
+    const plain = redisForLocks(client, { also: new Redis() });
+    const typed = redisForLocks<Redis>(client);
+    ${['plain', 'typed', 'redisForLocks(client)']
+      .map(
+        (redis) =>
+          `new Redlock5([${redis}]); new Redlock([${redis}]); new Mutex(${redis}, 'a'); redisStore({ connection: ${redis} });`,
+      )
+      .join('\n')}
+    new Redlock4([plain]); new Redlock4([redisForLocks(client)]);
+    export const token: number | undefined = await typed.tokenOf('a', 'v');
+    // @ts-expect-error The libraries' types are in force.
+    new Redlock5([client]);`,
+  );
+  const { stdout, status } = spawnSync(inPackage('../../node_modules/.bin/tsc'), ['--project', folder]);
+  expect([stdout.toString(), status]).toEqual(['', 0]);
+});

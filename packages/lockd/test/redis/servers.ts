@@ -1,0 +1,107 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect, type LockClient } from '@lockd/client';
+import { Redis } from 'ioredis';
+import { freePorts } from '../support/ports.ts';
+import { Process } from '../support/processes.ts';
+import { until } from '../support/until.ts';
+
+/** Whether tests that need a real Redis are skipped. With CI_REQUIRE_ALL=1 they run anyway, and fail. */
+export const LACKS_REDIS: boolean =
+  spawnSync('redis-server', ['--version']).error !== undefined && process.env['CI_REQUIRE_ALL'] !== '1';
+if (LACKS_REDIS) process.stderr.write('redis-server is not installed: the comparisons with Redis are skipped\n');
+
+export interface RedisServer {
+  connect(): Redis;
+  stop(): Promise<void>;
+}
+
+/** Starts a Redis on loopback that stores nothing. */
+export async function startRedis(): Promise<RedisServer> {
+  const [port] = (await freePorts(1)) as [number];
+  const server = spawn('redis-server', ['--bind', '127.0.0.1', '--port', `${port}`, '--save', '', '--dir', tmpdir()]);
+  let output = '';
+  server.stdout.on('data', (chunk: Buffer) => {
+    output += chunk.toString();
+  });
+  await once(server, 'spawn');
+  await until('Redis to start', () => output.includes('Ready to accept connections'));
+  const clients: Redis[] = [];
+  return {
+    connect() {
+      clients.push(new Redis(port, '127.0.0.1'));
+      return clients.at(-1) as Redis;
+    },
+    async stop() {
+      for (const client of clients) client.disconnect();
+      server.kill();
+      await once(server, 'close');
+    },
+  };
+}
+
+/** Three nodes, each in its own process. */
+export class LockdProcesses {
+  readonly #directory = mkdtempSync(join(tmpdir(), 'lockd-redis-'));
+  readonly #ports: readonly number[];
+  readonly #nodes = new Map<string, Process>();
+  readonly #clients: LockClient[] = [];
+  readonly #names = ['n1', 'n2', 'n3'];
+
+  private constructor(ports: readonly number[]) {
+    this.#ports = ports;
+  }
+
+  static async start(): Promise<LockdProcesses> {
+    const cluster = new LockdProcesses(await freePorts(6));
+    await cluster.restartNodes();
+    return cluster;
+  }
+
+  async connect(prefix = ''): Promise<LockClient> {
+    const endpoints = this.#names.map((_, place) => this.#address(place));
+    const client = await connect({ endpoints, ...(prefix !== '' && { prefix }) });
+    this.#clients.push(client);
+    return client;
+  }
+
+  /** Sends SIGKILL, and does not wait for the next leader. */
+  async killLeader(): Promise<void> {
+    const [client] = this.#clients as [LockClient];
+    const leader = await until('a leader', async () => (await client.status()).leader ?? undefined);
+    (this.#nodes.get(leader) as Process).child.kill('SIGKILL');
+    this.#nodes.delete(leader);
+  }
+
+  /** Starts the nodes that do not run, and waits until all are ready. */
+  async restartNodes(): Promise<void> {
+    const members = this.#names.map((name, place) => `${name}=${this.#address(3 + place)}`).join(',');
+    for (const [place, name] of this.#names.entries()) {
+      if (this.#nodes.has(name)) continue;
+      const addresses = ['--listen-client', this.#address(place), '--listen-peer', this.#address(3 + place)];
+      const identity = ['--name', name, '--data-dir', join(this.#directory, name), '--initial-cluster', members];
+      this.#nodes.set(name, new Process(['start', ...identity, ...addresses]));
+    }
+    for (const [place, name] of this.#names.entries()) {
+      await (this.#nodes.get(name) as Process).until(`${name} to be ready`, async () => {
+        const response = await fetch(`http://${this.#address(place)}/readyz`).catch(() => undefined);
+        await response?.text();
+        return response?.ok === true || undefined;
+      });
+    }
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#clients.map((client) => client.close()));
+    for (const node of this.#nodes.values()) node.child.kill('SIGKILL');
+    await Promise.all([...this.#nodes.values()].map((node) => node.ended()));
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  #address(place: number): string {
+    return `127.0.0.1:${this.#ports[place]}`;
+  }
+}

@@ -1,0 +1,131 @@
+import type { LockClient } from '@lockd/client';
+import { TestCluster } from 'lockd/service';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+
+const KEY = 'a key that the caller chose';
+
+let cluster: TestCluster;
+let client: LockClient;
+let other: LockClient;
+beforeEach(async () => {
+  ({ cluster } = await TestCluster.open());
+  [client, other] = [await cluster.connect(), await cluster.connect()];
+});
+afterEach(() => cluster.close());
+
+const failureOf = (call: Promise<unknown>): Promise<unknown> => cluster.advanceUntil(call.catch((error) => error));
+
+test('a keyed lock outlives its client, and another client extends and releases it', async () => {
+  const lock = await client.keyed.acquire('doc', { lease: '10m', metadata: { job: 'export' } });
+  expect(lock).toEqual({ name: 'doc', key: expect.any(String), token: expect.any(Number), validMs: 587_900 });
+  await client.close();
+  await cluster.advance('1m');
+  expect(JSON.stringify(await other.inspect('doc'))).not.toContain(lock.key);
+  expect(await other.tryAcquire('doc')).toMatchObject({ holder: { isKeyed: true, metadata: { job: 'export' } } });
+  expect(await other.keyed.extend('doc', lock.key, '1s')).toEqual({ ...lock, validMs: 880 });
+  expect([await other.keyed.release('doc', lock.key), await other.keyed.release('doc', lock.key)]).toEqual([
+    true,
+    false,
+  ]);
+  await expect(other.keyed.extend('doc', lock.key, '1s')).rejects.toMatchObject({ code: 'LOCKD_NOT_HELD' });
+  expect((await other.acquire('doc')).token).toBeGreaterThan(lock.token);
+});
+
+test('a long wait keeps its place and its connection, also through a failover', async () => {
+  const first = await other.acquire('doc');
+  const waiting = client.keyed.acquire('doc', { lease: '5s', wait: Number.POSITIVE_INFINITY });
+  let disconnects = 0;
+  client.on('disconnected', () => disconnects++);
+  await cluster.advance('1s');
+  const later = other.acquire('doc', { wait: '1h' });
+  await cluster.advance('130s');
+  expect(disconnects).toBe(0);
+  await cluster.killLeader();
+  await cluster.advance('10s');
+  await first.release();
+  const lock = await cluster.advanceUntil(waiting);
+  expect(lock.validMs - 141_000).toBeGreaterThan(4700);
+  expect(lock.validMs - 141_000).toBeLessThan(8000);
+  expect((await cluster.advanceUntil(later)).token).toBeGreaterThan(lock.token);
+});
+
+test('a busy lock fails as in acquire, and the key may try again', async () => {
+  const first = await other.acquire('doc');
+  const holder = { token: first.token };
+  const acquire = (wait: number) => client.keyed.acquire('doc', { lease: '5s', key: KEY, wait });
+  expect(await failureOf(acquire(0))).toMatchObject({ code: 'LOCKD_BUSY', holder });
+  expect(await failureOf(acquire(2000))).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT', outcome: 'not-applied', holder });
+  await first.release();
+  expect((await acquire(0)).token).toBe((await acquire(0)).token);
+});
+
+test.each(['abort', 'close'])('%s ends a wait, which then leaves the queue', async (how) => {
+  await other.acquire('doc');
+  const controller = new AbortController();
+  const failure = client.keyed.acquire('doc', { lease: '5s', signal: controller.signal }).catch((error) => error);
+  await cluster.advance('1s');
+  expect((await other.inspect('doc')).waiters).toMatchObject([{ isKeyed: true }]);
+  if (how === 'abort') controller.abort('enough');
+  else await client.close();
+  expect(await failure).toEqual(how === 'abort' ? 'enough' : expect.objectContaining({ code: 'LOCKD_CLOSED' }));
+  await cluster.advance(10);
+  expect((await other.inspect('doc')).waiterCount).toBe(0);
+});
+
+test('close() lets a release finish that nobody awaits', async () => {
+  const { key } = await client.keyed.acquire('doc', { lease: '1h' });
+  const released = client.keyed.release('doc', key);
+  await client.close();
+  expect(await released).toBe(true);
+});
+
+test('without a quorum a call fails as retryable, and its repeat succeeds', async () => {
+  await cluster.killLeader();
+  await cluster.killLeader();
+  const acquire = () => client.keyed.acquire('doc', { lease: '5s', key: KEY, wait: 0 });
+  expect(await failureOf(acquire())).toMatchObject({ code: 'LOCKD_NO_QUORUM', retryable: true });
+  await cluster.restartNodes();
+  expect(await cluster.advanceUntil(acquire())).toHaveProperty('token');
+});
+
+test('a steal ends the key', async () => {
+  const { key } = await client.keyed.acquire('doc', { lease: '1h' });
+  await (await other.acquire('doc', { steal: true })).release();
+  expect(await failureOf(client.keyed.acquire('doc', { lease: '1h', key }))).toMatchObject({ code: 'LOCKD_NOT_HELD' });
+});
+
+test('a deadlock that passes through a keyed waiter is broken without refusing it', async () => {
+  const reader = client.withLock('a', { mode: 'shared' }, async () => {
+    await cluster.sleep('2s');
+    await client.withLock('b', { wait: '1h' }, () => {});
+  });
+  await cluster.advance(100);
+  const keyed = client.keyed.acquire('a', { lease: '1s', wait: '1h' });
+  await cluster.advance(100);
+  const nested = other.withLock('b', () => other.withLock('a', { mode: 'shared', wait: '1h' }, () => {}));
+  const all = Promise.all([reader, keyed, nested]).then(() => 'done');
+  expect(await cluster.advanceUntil(Promise.race([all, cluster.sleep('20s')]))).toBe('done');
+});
+
+test('the result has the prefix and the slot that a fence needs', async () => {
+  const prefixed = await cluster.connect({ prefix: 'app:' });
+  expect(await prefixed.keyed.acquire('doc', { lease: '5s', permits: 2 })).toMatchObject({ prefix: 'app:', slot: 1 });
+  expect(await other.inspect('app:doc')).toMatchObject({ kind: 'semaphore', limit: 2 });
+});
+
+test.each([
+  [undefined, /lease/],
+  [{ lease: 100 }, /250/],
+  [{ lease: '1s', key: 'secret' }, /^(?!.*secret).*16/],
+  [{ lease: '1s', minHold: '1s' }, /minHold/],
+])('invalid options are refused: %j', async (options, message) => {
+  const refusal = { code: 'LOCKD_INVALID', message: expect.stringMatching(message) };
+  await expect(client.keyed.acquire('doc', options as never)).rejects.toMatchObject(refusal);
+});
+
+test('a cluster below level 3 is refused', async () => {
+  const old = (await TestCluster.open(2)).cluster;
+  const refusal = { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('0.3') };
+  await expect((await old.connect()).keyed.acquire('doc', { lease: '1s' })).rejects.toMatchObject(refusal);
+  await old.close();
+});

@@ -1,0 +1,148 @@
+import type { LockClient, LockdError } from '@lockd/client';
+import { redisForLocks } from 'lockd/redis';
+import { TestCluster } from 'lockd/service';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+
+// As people write them by hand.
+const RELEASE = "if redis.call('GET',KEYS[1]) == ARGV[1] then return redis.call('DEL',KEYS[1]) else return 0 end";
+const EXTEND =
+  "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('pexpire',KEYS[1],ARGV[2]) else return 0 end";
+
+let opened: Awaited<ReturnType<typeof TestCluster.open>>;
+let cluster: TestCluster;
+let client: LockClient;
+let other: LockClient;
+let errors: LockdError[];
+let redis: ReturnType<typeof adapterOf>;
+const adapterOf = (of: LockClient, also?: { eval(): unknown }) =>
+  redisForLocks<Record<'set' | 'setnx' | 'get' | 'del' | 'exists' | 'eval' | 'evalsha' | 'hset', Command>>(of, {
+    also,
+    onError: (error) => errors.push(error),
+  });
+type Command = (...args: unknown[]) => Promise<unknown>;
+
+beforeEach(async () => {
+  opened = await TestCluster.open();
+  ({ cluster } = opened);
+  [client, other] = [await cluster.connect(), await cluster.connect()];
+  errors = [];
+  redis = adapterOf(client);
+});
+afterEach(() => cluster.close());
+
+async function loseQuorum(): Promise<void> {
+  await cluster.killLeader();
+  await cluster.killLeader();
+}
+
+test('an equal value is no repeat, and any client with the value can release', async () => {
+  const set = () => redis.set('job', '1', 'EX', 60, 'NX');
+  expect([await set(), await set()]).toEqual(['OK', null]);
+  const { holders } = await other.inspect('job');
+  expect([await redis.tokenOf('job', '1'), await redis.tokenOf('job', '2')]).toEqual([holders[0]?.token, undefined]);
+  await redis.quit();
+  await client.close();
+  const elsewhere = adapterOf(other);
+  expect([await elsewhere.eval(RELEASE, 1, 'job', '2'), await elsewhere.eval(RELEASE, 1, 'job', '1')]).toEqual([0, 1]);
+  expect(errors).toEqual([]);
+});
+
+test('the value is in no read and no error', async () => {
+  await redis.setnx('job', 'the secret');
+  expect(JSON.stringify([await other.list(), await other.tryAcquire('job')])).not.toContain('secret');
+});
+
+test('a lock expires after its duration, without grace, and an extend can shorten it', async () => {
+  await redis.set('job', 'v', 'NX', 'PX', 9000);
+  await redis.setnx('endless', 'v');
+  await redis.setnx('shortened', 'v');
+  expect(await redis.eval(EXTEND, 1, 'shortened', 'v', 3000)).toBe(1);
+  await cluster.advance(8990);
+  expect([await redis.get('job'), await redis.get('shortened')]).toEqual(['v', null]);
+  await cluster.advance(20);
+  expect(await redis.exists('job', 'endless')).toBe(1);
+});
+
+test('a read sees a write that was not awaited', async () => {
+  void redis.setnx('job', 'v');
+  expect(await redis.get('job')).toBe('v');
+});
+
+test('other kinds of locks block the adapter, and cannot be deleted', async () => {
+  await other.acquire('job');
+  expect(await redis.setnx('job', 'v')).toBe(0);
+  expect(await redis.get('job')).toEqual(expect.any(String));
+  await expect(redis.del('job')).rejects.toMatchObject({ code: 'LOCKD_CONFLICT' });
+  expect(errors).toHaveLength(1);
+});
+
+test.each<[string, () => Promise<unknown>]>([
+  ['LOCKD_UNSUPPORTED', () => redis.set('job', 'v')],
+  ['LOCKD_UNSUPPORTED', () => redis.set('job', 'v', 'PX', 1000, 'XX')],
+  ['LOCKD_UNSUPPORTED', () => redis.hset('job', { a: 1 })],
+  ['LOCKD_UNSUPPORTED', () => redis.eval(`${RELEASE} redis.call('incr', 'n')`, 1, 'job', 'v')],
+  ['LOCKD_INVALID', () => redis.set('job', 'v', 'EX', 8 * 86_400, 'NX')],
+  ['LOCKD_INVALID', () => redis.set('job', 'v', 'PX', 0, 'NX')],
+  ['LOCKD_INVALID', () => redis.setnx('job', 'v'.repeat(1025))],
+])('%s rejects and reaches onError: %s', async (code, command) => {
+  await expect(command()).rejects.toMatchObject({ code });
+  expect(errors).toMatchObject([{ code }]);
+});
+
+test('an unknown hash is no failure, and the default onError warns once a minute', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const plain = redisForLocks(client);
+  await expect(plain.evalsha('0'.repeat(40), 1, 'job', 'v')).rejects.toThrow(/^NOSCRIPT/);
+  for (const pauseMs of [0, 1000, 60_000]) {
+    await cluster.advance(pauseMs);
+    await plain.zadd('job').catch(() => {});
+  }
+  expect(warn.mock.calls.map(([message]) => message)).toEqual(Array(2).fill(expect.stringContaining('ZADD')));
+});
+
+test('in an outage, an extend returns 0 before its lease ends, and at once on a retry', async () => {
+  await redis.set('job', 'v', 'PX', 8000, 'NX');
+  const endMs = opened.nowMs() + 8000;
+  await loseQuorum();
+  expect(await cluster.advanceUntil(redis.eval(EXTEND, 1, 'job', 'v', 8000))).toBe(0);
+  expect(endMs - opened.nowMs()).toBeGreaterThan(0);
+  expect(endMs - opened.nowMs()).toBeLessThan(300);
+  expect(await redis.eval(EXTEND, 1, 'job', 'v', 8000)).toBe(0);
+  expect(errors).toMatchObject([{ code: 'LOCKD_NO_QUORUM' }]);
+});
+
+test('an extend outlasts a short outage', async () => {
+  await redis.set('job', 'v', 'PX', 8000, 'NX');
+  await loseQuorum();
+  const extended = redis.eval(EXTEND, 1, 'job', 'v', 8000);
+  await cluster.advance('2s');
+  await cluster.restartNodes();
+  expect([await cluster.advanceUntil(extended), errors]).toEqual([1, []]);
+});
+
+test('a slow grant is extended before it is reported, and one that has expired meanwhile is not reported', async () => {
+  opened.internet.lag(opened.hostOf(client), 'in', 400_000);
+  expect(await cluster.advanceUntil(redis.set('short', 'v', 'PX', 300, 'NX'))).toBe(null);
+  expect(await cluster.advanceUntil(redis.set('job', 'v', 'PX', 2000, 'NX'))).toBe('OK');
+  await cluster.advance(1500);
+  expect((await other.inspect('job')).holderCount).toBe(1);
+});
+
+test('a grant that arrives after the timeout is released', async () => {
+  const slow = await cluster.connect({ requestTimeout: 200 });
+  opened.internet.lag(opened.hostOf(slow), 'in', 400_000);
+  const failure = adapterOf(slow)
+    .setnx('job', '1')
+    .catch((error: unknown) => error);
+  expect(await cluster.advanceUntil(failure)).toMatchObject({ code: 'LOCKD_NO_QUORUM', outcome: 'unknown' });
+  await cluster.advance('1s');
+  expect(await other.list()).toEqual([]);
+});
+
+test('with `also`, a Redis that does not respond fails the acquire instead of being skipped', async () => {
+  const failure = adapterOf(client, { eval: () => {} })
+    .setnx('job', 'v')
+    .catch((error: unknown) => error);
+  expect(await cluster.advanceUntil(failure)).toMatchObject({ message: expect.stringContaining('`also`') });
+  expect(await other.list()).toEqual([]);
+});
