@@ -276,7 +276,7 @@ export class ClientCore implements RequestHost {
   }
 
   #keyedUnsupported(): LockdError {
-    return unsupportedError('a keyed lock', this.level, KEYED_LEVEL);
+    return unsupportedError('a keyed lock', KEYED_LEVEL, this.level);
   }
 
   /** Sends an operation of the session that is not a request for a lock. */

@@ -37,13 +37,13 @@ describe('skipIfRunning', () => {
     const tick = (client: LockClient, key: string, body: () => unknown = () => key) =>
       client.cronJob('sync', { key, skipIfRunning: true }, body);
     const failing = tick(a, '18:00', () => cluster.sleep('1m').then(() => Promise.reject(new Error('failed'))));
-    const failure = expect(failing).rejects.toThrow('failed');
+    const failure = failing.catch((error: Error) => error.message);
     await cluster.advance(100);
     const standby = tick(b, '18:00');
     await cluster.killLeader();
     expect(await cluster.advanceUntil(tick(b, '18:01'))).toEqual({ ran: false, skipped: true });
     expect(await cluster.advanceUntil(standby)).toEqual({ ran: true, value: '18:00' });
-    await failure;
+    expect(await failure).toBe('failed');
     expect(await tick(a, '18:00')).toEqual({ ran: false });
     expect(await keysOf(a, 'sync')).toEqual(['18:00']);
   });

@@ -7,7 +7,6 @@ import { EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
-import { isBreak } from './release.ts';
 
 const PAGE_ROWS = 1000;
 
@@ -18,6 +17,14 @@ const REASONS = {
 } as const;
 
 export const RECOVERED = 'the recovery of a keyed lock';
+
+/** Metadata that distinguishes the break of a forced release from an application's `minHold`. */
+export const BREAK_MARK = { command: 'lockd release' } as const;
+
+/** Whether the reservation is the break of a forced release. */
+export function isBreak({ metadata }: ReservationInfo): boolean {
+  return metadata?.['command'] === BREAK_MARK.command;
+}
 
 export function ownerText({ session, isKeyed }: Pick<HolderInfo, 'session' | 'isKeyed'>): string {
   return `${isKeyed === true ? 'keyed lock' : 'session'} ${session}`;

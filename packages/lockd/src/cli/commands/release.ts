@@ -1,5 +1,5 @@
 import type { HolderInfo, NameInfo } from '@lockd/client';
-import { LIMITS, metadataWords, printable, type ReservationInfo, withGrace } from '@lockd/client/protocol';
+import { LIMITS, metadataWords, printable, withGrace } from '@lockd/client/protocol';
 import { durationText } from '../../support/duration-text.ts';
 import { statementOf } from '../client/admin-client.ts';
 import { withClient } from '../client/connection.ts';
@@ -7,21 +7,13 @@ import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
-import { ownerText } from './inspect.ts';
+import { BREAK_MARK, isBreak, ownerText } from './inspect.ts';
 
 /** An unreachable holder with the default session TTL detects the loss within this time. */
 const DEFAULT_BREAK_MS = 15_000;
 
-/** Metadata that distinguishes the break of a forced release from an application's `minHold`. */
-const BREAK_MARK = { command: 'lockd release' } as const;
-
 /** The error for a missing --holder lists at most this many. */
 const HOLDERS_SHOWN = 20;
-
-/** Whether the reservation is the break of a forced release. */
-export function isBreak({ metadata }: ReservationInfo): boolean {
-  return metadata?.['command'] === BREAK_MARK.command;
-}
 
 /** Describes the break of a forced release that keeps the name reserved. Returns undefined if there is none. */
 export function describeBreak({ reservations = [] }: NameInfo): string | undefined {
