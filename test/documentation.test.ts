@@ -36,7 +36,10 @@ describe('flags of the command', () => {
 
 test('docs/operate.md names every metric, and no others', () => {
   const sources = [...texts].flatMap(([path, text]) => (path.startsWith('packages/lockd/src/') ? [text] : []));
-  const declared = found(sources.join('\n'), /\.(?:counter|collectedCounter|gauge|histogram)\(\s*'(lockd_\w+)'/g);
+  const declared = found(
+    sources.join('\n'),
+    /\.(?:counter|collectedCounter|gauge|histogram|collectedHistogram)\(\s*'(lockd_\w+)'/g,
+  );
   const expected = declared.filter((name) => !name.includes('_milliseconds'));
   expect(expected.length).toBeGreaterThan(40);
   const table = /^## Metrics$(.*?)^## /ms.exec(textOf('docs/operate.md'))?.[1] ?? '';

@@ -41,6 +41,7 @@ export {
   type KeyedOptions,
   type LatchInfo,
   type Member,
+  type MemberView,
   type NameInfo,
   type NodeStatus,
   type OpenOptions,

@@ -550,10 +550,34 @@ export interface NodeStatus {
   readonly peers?: readonly string[] | undefined;
   /** Risks of a split brain that an operator should remove, with the remedy. Absent before 0.3.0. */
   readonly warnings?: readonly string[] | undefined;
+  /**
+   * Recent duration of a log write with fsync, or the age of the pending write if that is longer. Null before the first
+   * write. Absent before 0.3.0, as are the next three.
+   */
+  readonly syncMs?: number | null | undefined;
+  /** Recent delay of the node's event loop. */
+  readonly eventLoopDelayMs?: number | null | undefined;
+  /** Free space on the device of the data directory. */
+  readonly freeBytes?: number | null | undefined;
+  /** The members as this node sees them, including itself. */
+  readonly memberViews?: readonly MemberView[] | undefined;
   /** As in the welcome. Absent if this cluster succeeds none. */
   readonly succession?: Succession | undefined;
   /** Set by an embedded instance whose cluster manages its members by itself. */
   readonly isInstance?: true | undefined;
+}
+
+/** A member as one node sees it. */
+export interface MemberView {
+  readonly name: string;
+  /** Whether the node has a peer connection to the member. True for the node itself. */
+  readonly isConnected: boolean;
+  /** The member's version of lockd when it was last connected. Null if it never was. */
+  readonly version: string | null;
+  /** Committed entries that the member has not stored yet. Null unless the node is the leader and the member has answered it. */
+  readonly lag: number | null;
+  /** Recent network round trip. Null for the node itself, without a connection, and for a member before 0.3.0. */
+  readonly roundTripMs: number | null;
 }
 
 /**

@@ -40,6 +40,8 @@ interface OpenBackup {
 export class BackupService {
   readonly #dependencies: BackupServiceDependencies;
   readonly #open = new Map<number, OpenBackup>();
+  /** Wall-clock time at which a backup was last read to its end, or 0 if none was. */
+  lastBackupMs = 0;
   #lastId = 0;
   #isStopped = false;
 
@@ -115,6 +117,7 @@ export class BackupService {
     if (open === undefined) return refused('closed', 'this backup was closed after an idle timeout: start it again');
     this.#closeLater(id);
     const chunk = await open.source.read(offset, CHUNK_BYTES);
+    if (offset + chunk.length >= open.source.byteLength) this.lastBackupMs = this.#dependencies.clock.wallMs();
     return { ok: true, content: Buffer.from(chunk).toString('base64') };
   }
 

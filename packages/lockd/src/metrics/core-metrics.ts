@@ -1,4 +1,5 @@
-/** Metrics of the Raft driver and the lock table. Neither knows the registry, so their values are read at each scrape. */
+/** Metrics of the Raft driver, the heap and the lock table. These do not know the registry, so their values are read at each scrape. */
+import { getHeapStatistics } from 'node:v8';
 import type { OpenDriver } from '@lockd/raft/node';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { MetricsRegistry } from './registry.ts';
@@ -46,6 +47,7 @@ export function declareRaftMetrics(metrics: MetricsRegistry, driver: OpenDriver)
     () => driver.pendingWriteMs / 1000,
   );
   metrics.gauge('lockd_log_bytes', 'Size of the Raft log on disk, excluding snapshots.', () => driver.logBytes());
+  metrics.gauge('lockd_disk_free_bytes', 'Free space on the device of the data directory.', () => driver.freeBytes);
 
   metrics.collectedCounter('lockd_snapshots_made_total', 'Snapshots written by this node.', () => snapshots.made);
   metrics.collectedCounter(
@@ -75,6 +77,19 @@ export function declareRaftMetrics(metrics: MetricsRegistry, driver: OpenDriver)
     'lockd_snapshot_restore_slice_max_milliseconds',
     'Older form of lockd_snapshot_restore_slice_max_seconds.',
     () => snapshots.longestRestoreSliceMs,
+  );
+}
+
+export function declareHeapMetrics(metrics: MetricsRegistry): void {
+  metrics.gauge(
+    'lockd_heap_used_bytes',
+    "Used heap of the node's thread, including garbage.",
+    () => getHeapStatistics().used_heap_size,
+  );
+  metrics.gauge(
+    'lockd_heap_limit_bytes',
+    "Heap limit of the node's thread.",
+    () => getHeapStatistics().heap_size_limit,
   );
 }
 

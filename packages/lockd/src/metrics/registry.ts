@@ -11,8 +11,8 @@ import { invariant } from '@lockd/raft';
 
 export type Labels = Readonly<Record<string, string>>;
 
-/** Returns the current value at each scrape. An array gives one series per item, for label values that change, such as members. */
-export type Collector = () => number | readonly { readonly labels: Labels; readonly value: number }[];
+/** Returns the current value at each scrape. An array gives one series per item, for label values that change, such as members. Undefined gives none. */
+export type Collector = () => number | undefined | readonly { readonly labels: Labels; readonly value: number }[];
 
 export interface MetricDescription {
   readonly name: string;
@@ -82,6 +82,19 @@ export class MetricsRegistry {
     return histogram;
   }
 
+  /** Declares a histogram whose label values change, such as members. `collect` returns the current series. */
+  collectedHistogram(
+    name: string,
+    help: string,
+    collect: () => readonly { readonly labels: Labels; readonly histogram: Histogram }[],
+  ): void {
+    this.#declare({ name, type: 'histogram', help }, {}, () =>
+      collect()
+        .map(({ labels, histogram }) => histogramLines(name, labels, histogram))
+        .join(''),
+    );
+  }
+
   /** Returns all metrics in the order of their declaration. */
   describe(): MetricDescription[] {
     return [...this.#families.values()].map(({ name, type, help }) => ({ name, type, help }));
@@ -109,7 +122,7 @@ export class MetricsRegistry {
 }
 
 function collectedLines(name: string, collect: Collector): string {
-  const collected = collect();
+  const collected = collect() ?? [];
   if (typeof collected === 'number') return line(name, {}, collected);
   return collected.map(({ labels, value }) => line(name, labels, value)).join('');
 }

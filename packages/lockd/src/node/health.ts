@@ -19,6 +19,7 @@ import {
   STALL_REMEDY,
   singleNodeRemedy,
 } from './remedies.ts';
+import type { Vitals } from './vitals.ts';
 
 export interface HealthDependencies {
   readonly configuration: ServiceConfiguration;
@@ -28,6 +29,7 @@ export interface HealthDependencies {
   readonly addresses: PeerAddresses;
   readonly guard: Pick<SplitBrainGuard, 'alarms' | 'bootstrapWarning'>;
   readonly software: NodeVersion;
+  readonly vitals: Pick<Vitals, 'status'>;
   /** Process id to report in the status. */
   readonly pid: number;
   /** Returns an external problem, such as an expired certificate, or undefined. */
@@ -54,7 +56,7 @@ export class Health implements StatusSource {
   }
 
   status(members: readonly Member[]): NodeStatus {
-    const { configuration, driver, table, transport, software, pid, hasSeats } = this.#dependencies;
+    const { configuration, driver, table, transport, software, vitals, pid, hasSeats } = this.#dependencies;
     const { role, term, leader, commitIndex, appliedIndex, lastIndex } = driver.status();
     const { sessions, held, waiting } = table.counters();
     const succession = driver.succession();
@@ -79,6 +81,7 @@ export class Health implements StatusSource {
       isReady: this.whyNotReady() === undefined,
       peers: members.map(({ name }) => name).filter((name) => transport.isConnected(name as NodeId)),
       warnings: this.#warnings(),
+      ...vitals.status(members),
       ...(succession === undefined ? undefined : { succession }),
       ...(hasSeats ? { isInstance: true } : undefined),
     };

@@ -23,7 +23,8 @@ import { LevelKeeper } from '../levels/level-keeper.ts';
 import { StateComparison } from '../levels/state-comparison.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { LockTable } from '../lock-table/lock-table.ts';
-import { declareRaftMetrics, declareTableMetrics } from '../metrics/core-metrics.ts';
+import { declareHeapMetrics, declareRaftMetrics, declareTableMetrics } from '../metrics/core-metrics.ts';
+import { RaftTimings } from '../metrics/raft-timings.ts';
 import { MetricsRegistry } from '../metrics/registry.ts';
 import type { NodeVersion } from '../peers/node-version.ts';
 import { PeerAddresses } from '../peers/peer-addresses.ts';
@@ -41,6 +42,7 @@ import { Health } from './health.ts';
 import { NodeSink } from './node-sink.ts';
 import { RoleLog } from './role-log.ts';
 import { TimeKeeper } from './time-keeper.ts';
+import { Vitals } from './vitals.ts';
 
 /** The part of the configuration that a node needs without its listeners. */
 export type ServiceConfiguration = Pick<
@@ -113,6 +115,7 @@ export interface NodeParts {
   readonly environment: ServiceEnvironment;
   readonly software: NodeVersion;
   readonly metrics: MetricsRegistry;
+  readonly timings: RaftTimings;
   /** Any part that has something to do calls `turns.wake`. */
   readonly turns: TurnSchedule;
   /** Raft, with the log on disk. */
@@ -155,6 +158,7 @@ export async function openParts(
   const electionTimeoutMs = configuration.electionTimeoutMs ?? DEFAULTS.electionTimeoutMs;
   const initialCluster = [...configuration.initialCluster.keys()].map(nodeId);
   const metrics = new MetricsRegistry();
+  const timings = new RaftTimings(metrics, clock);
   const turns = new TurnSchedule(clock);
   const transport = new PeerTransport({
     name: self,
@@ -178,6 +182,7 @@ export async function openParts(
     clock,
     random,
     stateMachine: observe === undefined ? stateMachine : observe(stateMachine, table),
+    observer: timings,
     wake: () => turns.wake(),
   });
   const software = await softwareOf(configuration, environment, driver);
@@ -185,6 +190,7 @@ export async function openParts(
   const addresses = new PeerAddresses({ self, settings, areNamesUnique: hasSeats, driver, transport });
   const guard = new SplitBrainGuard({ self, initialCluster, clock, log, driver, transport, addresses });
   declareRaftMetrics(metrics, driver);
+  declareHeapMetrics(metrics);
   declareTableMetrics(metrics, table);
   metrics.gauge('lockd_build_info', 'Always 1. The label gives the version of this node.', () => [
     { labels: { version: software.software }, value: 1 },
@@ -198,6 +204,7 @@ export async function openParts(
   const { firstIndexMin } = environment;
   const levels = new LevelKeeper({ self, clock, log, driver, table, firstIndexMin, transport, own: software });
   const { pid, problem } = environment;
+  const version = software.software;
   const health = new Health({
     configuration,
     driver,
@@ -206,6 +213,7 @@ export async function openParts(
     addresses,
     guard,
     software,
+    vitals: new Vitals({ self, version, electionTimeoutMs, clock, metrics, driver, transport, timings }),
     pid,
     problem,
     hasSeats,
@@ -217,7 +225,12 @@ export async function openParts(
     configuration.autopilot === true
       ? new Autopilot(piloting, new ListedMembers({ ...piloting, initialCluster }))
       : seats?.autopilot;
-  const backups = new BackupService({ self, clock, driver, storage, version: software.software });
+  const backups = new BackupService({ self, clock, driver, storage, version });
+  metrics.gauge(
+    'lockd_last_backup_timestamp_seconds',
+    'Unix time at which a backup was last taken from this node, or 0 if none was since it started.',
+    () => backups.lastBackupMs / 1000,
+  );
   const operations = new Operations({
     clock,
     backups,
@@ -250,6 +263,7 @@ export async function openParts(
     environment,
     software,
     metrics,
+    timings,
     turns,
     driver,
     transport,

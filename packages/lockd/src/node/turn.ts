@@ -10,7 +10,7 @@ import type { NodeParts } from './node-parts.ts';
  * leases: a renewal or release that arrived in time enters the log before the expiry of its session.
  */
 export function turn(node: NodeParts): void {
-  const { turns, driver, gateway, leaseDriver, transport } = node;
+  const { turns, driver, gateway, leaseDriver, transport, timings } = node;
 
   // Propose the clients' commands first, then the expiries of leases.
   gateway.propose();
@@ -19,7 +19,9 @@ export function turn(node: NodeParts): void {
 
   // Raft steps, sends its messages, starts its write, and applies committed entries. The lock table queues responses in
   // the gateway's sessions.
+  const beganMs = timings.beginTurn();
   const { conditions, areMembersChanged, status, confirmed, isDiskStalled } = driver.turn();
+  timings.endTurn(driver, beganMs);
 
   // Membership and leadership, on which leases and command routing depend.
   if (areMembersChanged) node.addresses.refresh();
@@ -54,6 +56,7 @@ export function followLeader(node: NodeParts, status: RaftStatus): void {
   node.diskHandover.check();
   node.autopilot?.checkSoon();
   node.roleLog.log(status);
+  node.timings.onStatus(status);
 }
 
 function follow(node: NodeParts, condition: NodeCondition, reason: string | undefined): void {

@@ -45,7 +45,17 @@ export type PeerItem =
   | { readonly kind: 'snapshot'; readonly transfer: SnapshotTransfer }
   | { readonly kind: 'probe'; readonly probe: JoinProbe }
   | { readonly kind: 'app'; readonly payload: AppPayload }
-  | { readonly kind: 'ping' };
+  | { readonly kind: 'ping'; readonly stamp?: Stamp };
+
+/** Times in a ping, from which the round trip follows. Nodes before 0.3.0 ignore them. */
+export interface Stamp {
+  /** When the ping was sent, in microseconds on the sender's clock. */
+  readonly sentUs: number;
+  /** `sentUs` of the receiver's last stamp, or 0 for none. */
+  readonly echoUs: number;
+  /** Time between the arrival of that stamp and `sentUs`. */
+  readonly heldUs: number;
+}
 
 /** Thrown if a frame of a peer cannot be read. Ends only that link. */
 export class MalformedFrame extends Error {
@@ -205,6 +215,10 @@ export function encodeApp(payload: AppPayload): Item {
 }
 
 export const PING: Item = [ITEM.ping];
+
+export function encodeStamp({ sentUs, echoUs, heldUs }: Stamp): Item {
+  return [ITEM.ping, sentUs, echoUs, heldUs];
+}
 
 /** Encodes the ends as little-endian 32-bit offsets from the first byte of the first entry. */
 function packOffsets(ends: Uint32Array, start: number): Uint8Array {
@@ -398,7 +412,11 @@ function decodeItem(item: unknown, from: NodeId, to: NodeId): PeerItem {
     case ITEM.stateDiffers:
       return { kind: 'app', payload: { type: 'state-differs', index: integer(fields[1]) } };
     case ITEM.ping:
-      return { kind: 'ping' };
+      if (fields.length === 1) return { kind: 'ping' };
+      return {
+        kind: 'ping',
+        stamp: { sentUs: integer(fields[1]), echoUs: integer(fields[2]), heldUs: integer(fields[3]) },
+      };
     default:
       throw new MalformedFrame(`unknown item ${String(fields[0]).slice(0, 40)}`);
   }

@@ -1,7 +1,9 @@
 import type { Message, NodeId } from '@lockd/raft';
 import type { JoinProbe, SnapshotTransfer, Transport } from '@lockd/raft/node';
 import { FIRST_LEVEL } from '../lock-table/commands/levels.ts';
-import type { Counter } from '../metrics/registry.ts';
+import { LATENCY_BUCKETS } from '../metrics/latency.ts';
+import { type Counter, Histogram } from '../metrics/registry.ts';
+import { preciseMs } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import type { AppPayload, AppSender } from './app-payload.ts';
 import type { PeerHello } from './handshake.ts';
@@ -11,6 +13,7 @@ import {
   encodeApp,
   encodeMessage,
   encodeProbe,
+  encodeStamp,
   encodeTransfer,
   type Item,
   PING,
@@ -20,6 +23,7 @@ import {
 import type { PeerLink } from './peer-link.ts';
 import { PeerLinks, type SeenCopy } from './peer-links.ts';
 import { PeerLog } from './peer-log.ts';
+import { RoundTripMeter } from './round-trip.ts';
 import type { PeerTransportOptions, TransportDependencies } from './transport-options.ts';
 
 interface Queued {
@@ -30,6 +34,7 @@ interface Queued {
 /** Items that wait to be sent over one link. */
 interface Outbox {
   readonly link: PeerLink;
+  readonly meter: RoundTripMeter;
   control: Item[];
   bulk: Queued[];
   bulkBytes: number;
@@ -50,6 +55,8 @@ export class PeerTransport implements Transport, AppSender {
   readonly #links: PeerLinks;
   /** Outboxes of the open links, by the peer's name. */
   readonly #outboxes = new Map<string, Outbox>();
+  /** Round trips by the peer's name. They outlast a link, so that the histograms never count backwards. */
+  readonly #roundTrips = new Map<NodeId, Histogram>();
   #dependencies: TransportDependencies | undefined;
   #dirty: Outbox[] = [];
   /** The cluster level for which the links were last checked. */
@@ -59,9 +66,14 @@ export class PeerTransport implements Transport, AppSender {
     this.#options = options;
     this.#framesSent = options.metrics.counter('lockd_peer_frames_sent_total', 'Frames sent to other nodes.');
     this.#bytesSent = options.metrics.counter('lockd_peer_bytes_sent_total', 'Payload bytes sent to other nodes.');
+    options.metrics.collectedHistogram(
+      'lockd_peer_round_trip_seconds',
+      'Network round trip to the member in the label `peer`.',
+      () => [...this.#roundTrips].map(([peer, histogram]) => ({ labels: { peer }, histogram })),
+    );
     this.#log = new PeerLog(options.log);
     this.#links = new PeerLinks(options, this.#log, {
-      onUp: (peer, link) => this.#outboxes.set(peer, { link, control: [], bulk: [], bulkBytes: 0, isDirty: false }),
+      onUp: (peer, link) => this.#onUp(peer, link),
       onDown: (peer) => this.#outboxes.delete(peer),
       onQuiet: (peer) => this.#queueControl(peer, PING),
       onFrame: (link, bytes) => this.#onFrame(link, bytes),
@@ -93,10 +105,16 @@ export class PeerTransport implements Transport, AppSender {
    */
   setPeers(peers: ReadonlyMap<NodeId, readonly string[]>): void {
     this.#links.setPeers(peers);
+    for (const peer of this.#roundTrips.keys()) if (!peers.has(peer)) this.#roundTrips.delete(peer);
   }
 
   isConnected(peer: NodeId): boolean {
     return this.#links.isConnected(peer);
+  }
+
+  /** The recent round trip to a peer. Null if it is not connected, or runs a version before 0.3.0. */
+  roundTripMs(peer: NodeId): number | null {
+    return this.#outboxes.get(peer)?.meter.recentMs ?? null;
   }
 
   /** Returns a text for each peer that is not reached, with the reason. For display. */
@@ -203,6 +221,13 @@ export class PeerTransport implements Transport, AppSender {
     }
   }
 
+  #onUp(peer: NodeId, link: PeerLink): void {
+    const histogram = this.#roundTrips.get(peer) ?? new Histogram(LATENCY_BUCKETS);
+    this.#roundTrips.set(peer, histogram);
+    const meter = new RoundTripMeter(histogram);
+    this.#outboxes.set(peer, { link, meter, control: [], bulk: [], bulkBytes: 0, isDirty: false });
+  }
+
   #queueControl(to: NodeId, item: Item): boolean {
     const outbox = this.#outboxes.get(to);
     if (outbox === undefined) return false;
@@ -259,6 +284,9 @@ export class PeerTransport implements Transport, AppSender {
     }
     if (taken > 0) outbox.bulk = taken === outbox.bulk.length ? [] : outbox.bulk.slice(taken);
     if (items.length === 0) return;
+    const stamp = outbox.meter.stamp(preciseMs(this.#options.clock));
+    // First in the frame, so that the work for the other items does not count as round trip.
+    if (stamp !== undefined) items.unshift(encodeStamp(stamp));
     const frame = packFrame(items);
     this.#framesSent.add();
     this.#bytesSent.add(frame.length);
@@ -299,6 +327,8 @@ export class PeerTransport implements Transport, AppSender {
           handler.onProbe(from, item.probe);
           break;
         case 'ping':
+          if (item.stamp !== undefined)
+            this.#outboxes.get(from)?.meter.onStamp(item.stamp, preciseMs(this.#options.clock));
           break;
       }
     }

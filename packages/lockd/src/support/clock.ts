@@ -5,6 +5,8 @@ import { type Clock as RaftClock, realClock as raftClock } from '@lockd/raft/clo
 export interface Clock extends RaftClock {
   /** Wall clock in Unix milliseconds. Use it only for display, never for a decision. */
   wallMs(): number;
+  /** Monotonic time with fractions of a millisecond, for measurements. Read it with {@link preciseMs}. */
+  preciseMs?(): number;
 }
 
 /** The machine's clocks. Its timers do not keep the process alive. */
@@ -13,7 +15,13 @@ export const realClock: Clock = {
   after: (delayMs, callback) => raftClock.after(delayMs, callback),
   endOfTurn: (callback) => raftClock.endOfTurn(callback),
   wallMs: () => Date.now(),
+  preciseMs: () => performance.now(),
 };
+
+/** The most precise monotonic time that the clock has. Use it only for metrics, never for a decision. */
+export function preciseMs(clock: Clock): number {
+  return clock.preciseMs === undefined ? clock.nowMs() : clock.preciseMs();
+}
 
 /** Formats a time like `2026-01-02T03:04:05.678Z`. */
 export function isoTime(wallMs: number): string {

@@ -23,6 +23,7 @@ test('a node that waits for the initial members reports why they are unreachable
     ...{ status: () => ({ role: 'follower', leader: undefined }), succession: () => undefined },
   };
   const health = new Health({
+    vitals: { status: () => ({}) },
     guard: { alarms: () => [], bootstrapWarning: () => undefined },
     ...{ driver, transport: { failures: () => failures }, table: { counters: () => ({}) } },
     ...{ configuration: { initialCluster: new Map() }, software: {} },
@@ -52,6 +53,7 @@ test('members report why they refuse a node that never connected, such as one wi
     ['n4', 'start a later version on n4'],
   ]);
   const health = new Health({
+    vitals: { status: () => ({}) },
     guard: { alarms: () => [], bootstrapWarning: () => undefined },
     ...{ driver, table: { counters: () => ({}) }, configuration: {}, software: {} },
     transport: { dialingWrongAddress: () => [], copies: () => [], refusals: () => refusals, isConnected: () => false },

@@ -49,6 +49,11 @@ export class DiskSpace {
     this.#onDamaged = options.onDamaged;
   }
 
+  /** Undefined before the first measurement. */
+  get freeBytes(): number | undefined {
+    return Number.isFinite(this.#freeBytes) ? this.#freeBytes : undefined;
+  }
+
   /** Whether the space is so low that only entries of other nodes and the node's own records may be written. */
   get isReserveOnly(): boolean {
     return this.#freeBytes < this.#reserveBytes;

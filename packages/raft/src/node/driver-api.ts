@@ -89,6 +89,8 @@ export interface RaftDriver {
    * other members in `progressOf`.
    */
   readonly isDiskStalled: boolean;
+  /** Free space on the device at the last measurement, in bytes. Undefined if it was never measured. */
+  readonly freeBytes: number | undefined;
   readonly writeCounters: Readonly<WriteCounters>;
   readonly snapshotCounters: Readonly<SnapshotCounters>;
   /** Bytes of the log's records on the disk, without what the database needs for itself. */

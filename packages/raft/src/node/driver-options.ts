@@ -56,6 +56,16 @@ export interface DriverOptions {
   readonly stopTimeoutMs?: number;
 }
 
+/** Receives events for metrics. Must not throw, and must not call the driver. */
+export interface DriverObserver {
+  /** A synced write to the log has started. Only one is in flight at a time. */
+  writeBegan(): void;
+  /** The write is durable. Not called for a write that fails or is abandoned. */
+  writeEnded(): void;
+  /** The driver's periodic timer has fired, `delayMs` later than it was due. */
+  timerFired(delayMs: number, nowMs: number): void;
+}
+
 interface CommonDependencies {
   /** The node's storage. The driver takes it over and closes it. */
   readonly storage: LogStorage;
@@ -63,6 +73,7 @@ interface CommonDependencies {
   readonly stateMachine: StateMachine;
   readonly clock: Clock;
   readonly random: Random;
+  readonly observer?: DriverObserver | undefined;
 }
 
 export interface DriverDependencies extends CommonDependencies {

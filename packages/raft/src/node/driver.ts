@@ -129,7 +129,10 @@ class Driver implements ManualDriver {
       onMeasured: (lack) => this.#onSpaceMeasured(lack),
       onDamaged: storageFailed,
     });
-    this.#stallMonitor = new StallMonitor(clock, epoch, (checkedAtMs) => this.#tick(checkedAtMs));
+    this.#stallMonitor = new StallMonitor(clock, epoch, (checkedAtMs, delayMs) => {
+      dependencies.observer?.timerFired(delayMs, checkedAtMs);
+      this.#tick(checkedAtMs);
+    });
     const parts = {
       dependencies,
       epoch,
@@ -263,6 +266,10 @@ class Driver implements ManualDriver {
 
   get pendingWriteMs(): number {
     return this.#loop.pendingWriteMs;
+  }
+
+  get freeBytes(): number | undefined {
+    return this.#space.freeBytes;
   }
 
   get isDiskStalled(): boolean {

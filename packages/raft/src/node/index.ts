@@ -24,6 +24,7 @@ export { type DriverEvents, type NodeCondition, type RaftDriver, STALL_REPORT_MS
 export { DRIVER_DEFAULTS } from './driver-defaults.ts';
 export type {
   DriverDependencies,
+  DriverObserver,
   DriverOptions,
   ManualDriver,
   OpenDriver,

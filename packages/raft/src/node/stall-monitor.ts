@@ -10,12 +10,13 @@ const STALL_MIN_MS = 100;
 export class StallMonitor {
   readonly #clock: Clock;
   readonly #epoch: Epoch;
-  readonly #onTick: (nowMs: number) => void;
+  readonly #onTick: (nowMs: number, delayMs: number) => void;
   #cancel: (() => void) | undefined;
   #lastPollMs: number;
   #lastStall: { readonly lengthMs: number; readonly endedAtMs: number } | undefined;
 
-  constructor(clock: Clock, epoch: Epoch, onTick: (nowMs: number) => void) {
+  /** `onTick` also receives how much later than due the tick has come. */
+  constructor(clock: Clock, epoch: Epoch, onTick: (nowMs: number, delayMs: number) => void) {
     this.#clock = clock;
     this.#epoch = epoch;
     this.#onTick = onTick;
@@ -31,11 +32,13 @@ export class StallMonitor {
   start(): void {
     this.#cancel?.();
     const begun = this.#epoch.current;
+    let dueMs = Number.POSITIVE_INFINITY;
     const tick = (): void => {
       if (begun !== this.#epoch.current) return;
       const nowMs = this.#clock.nowMs();
       this.notePoll(nowMs);
-      this.#onTick(nowMs);
+      this.#onTick(nowMs, Math.max(0, nowMs - dueMs));
+      dueMs = nowMs + TICK_INTERVAL_MS;
       this.#cancel = this.#clock.after(TICK_INTERVAL_MS, tick);
     };
     tick();

@@ -296,9 +296,11 @@ export class TurnLoop {
       counters.entries += run.count;
       counters.entryBytes += run.byteLength;
     }
+    this.#dependencies.observer?.writeBegan();
     const done = this.#storage.persist(duty).then(
       () => {
         if (begun !== this.#epoch.current) return;
+        this.#dependencies.observer?.writeEnded();
         if (this.isDiskStalled) this.#reporter.add({ isDiskStalled: false });
         this.#write = undefined;
         this.input({ type: 'persisted', write, term, lastIndex });

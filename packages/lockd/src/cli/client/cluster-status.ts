@@ -1,4 +1,4 @@
-import { allowedBeside, type Member, type NodeStatus, withoutSecrets } from '@lockd/client/protocol';
+import { allowedBeside, type Member, type MemberView, type NodeStatus, withoutSecrets } from '@lockd/client/protocol';
 import type { Clock } from '../../support/clock.ts';
 import { askNode, type NodeAnswer } from '../../support/node-connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
@@ -30,6 +30,16 @@ export interface StatusRow {
   readonly peers: readonly string[] | null;
   /** Risks of a split brain. Null before 0.3.0. */
   readonly warnings: readonly string[] | null;
+  /** Committed entries that the node has not stored yet. Null unless a leader from 0.3.0 on reports it. */
+  readonly lag: number | null;
+  /** Recent duration of a log write, recent delay of the event loop, and free disk space. Null before 0.3.0. */
+  readonly syncMs: number | null;
+  readonly eventLoopDelayMs: number | null;
+  readonly freeBytes: number | null;
+  /** Recent round trip to the leader. For the leader itself, and without one, to the nearest quorum. Null before 0.3.0. */
+  readonly roundTripMs: number | null;
+  /** Recent round trips in milliseconds, by the name of the peer. Null before 0.3.0. */
+  readonly roundTrips: Readonly<Record<string, number>> | null;
   /** Set for an embedded instance whose cluster manages its members by itself. */
   readonly instance?: true;
 }
@@ -90,7 +100,7 @@ export async function clusterStatus(
   const keyOf = (name: string, cluster: string | null): string => JSON.stringify([cluster ?? clusterIds[0], name]);
   const rows = new Map<string, StatusRow>();
   const copies: StatusRow[] = [];
-  let leader: { readonly name: string; readonly term: number } | undefined;
+  let leader: NodeStatus | undefined;
   let newestTerm = -1;
   let clusterId: string | null = null;
   for (const [address, answer] of answers) {
@@ -136,7 +146,11 @@ export async function clusterStatus(
   if (areMissed && nonMembers.length > elsewhere.length) for (const row of nonMembers) rows.set(row.name, row);
   // A given endpoint may hold a password, and the output may go to others.
   const shown = (address: string): string => (given.has(address) ? withoutSecrets(address) : address);
-  const nodes = [...rows.values(), ...copies]
+  const lagOf = ({ name, clusterId: own }: StatusRow): number | null =>
+    leader !== undefined && (own ?? leader.clusterId) === leader.clusterId
+      ? numberOrNull(viewsOf(leader).find((view) => view.name === name)?.lag)
+      : null;
+  const nodes = [...[...rows.values()].map((row) => ({ ...row, lag: lagOf(row) })), ...copies]
     .map((row) => ({ ...row, name: shown(row.name), client: row.client === null ? null : shown(row.client) }))
     .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   return { leader: leaderName, term: newestTerm === -1 ? null : newestTerm, clusterId, nodes };
@@ -195,8 +209,33 @@ function reachableRow(status: NodeStatus, address: string): StatusRow {
     ready: status.isReady ?? null,
     peers: Array.isArray(status.peers) ? status.peers : null,
     warnings: Array.isArray(status.warnings) ? status.warnings : null,
+    lag: null,
+    syncMs: numberOrNull(status.syncMs),
+    eventLoopDelayMs: numberOrNull(status.eventLoopDelayMs),
+    freeBytes: numberOrNull(status.freeBytes),
+    ...roundTripsOf(status),
     ...(status.isInstance === true ? { instance: true } : undefined),
   };
+}
+
+function roundTripsOf(status: NodeStatus): Pick<StatusRow, 'roundTripMs' | 'roundTrips'> {
+  if (status.memberViews === undefined) return { roundTripMs: null, roundTrips: null };
+  const measured = new Map<string | null, number>();
+  for (const { name, roundTripMs } of viewsOf(status))
+    if (typeof roundTripMs === 'number') measured.set(name, roundTripMs);
+  const voters = status.members.filter(({ role }) => role === 'voter');
+  const nearest = voters.flatMap(({ name }) => measured.get(name) ?? []).sort((a, b) => a - b);
+  const isFollowing = status.leader !== null && status.leader !== status.name;
+  const roundTripMs = isFollowing ? measured.get(status.leader) : nearest[Math.floor(voters.length / 2) - 1];
+  return { roundTripMs: roundTripMs ?? null, roundTrips: Object.fromEntries(measured) };
+}
+
+function viewsOf({ memberViews }: NodeStatus): readonly MemberView[] {
+  return Array.isArray(memberViews) ? memberViews : [];
+}
+
+function numberOrNull(value: unknown): number | null {
+  return typeof value === 'number' ? value : null;
 }
 
 function unreachableRow(name: string, client: string | null, reason: string): StatusRow {
@@ -217,6 +256,12 @@ function unreachableRow(name: string, client: string | null, reason: string): St
     ready: null,
     peers: null,
     warnings: null,
+    lag: null,
+    syncMs: null,
+    eventLoopDelayMs: null,
+    freeBytes: null,
+    roundTripMs: null,
+    roundTrips: null,
   };
   return { name, reachable: false, client, reason, ...nothing };
 }

@@ -16,6 +16,9 @@ import {
 import { endpointsOf, peersOf } from '../client/target.ts';
 import { print, printJson, table } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
+import { describeSlowness, latencyText } from './status-latency.ts';
+
+const HEADER = 'NODE ROLE TERM COMMITTED APPLIED HELD WAITING SESSIONS CLIENTS VERSION LAG DISK RTT NOTE'.split(' ');
 
 /** `lockd status [--check]` */
 export async function showStatus(settings: Settings): Promise<number> {
@@ -34,7 +37,6 @@ export async function showStatus(settings: Settings): Promise<number> {
 }
 
 export function describeStatus(status: ClusterStatus): string {
-  const header = ['NODE', 'ROLE', 'TERM', 'COMMITTED', 'APPLIED', 'HELD', 'WAITING', 'SESSIONS', 'CLIENTS', 'NOTE'];
   const lines = status.nodes.map((node) => [
     printable(node.name, 'name'),
     node.reachable ? (node.role ?? '?') : 'unreachable',
@@ -42,6 +44,10 @@ export function describeStatus(status: ClusterStatus): string {
       value === null ? '-' : String(value),
     ),
     node.client === null ? '-' : printable(withoutSecrets(node.client), 'name'),
+    printable(node.version ?? '-', 'name'),
+    node.lag ?? '-',
+    latencyText(node.syncMs),
+    latencyText(node.roundTripMs),
     node.reason ?? '',
   ]);
   const clusters = clustersIn(status);
@@ -58,13 +64,14 @@ export function describeStatus(status: ClusterStatus): string {
             : 'The reachable nodes know of no leader. The unreachable nodes may have one.';
   const sentences = [
     verdict,
+    ...describeSlowness(status.nodes),
     // Embedded instances need no operator for their members, and give their own remedies.
     ...(status.nodes.some(({ instance }) => instance)
       ? [describeInstanceUpgrade(status.nodes)]
       : [describeQuorumLoss(status), describeLearners(status.nodes), describeUpgrade(status.nodes, status.leader)]),
     ...new Set(status.nodes.flatMap(({ warnings }) => warnings ?? []).map((warning) => `Warning: ${warning}.`)),
   ].filter((sentence) => sentence !== undefined);
-  return `${[...table([header, ...lines]), '', ...sentences.map((sentence) => printable(sentence))].join('\n')}\n`;
+  return `${[...table([HEADER, ...lines]), '', ...sentences.map((sentence) => printable(sentence))].join('\n')}\n`;
 }
 
 /**

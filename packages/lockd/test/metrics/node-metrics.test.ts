@@ -1,0 +1,82 @@
+import { expect, test } from 'vitest';
+import { DistantNodes } from '../support/distant-nodes.ts';
+
+const NAMES = ['n1', 'n2', 'n3'];
+
+/** Starts three nodes with a round trip of 20 ms. `valueOf` reads one series of a node, by default of the leader. */
+async function started() {
+  const nodes = await DistantNodes.start(10);
+  const client = await nodes.connect();
+  const [follower, other] = NAMES.filter((name) => name !== nodes.leader) as [string, string];
+  const valueOf = (series: string, name = nodes.leader as string): number | undefined => {
+    const lines = nodes.node(name).service.metrics().split('\n');
+    const line = lines.find((each) => each.startsWith(`${series} `));
+    return line === undefined ? undefined : Number(line.slice(series.length));
+  };
+  /** Returns the number and the sum of the observations that `work` adds to a histogram. */
+  const observed = async (histogram: string, work: () => Promise<unknown>, name?: string) => {
+    const read = (part: string): number => valueOf(`${histogram}_${part}`, name) as number;
+    const before = { count: read('count'), sum: read('sum') };
+    await work();
+    return { count: read('count') - before.count, seconds: Number((read('sum') - before.sum).toFixed(3)) };
+  };
+  return { nodes, client, follower, other, valueOf, observed };
+}
+
+test('every node measures the round trip to each peer, also between idle followers', async () => {
+  const { nodes, follower, other, valueOf } = await started();
+  for (const name of NAMES) {
+    const views = nodes.node(name).service.status().memberViews ?? [];
+    expect(views.map(({ roundTripMs }) => roundTripMs)).toEqual(NAMES.map((peer) => (peer === name ? null : 20)));
+  }
+  const below = (le: number) => valueOf(`lockd_peer_round_trip_seconds_bucket{peer="${other}",le="${le}"}`, follower);
+  expect(below(0.01)).toBe(0);
+  expect(below(0.025)).toBeGreaterThan(3);
+});
+
+test('a commit takes one round trip, and is counted for each entry on the leader only', async () => {
+  const { nodes, client, follower, valueOf, observed } = await started();
+  await nodes.result(client.acquire('first'));
+  await nodes.pass(100);
+  const acquires = () => nodes.result(Promise.all(['a', 'b', 'c'].map((name) => client.acquire(name))));
+  expect(await observed('lockd_commit_seconds', acquires)).toEqual({ count: 3, seconds: 0.06 });
+  expect(valueOf('lockd_commit_seconds_count', follower)).toBe(0);
+});
+
+test('a hung disk shows in the status at once, in the histogram when it ends, and not in the round trip', async () => {
+  const { nodes, client, follower, valueOf, observed } = await started();
+  const { disk, service } = nodes.node(follower);
+  const { seconds } = await observed(
+    'lockd_log_sync_seconds',
+    async () => {
+      disk.holdSyncs();
+      await nodes.result(client.acquire('payroll'));
+      await nodes.pass(3000);
+      expect(service.status().syncMs).toBeGreaterThan(3000);
+      const { memberViews } = nodes.node(nodes.leader as string).service.status();
+      const view = memberViews?.find(({ name }) => name === follower);
+      expect(view).toMatchObject({ roundTripMs: 20, lag: valueOf(`lockd_member_lag_entries{member="${follower}"}`) });
+      expect(view?.lag).toBeGreaterThan(0);
+      expect(valueOf('lockd_failure_tolerance')).toBe(0);
+      disk.releaseSyncs();
+      await nodes.pass(500);
+    },
+    follower,
+  );
+  expect(seconds).toBeCloseTo(3, 1);
+  expect(valueOf(`lockd_member_lag_entries{member="${follower}"}`)).toBe(0);
+  expect(valueOf('lockd_failure_tolerance')).toBe(1);
+});
+
+test('a failover counts as one leader change, and leaves no failure tolerance', async () => {
+  const { nodes, follower, other, valueOf } = await started();
+  const dead = nodes.leader as string;
+  expect([valueOf('lockd_leader_changes_total'), valueOf('lockd_failure_tolerance', follower)]).toEqual([0, undefined]);
+  nodes.kill(dead);
+  await nodes.pass(5000);
+  expect([follower, other].map((name) => valueOf('lockd_leader_changes_total', name))).toEqual([1, 1]);
+  expect(valueOf('lockd_failure_tolerance')).toBe(0);
+  expect(nodes.node(nodes.leader as string).service.status().memberViews).toContainEqual(
+    expect.objectContaining({ name: dead, isConnected: false, lag: null, roundTripMs: null }),
+  );
+});
