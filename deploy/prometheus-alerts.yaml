@@ -1,0 +1,163 @@
+# Alert rules for Prometheus. Add this file to `rule_files`.
+# Scrape each lockd cluster as a separate job whose name starts with "lockd".
+groups:
+  - name: lockd-availability
+    rules:
+      - alert: LockdNoLeader
+        # The second term covers a cluster in which no node responds.
+        expr: sum by (job) (lockd_raft_is_leader or up{job=~"lockd.*"} * 0) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} has no leader"
+          description: Locks cannot be granted or renewed. Run lockd status.
+      - alert: LockdSeveralLeaders
+        # Scrapes are not simultaneous, so an ordinary leader change can show two leaders for one interval.
+        expr: sum by (job) (lockd_raft_is_leader) > 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} has several leaders"
+          description: Two clusters may be granting the same locks. Run lockd status with the endpoints of all nodes.
+      - alert: LockdOtherCluster
+        expr: lockd_other_clusters > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} is in contact with another cluster"
+          description: There is a risk of a split brain. Run lockd status, and follow its warning.
+      - alert: LockdMemberDown
+        expr: up{job=~"lockd.*"} == 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is down"
+          description: Restart the node, or replace the member if its machine is lost.
+      - alert: LockdMemberNotServing
+        expr: lockd_raft_is_serving == 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is not serving"
+          description: The NOTE column of lockd status gives the cause and the remedy.
+      - alert: LockdNoFailureTolerance
+        # Aggregated, so that a leader change does not restart the wait.
+        expr: max by (job) (lockd_failure_tolerance) < 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} cannot lose another voter"
+          description: Do not stop a node. Run lockd status --check to find the unhealthy voters.
+      - alert: LockdMemberLagging
+        expr: max by (job, member) (lockd_member_lag_entries) > 100000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.member }} lags behind the leader"
+          description: Compare the DISK and RTT columns of lockd status.
+      - alert: LockdFrequentLeaderChanges
+        # A rolling restart of five nodes changes the leader up to five times.
+        expr: max by (job) (increase(lockd_leader_changes_total[15m])) > 6
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The leader of {{ $labels.job }} changes often"
+          description: The logs give the reason for each change. If machines or links stall, raise --election-timeout.
+
+  - name: lockd-latency
+    rules:
+      - alert: LockdSlowDisk
+        expr: histogram_quantile(0.99, rate(lockd_log_sync_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Log writes on {{ $labels.instance }} are slow"
+          description: The 99th percentile is above 100 ms. Give the data directory a faster or less busy disk.
+      - alert: LockdDiskStalled
+        expr: lockd_log_write_pending_seconds > 2
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is stalled"
+          description: A log write does not finish. Check the device, or replace the member.
+      - alert: LockdSlowNetwork
+        expr: histogram_quantile(0.99, rate(lockd_peer_round_trip_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Round trips from {{ $labels.instance }} to {{ $labels.peer }} are slow"
+          description: The 99th percentile is above 250 ms. Check the network, and the event loop delay of both nodes.
+      - alert: LockdSlowCommits
+        expr: histogram_quantile(0.99, sum by (job, le) (rate(lockd_commit_seconds_bucket[5m]))) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Commits in {{ $labels.job }} are slow"
+          description: The 99th percentile is above 250 ms. Compare the DISK and RTT columns of lockd status.
+      - alert: LockdEventLoopDelayed
+        expr: histogram_quantile(0.99, rate(lockd_event_loop_delay_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The event loop of {{ $labels.instance }} is delayed"
+          description: The 99th percentile is above 100 ms. Check for CPU throttling and swapping.
+
+  - name: lockd-resources
+    rules:
+      - alert: LockdLowDiskSpace
+        expr: lockd_disk_free_bytes < 512 * 1024 * 1024
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has less than 512 MiB of free disk space"
+          description: The node stops serving clients below 128 MiB. Free some space.
+      - alert: LockdTableNearlyFull
+        expr: max by (job) (lockd_table_bytes / lockd_table_budget_bytes) > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The lock table of {{ $labels.job }} is above 80% of its memory limit"
+          description: New locks are refused at the limit. Look for leaked locks, or raise --max-old-space-size.
+      - alert: LockdOverloaded
+        expr: sum by (job) (rate(lockd_refused_overloaded_total[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} refuses requests"
+          description: The cluster is at its load or memory limit.
+      - alert: LockdAuthenticationFailures
+        expr: sum by (job) (rate(lockd_refused_unauthorized_total[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Clients of {{ $labels.job }} fail to authenticate"
+          description: The logs of the nodes contain their addresses.
+      - alert: LockdTablesDiffer
+        expr: increase(lockd_states_different_total[1d]) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Lock tables differ between the members of {{ $labels.job }}"
+          description: A corruption check has failed. Run lockd status to find the member.
+      - alert: LockdClientCertificateExpiring
+        expr: lockd_client_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The client port's certificate or CA on {{ $labels.instance }} expires within two weeks"
+          description: Replace the files. The node reloads them without a restart.
+      - alert: LockdPeerCertificateExpiring
+        expr: lockd_peer_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The peer port's certificate or CA on {{ $labels.instance }} expires within two weeks"
+          description: Replace the files. The node reloads them without a restart.
+      - alert: LockdBackupOverdue
+        # The range bridges restarts, which reset the gauge. A cluster without a backup in that range never alerts.
+        expr: time() - (max by (job) (max_over_time(lockd_last_backup_timestamp_seconds[14d])) > 0) > 2 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last backup of {{ $labels.job }} is older than two days"
+          description: Check the job that runs lockd backup.

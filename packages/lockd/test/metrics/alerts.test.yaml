@@ -1,0 +1,116 @@
+# Unit tests of deploy/prometheus-alerts.yaml, for `promtool test rules`. Each test lists all alerts that fire.
+rule_files: [../../../../deploy/prometheus-alerts.yaml]
+evaluation_interval: 1m
+tests:
+  - name: an ordinary failover and a rolling restart raise no alert
+    interval: 1m
+    input_series:
+      - { series: 'up{job="lockd", instance="n1"}', values: 1x4 0 0 1x30 }
+      - { series: 'up{job="other", instance="x"}', values: 0x40 }
+      - { series: 'lockd_raft_is_leader{job="lockd", instance="n1"}', values: 1x4 stale _ 0x9 1 1x20 }
+      - { series: 'lockd_raft_is_leader{job="lockd", instance="n2"}', values: 0x5 1x11 0x20 }
+      - { series: 'lockd_failure_tolerance{job="lockd", instance="n2"}', values: 1x4 0 0 0 1x30 }
+      - { series: 'lockd_leader_changes_total{job="lockd", instance="n2"}', values: 0x4 1 2 3 3x30 }
+      - { series: 'lockd_log_write_pending_seconds{job="lockd", instance="n2"}', values: 0x4 3 0x30 }
+      - { series: 'lockd_refused_unauthorized_total{job="lockd", instance="n2"}', values: 0x4 1x30 }
+      - { series: 'lockd_last_backup_timestamp_seconds{job="lockd", instance="n2"}', values: 0x40 }
+      - { series: 'lockd_log_sync_seconds_bucket{job="lockd", instance="n2", le="0.01"}', values: 0+995x40 }
+      - { series: 'lockd_log_sync_seconds_bucket{job="lockd", instance="n2", le="1"}', values: 0+1000x40 }
+      - { series: 'lockd_log_sync_seconds_bucket{job="lockd", instance="n2", le="+Inf"}', values: 0+1000x40 }
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[1h])
+        eval_time: 35m
+        exp_samples: []
+
+  - name: leadership
+    interval: 1m
+    input_series:
+      - { series: 'up{job="lockd-gone", instance="n1"}', values: 0x20 }
+      - { series: 'up{job="lockd-idle", instance="n1"}', values: 1x20 }
+      - { series: 'lockd_raft_is_leader{job="lockd-idle", instance="n1"}', values: 0x20 }
+      - { series: 'lockd_raft_is_serving{job="lockd-idle", instance="n1"}', values: 0x20 }
+      - { series: 'lockd_raft_is_leader{job="lockd-split", instance="n1"}', values: 1x20 }
+      - { series: 'lockd_raft_is_leader{job="lockd-split", instance="n2"}', values: 1x20 }
+      - { series: 'lockd_other_clusters{job="lockd-split", instance="n2"}', values: 1x20 }
+      # The leader moves from n1 to n2 while these conditions last.
+      - { series: 'lockd_failure_tolerance{job="lockd", instance="n1"}', values: 0x9 stale }
+      - { series: 'lockd_failure_tolerance{job="lockd", instance="n2"}', values: _x10 0x10 }
+      - { series: 'lockd_member_lag_entries{job="lockd", instance="n1", member="n3"}', values: 200000x11 stale }
+      - { series: 'lockd_member_lag_entries{job="lockd", instance="n2", member="n3"}', values: _x12 200000x10 }
+      - { series: 'lockd_leader_changes_total{job="lockd", instance="n1"}', values: 0+1x20 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="LockdNoLeader", job="lockd-gone"}', value: 1 }
+          - { labels: '{alertname="LockdMemberDown", job="lockd-gone"}', value: 1 }
+          - { labels: '{alertname="LockdNoLeader", job="lockd-idle"}', value: 1 }
+          - { labels: '{alertname="LockdMemberNotServing", job="lockd-idle"}', value: 1 }
+          - { labels: '{alertname="LockdSeveralLeaders", job="lockd-split"}', value: 1 }
+          - { labels: '{alertname="LockdOtherCluster", job="lockd-split"}', value: 1 }
+          - { labels: '{alertname="LockdNoFailureTolerance", job="lockd"}', value: 1 }
+          - { labels: '{alertname="LockdMemberLagging", job="lockd"}', value: 1 }
+          - { labels: '{alertname="LockdFrequentLeaderChanges", job="lockd"}', value: 1 }
+
+  - name: latency
+    interval: 1m
+    input_series:
+      - { series: 'lockd_log_sync_seconds_bucket{instance="n1", le="0.1"}', values: 0+90x20 }
+      - { series: 'lockd_log_sync_seconds_bucket{instance="n1", le="0.25"}', values: 0+100x20 }
+      - { series: 'lockd_log_sync_seconds_bucket{instance="n1", le="+Inf"}', values: 0+100x20 }
+      - { series: 'lockd_log_write_pending_seconds{instance="n2"}', values: 0+60x20 }
+      - { series: 'lockd_peer_round_trip_seconds_bucket{instance="n1", peer="n3", le="0.25"}', values: 0+90x20 }
+      - { series: 'lockd_peer_round_trip_seconds_bucket{instance="n1", peer="n3", le="0.5"}', values: 0+100x20 }
+      - { series: 'lockd_peer_round_trip_seconds_bucket{instance="n1", peer="n3", le="+Inf"}', values: 0+100x20 }
+      - { series: 'lockd_commit_seconds_bucket{instance="n1", le="0.25"}', values: 0+90x20 }
+      - { series: 'lockd_commit_seconds_bucket{instance="n1", le="0.5"}', values: 0+100x20 }
+      - { series: 'lockd_commit_seconds_bucket{instance="n1", le="+Inf"}', values: 0+100x20 }
+      - { series: 'lockd_event_loop_delay_seconds_bucket{instance="n3", le="0.1"}', values: 0+90x20 }
+      - { series: 'lockd_event_loop_delay_seconds_bucket{instance="n3", le="0.25"}', values: 0+100x20 }
+      - { series: 'lockd_event_loop_delay_seconds_bucket{instance="n3", le="+Inf"}', values: 0+100x20 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="LockdSlowDisk", instance="n1"}', value: 1 }
+          - { labels: '{alertname="LockdDiskStalled", instance="n2"}', value: 1 }
+          - { labels: '{alertname="LockdSlowNetwork", instance="n1"}', value: 1 }
+          - { labels: '{alertname="LockdSlowCommits"}', value: 1 }
+          - { labels: '{alertname="LockdEventLoopDelayed", instance="n3"}', value: 1 }
+
+  - name: resources
+    interval: 1m
+    input_series:
+      - { series: 'lockd_disk_free_bytes{instance="n1"}', values: 400000000x20 }
+      - { series: 'lockd_disk_free_bytes{instance="n2"}', values: 600000000x20 }
+      - { series: 'lockd_table_bytes{instance="n1"}', values: 90x20 }
+      - { series: 'lockd_table_budget_bytes{instance="n1"}', values: 100x20 }
+      - { series: 'lockd_refused_overloaded_total{instance="n1"}', values: 0+1x20 }
+      - { series: 'lockd_refused_unauthorized_total{instance="n1"}', values: 0+1x20 }
+      - { series: 'lockd_states_different_total{instance="n1"}', values: 0 1x20 }
+      - { series: 'lockd_client_certificate_expiry_timestamp_seconds{instance="n1"}', values: 1000000x20 }
+      - { series: 'lockd_client_certificate_expiry_timestamp_seconds{instance="n2"}', values: 2000000x20 }
+      - { series: 'lockd_peer_certificate_expiry_timestamp_seconds{instance="n2"}', values: 1000000x20 }
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="LockdLowDiskSpace", instance="n1"}', value: 1 }
+          - { labels: '{alertname="LockdTableNearlyFull"}', value: 1 }
+          - { labels: '{alertname="LockdOverloaded"}', value: 1 }
+          - { labels: '{alertname="LockdAuthenticationFailures"}', value: 1 }
+          - { labels: '{alertname="LockdTablesDiffer", instance="n1"}', value: 1 }
+          - { labels: '{alertname="LockdClientCertificateExpiring", instance="n1"}', value: 1 }
+          - { labels: '{alertname="LockdPeerCertificateExpiring", instance="n2"}', value: 1 }
+
+  - name: an overdue backup is reported after a restart, but not for a cluster without backups
+    interval: 1h
+    input_series:
+      - { series: 'lockd_last_backup_timestamp_seconds{job="restarted"}', values: 1x5 0x45 }
+      - { series: 'lockd_last_backup_timestamp_seconds{job="hourly"}', values: 1+3600x50 }
+      - { series: 'lockd_last_backup_timestamp_seconds{job="never"}', values: 0x50 }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 49h
+        exp_samples:
+          - { labels: '{alertname="LockdBackupOverdue", job="restarted"}', value: 1 }
