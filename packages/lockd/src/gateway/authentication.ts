@@ -11,8 +11,23 @@ import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { hostProblem, type KnownOrigins, originProblem } from './browser-origin.ts';
 import type { ClientTokens } from './credentials.ts';
-import type { SocketRequest } from './listener.ts';
 import { RefusalLog } from './refusal-log.ts';
+
+/** What the listener knows about the sender of an HTTP request or a WebSocket handshake. */
+export interface SocketRequest {
+  /** Whether the client has shown a certificate of the authority in `tls.pem.ca`. */
+  readonly isCertified: boolean;
+  /** Subject of the certificate that the client has shown. */
+  readonly certificate: string | undefined;
+  /** IP address of the other end. */
+  readonly address: string | undefined;
+  /** Whether the connection came beyond the bound. */
+  readonly isOverflow: boolean;
+  /** Origin of the web page that opened the connection. Only browsers send it. They omit it only for a GET without CORS. */
+  readonly origin: string | undefined;
+  /** Host and port by which the client reached this node. */
+  readonly host: string | undefined;
+}
 
 /** What the listener knows about a new connection. */
 export interface Arrival extends Pick<Caller, 'address' | 'certificate'> {

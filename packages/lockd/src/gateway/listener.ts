@@ -8,6 +8,7 @@ import { type WebSocket, WebSocketServer } from 'ws';
 import { formatHostPort, type HostPort, hostPortProblem, isLoopback } from '../config/addresses.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import type { Pem } from '../tls/certificates.ts';
+import type { SocketRequest } from './authentication.ts';
 
 /** The system probes a connection that has been silent for this long, and closes it if nothing answers. */
 const KEEP_ALIVE_AFTER_MS = 60_000;
@@ -57,22 +58,6 @@ export interface ListenerOptions {
   readonly tls?: ListenerTls | undefined;
   readonly onSocket: (socket: WebSocket, request: SocketRequest) => void;
   readonly onRequest: (request: IncomingMessage, response: ServerResponse, sender: SocketRequest) => void;
-}
-
-/** What the listener knows about the sender of an HTTP request or a WebSocket handshake. */
-export interface SocketRequest {
-  /** Whether the client has shown a certificate of the authority in `tls.pem.ca`. */
-  readonly isCertified: boolean;
-  /** Subject of the certificate that the client has shown. */
-  readonly certificate: string | undefined;
-  /** IP address of the other end. */
-  readonly address: string | undefined;
-  /** Whether the connection came beyond the bound. */
-  readonly isOverflow: boolean;
-  /** Origin of the web page that opened the connection. Only browsers send it. They omit it only for a GET without CORS. */
-  readonly origin: string | undefined;
-  /** Host and port by which the client reached this node. */
-  readonly host: string | undefined;
 }
 
 export interface ListenerTls {
