@@ -94,6 +94,7 @@ export const message: fc.Arbitrary<readonly unknown[]> = fc.oneof(
   fc.tuple(fc.constant('open'), uint, text, uint, uint, fc.option(fc.record({ metadata }))),
   fc.tuple(fc.constant('attach'), uint, uint, text, uint),
   fc.tuple(fc.constant('hello'), fc.record({ version: uint, client: text, sessions: few(fc.tuple(uint, text, uint)) })),
+  fc.tuple(fc.constantFrom('watch', 'unwatch'), uint, text, fc.option(text), fc.constantFrom('all', 'holder', null)),
   fc.tuple(fc.constantFrom('inspect', 'list', 'admin'), uint, text, uint, fc.option(text)),
   fc.tuple(fc.constant('granted'), uint, uint, uint, fc.option(fc.record({ slot: uint }))),
   fc.tuple(fc.constantFrom('ok', 'waiting', 'renewed', 'opened', 'attached'), uint, uint, uint, uint),

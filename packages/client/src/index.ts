@@ -16,6 +16,7 @@ export type { AcquireLockOptions, OnceOptions } from './api/options.ts';
 export type { TryResult } from './api/results.ts';
 export type { PermitOptions, Semaphore } from './api/semaphore.ts';
 export type { CloseOptions } from './api/shutdown.ts';
+export type { WatchOptions } from './api/watch.ts';
 export type { WebLock, WebLockInfo, WebLockOptions, WebLocks } from './api/web-locks.ts';
 export type { Connection, ConnectionHandler, Transport } from './connection/transport.ts';
 export {

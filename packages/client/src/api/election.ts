@@ -7,6 +7,7 @@ import type { CallOptions } from './bounded-call.ts';
 import type { LockBody } from './held-lock.ts';
 import type { AcquireLockOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
+import type { WatchOptions } from './watch.ts';
 
 /** Delay before a candidate tries again after a transient error. */
 const PAUSE_MS = 1000;
@@ -22,6 +23,7 @@ export interface ElectionParts {
   isLeading(): boolean;
   isClosing(): boolean;
   holder(options: CallOptions | undefined): Promise<HolderInfo | undefined>;
+  observe(options: WatchOptions | undefined): AsyncIterableIterator<HolderInfo | undefined>;
   pause(ms: number): Promise<void>;
 }
 
@@ -92,6 +94,19 @@ export class Election {
   leader(): Promise<HolderInfo | undefined>;
   leader(options?: CallOptions): Promise<HolderInfo | undefined> {
     return this.#parts.holder(options);
+  }
+
+  /**
+   * Yields the current leader, or undefined if there is none, and then each new one. Other candidates do not cause a
+   * value. Otherwise it behaves like `client.watch`: a slow loop skips to the newest leader.
+   *
+   * @example
+   * ```ts
+   * for await (const leader of client.election('scheduler').observe()) route(leader?.metadata?.url);
+   * ```
+   */
+  observe(options?: WatchOptions): AsyncIterableIterator<HolderInfo | undefined> {
+    return this.#parts.observe(options);
   }
 }
 

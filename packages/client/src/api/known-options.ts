@@ -8,6 +8,7 @@ import type { ForceOptions, RevokeOptions } from './forced-call.ts';
 import { checkNames, type Kind, type Kinds } from './option-names.ts';
 import type { AcquireLockOptions, OnceOptions } from './options.ts';
 import type { CloseOptions } from './shutdown.ts';
+import type { WatchOptions } from './watch.ts';
 
 type Call =
   | 'connect'
@@ -15,6 +16,8 @@ type Call =
   | 'once'
   | 'cronJob'
   | 'list'
+  | 'watch'
+  | 'observe'
   | 'close'
   | 'semaphore'
   | 'latch'
@@ -41,6 +44,7 @@ const ONCE: Kinds<OnceOptions> = { key: 'any', keep: 'any', ...ACQUIRE };
 const CRON_JOB: Kinds<CronJobOptions> = { ...ONCE, skipIfRunning: 'flag' };
 const FORCE: Kinds<ForceOptions> = { ...CALL_OPTIONS, metadata: 'any' };
 const REVOKE: Kinds<RevokeOptions> = { ...FORCE, lockDelay: 'any' };
+const WATCH: Kinds<WatchOptions> = { signal: 'any' };
 const CLOSE: Kinds<CloseOptions> = { drain: 'any', force: 'flag' };
 const CONNECT: Kinds<ConnectOptions> = {
   endpoints: 'any',
@@ -81,6 +85,8 @@ const KNOWN: Readonly<Record<Call, Readonly<Record<string, Kind>>>> = {
   revokePermit: REVOKE,
   'latch.reset': FORCE,
   list: { limit: 'any', after: 'any', ...CALL_OPTIONS },
+  watch: WATCH,
+  observe: WATCH,
   close: CLOSE,
   semaphore: { limit: 'any' },
   latch: { count: 'any', keep: 'any' },

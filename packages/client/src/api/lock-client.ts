@@ -6,12 +6,13 @@ import {
   LIMITS,
   type NameInfo,
   type NodeStatus,
+  type WatchScope,
   withGrace,
 } from '../protocol/index.ts';
 import type { ClientEvents } from '../session/events.ts';
 import { Acquiring } from './acquiring.ts';
 import { boundedCall, type CallOptions, repeatableCall } from './bounded-call.ts';
-import { checkDuration, checkIsObject, checkName } from './checks.ts';
+import { checkDuration, checkIsObject, checkName, checkSignal } from './checks.ts';
 import { CriticalSections } from './critical-sections.ts';
 import { type CronJobOptions, rememberedFor, warnOfKey } from './cron-job.ts';
 import { Election } from './election.ts';
@@ -29,6 +30,7 @@ import { RedisPort } from './redis-port.ts';
 import { JOB, LOCK, TRY, type TryResult } from './results.ts';
 import { checkLimit, Semaphore } from './semaphore.ts';
 import { type CloseOptions, Shutdown } from './shutdown.ts';
+import { WatchIterator, type WatchOptions } from './watch.ts';
 import { WebLocks } from './web-locks.ts';
 
 /** The result of `once` and `cronJob`. If `ran` is false, the key has completed, unless `skipped` is set by `skipIfRunning`. */
@@ -330,6 +332,7 @@ export class LockClient implements AsyncDisposable {
       isLeading: () => this.#sections.isLeading(name),
       isClosing: () => this.#shutdown.hasBegun,
       holder: async (options) => (await this.inspect(name, options)).holders[0],
+      observe: (options) => this.#watch(name, 'holder', options, ({ holders }) => holders[0]),
       pause: (ms) => this.#core.pause(ms),
     });
   }
@@ -486,6 +489,42 @@ export class LockClient implements AsyncDisposable {
     return value === null || value === undefined
       ? { name, kind: 'lock', limit: null, holders: [], waiters: [], holderCount: 0, waiterCount: 0, index: 0 }
       : this.#names.info(value);
+  }
+
+  /**
+   * Yields the state of a name as `inspect` returns it: first the current one, then a newer one after each change. It
+   * never yields an older state, but it merges changes that happen while the loop's body runs. It waits through
+   * failovers and outages, and ends when the client is closed.
+   *
+   * The iteration rejects with the signal's reason, with LOCKD_UNSUPPORTED below cluster level 3, with LOCKD_LIMIT
+   * beyond 1,000 watches of this client, and with LOCKD_CLOSED if `watch` is called after `close()`.
+   *
+   * @example
+   * ```ts
+   * for await (const { holders } of client.watch('migration')) if (holders.length === 0) break;
+   * ```
+   */
+  watch(name: string, options?: WatchOptions): AsyncIterableIterator<NameInfo> {
+    return this.#watch(name, 'all', options, (info) => info);
+  }
+
+  #watch<Value>(
+    name: string,
+    scope: WatchScope,
+    options: WatchOptions | undefined,
+    select: (info: NameInfo) => Value,
+  ): AsyncIterableIterator<Value> {
+    checkIsObject(options, '{ signal }');
+    checkOptions(scope === 'all' ? 'watch' : 'observe', options, true);
+    return new WatchIterator({
+      watches: this.#core.watches,
+      timers: this.#core.timers,
+      name: this.#names.wire(name),
+      scope,
+      signal: checkSignal(options?.signal),
+      isTooLate: this.#shutdown.hasBegun,
+      convert: (state) => select(this.#names.info(state)),
+    });
   }
 
   /**

@@ -31,6 +31,7 @@ import { Queries } from '../requests/queries.ts';
 import { ReleaseTimeout } from '../requests/release-timeout.ts';
 import type { RequestHost } from '../requests/request-host.ts';
 import { newestFeature, type RequestSpec } from '../requests/request-spec.ts';
+import { WATCH_LEVEL, Watches } from '../requests/watches.ts';
 import { Emitter } from '../session/events.ts';
 import { PlainOperation } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
@@ -78,6 +79,7 @@ export class ClientCore implements RequestHost {
   readonly releaseTimeout: ReleaseTimeout;
   readonly random: Random;
   readonly keyed: KeyedCalls = new KeyedCalls(this);
+  readonly watches: Watches = new Watches(this);
   readonly keepContext: KeepContext;
   readonly blockers: Blockers = new Blockers((build) => this.query(build));
   earlyCalls: EarlyCalls | undefined;
@@ -136,6 +138,7 @@ export class ClientCore implements RequestHost {
       sessionManager: this.#sessionManager,
       queries: this.#queries,
       keyed: this.keyed,
+      watches: this.watches,
     });
     if (options.clusterId === undefined && (options.endpoints.length > 1 || options.resolveEndpoints !== undefined))
       this.#clusterIdCheck = new ClusterIdCheck(this, options, { clock: parts.clock, transport: this.#transport });
@@ -429,6 +432,7 @@ export class ClientCore implements RequestHost {
     this.#isClosing = true;
     this.#sessionManager.stop(isClean ? closedError() : unacknowledgedError());
     this.keyed.failAll();
+    this.watches.end();
     this.#isStopped = true;
     this.#cancelConnectWarning?.();
     this.earlyCalls?.end(closedError('not-applied'));
@@ -449,7 +453,7 @@ export class ClientCore implements RequestHost {
   }
 
   get isAwaited(): boolean {
-    return this.session.isAwaited || this.keyed.size > 0 || this.#hasRunningBodies();
+    return this.session.isAwaited || this.keyed.size > 0 || this.watches.size > 0 || this.#hasRunningBodies();
   }
 
   get hasRequests(): boolean {
@@ -506,17 +510,25 @@ export class ClientCore implements RequestHost {
     const out = this.#control.splice(0);
     this.#queries.take(out);
     // An attached session shows that this node belongs to the right cluster.
-    if (this.mayAcquire && this.session.isAttached) this.keyed.take(out);
+    const isVerified = this.mayAcquire && this.session.isAttached;
+    if (isVerified) this.keyed.take(out);
     this.#sessionManager.take(now, out);
+    // Before the watches are added, because a node that does not respond to those is not silent.
+    if (out.length > 0) link.silentSinceMs ??= now.monotonicMs;
+    if (isVerified && this.watches.hasWork) this.#takeWatches(out);
     if (out.length === 0) {
       // An operation that cannot be sent yet must keep the process alive too.
       if (this.#transport.isUnreferenced) this.arm(now);
       return;
     }
-    link.silentSinceMs ??= now.monotonicMs;
     link.send(out);
     this.arm(now);
   };
+
+  #takeWatches(out: ClientMessage[]): void {
+    if (this.level >= WATCH_LEVEL) this.watches.take(out);
+    else this.watches.failAll(unsupportedError('watching a lock', WATCH_LEVEL, this.level));
+  }
 
   // Events of the cluster ID check.
 
@@ -534,6 +546,7 @@ export class ClientCore implements RequestHost {
     if (this.isOpening) this.failOpening(error);
     else for (const request of this.requests()) request.cancel(error);
     this.keyed.failAll(error);
+    this.watches.refuseAll(error);
   }
 
   // From the connector.
@@ -569,6 +582,7 @@ export class ClientCore implements RequestHost {
     this.#sessionManager.linked(isAttaching, new Set(link.hello?.sessions?.map(([session]) => session)), now);
     this.#queries.repeat();
     this.keyed.repeatAll();
+    this.watches.repeat();
     this.#clusterIdCheck?.begin(now);
     this.flushSoon();
     this.arm(now);

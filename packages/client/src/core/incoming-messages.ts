@@ -13,6 +13,7 @@ import {
 } from '../protocol/index.ts';
 import type { KeyedCalls } from '../requests/keyed-calls.ts';
 import type { Queries } from '../requests/queries.ts';
+import type { Watches } from '../requests/watches.ts';
 import type { Emitter } from '../session/events.ts';
 import type { SessionManager } from '../session/session-manager.ts';
 import type { Instant } from '../time/clock.ts';
@@ -38,6 +39,7 @@ export interface MessageParts {
   readonly sessionManager: SessionManager;
   readonly queries: Queries;
   readonly keyed: KeyedCalls;
+  readonly watches: Watches;
 }
 
 /** Dispatches messages from nodes, and emits connection and session events. */
@@ -50,6 +52,7 @@ export class IncomingMessages {
   readonly #sessionManager: SessionManager;
   readonly #queries: Queries;
   readonly #keyed: KeyedCalls;
+  readonly #watches: Watches;
   /** The link for which `connected` was emitted. */
   #announced: Link | undefined;
   #level = 1;
@@ -63,6 +66,7 @@ export class IncomingMessages {
     this.#sessionManager = parts.sessionManager;
     this.#queries = parts.queries;
     this.#keyed = parts.keyed;
+    this.#watches = parts.watches;
   }
 
   /** The cluster level that a node has reported last. */
@@ -150,10 +154,12 @@ export class IncomingMessages {
         if (session !== undefined) sessionManager.attach(session, this.#timers.now());
         return;
       }
-      case 'result':
-        if (!this.#keyed.answered(message[REPLY.result.id], message[REPLY.result.value]))
-          this.#queries.answered(message[REPLY.result.id], message[REPLY.result.value]);
+      case 'result': {
+        const id = message[REPLY.result.id];
+        const value = message[REPLY.result.value];
+        if (!this.#keyed.answered(id, value) && !this.#watches.answered(id, value)) this.#queries.answered(id, value);
         return;
+      }
       case 'error':
         if (message[REPLY.error.session] !== 0 || message[REPLY.error.number] !== 0) this.#refused(message);
         else this.#onNodeMessage(link, message);
@@ -253,7 +259,11 @@ export class IncomingMessages {
     };
     const now = this.#timers.now();
     if (session !== 0) this.#sessionManager.refused(session, number, refusal, now);
-    else if (!this.#keyed.refused(number, refusal) && !this.#queries.failed(number, refusalError(refusal)))
+    else if (
+      !this.#keyed.refused(number, refusal) &&
+      !this.#watches.refused(number, refusal) &&
+      !this.#queries.failed(number, refusalError(refusal))
+    )
       this.#sessionManager.requestRefused(number, refusal, now);
   }
 

@@ -53,6 +53,8 @@ export {
   SUBPROTOCOL_JSON,
   SUBPROTOCOL_MSGPACK,
   type Succession,
+  type WatchResult,
+  type WatchScope,
   type Welcome,
 } from './messages.ts';
 export { type MsgpackRules, readMsgpack } from './msgpack-reader.ts';

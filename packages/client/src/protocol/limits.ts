@@ -33,6 +33,8 @@ export const LIMITS = {
   maxKeyedWaitMs: 300_000,
   /** Value of a lock of the Redis adapter, in UTF-16 code units. */
   maxRedisValueLength: 1024,
+  /** Pending `watch` requests of one connection. */
+  maxWatches: 1000,
   /** Slots of a semaphore. */
   maxPermits: 100_000,
   /** Sessions on one connection; handles of one `ask`; rows of one `list`. */

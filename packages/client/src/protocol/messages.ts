@@ -299,7 +299,14 @@ export type ClientMessage =
   | readonly ['redis-get', id: number, name: string]
   /** Answer: `result` with a {@link NameInfo}, linearizable. */
   | readonly ['inspect', id: number, name: string]
-  /** Answer: `result` with up to `limit` of them in order of names, those after `after` (null: from the start). */
+  /**
+   * Answer: one `result` with a {@link WatchResult}, as soon as the state's version differs from `version`. With null,
+   * that is at once. Linearizable. Level 3.
+   */
+  | readonly ['watch', id: number, name: string, version: string | null, scope: WatchScope]
+  /** Drops a pending `watch`. No answer, but the result of that watch may already be on its way. Level 3. */
+  | readonly ['unwatch', id: number]
+  /** Answer: `result` with up to `limit` {@link NameInfo} in order of names, those after `after` (null: from the start). */
   | readonly ['list', id: number, prefix: string, limit: number, after: string | null]
   /** Answer: `result` with a {@link NodeStatus}. Works without a leader. */
   | readonly ['status', id: number]
@@ -510,6 +517,16 @@ export interface NameInfo {
   readonly latch?: LatchInfo;
   /** Log index of the state shown. */
   readonly index: number;
+}
+
+/** `all`: the state as `inspect` returns it. `holder`: only its first holder is listed, and only that one's changes count. */
+export type WatchScope = 'all' | 'holder';
+
+/** Value of `watch`. */
+export interface WatchResult {
+  /** Opaque. Equal states have the same version on all nodes. */
+  readonly version: string;
+  readonly state: NameInfo;
 }
 
 /** Value of `status`: one node's view of itself and of the members. */

@@ -13,6 +13,7 @@ const MAX_NONCE_LENGTH = 64;
 const MAX_TEXT_LENGTH = 256;
 const MAX_HANDLES_PER_OPTION = 1024;
 const MODES = ['exclusive', 'shared'] as const;
+const WATCH_SCOPES = ['all', 'holder'] as const;
 
 /** The second field of a `hello`. Unknown keys are ignored. Throws ProtocolError. */
 export function parseHello(value: unknown): Hello {
@@ -160,6 +161,15 @@ export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
     case 'redis-get':
       uint(raw[1], 'id');
       name(raw[2]);
+      break;
+    case 'watch':
+      uint(raw[1], 'id');
+      name(raw[2]);
+      raw[3] = isAbsent(raw[3]) ? null : text(raw[3], 'version', MAX_TEXT_LENGTH);
+      raw[4] = isAbsent(raw[4]) ? 'all' : choice(raw[4], 'scope', WATCH_SCOPES);
+      break;
+    case 'unwatch':
+      uint(raw[1], 'id');
       break;
     case 'list':
       uint(raw[1], 'id');

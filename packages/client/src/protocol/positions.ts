@@ -85,6 +85,8 @@ const REQUEST_FIELDS = {
   'redis-delete': ['type', 'session', 'seq', 'acked', 'names'],
   'redis-get': ['type', 'id', 'name'],
   inspect: ['type', 'id', 'name'],
+  watch: ['type', 'id', 'name', 'version', 'scope'],
+  unwatch: ['type', 'id'],
   list: ['type', 'id', 'prefix', 'limit', 'after'],
   status: ['type', 'id'],
   admin: ['type', 'id', 'op', 'args'],

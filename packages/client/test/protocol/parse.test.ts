@@ -108,6 +108,8 @@ describe('what a server accepts', () => {
       'close',
       'ask',
       'inspect',
+      'watch',
+      'unwatch',
       'list',
       'status',
     );

@@ -226,6 +226,13 @@ ${EXIT_CODES_HELP}`,
     load: async () => (await import('./commands/why.ts')).why,
   }),
   command({
+    name: 'watch',
+    summary: 'print the state of a lock whenever it changes',
+    arguments: ['<NAME>'],
+    flags: [...CONNECTION, OUTPUT],
+    load: async () => (await import('./commands/watch.ts')).watch,
+  }),
+  command({
     name: 'ls',
     summary: 'list locks in use',
     arguments: ['[PREFIX]'],

@@ -29,6 +29,7 @@ import { Reads } from '../requests/reads.ts';
 import { Renewals } from '../requests/renewals.ts';
 import { entryOf } from '../requests/request-table.ts';
 import { Sessions } from '../requests/sessions.ts';
+import { Watches } from '../requests/watches.ts';
 import type { Clock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import type { Logger } from '../support/log.ts';
@@ -99,6 +100,7 @@ export class Gateway {
   readonly #reads: Reads;
   readonly #renewals: Renewals;
   readonly #queries: Queries;
+  readonly #watches: Watches;
   readonly #cluster: ClusterView;
   readonly #authenticator: Authenticator;
   readonly #dispatcher: Dispatcher;
@@ -179,6 +181,7 @@ export class Gateway {
       operations: dependencies.operations,
       audit,
     });
+    this.#watches = new Watches({ turns, clock, table, reads: this.#reads });
     this.#dispatcher = new Dispatcher({
       self,
       driver,
@@ -190,6 +193,7 @@ export class Gateway {
       renewals: this.#renewals,
       keyed: this.keyed,
       queries: this.#queries,
+      watches: this.#watches,
       metrics,
     });
     this.http = new HttpApi({
@@ -229,6 +233,7 @@ export class Gateway {
       attaches,
       'bytes for the log': this.route.waitingBytes,
       reads: this.#reads.underWay,
+      watches: this.#watches.count,
       renewals: this.#renewals.underWay,
       'keyed requests': this.keyed.underWay,
       'HTTP requests': this.http.underWay,
@@ -305,6 +310,7 @@ export class Gateway {
     this.#renewals.onTurnEnd();
     this.#reads.onApplied(this.#dependencies.table.index);
     if (this.#queries.answerSome()) this.#dependencies.turns.wake();
+    if (this.#watches.answerSome()) this.#dependencies.turns.wake();
     this.#dispatcher.updateOverload();
     this.#broadcastLevel();
     this.flush();
@@ -510,6 +516,7 @@ export class Gateway {
       this.#detachedInTurn += connection.sessions.size;
       this.sessions.connectionClosed(connection);
       this.keyed.connectionClosed(connection);
+      this.#watches.connectionClosed(connection);
     }
   }
 

@@ -5,6 +5,7 @@ import {
   type NameInfo,
   type RequestState,
   type ReservationInfo,
+  type WatchScope,
   withGrace,
 } from '@lockd/client/protocol';
 import { keyedMark, limitInUse, metadataOf } from './apply/acquire.ts';
@@ -46,10 +47,16 @@ interface Room {
   readonly wallMs: number | undefined;
 }
 
-export function inspectName(state: TableState, name: string, wallMs?: number): NameInfo | undefined {
+export function inspectName(
+  state: TableState,
+  name: string,
+  wallMs: number | undefined,
+  scope: WatchScope,
+): NameInfo | undefined {
   const record = state.recordOf(name);
   const room = { metadata: SHOWN_METADATA_LENGTH, waits: WAITS_SHOWN, isList: false, wallMs };
-  return record === undefined ? undefined : nameInfo(state, record, SHOWN, room);
+  if (record === undefined) return undefined;
+  return scope === 'all' ? nameInfo(state, record, SHOWN, room) : { ...nameInfo(state, record, 1, room), waiters: [] };
 }
 
 export function inspectJobs(

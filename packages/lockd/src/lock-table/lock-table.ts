@@ -1,4 +1,4 @@
-import type { ErrorDetail, HolderInfo, NameInfo, RedisEntry, RequestState } from '@lockd/client/protocol';
+import type { ErrorDetail, HolderInfo, NameInfo, RedisEntry, RequestState, WatchScope } from '@lockd/client/protocol';
 import { acquire, acquireAll } from './apply/acquire.ts';
 import {
   type DeadlineVisitor,
@@ -54,7 +54,7 @@ import { MAX_OVERTAKING_STEPS, TABLE_LIMITS, type TableLimits } from './state/li
 import { NO_EXPIRY_MS } from './state/lock-request.ts';
 import type { StateRecord } from './state/records.ts';
 import type { Session } from './state/session.ts';
-import type { DeadlineKind, TableSink } from './state/sink.ts';
+import type { ChangeListener, DeadlineKind, TableSink } from './state/sink.ts';
 import { SILENT_SINK, TableState } from './state/state.ts';
 
 /** Counts for status and metrics. The last three are of this replica only, since it started. */
@@ -76,6 +76,8 @@ export interface TableCounters {
  * applied the same entries are equal, even if one of them was restored from a snapshot.
  */
 export class LockTable {
+  /** Set it only while it is needed: without one, commands skip the work of reporting names. */
+  changeListener: ChangeListener | undefined = undefined;
   #state: TableState;
   #workRounds = 0;
   /** Whether sessions have sent operations since the last `noteTime` command. */
@@ -142,6 +144,7 @@ export class LockTable {
     state.index = index;
     state.term = term;
     state.sink = sink;
+    state.changeListener = this.changeListener;
     state.budget = state.limits.maxWorkPerEntry;
     state.overtakingBudget = MAX_OVERTAKING_STEPS;
     const hadWork = state.work.length > 0;
@@ -372,8 +375,8 @@ export class LockTable {
    * Returns a name's first 1,000 holders and waiters, or undefined if it has none. `wallMs` is the time now. It is used as the start of requests that are too
    * new to have a recorded time.
    */
-  inspect(name: string, wallMs?: number): NameInfo | undefined {
-    return inspectName(this.#state, name, wallMs);
+  inspect(name: string, wallMs?: number, scope: WatchScope = 'all'): NameInfo | undefined {
+    return inspectName(this.#state, name, wallMs, scope);
   }
 
   /** Returns a name's latest completions and its latch. Has no fields if there are none. */
@@ -424,6 +427,7 @@ export class LockTable {
   reset(): void {
     this.dropSum();
     this.#state = new TableState(this.#state.limits);
+    this.changeListener?.replaced();
   }
 
   /** The hash that a `compareState` command asked for, as far as it is computed. Call `dropSum` when it is finished. */
@@ -454,6 +458,7 @@ export class LockTable {
     return new TableSnapshotWriter(new Restoration(this.#state.limits), (state) => {
       this.dropSum();
       this.#state = state;
+      this.changeListener?.replaced();
     });
   }
 

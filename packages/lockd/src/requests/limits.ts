@@ -32,6 +32,8 @@ export const GATEWAY_LIMITS = {
    */
   maxKeyedPerConnection: 10_000,
   maxKeyedPerNode: 50_000,
+  /** Pending `watch` requests on this node. The next one is refused. */
+  maxWatchesPerNode: 50_000,
   /** Body of an HTTP request. The longest valid one is smaller, even if every character is escaped. */
   maxHttpBodyBytes: 32_768,
   /** Open HTTP acquires with a wait. Each occupies a connection, so this is half of `maxConnections`. */

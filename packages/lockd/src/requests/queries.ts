@@ -7,6 +7,7 @@ import {
   type NodeStatus,
   REQUEST,
   type RequestOf,
+  type WatchScope,
 } from '@lockd/client/protocol';
 import type { TurnSchedule } from '@lockd/raft/node';
 import type { LockTable } from '../lock-table/lock-table.ts';
@@ -83,8 +84,7 @@ export class Queries {
       },
       fail: (reason) => {
         responder.requestCount--;
-        if (reason === 'no-leader') responder.sendNoLeader(0, id);
-        else responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many reads are pending', 'not-applied', true);
+        refuseRead(responder, id, reason);
       },
     });
   }
@@ -140,17 +140,9 @@ export class Queries {
   // oxlint-disable-next-line require-yield -- one name takes a single slice
   *#inspect(responder: Responder, id: number, name: string): Answering {
     const { table, clock } = this.#dependencies;
-    const [stored, wallMs] = [storedName(name), clock.wallMs()];
-    const info = {
-      ...(table.inspect(stored, wallMs) ?? nothingOn(name, table.index)),
-      ...table.inspectJobs(stored, wallMs),
-    };
+    const info = inspection(table, storedName(name), clock.wallMs(), 'all');
     responder.send(['result', id, info]);
-    // To find what it shows, `inspect` may walk past all holders and reservations.
-    const walked = info.reservationCount === undefined ? 0 : info.holderCount + info.reservationCount;
-    const waits = info.holders.filter(({ waitsFor }) => waitsFor !== undefined).length * ROWS_OF_WAITS;
-    const keys = (info.completions?.length ?? 0) + (info.latch?.keys.length ?? 0);
-    return 1 + keys + info.holders.length + info.waiters.length + waits + Math.floor(walked / WALKED_PER_ROW);
+    return rowsOf(info);
   }
 
   // oxlint-disable-next-line require-yield -- one name takes a single slice
@@ -180,8 +172,28 @@ export class Queries {
  * Returns a name, or the beginning of one, in the form that the table uses. Cuts texts that are longer than any name,
  * because escaping 4 MiB is slow. A cut text still equals, begins and precedes the same names.
  */
-function storedName(name: string): string {
+export function storedName(name: string): string {
   return escapeLoneSurrogates(name.slice(0, LIMITS.maxNameBytes + 1));
+}
+
+export function refuseRead(responder: Responder, id: number, reason: 'no-leader' | 'overloaded'): void {
+  if (reason === 'no-leader') responder.sendNoLeader(0, id);
+  else responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many reads are pending', 'not-applied', true);
+}
+
+/** Returns the state of a name, which is in the table's form. */
+export function inspection(table: LockTable, name: string, wallMs: number, scope: WatchScope): NameInfo {
+  const info = table.inspect(name, wallMs, scope) ?? nothingOn(name, table.index);
+  return scope === 'holder' ? info : { ...info, ...table.inspectJobs(name, wallMs) };
+}
+
+/** Cost of computing and sending this state, in rows. */
+export function rowsOf(info: NameInfo): number {
+  // To find what it shows, `inspect` may walk past all holders and reservations.
+  const walked = info.reservationCount === undefined ? 0 : info.holderCount + info.reservationCount;
+  const waits = info.holders.filter(({ waitsFor }) => waitsFor !== undefined).length * ROWS_OF_WAITS;
+  const keys = (info.completions?.length ?? 0) + (info.latch?.keys.length ?? 0);
+  return 1 + keys + info.holders.length + info.waiters.length + waits + Math.floor(walked / WALKED_PER_ROW);
 }
 
 function nothingOn(name: string, index: number): NameInfo {

@@ -30,6 +30,7 @@ import {
   type RequestProblem,
   redisValueOf,
 } from './validation.ts';
+import type { Watches } from './watches.ts';
 
 /**
  * What a request does to the locks that it names.
@@ -45,6 +46,7 @@ export interface Services {
   readonly renewals: Renewals;
   readonly keyed: KeyedRequests;
   readonly queries: Queries;
+  readonly watches: Watches;
   readonly audit: Audit;
 }
 
@@ -384,6 +386,19 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     access: () => 'see',
     names: (message) => [message[REQUEST.inspect.name]],
     handle: ({ queries }, responder, message) => queries.inspect(responder, message),
+  },
+  watch: {
+    kind: 'query',
+    level: 3,
+    access: () => 'see',
+    names: (message) => [message[REQUEST.watch.name]],
+    handle: ({ watches }, responder, message) => watches.add(responder, message),
+  },
+  unwatch: {
+    kind: 'query',
+    level: 3,
+    ...OWN,
+    handle: ({ watches }, responder, message) => watches.cancel(responder, message[REQUEST.unwatch.id]),
   },
   list: {
     kind: 'query',

@@ -44,6 +44,7 @@ const LIMIT = { limit: [2, 1, 3] } as const;
 const JOB = { ...LOCK, key: ['monday', 'tuesday'] } as const;
 /** Selects an enclosing lock: 0 is the innermost one. */
 const ENCLOSING = { up: [0, 0, 1] } as const;
+const WATCHER = { states: [2, 1, 20], pauseMs: [0, 400] } as const;
 /** One latch has the name of a lock, which must not affect it. */
 const LATCH = {
   latch: [
@@ -69,6 +70,23 @@ async function using(
   } finally {
     await (end === 'release' ? lock.release() : lock[Symbol.asyncDispose]());
   }
+}
+
+/** Checks up to `count` values of a watch, and pauses after each. */
+async function follow<Value>(
+  { stage, actor }: Scope,
+  watch: AsyncIterable<Value>,
+  count: number,
+  pauseMs: number,
+  check: (value: Value, before: Value | undefined) => void,
+): Promise<void> {
+  const values: Value[] = [];
+  for await (const value of watch) {
+    check(value, values.at(-1));
+    if (values.push(value) === count) return;
+    await stage.sleep(pauseMs);
+  }
+  if (!actor.isClosing) throw new Violation('every error has a cause', `a watch of ${actor.name} ends without close()`);
 }
 
 function enclosing({ grants }: Scope, up: number): Grant | undefined {
@@ -490,6 +508,35 @@ const OTHERS = {
     args: NAME,
     options: OPTIONS.CALL,
     run: (scope, { name, options = {} }) => scope.actor.client.election(name).leader(withSignal(scope, options)),
+  }),
+  watch: call({
+    weight: 1,
+    args: { ...NAME, ...WATCHER },
+    options: OPTIONS.WATCH,
+    run(scope, { name, states, pauseMs, options }) {
+      const { client } = scope.actor;
+      // Perhaps nothing changes, so a signal ends every iteration.
+      const watch = client.watch(name, withSignal(scope, { signal: 3000, ...options }));
+      return follow(scope, watch, states, pauseMs, (state, before) => {
+        if (before !== undefined && state.index <= before.index)
+          throw new Violation('a watch never goes back', `index ${state.index} of ${name} follows ${before.index}`);
+      });
+    },
+  }),
+  observe: call({
+    weight: 0.5,
+    args: { ...NAME, ...WATCHER },
+    options: OPTIONS.WATCH,
+    run(scope, { name, states, pauseMs, options }) {
+      const leaders = scope.actor.client.election(name).observe(withSignal(scope, { signal: 3000, ...options }));
+      let highest = 0;
+      return follow(scope, leaders, states, pauseMs, (leader) => {
+        if (leader === undefined) return;
+        if (leader.token < highest)
+          throw new Violation('a watch never goes back', `token ${leader.token} of ${name} follows ${highest}`);
+        highest = leader.token;
+      });
+    },
   }),
   queryWebLocks: call({ weight: 0.25, args: {}, options: {}, run: ({ actor }) => actor.client.locks.query() }),
   unreserve: call({

@@ -85,6 +85,8 @@ export const WEB_LOCK = {
   signal: SIGNAL,
 } as const satisfies Table;
 
+export const WATCH = { signal: SIGNAL } as const satisfies Table;
+
 export const LIST = { ...CALL, limit: [1, 2], after: ['a'] } as const satisfies Table;
 
 export const CLOSE = { drain: [1000, 0, 300, 8000], force: [true] } as const satisfies Table;

@@ -64,6 +64,7 @@ members<sdk.LockClient>()({
   locks: READ,
   keyed: READ,
   inspect: CALLS.inspect,
+  watch: CALLS.watch,
   list: CALLS.list,
   unreserve: CALLS.unreserve,
   resetCompletion: CALLS.resetCompletion,
@@ -123,6 +124,12 @@ members<sdk.Latch>()({
   count: DESCRIPTIVE,
 });
 
-members<sdk.Election>()({ run: CALLS.elect, leader: CALLS.leader, isLeader: READ, name: DESCRIPTIVE });
+members<sdk.Election>()({
+  run: CALLS.elect,
+  leader: CALLS.leader,
+  observe: CALLS.observe,
+  isLeader: READ,
+  name: DESCRIPTIVE,
+});
 
 members<sdk.WebLocks>()({ request: CALLS.webLock, query: CALLS.queryWebLocks });

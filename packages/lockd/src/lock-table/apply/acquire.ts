@@ -197,6 +197,7 @@ function askHolders(state: TableState, request: LockRequest, stealAfterMs: numbe
 
 export function enqueue(state: TableState, request: LockRequest): void {
   for (const part of partsOf(request)) part.record.addWaiter(part);
+  state.noteChange(request);
   request.session.waitingCount++;
   state.waitingCount++;
   indexWaiter(state, request);

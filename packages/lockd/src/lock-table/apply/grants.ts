@@ -204,6 +204,7 @@ export function dropIfEmpty(state: TableState, record: NameRecord): void {
   if (!record.isEmpty || record.isDue || state.recordOf(record.name) !== record) return;
   const sharing = record.sharing;
   if (sharing !== undefined && sharing.limit > 0) state.touchLimit(record, sharing);
+  state.changeListener?.changed(record.name);
   state.names.delete(record.name);
 }
 
@@ -211,6 +212,7 @@ export function dropIfEmpty(state: TableState, record: NameRecord): void {
 export function grant(state: TableState, request: LockRequest): void {
   const extra = request.extra;
   state.heldCount++;
+  state.noteChange(request);
   if (extra === undefined) {
     hold(state, request);
     state.sink.holdBegan?.(request);

@@ -169,6 +169,7 @@ export function setLimit(state: TableState, session: Session, seq: number, name:
   if (sharing.limit > 0) state.touchLimit(record, sharing);
   else sharing.stamp = state.freshStamp;
   sharing.limit = limit;
+  state.changeListener?.changed(name);
   if (state.level >= 2) sharing.limitSetAt = state.index;
   sharing.limits?.replaceAll(limit);
   state.markDue(record);

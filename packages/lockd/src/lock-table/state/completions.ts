@@ -1,4 +1,5 @@
 import { completionBytes } from './footprint.ts';
+import { latchKey } from './latches.ts';
 import type { Completion, CompletionList, TableState } from './state.ts';
 
 /** Length of the minutes that leaders count in the log. */
@@ -40,6 +41,7 @@ export function complete(state: TableState, key: string, keepMs: number, keys?: 
   };
   state.completions.set(key, completion);
   link(state, completion);
+  noteChange(state, completion);
   state.sink.deadlineStarted('once', 0, 0, key, keepMs, completion.generation);
   return completion;
 }
@@ -60,7 +62,12 @@ function remove(state: TableState, completion: Completion): void {
   state.touchCompletion(completion);
   state.completions.delete(completion.key);
   unlink(state, completion);
+  noteChange(state, completion);
   state.sink.deadlineEnded('once', 0, 0, completion.key);
+}
+
+function noteChange(state: TableState, { key, keys }: Completion): void {
+  state.changeListener?.changed(keys === undefined ? nameIn(key) : key.slice(latchKey('').length));
 }
 
 /** Adds a completion to the list of its name, as the newest. */

@@ -17,6 +17,14 @@ export interface LockObserver {
   foundBusy(name: string): void;
 }
 
+/** Gets the names whose state may have changed. It must not read the table during a call, because the change may still be in progress. */
+export interface ChangeListener {
+  /** Covers the holders, waiters, reservations, limit, completions and latch of a name. It may be called several times, and without a change. */
+  changed(name: string): void;
+  /** A snapshot or a reset has replaced the whole state. */
+  replaced(): void;
+}
+
 /**
  * The table makes these calls when it applies a command, in log order. Every replica makes the same calls. The node that has the session's connection turns
  * them into answers, and the leader's lease manager turns them into deadlines. Frequent calls take primitives, so that nodes that do not answer allocate

@@ -5,7 +5,7 @@ import { EndedNonces } from './ended-nonces.ts';
 import { BYTES, type Footprint, keyedLockBytes, sessionBytes } from './footprint.ts';
 import { EndedKeys, type KeyedLock } from './keyed-lock.ts';
 import type { TableLimits } from './limits.ts';
-import { LockRequest } from './lock-request.ts';
+import { LockRequest, partsOf } from './lock-request.ts';
 import { NameMap } from './name-map.ts';
 import type { NameRecord, SharingState } from './name-record.ts';
 import {
@@ -19,7 +19,7 @@ import {
 } from './records.ts';
 import type { Session } from './session.ts';
 import { ShardedMap } from './sharded-map.ts';
-import type { TableSink } from './sink.ts';
+import type { ChangeListener, TableSink } from './sink.ts';
 import { TimeNotes } from './time-notes.ts';
 
 /** A completed `once`. It is kept until its deadline. */
@@ -161,6 +161,7 @@ export class TableState {
   index = 0;
   term = 0;
   sink: TableSink = SILENT_SINK;
+  changeListener: ChangeListener | undefined = undefined;
   /** How many more grants and ends this entry may make. The rest is left as work. */
   budget = 0;
   /** How many more steps this entry may spend on overtaking.ts. From cluster level 3 on. */
@@ -262,7 +263,14 @@ export class TableState {
     for (const record of sessionRecords(session)) copyOnWrite.save(record);
   }
 
+  /** Reports the names of a request as changed. `touchRequest` does this too, so only a new request needs the call. */
+  noteChange(request: LockRequest): void {
+    const listener = this.changeListener;
+    if (listener !== undefined) for (const { name } of partsOf(request)) listener.changed(name);
+  }
+
   touchRequest(request: LockRequest): void {
+    this.noteChange(request);
     const copyOnWrite = this.copyOnWrite;
     if (copyOnWrite === undefined) return;
     const main = request.main;

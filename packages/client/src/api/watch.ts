@@ -1,0 +1,118 @@
+import { type AbortTarget, offAbort, onAbort } from '../errors/abort-relay.ts';
+import { Deferred } from '../errors/deferred.ts';
+import { closedError } from '../errors/errors.ts';
+import { countAsHandled } from '../errors/expected-errors.ts';
+import type { NameInfo, WatchScope } from '../protocol/index.ts';
+import type { Watches } from '../requests/watches.ts';
+import { realClock } from '../time/clock.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
+
+/** Options of `watch` and `observe`. */
+export interface WatchOptions {
+  /**
+   * Ends the iteration, which rejects with the signal's reason.
+   *
+   * @defaultValue none
+   */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface WatchParts<Value> {
+  readonly watches: Watches;
+  readonly timers: Pick<TimerQueue, 'enforceNow'>;
+  /** In its wire form. */
+  readonly name: string;
+  readonly scope: WatchScope;
+  readonly signal: AbortSignal | undefined;
+  /** Whether the client had begun to close when the iterator was created. */
+  readonly isTooLate: boolean;
+  convert(state: NameInfo): Value;
+}
+
+const DONE = { done: true, value: undefined } as const;
+
+/**
+ * Iterates over the states of a name. It requests a state only while a call of `next` is pending, so an idle iterator
+ * holds no resources. It is no async generator, because `return` of a generator would wait for the next change.
+ */
+export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
+  readonly #parts: WatchParts<Value>;
+  /** Pending calls of `next`, oldest first. */
+  readonly #calls: Deferred<IteratorResult<Value, undefined>>[] = [];
+  #version: string | null = null;
+  #cancelRequest: (() => void) | undefined;
+  #isDone = false;
+
+  constructor(parts: WatchParts<Value>) {
+    this.#parts = parts;
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  next(): Promise<IteratorResult<Value, undefined>> {
+    this.#parts.timers.enforceNow();
+    if (this.#isDone) return Promise.resolve(DONE);
+    const call = new Deferred<IteratorResult<Value, undefined>>();
+    if (this.#calls.push(call) === 1) this.#request();
+    return call.promise;
+  }
+
+  return(): Promise<IteratorResult<Value, undefined>> {
+    this.#parts.timers.enforceNow();
+    this.#end();
+    return Promise.resolve(DONE);
+  }
+
+  #request(): void {
+    const { watches, name, scope, signal, isTooLate } = this.#parts;
+    if (signal?.aborted === true) this.#abortTarget.onAbort();
+    // As in `Election.run`: a catch-and-retry loop must not starve timers and sockets.
+    else if (isTooLate) realClock.endOfTurn(() => this.#fail(closedError('not-applied')));
+    else {
+      if (signal !== undefined) onAbort(signal, this.#abortTarget);
+      this.#cancelRequest = watches.add({
+        name,
+        scope,
+        version: this.#version,
+        answered: ({ version, state }) => this.#deliver(version, state),
+        failed: (error) => this.#fail(error),
+        ended: () => this.#end(),
+      });
+    }
+  }
+
+  readonly #abortTarget: AbortTarget = {
+    onAbort: () => {
+      this.#parts.timers.enforceNow();
+      // The caller aborted the call, so an unhandled rejection is not worth reporting.
+      for (const call of this.#calls) countAsHandled(call.promise);
+      this.#fail(this.#parts.signal?.reason);
+    },
+  };
+
+  #deliver(version: string, state: NameInfo): void {
+    offAbort(this.#parts.signal, this.#abortTarget);
+    this.#version = version;
+    try {
+      const value = this.#parts.convert(state);
+      this.#calls.shift()?.resolve({ done: false, value });
+    } catch (error) {
+      this.#fail(error);
+    }
+    if (this.#calls.length > 0) this.#request();
+  }
+
+  #fail(error: unknown): void {
+    this.#calls.shift()?.fail(error);
+    this.#end();
+  }
+
+  #end(): void {
+    this.#isDone = true;
+    this.#cancelRequest?.();
+    offAbort(this.#parts.signal, this.#abortTarget);
+    for (const call of this.#calls.splice(0)) call.resolve(DONE);
+  }
+}

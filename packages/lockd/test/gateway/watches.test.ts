@@ -1,0 +1,90 @@
+import { LIMITS, REPLY, type WatchResult } from '@lockd/client/protocol';
+import { expect, test } from 'vitest';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
+import { Bench, chunksOf } from '../lock-table/bench-client.ts';
+import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts';
+
+const results = (connection: BenchConnection): WatchResult[] =>
+  connection.all('result').map((message) => message[REPLY.result.value] as WatchResult);
+
+/** Returns a connection to the leader, and the version of a free name. */
+function connect(bench: GatewayBench): [BenchConnection, string] {
+  const connection = bench.connect('n1');
+  connection.say(['watch', 0, 'job']);
+  bench.turn();
+  const version = results(connection)[0]?.version as string;
+  connection.received.length = 0;
+  return [connection, version];
+}
+
+/** Replaces the leader's table by a snapshot in which `job` is held. */
+function installSnapshot(bench: GatewayBench): void {
+  const source = new Bench(undefined, LATEST_LEVEL);
+  source.open('holder').acquire('job');
+  const writer = bench.node('n1').table.beginRestore();
+  for (const chunk of chunksOf(source.table.beginSnapshot())) writer.write(chunk);
+  while (!writer.settle());
+  writer.finish();
+}
+
+test('an installed snapshot answers the watches whose names it changes', () => {
+  const bench = new GatewayBench();
+  const [connection, free] = connect(bench);
+  connection.say(['watch', 1, 'job', free], ['watch', 2, 'other', free]);
+  bench.turn();
+  expect(results(connection)).toEqual([]);
+  installSnapshot(bench);
+  bench.turn();
+  expect(results(connection)).toMatchObject([{ state: { name: 'job', holderCount: 1 } }]);
+});
+
+test('a table that applies its log again does not answer with an older state', () => {
+  const bench = new GatewayBench();
+  installSnapshot(bench);
+  const [connection, held] = connect(bench);
+  connection.say(['watch', 1, 'job', held]);
+  bench.turn();
+  bench.node('n1').table.reset();
+  bench.turn();
+  expect(results(connection)).toEqual([]);
+});
+
+test('watches are bounded, and the table reports no changes once they are cancelled or disconnected', () => {
+  const bench = new GatewayBench();
+  const { table, gateway } = bench.node('n1');
+  const [connection, free] = connect(bench);
+  expect(table.changeListener).toBeUndefined();
+  connection.say(...Array.from({ length: LIMITS.maxWatches + 1 }, (_, id) => ['watch', id + 1, `n${id}`, free]));
+  connection.say(['watch', 1, 'job', free], ['unwatch', 2], ['unwatch', 2]);
+  bench.turn();
+  expect(connection.all('error').map((error) => [error[REPLY.error.number], error[REPLY.error.code]])).toEqual([
+    [LIMITS.maxWatches + 1, 'LOCKD_OVERLOADED'],
+    [1, 'LOCKD_INVALID'],
+  ]);
+  expect(gateway.underWay()['watches']).toBe(LIMITS.maxWatches - 1);
+  connection.break();
+  expect(table.changeListener).toBeUndefined();
+});
+
+test('many watchers of one name are answered over several turns', () => {
+  const bench = new GatewayBench();
+  const [connection, free] = connect(bench);
+  connection.say(...Array.from({ length: LIMITS.maxWatches }, (_, id) => ['watch', id + 1, 'job', free]));
+  bench.turn();
+  installSnapshot(bench);
+  bench.node('n1').gateway.answer();
+  expect(results(connection)).toHaveLength(GATEWAY_LIMITS.maxRowsPerTurn / 2);
+  bench.turn();
+  expect(results(connection)).toHaveLength(LIMITS.maxWatches);
+});
+
+test('a node without a leader refuses a watch, instead of answering from its own state', () => {
+  const bench = new GatewayBench();
+  const connection = bench.connect('n2');
+  bench.elect(undefined);
+  connection.say(['watch', 1, 'job']);
+  bench.advance(2000);
+  expect(connection.all('error')[0]?.[REPLY.error.code]).toBe('LOCKD_NO_QUORUM');
+  expect([results(connection), bench.node('n2').gateway.underWay()['watches']]).toEqual([[], 0]);
+});
