@@ -3,7 +3,7 @@
 // Each fenced block applies to the terminal that the text mentioned last ("terminal 2"):
 // - `js` is saved under the name in its first line.
 // - `sh` is run. It must exit with 0, unless a `text` block follows it directly: then it may keep running.
-// - `text` lists lines that the terminal must print, apart from IDs, node names and seconds.
+// - `text` lists lines that the terminal must print, apart from IDs, node names, host names and seconds.
 // "Press Enter" in the text before a block sends a newline first.
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -94,7 +94,7 @@ function expectLines(command, text) {
 
 /** Splits a text into lines, and masks what differs from run to run. */
 function linesOf(text) {
-  return text.replaceAll(/\d{4,}|(?<=pid |\bn)\d+|[\d.]+(?= s\b)/g, '#').split('\n');
+  return text.replaceAll(/\d{4,}|(?<=pid |\bn)\d+|[\d.]+(?= s\b)|(?<= on )\S+(?= \(pid )/g, '#').split('\n');
 }
 
 function transcript() {

@@ -30,6 +30,7 @@ export type {
   Duration,
   ErrorCode,
   HolderInfo,
+  Identity,
   LatchInfo,
   NameInfo,
   NodeStatus,

@@ -85,6 +85,13 @@ export interface ConnectOptions {
    */
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   /**
+   * Whether to send the host name, the process ID and the script's base name, which `inspect` and the CLI show with this
+   * client's locks. Node.js only, and never with a custom `clock`. Nodes record the client's IP address in any case.
+   *
+   * @defaultValue true
+   */
+  readonly identity?: boolean | undefined;
+  /**
    * What happens to the client's locks when its connection breaks. `'keep'` keeps them until the session TTL expires.
    * `'release'` frees them immediately, so another client may get a lock before this one notices the loss.
    *

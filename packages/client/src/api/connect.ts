@@ -10,6 +10,7 @@ import { realRandom } from '../time/random.ts';
 import { checkDuration, checkMetadata, checkName, checkSignal, shown } from './checks.ts';
 import type { ConnectOptions } from './connect-options.ts';
 import { HoldingContext } from './holding.ts';
+import { ownIdentity } from './identity.ts';
 import { checkOptions } from './known-options.ts';
 import { LockClient } from './lock-client.ts';
 import { type TargetOptions, targetOf } from './target.ts';
@@ -99,6 +100,8 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       },
       // Only used in logs. Nodes reject a longer name, or one that ends in a lone surrogate.
       clientName: shortened(canonicalName(String(clientName)), MAX_CLIENT_NAME_LENGTH),
+      // A simulation must not depend on the machine that runs it.
+      identity: options.identity === false || options.clock !== undefined ? undefined : ownIdentity(),
       connectTimeoutMs: bound(options.connectTimeout, '`connectTimeout`', 10_000),
       requestTimeoutMs: bound(options.requestTimeout, '`requestTimeout`', 10_000),
       releaseTimeoutMs,

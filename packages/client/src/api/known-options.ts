@@ -58,6 +58,7 @@ const CONNECT: Kinds<ConnectOptions> = {
   credentials: 'any',
   credentialsFile: 'any',
   metadata: 'any',
+  identity: 'flag',
   onDisconnect: 'any',
   connectTimeout: 'any',
   background: 'flag',

@@ -43,6 +43,7 @@ export interface ConnectorOptions {
   readonly clusterId: string | undefined;
   readonly credentials: string | null;
   readonly clientName: string;
+  readonly identity: Hello['identity'];
   /** Resolves to the current endpoints, at least one. Undefined if they never change. */
   readonly resolveEndpoints: (() => Promise<readonly string[]>) | undefined;
 }
@@ -388,6 +389,7 @@ export class Connector implements LinkOwner {
     return {
       version: PROTOCOL_VERSION,
       client: this.#options.clientName,
+      ...(this.#options.identity && { identity: this.#options.identity }),
       credentials: this.#options.credentials,
       // Send the learned ID, not the configured one: for a wrong configured ID, a welcome gives a better error than a
       // rejection. Without a session, a successor cluster is acceptable too.

@@ -1,5 +1,5 @@
 import { ClusterIdCheck } from '../connection/cluster-id-check.ts';
-import { Connector } from '../connection/connector.ts';
+import { Connector, type ConnectorOptions } from '../connection/connector.ts';
 import { LeaderRouting } from '../connection/leader-routing.ts';
 import type { Link } from '../connection/link.ts';
 import type { Transport } from '../connection/transport.ts';
@@ -53,6 +53,7 @@ export interface CoreOptions extends Pick<RequestHost, 'isStrict' | 'isOnRealTim
   readonly openOptions: OpenOptions | null;
   readonly credentials: string | null;
   readonly clientName: string;
+  readonly identity: ConnectorOptions['identity'];
   readonly connectTimeoutMs: number;
   readonly requestTimeoutMs: number;
   readonly releaseTimeoutMs: number;

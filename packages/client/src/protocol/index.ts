@@ -37,6 +37,7 @@ export {
   type GrantDetail,
   type Hello,
   type HolderInfo,
+  type Identity,
   type KeyedGrant,
   type KeyedOptions,
   type LatchInfo,

@@ -7,6 +7,8 @@ export const LIMITS = {
   /** Keys and values of metadata together, in UTF-16 code units; and how many keys. */
   maxMetadataLength: 4096,
   maxMetadataKeys: 32,
+  /** `program` and `host` of an identity, in UTF-16 code units. Longer ones are shortened. */
+  maxIdentityLength: 100,
   /** Names of one acquire-all. */
   maxNamesPerAcquire: 1000,
   maxNamesAtLevel1: 64,

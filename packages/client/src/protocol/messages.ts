@@ -22,11 +22,23 @@ export interface Member {
   readonly role: 'voter' | 'learner';
 }
 
+/** The process behind a session, for people. The client reports all but `address`, and nothing verifies them. */
+export interface Identity {
+  /** Base name of the script or executable. */
+  readonly program?: string | undefined;
+  readonly host?: string | undefined;
+  readonly pid?: number | undefined;
+  /** IP address from which the client connected last. Absent if it runs in the node's process. */
+  readonly address?: string | undefined;
+}
+
 /** First message of a connection, alone in its frame. */
 export interface Hello {
   readonly version: number;
   /** Name and version of the client software, for people. */
   readonly client: string;
+  /** Shown with the sessions of this connection, from cluster level 3 on. */
+  readonly identity?: Omit<Identity, 'address'> | undefined;
   /** Bearer credential, where the server asks for one. */
   readonly credentials?: string | null;
   /**
@@ -378,6 +390,8 @@ export interface HolderInfo {
   readonly token: number;
   readonly mode: 'exclusive' | 'shared' | 'permit';
   readonly metadata?: Readonly<Record<string, string>>;
+  /** Only from `inspect`, and from `list` for a name's first holder. Needs cluster level 3. */
+  readonly identity?: Identity;
   /** Milliseconds since 1970, by the clocks of the nodes; right to some seconds. Only from `inspect` and `list`, as what follows. */
   readonly since?: number;
   /** Whether no connection speaks for the holder's session now. Only from `inspect`, as `waitsFor`. */
@@ -501,6 +515,7 @@ export interface NameInfo {
     readonly position: number;
     readonly isKeyed?: boolean;
     readonly metadata?: Readonly<Record<string, string>>;
+    readonly identity?: Identity;
     readonly since?: number;
   }[];
   /** How many holders and waiters there are. The lists above have only the first ones. */

@@ -6,6 +6,7 @@ import { type RawMessage } from './codec.ts';
 import { bool, choice, counter, fields, isAbsent, list, metadata, text, uint, uints } from './fields.ts';
 import { LIMITS } from './limits.ts';
 import type { AcquireOptions, ClientMessage, Hello, OpenOptions } from './messages.ts';
+import { shortened } from './printable.ts';
 import { ProtocolError } from './protocol-error.ts';
 import { MAX_CREDENTIALS_LENGTH } from './tokens.ts';
 
@@ -24,6 +25,7 @@ export function parseHello(value: unknown): Hello {
   return {
     version: uint(hello['version'], 'hello.version'),
     client: isAbsent(hello['client']) ? 'unknown' : text(hello['client'], 'hello.client', MAX_TEXT_LENGTH),
+    ...(isAbsent(hello['identity']) ? undefined : { identity: parseIdentity(hello['identity']) }),
     credentials: isAbsent(hello['credentials'])
       ? null
       : text(hello['credentials'], 'hello.credentials', MAX_CREDENTIALS_LENGTH),
@@ -33,6 +35,17 @@ export function parseHello(value: unknown): Hello {
       return [uint(session, 'session'), text(nonce, 'nonce', MAX_NONCE_LENGTH), counter(epoch, 'epoch')] as const;
     }),
     onlyLeader: isAbsent(hello['onlyLeader']) ? false : bool(hello['onlyLeader'], 'hello.onlyLeader'),
+  };
+}
+
+function parseIdentity(value: unknown): Hello['identity'] {
+  const { program, host, pid } = fields(value, 'hello.identity');
+  const short = (given: unknown, what: string): string | undefined =>
+    isAbsent(given) ? undefined : shortened(text(given, what, LIMITS.maxFrameBytes), LIMITS.maxIdentityLength);
+  return {
+    program: short(program, 'hello.identity.program'),
+    host: short(host, 'hello.identity.host'),
+    pid: isAbsent(pid) ? undefined : uint(pid, 'hello.identity.pid'),
   };
 }
 

@@ -117,8 +117,8 @@ function cycleText(cycle: readonly string[], prefix: string): string {
 function blockerIn(info: NameInfo): BlockerInfo | undefined {
   const [first] = info.holders;
   if (first !== undefined) {
-    // `waitsFor` is only reported by `inspect`.
-    const { waitsFor: _, ...holder } = first;
+    // Only `inspect` reports these. Errors often reach an application's users, who must not see host names.
+    const { waitsFor: _waitsFor, identity: _identity, ...holder } = first;
     return { because: 'holder', holder: shownHolder(holder), moreCount: info.holderCount - 1 };
   }
   const [reservation] = info.reservations ?? [];

@@ -23,7 +23,7 @@ import { CommandRoute } from '../requests/command-route.ts';
 import { Dispatcher } from '../requests/dispatcher.ts';
 import { KeyedRequests } from '../requests/keyed-requests.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
-import { MemoryGuard } from '../requests/memory-guard.ts';
+import { CEILING, MemoryGuard } from '../requests/memory-guard.ts';
 import { type OperatorRequests, Queries, type StatusSource } from '../requests/queries.ts';
 import { Reads } from '../requests/reads.ts';
 import { Renewals } from '../requests/renewals.ts';
@@ -149,6 +149,7 @@ export class Gateway {
       table,
       route: this.route,
       refusalOf: (connection, command) => this.#dispatcher.openRefusal(connection, command),
+      hasRoomFor: (bytes) => this.memory.hasRoomFor(bytes, CEILING.normal),
       lowestTtlMs: Math.max(LIMITS.minTtlMs, 4 * electionTimeoutMs),
     });
     this.#reads = new Reads({ ...common, table, timeoutMs: electionTimeoutMs * 2 });
@@ -320,6 +321,7 @@ export class Gateway {
     const { level } = this.#dependencies.table;
     if (level === this.#announcedLevel) return;
     this.#announcedLevel = level;
+    this.sessions.levelRaised();
     this.#broadcast(['level', level]);
   }
 
@@ -455,7 +457,7 @@ export class Gateway {
       else this.#refuse(connection, credentials === '' ? NO_CREDENTIALS : WRONG_CREDENTIALS);
       return;
     }
-    connection.caller = caller;
+    connection.caller = { ...caller, identity: hello.identity };
     if (connection.isOverflow) {
       // A client sets `onlyLeader` when it selects a node for its sessions. Operators get in even at the bound.
       if (hello.onlyLeader === true && hello.client !== COMMAND_CLIENT) {

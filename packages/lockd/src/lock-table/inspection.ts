@@ -12,6 +12,7 @@ import { keyedMark, limitInUse, metadataOf } from './apply/acquire.ts';
 import { grantDetail } from './apply/grants.ts';
 import { reservationInfo } from './apply/reservation-info.ts';
 import { completionKey, MINUTE_MS, restMs as restOfCompletion } from './state/completions.ts';
+import { identityFrom } from './state/identity.ts';
 import { KeyedLock } from './state/keyed-lock.ts';
 import { LATCH_QUEUE_PREFIX, latchKey } from './state/latches.ts';
 import { type LockRequest, modeName, partsOf } from './state/lock-request.ts';
@@ -33,12 +34,16 @@ const QUEUES_READ = 64;
 /** Most metadata in one answer: keys and values, in UTF-16 code units. Further holders and waiters are shown without theirs. */
 export const SHOWN_METADATA_LENGTH = 262_144;
 
+/** The same for identities. */
+const SHOWN_IDENTITY_LENGTH = 131_072;
+
 /** Maximum number of holders whose own waits `inspect` reports. */
 const WAITS_SHOWN = 20;
 
 interface Room {
   /** Code units that are left for metadata in this answer. */
   metadata: number;
+  identity: number;
   /** Number of further holders whose own waits the answer may report. */
   waits: number;
   /** A list has less detail on each name. Otherwise it would outgrow a frame. */
@@ -47,6 +52,8 @@ interface Room {
   readonly wallMs: number | undefined;
 }
 
+const WHOLE_ROOM = { metadata: SHOWN_METADATA_LENGTH, identity: SHOWN_IDENTITY_LENGTH } as const;
+
 export function inspectName(
   state: TableState,
   name: string,
@@ -54,7 +61,7 @@ export function inspectName(
   scope: WatchScope,
 ): NameInfo | undefined {
   const record = state.recordOf(name);
-  const room = { metadata: SHOWN_METADATA_LENGTH, waits: WAITS_SHOWN, isList: false, wallMs };
+  const room = { ...WHOLE_ROOM, waits: WAITS_SHOWN, isList: false, wallMs };
   if (record === undefined) return undefined;
   return scope === 'all' ? nameInfo(state, record, SHOWN, room) : { ...nameInfo(state, record, 1, room), waiters: [] };
 }
@@ -97,7 +104,7 @@ function completedAt(
 
 export function firstHolderOf(state: TableState, name: string): HolderInfo | undefined {
   const holder = state.recordOf(name)?.firstHolding;
-  const room = { metadata: SHOWN_METADATA_LENGTH, waits: 0, isList: true, wallMs: undefined };
+  const room = { ...WHOLE_ROOM, waits: 0, isList: true, wallMs: undefined };
   return holder === undefined ? undefined : shownHolder(state, holder, room, true);
 }
 
@@ -140,7 +147,7 @@ export function* listNames(
   const standing = [...found].filter((name) => names.get(name) !== undefined).sort(byCodeUnits);
   // So many names have gone that some of those cut off belong in the list. Search again, this time without a pause.
   if (standing.length < limit && worst !== undefined) return atOnce(listNames(state, prefix, limit, after, wallMs));
-  const room: Room = { metadata: SHOWN_METADATA_LENGTH, waits: 0, isList: true, wallMs };
+  const room: Room = { ...WHOLE_ROOM, waits: 0, isList: true, wallMs };
   return standing
     .slice(0, limit)
     .map((name) => nameInfo(state, state.recordOf(name) as NameRecord, SHOWN_IN_LIST, room));
@@ -175,6 +182,7 @@ function nameInfo(state: TableState, record: NameRecord, shown: number, room: Ro
       position: waiters.length + 1,
       ...keyedMark(waiter),
       ...shownMetadata(waiter, room),
+      ...(waiters.length === 0 || !room.isList ? shownIdentity(waiter, room) : {}),
       ...(waiters.length === 0 || !room.isList ? shownSince(state, Math.abs(waiter.order), room) : {}),
     });
   }
@@ -221,6 +229,7 @@ function shownHolder(state: TableState, holder: LockRequest, room: Room, isFirst
     ...keyedMark(holder),
     ...shownLease(state, holder),
     ...shownMetadata(holder, room),
+    ...(isFirst || !room.isList ? shownIdentity(holder, room) : {}),
     ...(isFirst || !room.isList ? shownSince(state, holder.grantIndex, room) : {}),
     ...((holder.extra?.count ?? 1) > 1 ? { permits: holder.extra?.count as number } : {}),
     ...(holder.session.isDetached && !room.isList ? { isDisconnected: true } : {}),
@@ -238,6 +247,12 @@ function shownMetadata({ session, extra }: LockRequest, room: Room): Pick<Holder
   const own = extra?.metadata ?? [];
   if (room.metadata < 0 || session.metadata.length + own.length === 0) return {};
   return withinRoom(metadataOf([...session.metadata, ...own]), room);
+}
+
+function shownIdentity({ session }: LockRequest, room: Room): Pick<HolderInfo, 'identity'> {
+  for (const text of session.identity) room.identity -= text.length;
+  const identity = room.identity < 0 ? undefined : identityFrom(session.identity);
+  return identity === undefined ? {} : { identity };
 }
 
 function withinRoom(metadata: Readonly<Record<string, string>>, room: Room): Pick<HolderInfo, 'metadata'> {

@@ -27,7 +27,7 @@ import {
   upgrade,
 } from './apply/operations.ts';
 import { redisAcquire, redisDelete, redisEntry, redisExtend, redisRelease } from './apply/redis-operations.ts';
-import { admit, attach, detach, endSession, expireSession, liveSession, open } from './apply/session-commands.ts';
+import { admit, attach, detach, endSession, expireSession, identify, liveSession, open } from './apply/session-commands.ts';
 import { continueWork } from './apply/work-left.ts';
 import { decodeCommand } from './commands/command.ts';
 import {
@@ -166,6 +166,9 @@ export class LockTable {
         return;
       case OP.attach:
         attach(state, command);
+        return;
+      case OP.identify:
+        identify(state, command);
         return;
       case OP.detach:
         detach(state, command[COMMAND.detach.session], command[COMMAND.detach.epoch]);
@@ -355,6 +358,11 @@ export class LockTable {
   /** Returns false if the session is alive and has another nonce. A nonce never changes, so false is right on every replica. */
   mayKnow(session: number, nonce: string): boolean {
     return (liveSession(this.#state, session)?.nonce ?? nonce) === nonce;
+  }
+
+  /** The identity of a session or keyed lock, as commands have it. Empty if there is none. */
+  identityOf(owner: number): readonly string[] {
+    return this.#state.ownerOf(owner)?.identity ?? [];
   }
 
   ttlOf(session: number): number | undefined {

@@ -1,6 +1,7 @@
-import { type AdminAnswer, originalName, shortened } from '@lockd/client/protocol';
+import { type AdminAnswer, type Identity, originalName, shortened } from '@lockd/client/protocol';
 import type { Clock } from '../support/clock.ts';
 import type { LogFields, Logger } from '../support/log.ts';
+import { identityWords } from '../support/owner-text.ts';
 import type { Caller } from './responder.ts';
 
 /** Name that the `lockd` command gives in its hello. `lockd run` has another name. */
@@ -29,6 +30,13 @@ export interface Statement {
   readonly reason?: unknown;
 }
 
+/** Who loses a lock. `token` is undefined if this node knows no such holder. */
+interface Victim {
+  readonly session: number;
+  readonly token?: number | undefined;
+  readonly identity?: Identity | undefined;
+}
+
 type Kind = 'application' | 'operator' | 'cluster';
 
 /** Logs when a client takes a lock by force, and when an operator changes the members or the leader. */
@@ -46,15 +54,11 @@ export class Audit {
   /** Logs that a client takes a lock by force. `holder` had the lock when the request arrived. */
   tookByForce(
     lock: string,
-    holder: { readonly session: number; readonly token: number },
+    holder: Victim,
     caller: Caller,
     statement: Statement,
   ): void {
-    this.#record(forcedBy(caller), 'a client steals a lock from its holder', caller, statement, {
-      lock: originalName(lock),
-      fromSession: holder.session,
-      fromToken: holder.token,
-    });
+    this.#record(forcedBy(caller), 'a client steals a lock from its holder', caller, statement, { lock: originalName(lock) }, holder);
   }
 
   /** Logs that a client ends a reservation. A former holder of the lock may still be at work. */
@@ -74,18 +78,14 @@ export class Audit {
     this.#record(forcedBy(caller), message, caller, statement, { lock: originalName(lock), key: text(key) });
   }
 
-  /** Logs that a client revokes a permit. `token` is undefined if this node knows no such holder. */
+  /** Logs that a client revokes a permit. */
   revokedPermit(
     lock: string,
-    holder: { readonly session: number; readonly token: number | undefined },
+    holder: Victim,
     caller: Caller,
     statement: Statement,
   ): void {
-    this.#record(forcedBy(caller), 'a client revokes a permit', caller, statement, {
-      lock: originalName(lock),
-      fromSession: holder.session,
-      fromToken: holder.token,
-    });
+    this.#record(forcedBy(caller), 'a client revokes a permit', caller, statement, { lock: originalName(lock) }, holder);
   }
 
   /** Logs what an operator has changed. Does nothing if `op` changes nothing, or was refused. */
@@ -97,7 +97,7 @@ export class Audit {
     this.#record('cluster', change, caller, args, { member, outcome: isIndeterminate ? 'not known' : undefined });
   }
 
-  #record(kind: Kind, message: string, caller: Caller, { by, reason }: Statement, fields: LogFields): void {
+  #record(kind: Kind, message: string, caller: Caller, { by, reason }: Statement, fields: LogFields, victim?: Victim): void {
     const nowMs = this.#clock.nowMs();
     let budget = this.#budgets.get(kind);
     if (budget === undefined || nowMs - budget.sinceMs >= MINUTE_MS) {
@@ -108,17 +108,25 @@ export class Audit {
       this.#budgets.set(kind, budget);
     }
     if (++budget.lines > LINES_A_MINUTE) return;
-    const { address = 'this process', certificate, client, token } = caller;
+    const { address = 'this process', certificate, client, token, identity } = caller;
     this.#log.info(message, {
       ...fields,
+      from: processText(victim?.identity),
       by: text(by),
+      process: processText(identity),
       address,
       client: text(client),
       clientToken: token,
       certificate: text(certificate),
       reason: text(reason),
+      fromSession: victim?.session,
+      fromToken: victim?.token,
     });
   }
+}
+
+function processText(identity: Identity | undefined): string | undefined {
+  return identityWords(identity ?? {}).join(', ') || undefined;
 }
 
 function forcedBy({ client }: Caller): Kind {

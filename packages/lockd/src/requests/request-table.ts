@@ -3,6 +3,7 @@ import { type ClientMessage, OPERATION, ProtocolError, REQUEST, type RequestOf, 
 import { type Command, MODE, OP, OPTION } from '../lock-table/commands/definitions.ts';
 import { isCount } from '../lock-table/commands/shape.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import { identityFrom } from '../lock-table/state/identity.ts';
 import type { Audit } from './audit.ts';
 import { KEYED_LEVEL, type KeyedMessage, type KeyedRequests } from './keyed-requests.ts';
 import type { Queries } from './queries.ts';
@@ -318,7 +319,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
       const at = REQUEST['revoke-permit'];
       const [name, session] = [nameOf(message[at.name]), message[at.holderSession]];
       const token = table.permitToken(name, session, message[at.holderHandle]);
-      audit.revokedPermit(name, { session, token }, caller, message[at.metadata] ?? {});
+      audit.revokedPermit(name, { session, token, identity: identityFrom(table.identityOf(session)) }, caller, message[at.metadata] ?? {});
     },
   },
   unreserve: {

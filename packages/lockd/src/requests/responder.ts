@@ -1,4 +1,4 @@
-import type { ErrorCode, ErrorDetail, Outcome, ServerMessage } from '@lockd/client/protocol';
+import type { ErrorCode, ErrorDetail, Hello, Outcome, ServerMessage } from '@lockd/client/protocol';
 import type { LocalSession, PendingOpen } from './local-session.ts';
 
 const NO_LEADER = 'no leader: the cluster has no majority, or is electing; try again';
@@ -11,6 +11,8 @@ export interface Caller {
   readonly certificate?: string | undefined;
   /** Name of the client software, from its hello. */
   readonly client?: string | undefined;
+  /** What the client reports about its process, from its hello. */
+  readonly identity?: Hello['identity'];
   /** Name of the client's auth token: the setting or the file that contains it. */
   readonly token?: string | undefined;
 }

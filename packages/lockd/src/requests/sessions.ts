@@ -2,7 +2,8 @@ import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/clie
 import { LIMITS, REQUEST, type RequestOf } from '@lockd/client/protocol';
 import { COMMAND, type CommandOf, OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
-import { commandBytes } from '../lock-table/state/footprint.ts';
+import { commandBytes, identityBytes } from '../lock-table/state/footprint.ts';
+import { flatIdentity, IDENTITY_LEVEL } from '../lock-table/state/identity.ts';
 import { ShardedMap } from '../lock-table/state/sharded-map.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { CommandRoute } from './command-route.ts';
@@ -27,6 +28,8 @@ export interface SessionsDependencies {
   readonly metrics: MetricsRegistry;
   /** Returns why the session cannot be opened now, or undefined. The client tries again later. */
   readonly refusalOf: (responder: Responder, command: CommandOf<'open'>) => string | undefined;
+  /** Whether the lock table may grow by this many bytes. */
+  readonly hasRoomFor: (bytes: number) => boolean;
   /** Shorter TTLs are raised to this one, because a session must outlive an election. */
   readonly lowestTtlMs: number;
 }
@@ -93,7 +96,7 @@ export class Sessions {
       responder.sendError(0, id, 'LOCKD_LIMIT', text, 'not-applied', false);
       return;
     }
-    const command = openCommand(message, this.#dependencies.lowestTtlMs);
+    const command = openCommand(message, this.#dependencies.lowestTtlMs, this.#identityOf(responder));
     if (isProblem(command)) {
       responder.sendError(0, id, command.code, command.message, 'not-applied', false);
       return;
@@ -187,6 +190,11 @@ export class Sessions {
     }
   }
 
+  /** Sessions that were opened at a lower cluster level get their identities now. */
+  levelRaised(): void {
+    for (const local of this.#attached.values()) this.#identify(local);
+  }
+
   /** The table was replaced by a snapshot, so the events in between were never reported. */
   stateReplaced(): void {
     const { table } = this.#dependencies;
@@ -239,6 +247,7 @@ export class Sessions {
     this.#detaching.delete(session);
     pending.responder.sessions.set(session, local);
     this.#attached.set(session, local);
+    this.#identify(local);
     pending.responder.send(['opened', pending.id, session, ttlMs]);
   }
 
@@ -258,6 +267,7 @@ export class Sessions {
     this.#forgetAttaching(local);
     this.#attached.set(session, local);
     local.responder.sessions.set(session, local);
+    this.#identify(local);
     const { index } = this.#dependencies.table;
     local.responder.send(['attached', local.attachId, session, epoch, ttlMs, index]);
   }
@@ -328,6 +338,20 @@ export class Sessions {
   }
 
   // --------------------------------------------------------------------------------------------------------------------
+
+  #identityOf({ caller }: Responder): readonly string[] {
+    if (this.#dependencies.table.level < IDENTITY_LEVEL) return [];
+    return flatIdentity({ ...caller.identity, address: caller.address });
+  }
+
+  /** Proposes the identity of the session's connection, if the table has another. If that is lost, the next attach repeats it. */
+  #identify({ session, epoch, responder }: LocalSession): void {
+    const { table, route, hasRoomFor } = this.#dependencies;
+    const identity = this.#identityOf(responder);
+    const known = table.identityOf(session);
+    if (identity.length === known.length && identity.every((text, position) => text === known[position])) return;
+    if (hasRoomFor(identityBytes(identity))) route.add([OP.identify, session, epoch, identity], undefined, 0);
+  }
 
   #forgetOpening(nonce: string): PendingOpen | undefined {
     const pending = this.#opening.get(nonce);

@@ -54,8 +54,8 @@ export function isProblem(result: Command | RequestProblem): result is RequestPr
   return !Array.isArray(result);
 }
 
-/** Validates an `open`. A TTL below `lowestTtlMs` is raised to that. */
-export function openCommand(message: RequestOf<'open'>, lowestTtlMs: number): CommandOf<'open'> | RequestProblem {
+/** Validates an `open`. A TTL below `lowestTtlMs` is raised to that. `identity` must be empty below cluster level 3. */
+export function openCommand(message: RequestOf<'open'>, lowestTtlMs: number, identity: readonly string[] = []): CommandOf<'open'> | RequestProblem {
   const at = REQUEST.open;
   try {
     const ttlMs = Math.max(count(message[at.ttlMs], 'ttl'), lowestTtlMs);
@@ -69,7 +69,9 @@ export function openCommand(message: RequestOf<'open'>, lowestTtlMs: number): Co
       flags |= OPEN_FLAG.connectionBound | OPEN_FLAG.releaseOnDisconnect;
     }
     const secret = nonce(message[at.nonce]);
-    return [OP.open, secret, ttlMs, count(message[at.openedAfter], 'openedAfter'), flags, metadataOf(options.metadata)];
+    const openedAfter = count(message[at.openedAfter], 'openedAfter');
+    const command = [OP.open, secret, ttlMs, openedAfter, flags, metadataOf(options.metadata)] as const;
+    return identity.length === 0 ? command : [...command, identity];
   } catch (error) {
     return problemOf(error);
   }

@@ -22,7 +22,7 @@ test('resets and revoked permits are logged with their author and reason', () =>
   expect(bench.node('n1').lines).toEqual([
     expect.stringMatching(/resets the completion of a job lock=invoices key=2026-12 by=ops .*reason=rerun/),
     expect.stringMatching(/resets a latch lock=import .*by=ops .*reason=rerun/),
-    expect.stringMatching(/revokes a permit lock=exports fromSession=7 .*by=ops .*reason=rerun/),
+    expect.stringMatching(/revokes a permit lock=exports by=ops .*reason=rerun fromSession=7/),
   ]);
 });
 

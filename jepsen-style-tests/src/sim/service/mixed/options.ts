@@ -108,6 +108,7 @@ export const CONNECT = {
   prefix: ['app:'],
   strict: [true],
   metadata: METADATA,
+  identity: [false, true],
   clientName: ['generated'],
   signal: skipped('has no effect on a connected client'),
   onReleaseError: OF_THE_OBSERVER,

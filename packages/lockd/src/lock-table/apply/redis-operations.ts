@@ -21,7 +21,11 @@ export function redisAcquire(
   const result = begin(
     state,
     { names: command[at.names], leaseMs: command[at.leaseMs], mode: MODE.exclusive, limit: 0, waitMs: 0, metadata: [] },
-    () => new KeyedLock(state.index, '', command[at.value], session.metadata, state.footprint),
+    () => {
+      const lock = new KeyedLock(state.index, '', command[at.value], session.metadata, state.footprint);
+      lock.identity = session.identity;
+      return lock;
+    },
   );
   if (result instanceof LockRequest) state.done(session, seq, { token: result.token });
   else if (result.code === 'LOCKD_BUSY') state.done(session, seq, { token: 0 });

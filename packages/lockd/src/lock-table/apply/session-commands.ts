@@ -1,4 +1,5 @@
 import { COMMAND, type CommandOf, SESSION_COMMAND, type SessionCommand } from '../commands/definitions.ts';
+import { identityBytes } from '../state/footprint.ts';
 import { Session } from '../state/session.ts';
 import type { TableState } from '../state/state.ts';
 import { reportRequest } from './acquire.ts';
@@ -47,6 +48,7 @@ export function open(state: TableState, command: CommandOf<'open'>): void {
     index,
     state.footprint,
   );
+  session.identity = command[COMMAND.open.identity] ?? session.identity;
   session.stamp = state.freshStamp;
   state.addSession(session);
   state.byNonce.set(nonce, session);
@@ -86,6 +88,16 @@ export function attach(state: TableState, command: CommandOf<'attach'>): void {
   session.epoch = epoch;
   resumeSession(state, session);
   sink.sessionAttached(id, epoch, session.ttlMs);
+}
+
+/** Void if another connection has attached the session since. */
+export function identify(state: TableState, command: CommandOf<'identify'>): void {
+  const session = liveSession(state, command[COMMAND.identify.session]);
+  if (session?.epoch !== command[COMMAND.identify.epoch]) return;
+  const identity = command[COMMAND.identify.identity];
+  state.touchSession(session);
+  state.footprint.bytes += identityBytes(identity) - identityBytes(session.identity);
+  session.identity = identity;
 }
 
 /** The node that had the session's connection reports that it is closed. */

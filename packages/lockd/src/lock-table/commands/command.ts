@@ -53,6 +53,7 @@ function levelOf(command: Command): number {
     const length = command.length > options ? (command[options] as Options).length : 0;
     return length > OPTION.skipIfRunning ? 3 : length > OPTION.confirms ? 2 : FIRST_LEVEL;
   }
+  if (op === OP.open && command.length > COMMAND.open.identity) return 3;
   return LEVELS[op] ?? FIRST_LEVEL;
 }
 

@@ -49,6 +49,8 @@ const DEFINITIONS = {
     op: 20,
     level: 1,
     fields: ['nonce: string', 'ttlMs: count', 'openedAfter: count', 'flags: count', 'metadata: strings'],
+    // From cluster level 3 on: key, value, key, value.
+    optional: ['identity: strings'],
   },
   attach: { op: 21, level: 1, fields: ['session: count', 'nonce: string', 'epoch: count'] },
   /** The connection that attached the session as `epoch` is closed. */
@@ -72,6 +74,8 @@ const DEFINITIONS = {
   endAsking: { op: 41, level: 2, fields: ['session: count', 'handle: count', 'term: count'] },
   /** `waits` has the session and the handle of each wait, beginning with the one to end. */
   breakDeadlock: { op: 42, level: 2, fields: ['term: count', 'waits: counts'] },
+  /** Replaces the identity of a session, which has a new address or was opened at a lower level. */
+  identify: { op: 43, level: 3, fields: ['session: count', 'epoch: count', 'identity: strings'] },
 
   // Keyed locks. `key` is the hash of the names and the secret key. `attempt` identifies the command for the node that waits for its answer.
   keyedAcquire: {

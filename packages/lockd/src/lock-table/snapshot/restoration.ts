@@ -210,6 +210,7 @@ export class Restoration {
     session.isDead = record[FIELD.session.isDead] === 1;
     session.answers.acknowledge(record[FIELD.session.acked]);
     session.highestSeq = record[FIELD.session.highestSeq];
+    session.identity = record[FIELD.session.identity] ?? session.identity;
     this.#state.addSession(session);
     if (session.isDead) return;
     this.#state.byNonce.set(nonce, session);
@@ -225,6 +226,7 @@ export class Restoration {
     const lock = new KeyedLock(id, record[at.key], record[at.value], record[at.metadata], state.footprint);
     lock.attempt = record[at.attempt];
     lock.isDetached = record[at.isDetached] === 1;
+    lock.identity = record[at.identity] ?? lock.identity;
     state.addKeyedLock(lock);
   }
 

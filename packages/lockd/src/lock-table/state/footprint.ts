@@ -31,6 +31,7 @@ interface SizedKeyedLock {
   readonly key: string;
   readonly value: string;
   readonly metadata: readonly string[];
+  readonly identity?: readonly string[];
 }
 
 /** Bytes on 64-bit V8, with the unused share of hash tables. */
@@ -115,16 +116,23 @@ export function reservationBytes({ extra, mode }: SizedRequest): number {
 export function sessionBytes({
   nonce,
   metadata,
+  identity,
 }: {
   readonly nonce: string;
   readonly metadata: readonly string[];
+  readonly identity: readonly string[];
 }): number {
-  return BYTES.session + textBytes(nonce) + textsBytes(metadata, BYTES.metadataEntry);
+  return BYTES.session + textBytes(nonce) + textsBytes(metadata, BYTES.metadataEntry) + identityBytes(identity);
+}
+
+export function identityBytes(identity: readonly string[]): number {
+  return textsBytes(identity, BYTES.pointer);
 }
 
 /** Without its request. */
-export function keyedLockBytes({ key, value, metadata }: SizedKeyedLock): number {
-  return BYTES.keyedLock + textBytes(key) + textBytes(value) + textsBytes(metadata, BYTES.metadataEntry);
+export function keyedLockBytes({ key, value, metadata, identity }: SizedKeyedLock): number {
+  const ownerBytes = textsBytes(metadata, BYTES.metadataEntry) + (identity === undefined ? 0 : identityBytes(identity));
+  return BYTES.keyedLock + textBytes(key) + textBytes(value) + ownerBytes;
 }
 
 /** A keyed lock with its request, at most. */
@@ -154,7 +162,7 @@ export function latchKeyBytes(key: string): number {
 export function commandBytes(command: Command): number {
   switch (command[OPCODE]) {
     case OP.open:
-      return sessionBytes({ nonce: command[COMMAND.open.nonce], metadata: command[COMMAND.open.metadata] });
+      return sessionBytes({ nonce: command[COMMAND.open.nonce], metadata: command[COMMAND.open.metadata], identity: command[COMMAND.open.identity] ?? [] });
     case OP.keyedAcquire: {
       const at = COMMAND.keyedAcquire;
       const lock = { key: command[at.key], value: '', metadata: command[at.metadata] };

@@ -38,6 +38,7 @@ const DEFINITIONS = {
       'acked: count',
       'highestSeq: count',
     ],
+    optional: [['identity: strings']],
   },
   answer: { kind: 2, fields: ['session: count', 'seq: count', 'type: string'], tail: ['details'] },
   request: {
@@ -103,6 +104,7 @@ const DEFINITIONS = {
   keyed: {
     kind: 20,
     fields: ['id: count', 'key: string', 'value: string', 'metadata: strings', 'attempt: count', 'isDetached: count'],
+    optional: [['identity: strings']],
   },
   endedKey: { kind: 21, fields: ['key: string', 'number: count'] },
 } as const;
@@ -187,9 +189,10 @@ export function checkRecord(record: StateRecord): asserts record is RecordOf<Rec
 }
 
 export function sessionRecords(session: Session): StateRecord[] {
+  const optional = session.identity.length > 0 ? [session.identity] : [];
   if (session instanceof KeyedLock) {
     const { id, key, value, metadata, attempt, isDetached } = session;
-    return [[RECORD.keyed, id, key, value, metadata, attempt, isDetached ? 1 : 0]];
+    return [[RECORD.keyed, id, key, value, metadata, attempt, isDetached ? 1 : 0, ...optional]];
   }
   const records: StateRecord[] = [
     [
@@ -205,6 +208,7 @@ export function sessionRecords(session: Session): StateRecord[] {
       session.isDead ? 1 : 0,
       session.answers.acked,
       session.highestSeq,
+      ...optional,
     ],
   ];
   session.answers.forEach((seq, answer) => records.push([RECORD.answer, session.id, seq, ...answerFields(answer)]));

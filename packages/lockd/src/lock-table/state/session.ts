@@ -4,6 +4,8 @@ import type { Footprint } from './footprint.ts';
 import type { LockRequest } from './lock-request.ts';
 import { RequestMap } from './request-map.ts';
 
+const NO_IDENTITY: readonly string[] = [];
+
 /** A client's session, with everything it holds or waits for. Its id is the index of the entry that opened it. */
 export class Session {
   readonly id: number;
@@ -14,6 +16,8 @@ export class Session {
   readonly flags: number;
   /** For display only: key, value, key, value. */
   readonly metadata: readonly string[];
+  /** For display only: the fields of an `Identity`, in the same form. From cluster level 3 on. */
+  identity: readonly string[] = NO_IDENTITY;
   /** Number of the connection to which the session is attached. */
   epoch = 1;
   /** Index of the entry that opened or last attached the session. An expiry decided before that entry is void. */

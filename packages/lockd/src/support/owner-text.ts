@@ -1,0 +1,28 @@
+import { type HolderInfo, type Identity, metadataWords, printable } from '@lockd/client/protocol';
+
+export type Owner = Pick<HolderInfo, 'session' | 'isKeyed' | 'metadata' | 'identity'>;
+
+/**
+ * Describes a holder, waiter or session for people, such as `worker.js on web-1 (pid 42, 10.0.0.7, job=mail, session 17…)`. Names come first, because IDs
+ * have 16 digits. `more` goes at the end of the parentheses.
+ */
+export function ownerText({ session, isKeyed, metadata = {}, identity = {} }: Owner, ...more: readonly string[]): string {
+  // `lockd run` and many applications repeat the host and the pid in their metadata.
+  const own = Object.entries(metadata).filter(
+    ([key, value]) => !((key === 'host' && value === identity.host) || (key === 'pid' && value === identity.pid?.toString())),
+  );
+  const [first = '', ...rest] = [
+    ...identityWords(identity),
+    ...metadataWords(Object.fromEntries(own)),
+    `${isKeyed === true ? 'keyed lock' : 'session'} ${session}`,
+    ...more,
+  ];
+  return rest.length === 0 ? first : `${first} (${rest.join(', ')})`;
+}
+
+/** Returns the known ones of `PROGRAM on HOST`, `pid PID` and the address. */
+export function identityWords({ program, host, pid, address }: Identity): readonly string[] {
+  const word = (text: string | undefined): string[] => (text === undefined ? [] : [printable(text, 'word')]);
+  const process = [...word(program), ...word(host)].join(' on ');
+  return [...(process === '' ? [] : [process]), ...(pid === undefined ? [] : [`pid ${pid}`]), ...word(address)];
+}
