@@ -27,7 +27,16 @@ import {
   upgrade,
 } from './apply/operations.ts';
 import { redisAcquire, redisDelete, redisEntry, redisExtend, redisRelease } from './apply/redis-operations.ts';
-import { admit, attach, detach, endSession, expireSession, identify, liveSession, open } from './apply/session-commands.ts';
+import {
+  admit,
+  attach,
+  detach,
+  endSession,
+  expireSession,
+  identify,
+  liveSession,
+  open,
+} from './apply/session-commands.ts';
 import { continueWork } from './apply/work-left.ts';
 import { decodeCommand } from './commands/command.ts';
 import {

@@ -52,13 +52,15 @@ export class Audit {
   }
 
   /** Logs that a client takes a lock by force. `holder` had the lock when the request arrived. */
-  tookByForce(
-    lock: string,
-    holder: Victim,
-    caller: Caller,
-    statement: Statement,
-  ): void {
-    this.#record(forcedBy(caller), 'a client steals a lock from its holder', caller, statement, { lock: originalName(lock) }, holder);
+  tookByForce(lock: string, holder: Victim, caller: Caller, statement: Statement): void {
+    this.#record(
+      forcedBy(caller),
+      'a client steals a lock from its holder',
+      caller,
+      statement,
+      { lock: originalName(lock) },
+      holder,
+    );
   }
 
   /** Logs that a client ends a reservation. A former holder of the lock may still be at work. */
@@ -79,13 +81,15 @@ export class Audit {
   }
 
   /** Logs that a client revokes a permit. */
-  revokedPermit(
-    lock: string,
-    holder: Victim,
-    caller: Caller,
-    statement: Statement,
-  ): void {
-    this.#record(forcedBy(caller), 'a client revokes a permit', caller, statement, { lock: originalName(lock) }, holder);
+  revokedPermit(lock: string, holder: Victim, caller: Caller, statement: Statement): void {
+    this.#record(
+      forcedBy(caller),
+      'a client revokes a permit',
+      caller,
+      statement,
+      { lock: originalName(lock) },
+      holder,
+    );
   }
 
   /** Logs what an operator has changed. Does nothing if `op` changes nothing, or was refused. */
@@ -97,7 +101,14 @@ export class Audit {
     this.#record('cluster', change, caller, args, { member, outcome: isIndeterminate ? 'not known' : undefined });
   }
 
-  #record(kind: Kind, message: string, caller: Caller, { by, reason }: Statement, fields: LogFields, victim?: Victim): void {
+  #record(
+    kind: Kind,
+    message: string,
+    caller: Caller,
+    { by, reason }: Statement,
+    fields: LogFields,
+    victim?: Victim,
+  ): void {
     const nowMs = this.#clock.nowMs();
     let budget = this.#budgets.get(kind);
     if (budget === undefined || nowMs - budget.sinceMs >= MINUTE_MS) {

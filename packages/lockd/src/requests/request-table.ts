@@ -319,7 +319,12 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
       const at = REQUEST['revoke-permit'];
       const [name, session] = [nameOf(message[at.name]), message[at.holderSession]];
       const token = table.permitToken(name, session, message[at.holderHandle]);
-      audit.revokedPermit(name, { session, token, identity: identityFrom(table.identityOf(session)) }, caller, message[at.metadata] ?? {});
+      audit.revokedPermit(
+        name,
+        { session, token, identity: identityFrom(table.identityOf(session)) },
+        caller,
+        message[at.metadata] ?? {},
+      );
     },
   },
   unreserve: {

@@ -55,7 +55,11 @@ export function isProblem(result: Command | RequestProblem): result is RequestPr
 }
 
 /** Validates an `open`. A TTL below `lowestTtlMs` is raised to that. `identity` must be empty below cluster level 3. */
-export function openCommand(message: RequestOf<'open'>, lowestTtlMs: number, identity: readonly string[] = []): CommandOf<'open'> | RequestProblem {
+export function openCommand(
+  message: RequestOf<'open'>,
+  lowestTtlMs: number,
+  identity: readonly string[] = [],
+): CommandOf<'open'> | RequestProblem {
   const at = REQUEST.open;
   try {
     const ttlMs = Math.max(count(message[at.ttlMs], 'ttl'), lowestTtlMs);

@@ -6,10 +6,14 @@ export type Owner = Pick<HolderInfo, 'session' | 'isKeyed' | 'metadata' | 'ident
  * Describes a holder, waiter or session for people, such as `worker.js on web-1 (pid 42, 10.0.0.7, job=mail, session 17…)`. Names come first, because IDs
  * have 16 digits. `more` goes at the end of the parentheses.
  */
-export function ownerText({ session, isKeyed, metadata = {}, identity = {} }: Owner, ...more: readonly string[]): string {
+export function ownerText(
+  { session, isKeyed, metadata = {}, identity = {} }: Owner,
+  ...more: readonly string[]
+): string {
   // `lockd run` and many applications repeat the host and the pid in their metadata.
   const own = Object.entries(metadata).filter(
-    ([key, value]) => !((key === 'host' && value === identity.host) || (key === 'pid' && value === identity.pid?.toString())),
+    ([key, value]) =>
+      !((key === 'host' && value === identity.host) || (key === 'pid' && value === identity.pid?.toString())),
   );
   const [first = '', ...rest] = [
     ...identityWords(identity),

@@ -66,8 +66,8 @@ test('every command escapes names and metadata in text output, and keeps them un
   expect(written.split('\n')).toEqual([
     expect.stringMatching(/^"c1\\u009b31m\\u200b" {2}1 held/),
     `${shown}: lock`,
-    expect.stringContaining(String.raw` "nl\nFORGED"="\u001b[31m" plain="a owner=root"`),
-    expect.stringMatching(/^taken from session .*; "c1\\u009b31m\\u200b" is free/),
+    expect.stringContaining(String.raw` "nl\nFORGED"="\u001b[31m", plain="a owner=root"`),
+    expect.stringMatching(/^taken from .*; "c1\\u009b31m\\u200b" is free/),
     '',
   ]);
 

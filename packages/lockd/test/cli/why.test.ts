@@ -45,8 +45,8 @@ describe('lockd why', () => {
     const waiters = [{ session: 9, handle: 1, mode: 'exclusive', position: 1, since: 40 * MINUTE_MS }] as const;
     const info = { ...held('report', 7), waiters, waiterCount: 3 };
     expect(explain([info], 41 * MINUTE_MS)).toEqual([
-      'report is held by session 7 (host=web7) for 41 min.',
-      '3 requests are waiting; the first is session 9, which has waited 60 s.',
+      'report is held for 41 min by host=web7 (session 7).',
+      '3 requests are waiting; the first, for 60 s, is session 9.',
     ]);
   });
 
@@ -70,7 +70,7 @@ describe('lockd why', () => {
 
   test('follows holders that are waiting, and reports a deadlock', () => {
     const sentences = explain([held('a', 1, 'b'), held('b', 2, 'a')], MINUTE_MS);
-    expect(sentences).toContain('Session 1 is itself waiting for b.');
+    expect(sentences).toContain('The holder of a is itself waiting for b.');
     expect(sentences.at(-1)).toContain('This is a deadlock');
   });
 });
@@ -94,7 +94,7 @@ describe('with a cluster', () => {
 
     await client.semaphore('pool', { limit: 3 }).acquire({ permits: 2 });
     for (const show of [inspect, why]) await show('pool', new Settings({ endpoints: clientUrl }, {}));
-    expect(printed.splice(0).join('')).toMatch(/held \(2 permits\) by .*held by session \d+ with 2 permits for /s);
+    expect(printed.splice(0).join('')).toMatch(/held \(2 permits\) for .*held for \d+ s with 2 permits by \S+ on /s);
 
     const holder = client;
     const inner = new AbortController();

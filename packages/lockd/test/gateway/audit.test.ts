@@ -78,7 +78,7 @@ describe('who takes a lock from its holder', () => {
     });
     expect(lines[0]).toContain(` lock=${'x'.repeat(500)} `);
     expect(lines[1]).toContain(String.raw` lock="half an emoji \ud83d" `);
-    expect(lines[1]).toMatch(/ reason=(?:😀){99}…\n$/u);
+    expect(lines[1]).toMatch(/ reason=(?:😀){99}… fromSession=/u);
   });
 
   test('cannot fill the disk with lines', () => {

@@ -1,7 +1,8 @@
-import type { HolderInfo, NameInfo } from '@lockd/client';
-import { metadataWords, printable, type ReservationInfo } from '@lockd/client/protocol';
+import type { NameInfo } from '@lockd/client';
+import { printable, type ReservationInfo } from '@lockd/client/protocol';
 import { realClock } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
+import { ownerText } from '../../support/owner-text.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
@@ -24,10 +25,6 @@ export const BREAK_MARK = { command: 'lockd release' } as const;
 /** Whether the reservation is the break of a forced release. */
 export function isBreak({ metadata }: ReservationInfo): boolean {
   return metadata?.['command'] === BREAK_MARK.command;
-}
-
-export function ownerText({ session, isKeyed }: Pick<HolderInfo, 'session' | 'isKeyed'>): string {
-  return `${isKeyed === true ? 'keyed lock' : 'session'} ${session}`;
 }
 
 export function reservedText({ restMs, isPermanent }: ReservationInfo): string {
@@ -55,7 +52,7 @@ export async function list(prefix: string | undefined, settings: Settings): Prom
       rows = await client.list(prefix, { limit: PAGE_ROWS, ...(after === undefined ? {} : { after }) });
       for (const row of rows) {
         if (settings.isJson) printJson(row);
-        else print(`${printable(row.name, 'name')}  ${stateOf(row)}, ${row.waiterCount} waiting`);
+        else print(`${printable(row.name, 'name')}  ${stateOf(row)}`);
       }
     } while (rows.length === PAGE_ROWS);
     if (rows.length === 0 && prefix?.endsWith('*') === true)
@@ -65,14 +62,11 @@ export async function list(prefix: string | undefined, settings: Settings): Prom
 }
 
 /** Summarizes whether a lock is free, reserved or held. */
-function stateOf({ holders, holderCount, reservations = [] }: NameInfo): string {
-  if (holders.length === 0) {
-    const [first] = reservations;
-    return first === undefined ? 'free' : reservedText(first);
-  }
-  const tokens = holders.map((holder) => holder.token).join(', ');
-  const rest = holderCount > holders.length ? ', …' : '';
-  return `${holderCount} held (fencing token ${tokens}${rest})`;
+function stateOf({ holders: [holder], holderCount, waiterCount, reservations: [reservation] = [] }: NameInfo): string {
+  const waiting = `${waiterCount} waiting`;
+  if (holder === undefined) return `${reservation === undefined ? 'free' : reservedText(reservation)}, ${waiting}`;
+  const owner = ownerText(holder, `fencing token ${holder.token}`);
+  return `${holderCount} held, ${waiting}; ${holderCount > 1 ? 'first ' : ''}held${ageText(holder.since)} by ${owner}`;
 }
 
 function describe(info: NameInfo): readonly string[] {
@@ -83,11 +77,10 @@ function describe(info: NameInfo): readonly string[] {
   for (const holder of info.holders) {
     const how = holder.permits === undefined ? holder.mode : `${holder.permits} permits`;
     // `lockd release --holder` needs it.
-    const handle = holder.mode === 'permit' ? `, handle ${holder.handle}` : '';
+    const handle = holder.mode === 'permit' ? [`handle ${holder.handle}`] : [];
     const expiry = holder.restMs === undefined ? '' : `, expires within ${durationText(holder.restMs)}`;
-    lines.push(
-      `  held (${how}) by ${ownerText(holder)}, fencing token ${holder.token}${more(holder)}${expiry}${handle}`,
-    );
+    const owner = ownerText(holder, ...handle, `fencing token ${holder.token}`);
+    lines.push(`  held (${how}${expiry})${ageText(holder.since)} by ${owner}`);
   }
   for (const reservation of info.reservations ?? []) {
     const reason = reservation.isRecovered === true ? `${RECOVERED} with` : `${REASONS[reservation.why]} of`;
@@ -97,7 +90,7 @@ function describe(info: NameInfo): readonly string[] {
     lines.push(`  ${reservedText(reservation)}: ${cause}`);
   }
   for (const waiter of info.waiters)
-    lines.push(`  ${waiter.position}. ${ownerText(waiter)} waits (${waiter.mode})${more(waiter)}`);
+    lines.push(`  ${waiter.position}. waiting (${waiter.mode})${ageText(waiter.since)}: ${ownerText(waiter)}`);
   const holders = info.holderCount - info.holders.length;
   const waiters = info.waiterCount - info.waiters.length;
   const reservations = (info.reservationCount ?? 0) - (info.reservations?.length ?? 0);
@@ -125,9 +118,6 @@ export function keyList(keys: readonly string[], total: number): string {
   return [...keys.map((key) => printable(key, 'name')), ...(total > keys.length ? ['…'] : [])].join(', ');
 }
 
-/** Returns the metadata of a holder or waiter, and for how long it has held or waited. */
-function more({ metadata, since }: Pick<HolderInfo, 'metadata' | 'since'>): string {
-  const words = metadataWords(metadata).map((word) => ` ${word}`);
-  const age = since === undefined ? '' : `, for ${durationText(Math.max(0, realClock.wallMs() - since))}`;
-  return `${words.join('')}${age}`;
+function ageText(since: number | undefined): string {
+  return since === undefined ? '' : ` for ${durationText(Math.max(0, realClock.wallMs() - since))}`;
 }

@@ -1,13 +1,14 @@
 import type { HolderInfo, NameInfo } from '@lockd/client';
 import { LIMITS, metadataWords, printable, withGrace } from '@lockd/client/protocol';
 import { durationText } from '../../support/duration-text.ts';
+import { ownerText } from '../../support/owner-text.ts';
 import { statementOf } from '../client/admin-client.ts';
 import { withClient } from '../client/connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
-import { BREAK_MARK, isBreak, ownerText } from './inspect.ts';
+import { BREAK_MARK, isBreak } from './inspect.ts';
 
 /** An unreachable holder with the default session TTL detects the loss within this time. */
 const DEFAULT_BREAK_MS = 15_000;
@@ -70,7 +71,7 @@ export async function release(name: string, settings: Settings): Promise<number>
 }
 
 function holderText(holder: HolderInfo): string {
-  return `${ownerText(holder)} (fencing token ${holder.token})`;
+  return ownerText(holder, `fencing token ${holder.token}`);
 }
 
 /** Returns the one holder of permits that `named` selects: `SESSION`, or `SESSION/HANDLE` if the session has several. */

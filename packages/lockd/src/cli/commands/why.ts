@@ -2,13 +2,14 @@ import type { HolderInfo, LockClient, NameInfo } from '@lockd/client';
 import { metadataWords, printable } from '@lockd/client/protocol';
 import { realClock } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
+import { ownerText } from '../../support/owner-text.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { print, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
-import { keyList, ownerText, RECOVERED, reservedText } from './inspect.ts';
+import { keyList, RECOVERED, reservedText } from './inspect.ts';
 import { describeBreak } from './release.ts';
 
 /** Maximum number of locks to follow in a chain of waiting holders. */
@@ -59,13 +60,14 @@ export function explain(names: readonly NameInfo[], nowMs: number): string[] {
     if (first !== undefined) {
       const waited = since(first.since);
       const they = info.waiterCount === 1 ? '1 request is waiting' : `${info.waiterCount} requests are waiting`;
-      sentences.push(`${they}; the first is ${ownerOf(first)}${waited === '' ? '' : `, which has waited ${waited}`}.`);
+      sentences.push(`${they}; the first${waited === '' ? '' : `, for ${waited},`} is ${ownerText(first)}.`);
     }
     for (const holder of info.holders.slice(0, 3)) {
       const [wait] = holder.waitsFor ?? [];
       if (wait === undefined) continue;
+      const who = info.holderCount === 1 ? `The holder of ${printable(info.name, 'name')}` : ownerText(holder);
       const perhaps = wait.isCertain ? '' : ', possibly in an unrelated task';
-      sentences.push(`Session ${holder.session} is itself waiting for ${printable(wait.name, 'name')}${perhaps}.`);
+      sentences.push(`${who} is itself waiting for ${printable(wait.name, 'name')}${perhaps}.`);
     }
   }
   if (names[0] !== undefined) sentences.push(...jobsOf(names[0]));
@@ -108,7 +110,7 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
       holder.isDisconnected === true
         ? ' Its client is disconnected. Unless it reconnects, the lock is released when the session expires.'
         : '';
-    return `${name} is held by ${ownerOf(holder)}${permits}${held === '' ? '' : ` for ${held}`}${others}.${limit}${gone}${leaseOf(holder)}${revoked}`;
+    return `${name} is held${held === '' ? '' : ` for ${held}`}${permits} by ${ownerText(holder)}${others}.${limit}${gone}${leaseOf(holder)}${revoked}`;
   }
   if (forced !== undefined)
     return `Nobody holds ${name}. It is in ${forced}. Wait for it to end: the former holder may still be working.`;
@@ -134,9 +136,4 @@ function leaseOf({ isKeyed, restMs }: HolderInfo): string {
   return restMs === undefined
     ? ' It has no expiry, so only a release ends it.'
     : ` Unless it is extended or released, it expires within ${durationText(restMs)}.`;
-}
-
-function ownerOf(owner: Pick<HolderInfo, 'session' | 'isKeyed' | 'metadata'>): string {
-  const words = metadataWords(owner.metadata);
-  return words.length === 0 ? ownerText(owner) : `${ownerText(owner)} (${words.join(', ')})`;
 }

@@ -1,6 +1,7 @@
 import type { LockClient, NameInfo } from '@lockd/client';
 import { printable } from '@lockd/client/protocol';
 import { pause, realClock } from '../../support/clock.ts';
+import { ownerText } from '../../support/owner-text.ts';
 import { printError } from '../common/output.ts';
 
 /** Shorter waits print nothing. */
@@ -40,12 +41,12 @@ export async function describeQueue(client: LockClient, name: string): Promise<s
   ].join('');
 }
 
-/** Names a holder: host and process if it is `lockd run`, otherwise its session. */
-function holderName({ metadata, session }: NameInfo['holders'][number]): string {
-  const { host, pid, command } = metadata ?? {};
+/** Names a holder: host and process if it is `lockd run`. */
+function holderName(holder: NameInfo['holders'][number]): string {
+  const { host, pid, command } = holder.metadata ?? {};
   const names = [host, pid === undefined ? undefined : `pid ${pid}`]
     .filter((part) => part !== undefined)
     .map((part) => printable(part, 'name'));
-  if (names.length === 0) return `session ${session}`;
+  if (names.length === 0) return ownerText(holder);
   return `${names.join(', ')}${command === undefined ? '' : ` (${printable(command, 'name')})`}`;
 }

@@ -162,7 +162,11 @@ export function latchKeyBytes(key: string): number {
 export function commandBytes(command: Command): number {
   switch (command[OPCODE]) {
     case OP.open:
-      return sessionBytes({ nonce: command[COMMAND.open.nonce], metadata: command[COMMAND.open.metadata], identity: command[COMMAND.open.identity] ?? [] });
+      return sessionBytes({
+        nonce: command[COMMAND.open.nonce],
+        metadata: command[COMMAND.open.metadata],
+        identity: command[COMMAND.open.identity] ?? [],
+      });
     case OP.keyedAcquire: {
       const at = COMMAND.keyedAcquire;
       const lock = { key: command[at.key], value: '', metadata: command[at.metadata] };
