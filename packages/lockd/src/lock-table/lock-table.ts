@@ -53,6 +53,7 @@ import {
 import { breakDeadlock } from './deadlocks/check.ts';
 import { type Deadlock, searchDeadlocks } from './deadlocks/search.ts';
 import { firstHolderOf, inspectJobs, inspectName, listNames, requestState } from './inspection.ts';
+import { oldestWaitIndex } from './oldest-wait.ts';
 import { TableSnapshotReader } from './snapshot/reader.ts';
 import { Restoration } from './snapshot/restoration.ts';
 import { hashOf, quickHashOf, StateSum, stateLines } from './snapshot/state-hash.ts';
@@ -546,6 +547,11 @@ export class LockTable {
   /** Returns the first holder of a name, or undefined. Much cheaper than `inspect`. */
   firstHolder(name: string): HolderInfo | undefined {
     return firstHolderOf(this.#state, name);
+  }
+
+  /** Index of the entry that queued the oldest waiter, for metrics. The search is bounded. */
+  oldestWaitIndex(): number | undefined {
+    return oldestWaitIndex(this.#state);
   }
 
   counters(): TableCounters {

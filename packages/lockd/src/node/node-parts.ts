@@ -24,6 +24,7 @@ import { StateComparison } from '../levels/state-comparison.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { LockTable } from '../lock-table/lock-table.ts';
 import { declareHeapMetrics, declareRaftMetrics, declareTableMetrics } from '../metrics/core-metrics.ts';
+import { LockTimings } from '../metrics/lock-timings.ts';
 import { RaftTimings } from '../metrics/raft-timings.ts';
 import { MetricsRegistry } from '../metrics/registry.ts';
 import type { NodeVersion } from '../peers/node-version.ts';
@@ -116,6 +117,7 @@ export interface NodeParts {
   readonly software: NodeVersion;
   readonly metrics: MetricsRegistry;
   readonly timings: RaftTimings;
+  readonly lockTimings: LockTimings;
   /** Any part that has something to do calls `turns.wake`. */
   readonly turns: TurnSchedule;
   /** Raft, with the log on disk. */
@@ -259,11 +261,14 @@ export async function openParts(
   // Set only now, because no client needs the events from replaying the log.
   sink.sessions = gateway.sessions;
   sink.keyed = gateway.keyed;
+  const lockTimings = new LockTimings(metrics, clock, table, driver.status().lastIndex);
+  sink.timings = lockTimings;
   return {
     environment,
     software,
     metrics,
     timings,
+    lockTimings,
     turns,
     driver,
     transport,

@@ -1,7 +1,9 @@
 import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import { KEYED_HANDLE } from '../lock-table/state/keyed-lock.ts';
+import type { LockRequest } from '../lock-table/state/lock-request.ts';
 import type { DeadlineKind, KeyedAnswer, TableSink } from '../lock-table/state/sink.ts';
+import type { LockTimings } from '../metrics/lock-timings.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { KeyedRequests } from '../requests/keyed-requests.ts';
 import type { Sessions } from '../requests/sessions.ts';
@@ -16,6 +18,7 @@ export class NodeSink implements TableSink, StateMachineEvents {
   /** Undefined during recovery, when no client is connected. */
   sessions: Sessions | undefined;
   keyed: KeyedRequests | undefined;
+  timings: LockTimings | undefined;
   /** Time of the turn. Deadlines that begin in this turn count from it. */
   nowMs = 0;
   readonly #grants: Counter;
@@ -30,11 +33,13 @@ export class NodeSink implements TableSink, StateMachineEvents {
 
   onApply(): void {
     this.nowMs = this.#clock.nowMs();
+    this.timings?.onApply(this.nowMs);
   }
 
   onReplaced(): void {
     this.sessions?.stateReplaced();
     this.keyed?.stateReplaced();
+    this.timings?.onReplaced();
   }
 
   sessionOpened(session: number, nonce: string, ttlMs: number): void {
@@ -87,6 +92,14 @@ export class NodeSink implements TableSink, StateMachineEvents {
 
   ended(session: number, handle: number, reason: EndReason): void {
     this.sessions?.ended(session, handle, reason);
+  }
+
+  waitEnded(request: LockRequest): void {
+    this.timings?.waitEnded(request);
+  }
+
+  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean): void {
+    this.timings?.holdEnded(request, reason, isUnclean);
   }
 
   wanted(session: number, handle: number): void {

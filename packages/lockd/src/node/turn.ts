@@ -57,6 +57,7 @@ export function followLeader(node: NodeParts, status: RaftStatus): void {
   node.autopilot?.checkSoon();
   node.roleLog.log(status);
   node.timings.onStatus(status);
+  node.lockTimings.isLeader = status.role === 'leader' && status.isReady;
 }
 
 function follow(node: NodeParts, condition: NodeCondition, reason: string | undefined): void {

@@ -80,3 +80,37 @@ test('a failover counts as one leader change, and leaves no failure tolerance', 
     expect.objectContaining({ name: dead, isConnected: false, lag: null, roundTripMs: null }),
   );
 });
+
+test('a new leader knows how long a lock was held and awaited, and exports no lock name', async () => {
+  const { nodes, client, valueOf } = await started();
+  const other = await nodes.connect();
+  const lock = await nodes.result(client.acquire('payroll'));
+  await nodes.pass(10_000);
+  const waiting = other.acquire('payroll', { wait: Number.POSITIVE_INFINITY });
+  await nodes.pass(1000);
+  nodes.kill(nodes.leader as string);
+  await nodes.pass(19_000);
+  expect(valueOf('lockd_oldest_waiter_seconds')).toBeCloseTo(20, 0);
+  await nodes.result(Promise.all([lock.release(), waiting]));
+  expect([valueOf('lockd_wait_seconds_count'), valueOf('lockd_hold_seconds_count')]).toEqual([1, 1]);
+  expect(valueOf('lockd_wait_seconds_sum')).toBeCloseTo(20, 0);
+  expect(valueOf('lockd_hold_seconds_sum')).toBeCloseTo(30, 0);
+  expect(valueOf('lockd_oldest_waiter_seconds')).toBe(0);
+  expect(nodes.node(nodes.leader as string).service.metrics()).not.toContain('payroll');
+});
+
+test('the leader counts ended holds by cause, and a closed client as a release', async () => {
+  const { nodes, client, follower, valueOf } = await started();
+  const thief = await nodes.connect();
+  await nodes.result(client.keyed.acquire('a', { lease: 500 }));
+  await nodes.result(Promise.all([client.acquire('b'), client.acquire('c')]));
+  await nodes.result(thief.acquire('b', { steal: true }));
+  await nodes.pass(2000);
+  await nodes.result(client.close());
+  const countsOn = (name?: string) =>
+    ['released', 'lease-expired', 'stolen', 'session-ended'].map((cause) =>
+      valueOf(`lockd_holds_ended_total{cause="${cause}"}`, name),
+    );
+  expect(countsOn()).toEqual([1, 1, 1, 0]);
+  expect(countsOn(follower)).toEqual([0, 0, 0, 0]);
+});

@@ -1,0 +1,88 @@
+import type { EndReason } from '@lockd/client/protocol';
+import type { LockTable } from '../lock-table/lock-table.ts';
+import type { LockRequest } from '../lock-table/state/lock-request.ts';
+import type { Clock } from '../support/clock.ts';
+import { EntryTimes } from './entry-times.ts';
+import type { Counter, Histogram, MetricsRegistry } from './registry.ts';
+
+const BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 900, 3600];
+const LOSS_CAUSES: readonly EndReason[] = ['session-ended', 'lease-expired', 'max-hold', 'stolen', 'forced'];
+
+/**
+ * Measures waits and holds. Every node notes when it applies entries, so that a new leader knows the age of a lock.
+ * Only the leader records, so that a sum over all nodes counts each event once.
+ */
+export class LockTimings {
+  isLeader = false;
+  readonly #table: LockTable;
+  /** The end of the log at startup. Entries up to here are replayed, so their time of application means nothing. */
+  readonly #replayedIndex: number;
+  #times = new EntryTimes();
+  /** When `#times` was created. Entries without a note are at least this old. */
+  #sinceMs: number;
+  #nowMs = 0;
+  readonly #clock: Clock;
+  readonly #waits: Histogram;
+  readonly #holds: Histogram;
+  readonly #released: Counter;
+  readonly #lost: ReadonlyMap<EndReason, Counter>;
+
+  constructor(metrics: MetricsRegistry, clock: Clock, table: LockTable, replayedIndex: number) {
+    this.#table = table;
+    this.#clock = clock;
+    this.#replayedIndex = replayedIndex;
+    this.#sinceMs = clock.nowMs();
+    this.#waits = metrics.histogram(
+      'lockd_wait_seconds',
+      'Time that a request spent in a queue, whether it was granted or not. Only the leader records it.',
+      BUCKETS,
+    );
+    this.#holds = metrics.histogram(
+      'lockd_hold_seconds',
+      'Time from a grant to its end, for grants since this node started. Only the leader records it.',
+      BUCKETS,
+    );
+    const ended = (cause: string): Counter =>
+      metrics.counter('lockd_holds_ended_total', 'Holds that ended while this node was the leader.', { cause });
+    this.#released = ended('released');
+    this.#lost = new Map(LOSS_CAUSES.map((cause) => [cause, ended(cause)]));
+    metrics.gauge(
+      'lockd_oldest_waiter_seconds',
+      'Age of the oldest waiting request, or 0 if there is none. Only the leader exports it.',
+      () => (this.isLeader ? this.#oldestWaitMs() / 1000 : undefined),
+    );
+  }
+
+  /** Called before a run of entries is applied. */
+  onApply(nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.#times.note(Math.max(this.#table.index, this.#replayedIndex) + 1, nowMs);
+  }
+
+  /** Called when a snapshot has replaced the state. The times of its entries are unknown. */
+  onReplaced(): void {
+    this.#times = new EntryTimes();
+    this.#sinceMs = this.#clock.nowMs();
+  }
+
+  waitEnded(request: LockRequest): void {
+    if (this.isLeader) this.#observe(this.#waits, Math.abs(request.order));
+  }
+
+  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean): void {
+    if (!this.isLeader) return;
+    // A client that closes its session releases its locks.
+    (reason === undefined || !isUnclean ? this.#released : this.#lost.get(reason))?.add();
+    this.#observe(this.#holds, request.grantIndex);
+  }
+
+  #observe(histogram: Histogram, beganIndex: number): void {
+    const beganMs = this.#times.timeOf(beganIndex);
+    if (beganMs !== undefined) histogram.observe((this.#nowMs - beganMs) / 1000);
+  }
+
+  #oldestWaitMs(): number {
+    const index = this.#table.oldestWaitIndex();
+    return index === undefined ? 0 : this.#clock.nowMs() - (this.#times.timeOf(index) ?? this.#sinceMs);
+  }
+}

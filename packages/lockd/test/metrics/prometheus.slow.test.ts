@@ -1,0 +1,116 @@
+/** Checks the alert rules and the dashboard in deploy/ with promtool, and with a Prometheus that scrapes real nodes. */
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { connect } from '@lockd/client';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { canSign, pemIn, TestAuthority } from '../support/certificates.ts';
+import { TestNodes } from '../support/nodes.ts';
+import { freePorts } from '../support/ports.ts';
+import { lockd } from '../support/processes.ts';
+import { until } from '../support/until.ts';
+
+const pathOf = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+const RULES = pathOf('../../../../deploy/prometheus-alerts.yaml');
+const DASHBOARD = pathOf('../../../../deploy/grafana-dashboard.json');
+const RULE_TESTS = pathOf('alerts.test.yaml');
+const hasTools = canSign && spawnSync('promtool', ['--version']).status === 0;
+
+interface Dashboard {
+  readonly panels: readonly { readonly targets?: readonly { readonly expr: string }[] }[];
+}
+
+interface Rule {
+  readonly name: string;
+  readonly query: string;
+  readonly duration: number;
+}
+
+function promtool(...args: string[]): string {
+  const { status, stdout, stderr } = spawnSync('promtool', args, { encoding: 'utf8' });
+  return status === 0 ? 'ok' : stdout + stderr;
+}
+
+/** Starts Prometheus with the shipped rules. Returns a function that calls its HTTP API. */
+async function startPrometheus(folder: string, job: object): Promise<<Data>(path: string) => Promise<Data>> {
+  const configuration = { global: { scrape_interval: '1s' }, rule_files: [RULES], scrape_configs: [job] };
+  writeFileSync(join(folder, 'prometheus.yaml'), JSON.stringify(configuration));
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const flags = ['--config.file=prometheus.yaml', '--storage.tsdb.path=data', `--web.listen-address=${address}`];
+  const child = spawn('prometheus', flags, { cwd: folder, stdio: 'ignore' });
+  const exited = once(child, 'exit');
+  onTestFinished(async () => {
+    child.kill('SIGKILL');
+    await exited;
+  });
+  await until('Prometheus', async () => (await fetch(`http://${address}/-/ready`).catch(() => undefined))?.ok);
+  return async <Data>(path: string) => {
+    const { data, error } = (await (await fetch(`http://${address}/api/v1/${path}`)).json()) as Record<string, unknown>;
+    expect(error).toBeUndefined();
+    return data as Data;
+  };
+}
+
+describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
+  test('promtool accepts the rules, and every alert fires in a unit test', () => {
+    expect(promtool('check', 'rules', '--lint-fatal', RULES)).toBe('ok');
+    expect(promtool('test', 'rules', RULE_TESTS)).toBe('ok');
+    const alerts = readFileSync(RULES, 'utf8').match(/(?<=alert: )\w+/g) ?? [];
+    const tested = readFileSync(RULE_TESTS, 'utf8').match(/(?<=alertname=")\w+/g) ?? [];
+    expect(new Set(tested)).toEqual(new Set(alerts));
+  }, 60_000);
+
+  test('every dashboard query and alert expression returns data from real nodes', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'lockd-prometheus-'));
+    const authority = new TestAuthority();
+    const files = authority.sign('node');
+    const cluster = await TestNodes.start(3, { clientTls: files, peerTls: files, electionTimeoutMs: 1000 });
+    const endpoints = [...cluster.nodes.values()].map(({ clientUrl }) => clientUrl);
+    const client = await connect({ endpoints, tls: pemIn(files) });
+    onTestFinished(async () => {
+      await client.close();
+      await cluster.stop();
+      authority.remove();
+      rmSync(folder, { recursive: true, force: true });
+    });
+    const access = ['--endpoints', endpoints.join(), '--tls-ca', files.ca, '--tls-cert', files.cert];
+    expect(await lockd('backup', join(folder, 'backup'), ...access, '--tls-key', files.key)).toMatchObject({ code: 0 });
+    const ask = await startPrometheus(folder, {
+      job_name: 'lockd',
+      scheme: 'https',
+      tls_config: { ca_file: files.ca, cert_file: files.cert, key_file: files.key },
+      static_configs: [{ targets: endpoints.map((endpoint) => new URL(endpoint).host) }],
+    });
+
+    const { groups } = await ask<{ groups: { rules: Rule[] }[] }>('rules');
+    const rules = groups.flatMap((group) => group.rules);
+    expect(rules.filter(({ duration }) => duration === 0)).toEqual([]);
+    // With `bool`, the last comparison returns 0 instead of dropping a healthy series.
+    const conditions = rules.map(({ query }) => query.replace(/^(.*) (==|<|>) /, '$1 $2 bool '));
+    const { panels } = JSON.parse(readFileSync(DASHBOARD, 'utf8')) as Dashboard;
+    const queries = panels
+      .flatMap(({ targets = [] }) => targets)
+      .map(({ expr }) => expr.replaceAll('$job', 'lockd').replaceAll('$__rate_interval', '1m'));
+    expect(Math.min(conditions.length, queries.length)).toBeGreaterThan(15);
+
+    const hasData = async (query: string): Promise<boolean> => {
+      const { result } = await ask<{ result: { value: [number, string] }[] }>(
+        `query?query=${encodeURIComponent(query)}`,
+      );
+      return result.some(({ value: [, value] }) => value !== 'NaN');
+    };
+    expect(await hasData('lockd_unknown')).toBe(false);
+    let empty = [...conditions, ...queries];
+    const stillEmpty = async (): Promise<string[]> => {
+      await Promise.all([1, 2].map(() => client.withLock('payroll', () => pause(20))));
+      const answers = await Promise.all(empty.map(hasData));
+      return (empty = empty.filter((_, at) => answers[at] !== true));
+    };
+    await expect.poll(stillEmpty, { timeout: 40_000, interval: 500 }).toEqual([]);
+    expect(JSON.stringify(await ask('series?match[]={job="lockd"}'))).not.toContain('payroll');
+  }, 90_000);
+});
