@@ -409,7 +409,6 @@ export class LockClient implements AsyncDisposable {
       throw invalid("cronJob(name, { key }, body) needs a `key`, like { key: '2026-12-24' }, and a function to run");
     warnOfKey(options.key, true);
     const { wait = Number.POSITIVE_INFINITY, keep = rememberedFor(options.key), skipIfRunning, ...others } = options;
-    if (skipIfRunning === true) this.#core.requireLevel(3, '`skipIfRunning`');
     return await this.#once(name, { ...others, wait, keep }, body, skipIfRunning === true);
   }
 

@@ -54,6 +54,7 @@ export function newestFeature({ wireNames, options }: RequestSpec): readonly [le
   if (typeof wireNames !== 'string' && wireNames.length > LIMITS.maxNamesAtLevel1)
     return [2, `acquireAll with more than ${LIMITS.maxNamesAtLevel1} names`];
   if (options === null) return undefined;
+  if (options.skipIfRunning === true) return [3, '`skipIfRunning`'];
   if (options.latch !== undefined) return [2, 'a latch'];
   if (options.count !== undefined) return [2, 'several permits in one acquire'];
   if (options.stealAfterMs !== undefined) return [2, '`steal` with a duration'];

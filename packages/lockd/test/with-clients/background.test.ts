@@ -1,0 +1,40 @@
+import { redisForLocks } from 'lockd/redis';
+import { TestCluster } from 'lockd/service';
+import { expect, onTestFinished, test } from 'vitest';
+
+const KEY = 'a key that the caller chose';
+
+/** Makes every call that needs level 3 on a client that cannot reach a node, for `downMs`. Returns their error codes. */
+async function earlyCalls(level: number, downMs: number): Promise<ReadonlySet<unknown>> {
+  const { cluster, internet, nodes, hostOf } = await TestCluster.open(level);
+  onTestFinished(() => cluster.close());
+  const connecting = cluster.connect({ background: true });
+  // The first client is the test cluster's own.
+  const mends = nodes.map((node) => internet.cut('client-2', node));
+  const client = await connecting;
+  expect([hostOf(client), client.session]).toEqual(['client-2', 0]);
+  const redis = redisForLocks(client, { onError: () => {} });
+  const calls: readonly Promise<unknown>[] = [
+    client.cronJob('job', { key: 'today', skipIfRunning: true, wait: '10s' }, () => {}),
+    client.keyed.acquire('keyed', { lease: '1m', wait: '10s' }),
+    client.keyed.release('other', KEY),
+    client.resetCompletion('job', 'yesterday'),
+    client.latch('latch', { count: 1 }).reset(),
+    client.revokePermit('permits', { session: 1, handle: 1 }),
+    redis.setnx('adapter', 'value'),
+    redis.get('adapter'),
+  ];
+  const settled = Promise.allSettled(calls);
+  await cluster.advance(downMs);
+  for (const mend of mends) mend();
+  const results = await cluster.advanceUntil(settled);
+  return new Set(results.map((each) => (each.status === 'rejected' ? each.reason.code : 'ok')));
+}
+
+test.each([
+  [3, 1000, ['ok']],
+  [2, 1000, ['LOCKD_UNSUPPORTED']],
+  [3, 20_000, ['LOCKD_NO_QUORUM', 'LOCKD_WAIT_TIMEOUT']],
+])('at level %i, calls made %i ms before the first connection end with %j', async (level, downMs, codes) => {
+  expect(await earlyCalls(level, downMs)).toEqual(new Set(codes));
+});
