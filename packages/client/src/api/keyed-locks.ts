@@ -1,6 +1,7 @@
 import type { ClientCore } from '../core/client-core.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
-import { type Duration, type KeyedGrant, type KeyedOptions, LIMITS } from '../protocol/index.ts';
+import { type Duration, type ErrorDetail, type KeyedGrant, type KeyedOptions, LIMITS } from '../protocol/index.ts';
+import { describeBlocker } from '../requests/blockers.ts';
 import type { KeyedResponse } from '../requests/keyed-calls.ts';
 import { CALL_OPTIONS, type CallOptions } from './bounded-call.ts';
 import { checkDuration, checkSignal } from './checks.ts';
@@ -132,12 +133,8 @@ export class KeyedLocks {
       });
       return this.#lockOf(name, key, response);
     } catch (error) {
-      if (waitMs === 0 || !(error instanceof LockdError) || error.code !== 'LOCKD_BUSY' || error === signal?.reason)
-        throw error;
-      const message = `${JSON.stringify(name)} was not granted within ${waitMs} ms`;
-      const { holder, because, retryAfterMs, outcome } = error;
-      const timeout = new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: true, outcome });
-      throw Object.assign(timeout, { holder, because, retryAfterMs });
+      if (!(error instanceof LockdError) || error.code !== 'LOCKD_BUSY' || error === signal?.reason) throw error;
+      throw busyError(name, waitMs, error, core.session.id);
     }
   }
 
@@ -191,6 +188,20 @@ export class KeyedLocks {
       ...(slot !== undefined && { slot }),
     };
   }
+}
+
+/** Rewrites the node's LOCKD_BUSY as `client.acquire` reports it: with the name as the program wrote it, and the blocker. */
+function busyError(name: string, waitMs: number, refusal: LockdError, ownSession: number): LockdError {
+  const { holder, because, retryAfterMs, outcome } = refusal;
+  const what = `${JSON.stringify(name)} ${waitMs === 0 ? 'is taken' : `was not granted within ${waitMs} ms`}`;
+  const blocker = describeBlocker(refusal as ErrorDetail, ownSession);
+  const message = blocker === undefined ? what : `${what}: ${blocker}`;
+  const error = new LockdError(waitMs === 0 ? 'LOCKD_BUSY' : 'LOCKD_WAIT_TIMEOUT', message, {
+    retryable: true,
+    outcome,
+  });
+  // Not as `detail`, which would unescape the holder's metadata a second time.
+  return Object.assign(error, { holder, because, retryAfterMs });
 }
 
 function checkKeyedLease(lease: Duration): number {

@@ -99,10 +99,15 @@ export class RedisPort {
   /** Resolves with null if the name is free. */
   async get(name: string): Promise<RedisEntry | null> {
     const wireName = this.#names.wire(name);
-    await this.#latest;
-    await this.#whenReady();
-    this.#core.requireLevel(KEYED_LEVEL, 'the Redis adapter');
-    const entry = (await this.#core.read((id) => ['redis-get', id, wireName])) as RedisEntry | null;
+    const core = this.#core;
+    const latest = this.#latest;
+    const read = async (): Promise<unknown> => {
+      // During an outage, an extend may be pending for most of its lease.
+      await latest;
+      core.requireLevel(KEYED_LEVEL, 'the Redis adapter');
+      return await core.read((id) => ['redis-get', id, wireName]);
+    };
+    const entry = (await boundedCall(core, undefined, 'not-applied', read, core.requestTimeoutMs)) as RedisEntry | null;
     return entry === null || entry.value === null ? entry : { ...entry, value: originalName(entry.value) };
   }
 

@@ -48,9 +48,12 @@ export class LockStore {
     const names = namesOf(keys);
     const leaseMs = durationMs === null ? null : leaseOf(durationMs);
     let ageMs = port.stopwatch();
-    if (old !== undefined && !(await old.acquire(keys, value, durationMs))) return false;
     // Values may be constants. Once the key has expired, an equal value in Redis can be another holder's.
     const isOverInRedis = (): boolean => old !== undefined && ageMs() >= (durationMs ?? Number.POSITIVE_INFINITY);
+    const undoInRedis = async (): Promise<void> => {
+      if (!isOverInRedis()) await old?.release(keys, value).catch(this.#onError);
+    };
+    if (old !== undefined && !(await old.acquire(keys, value, durationMs, () => void undoInRedis()))) return false;
     let token = 0;
     let isHeld = false;
     try {
@@ -70,7 +73,7 @@ export class LockStore {
     } finally {
       if (!isHeld) {
         if (token > 0) port.release(names, value, token).catch(this.#onError);
-        if (!isOverInRedis()) await old?.release(keys, value).catch(this.#onError);
+        await undoInRedis();
       }
     }
   }

@@ -45,28 +45,35 @@ export class OldRedis {
     this.#port = port;
   }
 
-  async acquire(keys: RedisKeys, value: string, durationMs: number | null): Promise<boolean> {
-    return Number(await this.#run('acquire', keys, [value, durationMs ?? ''])) === 1;
+  /** Calls `onLateGrant` if the lock is granted after the timeout, as when ioredis reconnects and sends its queue. */
+  async acquire(keys: RedisKeys, value: string, durationMs: number | null, onLateGrant: () => void): Promise<boolean> {
+    const isGranted = this.#send('acquire', keys, [value, durationMs ?? '']).then((result) => Number(result) === 1);
+    try {
+      return await this.#bounded(isGranted);
+    } catch (error) {
+      isGranted.then((isLate) => isLate && onLateGrant()).catch(() => {});
+      throw error;
+    }
   }
 
   async extend(keys: RedisKeys, value: string, durationMs: number, timeoutMs: number): Promise<boolean> {
-    return Number(await this.#run('extend', keys, [value, durationMs], timeoutMs)) === 1;
+    return Number(await this.#bounded(this.#send('extend', keys, [value, durationMs]), timeoutMs)) === 1;
   }
 
   /** Resolves with the number of keys that were deleted. A `value` of null matches any. */
   async release(keys: RedisKeys, value: string | null): Promise<number> {
-    return Number(await (value === null ? this.#run('delete', keys, []) : this.#run('release', keys, [value])));
+    const response = value === null ? this.#send('delete', keys, []) : this.#send('release', keys, [value]);
+    return Number(await this.#bounded(response));
   }
 
   async get(key: string): Promise<string | null> {
-    return (await this.#run('get', { keys: [key], database: undefined }, [])) as string | null;
+    return (await this.#bounded(this.#send('get', { keys: [key], database: undefined }, []))) as string | null;
   }
 
-  #run(
+  #send(
     script: keyof typeof SCRIPTS,
     { keys, database }: RedisKeys,
     args: readonly (string | number)[],
-    timeoutMs: number = this.#port.requestTimeoutMs,
   ): Promise<unknown> {
     const response = new Promise<unknown>((resolve, reject) => {
       const callback = (error: Error | null, result: unknown): void => (error ? reject(error) : resolve(result));
@@ -74,10 +81,13 @@ export class OldRedis {
       const returned = this.#client.eval(...(all as never[])) as Partial<PromiseLike<unknown>> | undefined;
       returned?.then?.(resolve, reject);
     });
-    const wrapped = response.catch((cause: unknown) => {
+    return response.catch((cause: unknown) => {
       throw failure(`failed: ${cause instanceof Error ? cause.message : String(cause)}`, cause);
     });
-    return this.#port.within(timeoutMs, wrapped, () => failure(`did not respond within ${Math.ceil(timeoutMs)} ms`));
+  }
+
+  #bounded<Value>(response: Promise<Value>, timeoutMs: number = this.#port.requestTimeoutMs): Promise<Value> {
+    return this.#port.within(timeoutMs, response, () => failure(`did not respond within ${Math.ceil(timeoutMs)} ms`));
   }
 }
 

@@ -26,7 +26,7 @@ export interface RedisForLocksOptions {
 export interface RedisForLocks {
   /** Resolves with the fencing token while `value` holds `name`, and otherwise with undefined. */
   tokenOf(name: string, value: string): Promise<number | undefined>;
-  /** Does nothing. The lockd client stays open, and `also` too. */
+  /** Waits for pending commands, at most for `requestTimeout`. The lockd client stays open, and `also` too. */
   quit(): Promise<'OK'>;
 }
 
@@ -70,7 +70,7 @@ export function redisForLocks<Redis = any>(client: LockClient, options?: RedisFo
     }
   };
   const store = new LockStore(port, also && new OldRedis(also, port), report);
-  return adapterFor(store, report) as Redis & RedisForLocks;
+  return adapterFor(store, port, report) as Redis & RedisForLocks;
 }
 
 function warnings(port: RedisPort): (error: LockdError) => void {
@@ -88,8 +88,9 @@ type Callback = (error: unknown, result?: unknown) => void;
 /** Thrown for an `EVALSHA` with an unknown hash. It is no failure: the library then sends the script. */
 class NoScript extends Error {}
 
-function adapterFor(store: LockStore, report: (error: unknown) => void): object {
+function adapterFor(store: LockStore, port: RedisPort, report: (error: unknown) => void): object {
   const scripts = new Map<string, Script>();
+  const pending = new Set<Promise<unknown>>();
 
   /** Accepts the calling conventions of ioredis: nested arrays, numbers, and a callback at the end. */
   const command =
@@ -97,11 +98,16 @@ function adapterFor(store: LockStore, report: (error: unknown) => void): object 
     (...given: readonly unknown[]): Promise<unknown> => {
       const callback = typeof given.at(-1) === 'function' ? (given.at(-1) as Callback) : undefined;
       const run = async (): Promise<unknown> => {
+        let response: Promise<unknown> | undefined;
         try {
-          return await handler((callback === undefined ? given : given.slice(0, -1)).flat().map(textOf));
+          response = handler((callback === undefined ? given : given.slice(0, -1)).flat().map(textOf));
+          pending.add(response);
+          return await response;
         } catch (error) {
           if (!(error instanceof NoScript)) report(error);
           throw error;
+        } finally {
+          if (response !== undefined) pending.delete(response);
         }
       };
       const result = run();
@@ -154,7 +160,11 @@ function adapterFor(store: LockStore, report: (error: unknown) => void): object 
       const [name = '', value = ''] = counted('tokenOf', args, 2);
       return await store.tokenOf(name, value);
     }),
-    quit: command(() => Promise.resolve('OK')),
+    // Programs rely on this to finish a release that they do not await.
+    quit: command(async () => {
+      await port.within(port.requestTimeoutMs, Promise.allSettled(pending), () => new Error('timeout')).catch(() => {});
+      return 'OK';
+    }),
     disconnect: () => {},
     // Their callers chain calls on the result, so a rejected promise would go unhandled.
     multi: refuseBatch('MULTI'),

@@ -114,6 +114,29 @@ test('the result has the prefix and the slot that a fence needs', async () => {
 });
 
 test.each([
+  [0, '"doc" is taken'],
+  [1000, '"doc" was not granted within 1000 ms'],
+])('with a wait of %i ms, a busy error has the name without its prefix, and the holder', async (wait, what) => {
+  const { token } = await other.keyed.acquire('app:doc', { lease: '1h', metadata: { user: 'editor' } });
+  const prefixed = await cluster.connect({ prefix: 'app:' });
+  expect(await failureOf(prefixed.keyed.acquire('doc', { lease: '5s', wait }))).toMatchObject({
+    message: `${what}: held by keyed lock ${token} (user=editor)`,
+    retryable: true,
+  });
+});
+
+test('revokePermit ends the key of a permit', async () => {
+  const { key } = await client.keyed.acquire('api', { lease: '1h', permits: 1 });
+  const { holders } = await other.inspect('api');
+  expect(await other.revokePermit('api', holders[0]!, { lockDelay: '20s' })).toBe(true);
+  expect(await failureOf(client.keyed.extend('api', key, '1h'))).toMatchObject({ code: 'LOCKD_NOT_HELD' });
+  const acquire = (more: object) => client.keyed.acquire('api', { lease: '1h', permits: 1, ...more });
+  expect(await failureOf(acquire({ key }))).toMatchObject({ code: 'LOCKD_NOT_HELD' });
+  expect(await failureOf(acquire({ wait: 0 }))).toMatchObject({ code: 'LOCKD_BUSY', because: 'delay' });
+  expect(await cluster.advanceUntil(acquire({}))).toMatchObject({ slot: 1 });
+});
+
+test.each([
   [undefined, /lease/],
   [{ lease: 100 }, /250/],
   [{ lease: '1s', key: 'secret' }, /^(?!.*secret).*16/],

@@ -14,7 +14,7 @@ let client: LockClient;
 let other: LockClient;
 let errors: LockdError[];
 let redis: ReturnType<typeof adapterOf>;
-const adapterOf = (of: LockClient, also?: { eval(): unknown }) =>
+const adapterOf = (of: LockClient, also?: { eval(...args: unknown[]): unknown }) =>
   redisForLocks<Record<'set' | 'setnx' | 'get' | 'del' | 'exists' | 'eval' | 'evalsha' | 'hset', Command>>(of, {
     also,
     onError: (error) => errors.push(error),
@@ -145,4 +145,42 @@ test('with `also`, a Redis that does not respond fails the acquire instead of be
     .catch((error: unknown) => error);
   expect(await cluster.advanceUntil(failure)).toMatchObject({ message: expect.stringContaining('`also`') });
   expect(await other.list()).toEqual([]);
+});
+
+test('with `also`, a lock that Redis grants after the timeout is undone there', async () => {
+  const calls: unknown[][] = [];
+  const failure = adapterOf(client, { eval: (...args) => calls.push(args) })
+    .setnx('job', 'v')
+    .catch((error: unknown) => error);
+  await cluster.advanceUntil(failure);
+  (calls[0]!.at(-1) as (error: null, result: number) => void)(null, 1);
+  await cluster.advance(1);
+  expect(calls[1]?.slice(0, -1)).toEqual([expect.stringContaining("'del'"), 1, 'job', '', 'v']);
+});
+
+test('in an outage, a read times out although an extend keeps trying', async () => {
+  await redis.set('job', 'v', 'EX', 3600, 'NX');
+  await loseQuorum();
+  await cluster.advance('20s');
+  void redis.eval(EXTEND, 1, 'job', 'v', 3_600_000);
+  const failure = await cluster.advanceUntil(redis.get('job').catch((error: unknown) => error));
+  expect(failure).toMatchObject({ code: 'LOCKD_NO_QUORUM' });
+});
+
+test('quit() lets a release finish that nobody awaits', async () => {
+  await redis.setnx('job', 'v');
+  void redis.eval(RELEASE, 1, 'job', 'v');
+  await redis.quit();
+  await client.close();
+  expect([await other.list(), errors]).toEqual([[], []]);
+});
+
+test('a lock outlives its session, and is extended in the next one', async () => {
+  await redis.set('job', 'v', 'EX', 60, 'NX');
+  const { session } = client;
+  for (const node of opened.nodes) opened.internet.cut(opened.hostOf(client), node);
+  await cluster.advance('30s');
+  opened.internet.mendAll();
+  expect(await cluster.advanceUntil(redis.eval(EXTEND, 1, 'job', 'v', 60_000))).toBe(1);
+  expect(client.session).not.toBe(session);
 });
