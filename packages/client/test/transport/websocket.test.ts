@@ -146,6 +146,28 @@ describe('over real WebSockets', () => {
     expect(told).toEqual(['close']);
   });
 
+  // Elsewhere only 127.0.0.1 is a loopback address.
+  test.skipIf(process.platform !== 'linux').each(['before', 'after'])(
+    'one name for all nodes works while the node at its first address hangs %s the upgrade',
+    async (when) => {
+      const port = Number(new URL((await listen()).endpoint).port);
+      const verifyClient = (_: unknown, accept: (isAccepted: boolean) => void): void => {
+        hung++;
+        if (when === 'after') accept(true);
+      };
+      let hung = 0;
+      const hanging = new WebSocketServer({ port, host: '127.0.0.2', verifyClient });
+      servers.push(hanging);
+      await once(hanging, 'listening');
+      const addresses = ['127.0.0.2', '127.0.0.1'].map((address) => ({ address, family: 4 }));
+      vi.spyOn(dns, 'lookup').mockImplementation(((_name: string, _options: unknown, tell: Told) =>
+        tell(null, addresses)) as never);
+      const client = await connect({ endpoints: [`ws://nodes.test:${port}`], connectTimeout: '25s' });
+      expect([await client.withLock('name', (lock) => lock.token), hung > 0]).toEqual([41, true]);
+      await client.close();
+    },
+  );
+
   // Elsewhere a full queue of connections does not keep the next one waiting.
   test.skipIf(process.platform !== 'linux')(
     'a name with several addresses is reached where a connection takes longer than Node gives each of them',
