@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, rmSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { publicPackages } from '../package/contents.mjs';
 import { deadLinks } from '../package/pages.mjs';
 import { readJson, root } from './root.mjs';
-import { run } from './run.mjs';
+import { run, tool } from './run.mjs';
 
 // Only this shows whether an archive lacks a file that is started and not imported, such as the one for a node's own
 // thread.
@@ -14,6 +14,7 @@ const APPLICATION = `
   import { connect, LockdError } from '@lockd/client';
   import { createNode } from 'lockd';
   import * as sdk from 'lockd/client';
+  import { redisForLocks } from 'lockd/redis';
   import { testCluster } from 'lockd/testing';
   import '@lockd/raft/node';
   const [dataDir] = process.argv.slice(1);
@@ -22,22 +23,56 @@ const APPLICATION = `
   const node = await createNode({ name: 'n1', dataDir, listenClient: anyPort, listenPeer: anyPort, initialCluster });
   const client = await connect({ transport: node.localTransport() });
   await client.withLock('name', () => {});
+  const require = createRequire(dataDir);
+  // The adapter takes a client from any copy of the SDK. Tools such as Jest load the CommonJS copy.
+  for (const adapt of [redisForLocks, require('./node_modules/lockd/dist/cjs/redis.cjs').redisForLocks]) {
+    const redis = adapt(client, { onError: () => {} });
+    assert.deepEqual([await redis.set('name', 'value', 'EX', 60, 'NX'), await redis.del('name')], ['OK', 1]);
+    await assert.rejects(redis.incr('name'), LockdError);
+  }
   await client.close();
   await node.stop();
   const cluster = await testCluster();
   const tested = await cluster.connect();
   await assert.rejects(tested.acquire(''), (error) => error instanceof LockdError && error instanceof sdk.LockdError);
   await cluster.close();
-  const require = createRequire(dataDir);
   assert.equal(require('lockd/client').LockdError, sdk.LockdError);
   assert.equal(require('@lockd/client').LockdError, LockdError);
 `;
 
+const REDIS_LIBRARIES = `
+  import { Redis } from 'ioredis';
+  import type { EmbeddedClient } from 'lockd';
+  import type { LockClient } from 'lockd/client';
+  import { redisForLocks } from 'lockd/redis';
+  import Redlock4 from 'redlock4';
+  import Redlock5 from 'redlock5';
+  import { Mutex } from 'semaphore';
+  import { Redlock } from 'sesame';
+  import { redisStore } from 'verrou';
+  declare const client: LockClient;
+  declare const embedded: EmbeddedClient;
+  const plain = redisForLocks(client, { also: new Redis() });
+  const typed = redisForLocks<Redis>(embedded);
+  ${['plain', 'typed', 'redisForLocks(client)']
+    .map(
+      (redis) =>
+        `new Redlock5([${redis}]); new Redlock([${redis}]); new Mutex(${redis}, 'a'); redisStore({ connection: ${redis} });`,
+    )
+    .join('\n')}
+  new Redlock4([plain]); new Redlock4([redisForLocks(client)]);
+  export const token: Promise<number | undefined> = typed.tokenOf('a', 'v');
+  // @ts-expect-error The types of the libraries are in force.
+  new Redlock5([client]);
+  // @ts-expect-error So are those of the archive.
+  redisForLocks(new Redis());
+`;
+
 /**
  * Unpacks the archives of all public packages into an empty folder, checks the links of their pages, and runs an
- * application there. Returns an exit code.
+ * application there. Also type-checks `lockd/redis` with the libraries that it serves. Returns an exit code.
  */
-export function runInstalled(archives) {
+export async function runInstalled(archives) {
   const folder = join(root, '.tsbuild', 'installed');
   rmSync(folder, { recursive: true, force: true });
   for (const description of publicPackages) {
@@ -52,5 +87,34 @@ export function runInstalled(archives) {
       return 1;
     }
   }
-  return run(process.execPath, ['--input-type=module', '-e', APPLICATION, join(folder, 'data')], { cwd: folder });
+  // Without this file, the name `lockd` would refer to the repository's own package.
+  writeFileSync(join(folder, 'package.json'), '{ "private": true }');
+  const code = await run(process.execPath, ['--input-type=module', '-e', APPLICATION, join(folder, 'data')], {
+    cwd: folder,
+  });
+  return code === 0 ? checkRedisTypes(folder) : code;
+}
+
+function checkRedisTypes(folder) {
+  const typesOf = (path) => [join(root, 'packages/lockd/node_modules', path)];
+  const compilerOptions = {
+    strict: true,
+    noEmit: true,
+    skipLibCheck: true,
+    target: 'ESNext',
+    module: 'Preserve',
+    types: ['node'],
+    paths: {
+      ioredis: typesOf('ioredis'),
+      redlock4: typesOf('@types/redlock'),
+      redlock5: typesOf('redlock-5/dist/index.d.ts'),
+      sesame: typesOf('@sesamecare-oss/redlock/build/index.d.ts'),
+      semaphore: typesOf('redis-semaphore/lib/index.d.ts'),
+      verrou: typesOf('@verrou/core/build/src/drivers/redis.d.ts'),
+    },
+  };
+  const files = ['redis.mts', 'redis.cts'];
+  for (const file of files) writeFileSync(join(folder, file), REDIS_LIBRARIES);
+  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions, files }));
+  return tool('tsc', ['--project', folder]);
 }

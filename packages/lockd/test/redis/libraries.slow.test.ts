@@ -1,9 +1,4 @@
-import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { registerStoreTestSuite } from '@verrou/core/test_suite';
 import type { Redis } from 'ioredis';
 import { redisForLocks } from 'lockd/redis';
@@ -141,51 +136,4 @@ describe('the conformance suite of Verrou', () => {
     };
   };
   registerStoreTestSuite({ test: japaTest as never, createStore: () => new RedisStore({ connection }) });
-});
-
-test('the adapter type-checks with each library', { timeout: 120_000 }, () => {
-  const inPackage = (path: string): string => fileURLToPath(new URL(`../../${path}`, import.meta.url));
-  const folder = mkdtempSync(join(tmpdir(), 'lockd-redis-types-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const typesOf = (path: string): string[] => [inPackage(`node_modules/${path}`)];
-  const compilerOptions = {
-    ...{ strict: true, noEmit: true, skipLibCheck: true, target: 'ESNext', module: 'Preserve' },
-    ...{ allowImportingTsExtensions: true, customConditions: ['lockd-source'] },
-    ...{ types: ['node'], typeRoots: [inPackage('../../node_modules/@types')] },
-    paths: {
-      'lockd/*': [inPackage('src/embedded/*.ts')],
-      ioredis: typesOf('ioredis'),
-      redlock4: typesOf('@types/redlock'),
-      redlock5: typesOf('redlock-5/dist/index.d.ts'),
-      sesame: typesOf('@sesamecare-oss/redlock/build/index.d.ts'),
-      semaphore: typesOf('redis-semaphore/lib/index.d.ts'),
-      verrou: typesOf('@verrou/core/build/src/drivers/redis.d.ts'),
-    },
-  };
-  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions }));
-  writeFileSync(
-    join(folder, 'program.ts'),
-    `import { Redis } from 'ioredis';
-    import { redisForLocks } from 'lockd/redis';
-    import Redlock4 from 'redlock4';
-    import Redlock5 from 'redlock5';
-    import { Mutex } from 'semaphore';
-    import { Redlock } from 'sesame';
-    import { redisStore } from 'verrou';
-    declare const client: import('lockd/sdk').LockClient;
-    const plain = redisForLocks(client, { also: new Redis() });
-    const typed = redisForLocks<Redis>(client);
-    ${['plain', 'typed', 'redisForLocks(client)']
-      .map(
-        (redis) =>
-          `new Redlock5([${redis}]); new Redlock([${redis}]); new Mutex(${redis}, 'a'); redisStore({ connection: ${redis} });`,
-      )
-      .join('\n')}
-    new Redlock4([plain]); new Redlock4([redisForLocks(client)]);
-    export const token: number | undefined = await typed.tokenOf('a', 'v');
-    // @ts-expect-error The libraries' types are in force.
-    new Redlock5([client]);`,
-  );
-  const { stdout, status } = spawnSync(inPackage('../../node_modules/.bin/tsc'), ['--project', folder]);
-  expect([stdout.toString(), status]).toEqual(['', 0]);
 });
