@@ -61,6 +61,8 @@ export interface GatewayDependencies {
   readonly electionTimeoutMs: number;
   /** If false, commands never wait to be proposed together with others. Default true. */
   readonly mayGather?: boolean | undefined;
+  /** Whether the commands of clients must wait for the level of a new cluster. Default: never. */
+  readonly isLevelPending?: (() => boolean) | undefined;
   /** Tokens that clients must show. Undefined if they need none. */
   readonly clientTokens: ClientTokens | undefined;
   readonly table: LockTable;
@@ -137,6 +139,7 @@ export class Gateway {
       metrics,
       timeoutMs: electionTimeoutMs,
       mayGather: dependencies.mayGather,
+      mustWait: dependencies.isLevelPending,
       onMayBeLost: () => {
         this.sessions.notifyPossibleLoss();
         this.keyed.notifyPossibleLoss();

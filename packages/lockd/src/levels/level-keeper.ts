@@ -12,6 +12,8 @@ import type { Proposer } from '../support/proposer.ts';
  */
 const DELAY_MS = 24 * 3600 * 1000;
 const CHECK_INTERVAL_MS = 1000;
+/** The first commands of a new cluster wait at most this long for its level, because a member may be missing. */
+const FIRST_RAISE_MS = 2000;
 
 export interface LevelKeeperDependencies {
   readonly self: NodeId;
@@ -45,6 +47,7 @@ export interface UpgradeBlocker {
 export class LevelKeeper {
   readonly #dependencies: LevelKeeperDependencies;
   #nextCheckMs = 0;
+  #firstRaiseDueMs: number | undefined;
 
   constructor(dependencies: LevelKeeperDependencies) {
     this.#dependencies = dependencies;
@@ -69,13 +72,25 @@ export class LevelKeeper {
     return Math.min(...this.#members().map(({ version }) => version?.level ?? LATEST_LEVEL));
   }
 
-  /** Called at the end of each turn. Checks about once a second whether the level can rise. */
+  /**
+   * Whether the leader of a new cluster is about to raise the level. Commands of clients must wait for that, or the first
+   * client would get a session at level 1, and its calls would fail with LOCKD_UNSUPPORTED.
+   */
+  isAboutToRaise(): boolean {
+    const { clock, driver, firstIndexMin, own, table } = this.#dependencies;
+    if (table.level > FIRST_LEVEL || own.level <= this.requiredLevel || !table.isUntouched) return false;
+    if (firstIndexMin === undefined || driver.status().lastIndex < firstIndexMin) return false;
+    this.#firstRaiseDueMs ??= clock.nowMs() + FIRST_RAISE_MS;
+    return clock.nowMs() < this.#firstRaiseDueMs;
+  }
+
+  /** Called at the end of each turn. Checks whether the level can rise: about once a second, unless commands wait. */
   tick(): void {
     const { clock, own } = this.#dependencies;
     if (own.level <= this.requiredLevel || clock.nowMs() < this.#nextCheckMs || !this.#leads) return;
     this.#nextCheckMs = clock.nowMs() + CHECK_INTERVAL_MS;
-    if (this.blocker() !== undefined || !this.#isTime()) return;
-    this.raise();
+    const isRaised = this.blocker() === undefined && this.#isTime() && this.raise();
+    if (!isRaised && this.isAboutToRaise()) this.#nextCheckMs = 0;
   }
 
   /** Returns why the level cannot rise, or undefined if it can or is the highest already. */
@@ -105,7 +120,7 @@ export class LevelKeeper {
   }
 
   /**
-   * Proposes the next level. The caller must check `obstacle` first. Returns whether the proposal was accepted. The
+   * Proposes the next level. The caller must check `blocker` first. Returns whether the proposal was accepted. The
    * level has risen once the table has applied the change.
    */
   raise(): boolean {

@@ -253,6 +253,7 @@ export async function openParts(
     addresses,
     health: environment.status === undefined ? health : { status: environment.status },
     operations,
+    isLevelPending: () => levels.isAboutToRaise(),
     peers: transport,
     tableBudgetOf: (member) => (member === self ? software : transport.versionOf(member))?.tableBudgetBytes,
     mayGather: environment.mayGather,

@@ -16,6 +16,8 @@ export interface RouteDependencies {
   readonly timeoutMs: number;
   /** If false, no command waits for others (see group-commit.ts). For tests whose clock may not advance. Default true. */
   readonly mayGather?: boolean | undefined;
+  /** While this returns true, the leader keeps commands instead of proposing them. */
+  readonly mustWait?: (() => boolean) | undefined;
   readonly turns: Pick<TurnSchedule, 'wake'>;
   readonly driver: {
     /** `awaitedBy` is the node whose clients wait for the outcome. Undefined means this node. */
@@ -216,6 +218,7 @@ export class CommandRoute {
     const live = withoutStale(batch);
     if (live === undefined) return true;
     if (this.#isLeader) {
+      if (this.#dependencies.mustWait?.() === true) return false;
       const result = this.#dependencies.driver.propose(live.bytes, 0, live.ends, from);
       if (result.type === 'accepted') {
         this.#proposed.add(live.ends.length);

@@ -88,6 +88,13 @@ describe("embed({ peers: 'this-machine' })", { timeout: 60_000 }, () => {
     }
   });
 
+  test('the first calls in a new directory can use the latest cluster level', async () => {
+    const client = await embed();
+    const job = client.cronJob('job', { key: 'today', skipIfRunning: true }, () => 'ran');
+    const results = await Promise.all([job, client.keyed.acquire('name', { lease: '1m' })]);
+    expect(results).toMatchObject([{ value: 'ran' }, { name: 'name' }]);
+  });
+
   test('clients of one directory share a node, which has no peer port and stops with the last of them', async () => {
     const [first, second] = await Promise.all([embed(), embed({ dataDir: `${options.dataDir}/../data` })]);
     expect(await first.cluster.settled()).toBe('ready');
