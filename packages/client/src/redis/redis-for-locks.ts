@@ -83,7 +83,7 @@ function warnings(port: RedisPort): (error: LockdError) => void {
 }
 
 type Handler = (args: readonly string[]) => Promise<unknown>;
-type Callback = (error: unknown, result?: unknown) => void;
+type Callback = (error: unknown, result?: unknown) => unknown;
 
 /** Thrown for an `EVALSHA` with an unknown hash. It is no failure: the library then sends the script. */
 class NoScript extends Error {}
@@ -111,7 +111,12 @@ function adapterFor(store: LockStore, port: RedisPort, report: (error: unknown) 
         }
       };
       const result = run();
-      if (callback !== undefined) void result.then((value) => callback(null, value), callback);
+      // The callback's result is dropped. Redlock 4 returns a promise that rejects whenever the lock is busy.
+      if (callback !== undefined)
+        void result.then(
+          (value) => void callback(null, value),
+          (error: unknown) => void callback(error),
+        );
       return result;
     };
 

@@ -184,3 +184,16 @@ test('a lock outlives its session, and is extended in the next one', async () =>
   expect(await cluster.advanceUntil(redis.eval(EXTEND, 1, 'job', 'v', 60_000))).toBe(1);
   expect(client.session).not.toBe(session);
 });
+
+test('the result of a callback is ignored, so that a promise from it causes no unhandled rejection', async () => {
+  const returned = Promise.resolve();
+  const then = vi.spyOn(returned, 'then');
+  const results: unknown[] = [];
+  const callback = (error: LockdError | null, value?: unknown): object => {
+    results.push(error?.code ?? value);
+    return returned;
+  };
+  await Promise.allSettled([redis.setnx('job', 'v', callback), redis.hset('job', callback)]);
+  await cluster.advance(1);
+  expect([results, then.mock.calls]).toEqual([['LOCKD_UNSUPPORTED', 1], []]);
+});
