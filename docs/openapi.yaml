@@ -270,6 +270,25 @@ components:
         holderCount: { type: integer }
         waiterCount: { type: integer }
         reservationCount: { type: integer }
+        completions:
+          type: array
+          description: The 20 latest completed keys of run-once jobs with this name. Absent if there are none.
+          items:
+            type: object
+            required: [key, restMs]
+            properties:
+              key: { type: string }
+              completedAt: { type: integer, format: int64, description: "The approximate Unix time, in milliseconds." }
+              restMs: { type: integer, description: The time until the record expires. }
+        completionCount: { type: integer }
+        latch:
+          type: object
+          description: The latch with this name. Absent if it has counted nothing.
+          required: [counted, keys, restMs]
+          properties:
+            counted: { type: integer }
+            keys: { type: array, items: { type: string }, description: The 20 latest keys. }
+            restMs: { type: integer, description: The time until the latch resets. }
         index: { type: string, pattern: "^[0-9]+$", description: The log index of this state. }
     Holder:
       type: object
@@ -281,6 +300,7 @@ components:
         mode: { $ref: "#/components/schemas/Mode" }
         metadata: { $ref: "#/components/schemas/Metadata" }
         since: { $ref: "#/components/schemas/Since" }
+        identity: { $ref: "#/components/schemas/Identity" }
         permits: { type: integer, description: "The number of permits, if the holder has several." }
         isKeyed: { type: boolean, description: Whether the lock belongs to a key instead of a session. }
         restMs: { type: integer, description: "The time until a keyed lock expires, accurate to a few seconds." }
@@ -304,7 +324,16 @@ components:
         position: { type: integer, description: The waiter at position 1 is next. }
         metadata: { $ref: "#/components/schemas/Metadata" }
         since: { $ref: "#/components/schemas/Since" }
+        identity: { $ref: "#/components/schemas/Identity" }
         isKeyed: { type: boolean, description: Whether the wait belongs to a key instead of a session. }
+    Identity:
+      type: object
+      description: The process that has the session.
+      properties:
+        program: { type: string }
+        host: { type: string }
+        pid: { type: integer }
+        address: { type: string, description: The IP address from which it connected last. }
     Reservation:
       type: object
       description: Blocks the name for some time after its holder has gone.

@@ -72,6 +72,10 @@ test('HTTP and the SDK share names, queues and fencing tokens', async () => {
   expect(await http.acquire('a', 'other')).toMatchObject({ status: 409, body: { because: 'minHold' } });
   expect((await http.inspect('a')).body['reservations']).toMatchObject([{ why: 'minHold' }]);
 
+  await client.once('job', { key: 'today' }, () => {});
+  await client.latch('job', { count: 2 }).countDown('first');
+  expect((await http.inspect('job')).body).toMatchObject({ completions: [{ key: 'today' }], latch: { counted: 1 } });
+
   const odd = '\ufdd0 \ud800';
   await http.acquire(odd, 'k');
   expect((await client.tryAcquire(odd)).ok).toBe(false);
