@@ -62,7 +62,10 @@ export class NodeThread implements EmbeddedNode {
       // The application's loaders and conditions are for its own sources.
       execArgv: [],
     });
-    this.#worker.on('message', (message: MessageFromNode) => this.#onMessage(message));
+    this.#worker.on('message', (message: MessageFromNode | { readonly type?: undefined }) => {
+      // In watch mode, Node.js reports the thread's imports on this port.
+      if (message.type !== undefined) this.#onMessage(message);
+    });
     this.#worker.on('error', (error) => {
       this.#cause = error;
     });
