@@ -7,7 +7,7 @@ import { DEFAULTS } from '../config/settings.ts';
 import { ControlConnection, type Dialer } from '../discovery/control-connection.ts';
 import { dialControl } from '../discovery/dial.ts';
 import { type InitRequest, type InitResult, initCluster } from '../discovery/init.ts';
-import type { Report } from '../discovery/protocol.ts';
+import { PEER_PORT_OFFSET, type Report } from '../discovery/protocol.ts';
 import { InstanceThread } from '../embedded/instance-thread.ts';
 import { openPort } from '../embedded/local-transport.ts';
 import { NodeStartError } from '../storage/node-error.ts';
@@ -51,6 +51,7 @@ export class Clustered implements Instance {
   #cancelCheck: (() => void) | undefined;
   /** Set when the last client has begun to close. This process then no longer takes the instance over. */
   #leaving: Promise<void> | undefined;
+  #endLeaving: (() => void) | undefined;
   #isStopped = false;
 
   private constructor(settings: InstanceSettings, peers: ClusterPeers, clock: Clock) {
@@ -61,7 +62,7 @@ export class Clustered implements Instance {
     // Only pending calls keep the process alive.
     this.#dialer = { clock, dial: (client) => dialControl(client, tls).on('upgrade', ({ socket }) => socket.unref()) };
     this.#turn = new StartTurn(settings.dataDir, clock);
-    this.target = { background: true, transport: this.#transport(webSocketTransport({ secret: settings.secrets })) };
+    this.target = { transport: this.#transport(webSocketTransport({ secret: settings.secrets })) };
   }
 
   /** Hosts the instance unless another process does. Rejects for a local fault, but not if discovery fails. */
@@ -116,7 +117,12 @@ export class Clustered implements Instance {
   }
 
   leave(handoverMs: number): void {
-    this.#leaving ??= this.#thread?.leave(handoverMs) ?? Promise.resolve();
+    this.#leaving ??= new Promise((resolve) => {
+      this.#endLeaving = resolve;
+      void Promise.resolve(this.#thread?.leave(handoverMs)).then(resolve);
+    });
+    // The thread gets only the first timeout, and a later one may be shorter.
+    void within(this.#clock, handoverMs, this.#leaving).then(this.#endLeaving);
   }
 
   async stop(): Promise<void> {
@@ -213,8 +219,8 @@ export class Clustered implements Instance {
       this.#thread = await InstanceThread.start(configuration, discoveryOf(this.#peers, port), log);
       this.#hostFailure = undefined;
     } catch (error) {
-      this.#hostFailure = error as Error;
-      throw error;
+      this.#hostFailure = withRemedy(error as Error);
+      throw this.#hostFailure;
     } finally {
       this.#hostAfterMs = this.#clock.nowMs() + CHECK_MS;
     }
@@ -236,4 +242,10 @@ export class Clustered implements Instance {
       throw new Error(`this instance cannot find its own address (${reason}). Check \`peers\``, { cause: error });
     }
   }
+}
+
+function withRemedy(error: Error): Error {
+  if (!(error instanceof NodeStartError) || error.code !== 'listen') return error;
+  const remedy = `An instance needs \`port\`, and \`port\` plus ${PEER_PORT_OFFSET}, at \`host\`: free them, or set other values`;
+  return new NodeStartError(error.code, `${error.message}. ${remedy}`, error.cause);
 }

@@ -1,5 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
-import { mkdir, realpath } from 'node:fs/promises';
+import { mkdir, mkdtemp, realpath, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import { type CloseOptions, connect, type Duration, type LockClient } from '@lockd/client';
 import { ConfigurationError } from '../config/config.ts';
 import { NodeStartError } from '../storage/node-error.ts';
@@ -30,8 +31,8 @@ export type EmbeddedClient = LockClient & {
  * `close()` before the process exits. Calls with the same data directory share one node.
  *
  * Rejects with a `NodeStartError` for a local fault: an invalid option, an unusable data directory, or a port that another
- * program uses. Invalid session options are rejected as by `connect`. Except with `'this-machine'`, it resolves even if
- * there is no cluster: see `cluster.settled()`.
+ * program uses. Invalid session options are rejected as by `connect`. It resolves even if there is no cluster, unless
+ * `background` is false: see `cluster.settled()`.
  *
  * @example
  * const locks = await embed({ peers: 'this-machine' });
@@ -44,7 +45,8 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
     if (given.peers.type === 'this-machine') refuseOrchestrator(given);
     const settings = { ...given, dataDir: await makeDirectory(given.dataDir) };
     reference = await referenceInstance(settings, () => startInstance(settings));
-    return withCluster(await connect({ ...session, ...reference.instance.target }), reference, settings.log);
+    const client = await connect({ ...session, background: session.background ?? true, ...reference.instance.target });
+    return withCluster(client, reference, settings.log);
   } catch (error) {
     await reference?.release();
     throw error instanceof ConfigurationError ? new NodeStartError('configuration', error.message, error) : error;
@@ -58,13 +60,14 @@ async function startInstance(settings: InstanceSettings): Promise<Instance> {
     : Clustered.start(settings, peers, realClock);
 }
 
-/** Resolves to the real path, so that two paths of one directory share an instance. */
+/** Creates the directory, and checks that it is writable. Resolves to the real path, so that two paths of one directory share an instance. */
 async function makeDirectory(dataDir: string): Promise<string> {
   try {
     await mkdir(dataDir, { recursive: true, mode: 0o700 });
+    await rmdir(await mkdtemp(join(dataDir, 'probe-')));
     return await realpath(dataDir);
   } catch (error) {
-    const message = `${dataDir} cannot be created (${(error as Error).message}): set \`dataDir\` to a writable directory`;
+    const message = `cannot write to ${dataDir} (${(error as Error).message}): set \`dataDir\` to a writable directory`;
     throw new NodeStartError('data-directory', message, error);
   }
 }

@@ -25,12 +25,12 @@ export interface InstanceStatus {
 /** A process's part in a cluster. Each mode of `peers` implements this. All clients of one data directory share it. */
 export interface Instance {
   /** Options with which `connect` reaches the cluster. */
-  readonly target: Pick<ConnectOptions, 'endpoints' | 'clusterId' | 'transport' | 'background'>;
+  readonly target: Pick<ConnectOptions, 'endpoints' | 'clusterId' | 'transport'>;
   /** Resolves within a bounded time, and never rejects. */
   status(client: LockClient): Promise<InstanceStatus>;
   /** Rejects with an `InitError`. */
   init(request: InitRequest, notify: (line: string) => void): Promise<InitResult>;
-  /** Starts to hand the instance's seat over. Called once, when the last client begins to close. `stop` waits for it. */
+  /** Starts to hand the instance's seat over. Called when the last client begins to close. A later call can only shorten the wait of `stop`. */
   leave?(handoverMs: number): void;
   /** Called once, when the last client has closed. Never rejects. */
   stop(): Promise<void>;
@@ -88,9 +88,9 @@ export async function referenceInstance(
   };
   let isClosing = false;
   const beginRelease = (instance: Instance, handoverMs: number): void => {
-    if (isClosing) return;
+    if (!isClosing) shared.closing++;
     isClosing = true;
-    if (++shared.closing < shared.references || instance.leave === undefined) return;
+    if (shared.closing < shared.references || instance.leave === undefined) return;
     refuseNewClients();
     instance.leave(handoverMs);
   };

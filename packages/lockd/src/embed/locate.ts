@@ -41,13 +41,15 @@ export function initCommandOf(peers: ClusterPeers, port: number, defaultPort: nu
  * {@link ConfigurationError} if there are several, and another error if there is none yet.
  */
 export async function findOwnHost(discovered: readonly HostPort[], port: number): Promise<string> {
-  const resolved = await Promise.all(
+  const resolved = await Promise.allSettled(
     discovered.map(async (address) => {
-      const [host] = isIP(address.host) === 0 ? await ipAddressesOf(address.host).catch(() => []) : [address.host];
+      const [host] = isIP(address.host) === 0 ? await ipAddressesOf(address.host) : [address.host];
       return host === undefined ? [] : [{ host, port: address.port }];
     }),
   );
-  const all = resolved.flat();
+  const all = resolved.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
+  const [first] = resolved;
+  if (all.length === 0 && first?.status === 'rejected') throw first.reason;
   // A machine may resolve its own name to loopback, where the other machines cannot reach it.
   const remote = all.filter(({ host }) => !isLoopback(host));
   const candidates = remote.length > 0 ? remote : all;

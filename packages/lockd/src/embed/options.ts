@@ -21,6 +21,19 @@ const TARGET_OPTIONS = [
   'credentialsFile',
 ] as const;
 
+/**
+ * Misspellings and synonyms of the options of `embed`, in lower case and without separators. They are rejected, because a
+ * process that falls back to another port or directory may not share its locks. `connect` warns about other unknown names.
+ */
+const MEANT = {
+  peers: /^(peer\w*|nodes|hosts|members|seeds|initialcluster)$/,
+  secret: /^(shared|cluster)?secrets?$/,
+  dataDir: /^(data\w*|dir|directory|path|folder)$/,
+  host: /^(host(name)?|address|bind|listen\w*)$/,
+  port: /^(client)?ports?$/,
+  log: /^log(ger|ging)?$/,
+} as const;
+
 /** The options of `connect` that `embed` passes on. */
 export type SessionOptions = Omit<ConnectOptions, (typeof TARGET_OPTIONS)[number] | 'secret'>;
 
@@ -72,11 +85,7 @@ export function parseOptions(options: EmbedOptions): {
   if (typeof options !== 'object' || options === null || Array.isArray(options))
     throw new ConfigurationError(`embed needs an object with options, such as { peers: '${THIS_MACHINE}' }`);
   const { peers: givenPeers, secret, dataDir: givenDir, host: givenHost, port: givenPort, log, ...session } = options;
-  const foreign = TARGET_OPTIONS.find((name) => (session as ConnectOptions)[name] !== undefined);
-  if (foreign !== undefined)
-    throw new ConfigurationError(
-      `embed has no option \`${foreign}\`: use \`peers\` and \`secret\`, or call connect to use a standalone cluster`,
-    );
+  for (const [name, value] of Object.entries(session)) if (value !== undefined) checkName(name);
   const { peers, port } = parsePeers(givenPeers, givenPort, { peers: '`peers`', port: '`port`' });
   const isLocal = peers.type === 'this-machine';
   const secrets = isLocal ? [] : parseSecret(secret);
@@ -96,6 +105,16 @@ export function parseOptions(options: EmbedOptions): {
     },
     session,
   };
+}
+
+function checkName(name: string): void {
+  const normal = name.toLowerCase().replace(/[-_]/g, '');
+  const meant = Object.entries(MEANT).find(([, pattern]) => pattern.test(normal))?.[0];
+  if (meant !== undefined) throw new ConfigurationError(`embed has no option \`${name}\`: did you mean \`${meant}\`?`);
+  if (TARGET_OPTIONS.some((each) => each === name))
+    throw new ConfigurationError(
+      `embed has no option \`${name}\`: use \`peers\` and \`secret\`, or call connect to use a standalone cluster`,
+    );
 }
 
 function parseSecret(given: unknown): readonly string[] {

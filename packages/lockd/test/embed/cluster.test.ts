@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import { SUBPROTOCOL_CONTROL } from '../../src/discovery/protocol.ts';
 import { findOwnHost } from '../../src/embed/locate.ts';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../src/index.ts';
 import { realClock } from '../../src/support/clock.ts';
+import { startDnsServer } from '../support/dns-server.ts';
 import { startWorker } from '../support/embed-worker.ts';
 import { builtPackage } from '../support/embedded.ts';
 import { neighbouringPorts } from '../support/ports.ts';
@@ -115,6 +116,14 @@ describe('two instances', { timeout: 60_000 }, () => {
   });
 });
 
+test('a second close() shortens the handover of the only instance', async () => {
+  const client = await embed(0, { peers: `127.0.0.1:${port}` });
+  await client.cluster.init();
+  await client.cluster.settled();
+  await Promise.all([client.close({ handover: '1h' }), client.close({ handover: 0 })]);
+  expect(await client.cluster.status()).toMatchObject({ isHost: false });
+});
+
 describe('local faults', () => {
   test('embed resolves if discovery fails, and reports that', async () => {
     const client = await embed(0, { peers: () => Promise.reject(new Error('the registry is down')) });
@@ -125,7 +134,38 @@ describe('local faults', () => {
   test('embed rejects if another program has the peer port', async () => {
     const server = createServer().listen(port + 100, '127.0.0.1');
     cleanups.push(() => server.close());
-    await expect(embed(0)).rejects.toMatchObject({ name: 'NodeStartError', code: 'listen' });
+    const message = expect.stringContaining('`port` plus 100');
+    await expect(embed(0)).rejects.toMatchObject({ name: 'NodeStartError', code: 'listen', message });
+  });
+
+  test.each(['this-machine', '127.0.0.1'])(
+    'embed with peers %s rejects if the directory is read-only',
+    async (peers) => {
+      await builtPackage();
+      chmodSync(directory, 0o555);
+      if (process.geteuid?.() === 0) {
+        process.seteuid?.(65_534);
+        cleanups.push(() => process.seteuid?.(0));
+      }
+      const message = expect.stringContaining('set `dataDir` to a writable directory');
+      await expect(embed(0, { peers, dataDir: directory })).rejects.toMatchObject({ code: 'data-directory', message });
+    },
+  );
+
+  test.each(['dns:shop.test', 'shop.test'])(
+    'peers %s, which does not resolve, is named as the reason',
+    async (peers) => {
+      const dns = await startDnsServer();
+      cleanups.push(() => dns.close());
+      const client = await embed(0, { peers });
+      const message = expect.stringContaining('ENOTFOUND shop.test');
+      await expect(client.acquire('name', { wait: 50 })).rejects.toMatchObject({ message });
+    },
+  );
+
+  test('with background: false, embed rejects unless it gets a session', async () => {
+    const embedding = embed(0, { peers: () => [], background: false, connectTimeout: 100 });
+    await expect(embedding).rejects.toThrow('discovery returned no address');
   });
 
   test('the own address is the local one with the own port, or else the source of the route', async () => {

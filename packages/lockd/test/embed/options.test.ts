@@ -62,6 +62,10 @@ describe('the options of embed', () => {
     [{ secret: `,${secret}` }, 'its entry 1 has 0 characters'],
     [{ dataDir: '~/locks' }, 'only a shell expands ~'],
     [{ endpoints: ['a'] }, 'embed has no option `endpoints`'],
+    [{ data_dir: '/locks' }, 'embed has no option `data_dir`: did you mean `dataDir`?'],
+    [{ peers: undefined, peer: 'a' }, 'did you mean `peers`?'],
+    [{ PORT: 8000 }, 'did you mean `port`?'],
+    [{ logger: {} }, 'did you mean `log`?'],
     [{ log: () => {} }, '`log` must have the methods'],
   ])('%j is rejected', (options, message) => {
     expect(() => settingsOf({ peers: 'a', ...options })).toThrow(message);

@@ -163,10 +163,13 @@ describe("embed({ peers: 'this-machine' })", { timeout: 60_000 }, () => {
   test('a frozen host keeps the node, and a deleted directory is reported instead of bootstrapped again', async () => {
     const host = await startWorker();
     const client = await embed();
+    await client.cluster.settled();
     host.child.kill('SIGSTOP');
     const frozen = { state: 'pending', isHost: false, reason: expect.stringContaining('is frozen') };
     await until('the host to freeze', async () => (await client.cluster.status()).state !== 'ready');
     expect(await client.cluster.status()).toMatchObject(frozen);
+    // Another process starts all the same.
+    expect(await (await startWorker()).call('status')).toMatchObject(frozen);
     rmSync(options.dataDir, { recursive: true });
     host.child.kill('SIGKILL');
     await until('the reason', async () => (await client.cluster.status()).reason?.includes('was deleted'));
