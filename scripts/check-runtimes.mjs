@@ -52,7 +52,7 @@ async function check(name, body) {
 
 async function onRuntime(dataDir, runtime, ...flags) {
   const [command, ...args] = [binary(project, runtime), ...flags, 'on-runtime.mjs'];
-  const settings = { PORT: await freePorts(), DATA_DIR: dataDir, COMMAND: JSON.stringify([command, ...args]) };
+  const settings = { PORT: await freePorts(110), DATA_DIR: dataDir, COMMAND: JSON.stringify([command, ...args]) };
   await execute(command, args, project, { ...OFFLINE, ...settings });
 }
 

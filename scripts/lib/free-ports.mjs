@@ -1,11 +1,12 @@
 import { createServer } from 'node:net';
 
-/** Finds six consecutive ports on which nobody listens, and returns the first. */
-export async function freePorts() {
-  for (let first = 20_000 + (process.pid % 10_000); ; first += 6) {
+/** Finds `count` consecutive ports on which nobody listens, and returns the first. */
+export async function freePorts(count = 6) {
+  for (let first = 20_000 + (process.pid % 10_000); ; first += count) {
     const free = await Promise.all(
-      [0, 1, 2, 3, 4, 5].map(
-        (at) =>
+      Array.from(
+        { length: count },
+        (_, at) =>
           new Promise((resolve) => {
             const probe = createServer();
             probe.once('error', () => resolve(false));

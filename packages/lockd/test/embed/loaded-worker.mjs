@@ -26,11 +26,12 @@ async function main() {
 
   const onError = (error) => isStopping || record('error', error.message);
   for (const name of ['shared 1', 'shared 2', `own ${process.pid}`]) work(name).catch(onError);
-  process.on('SIGINT', () => {
-    isStopping = true;
-    void locks.close({ drain: '10s' }).then(() => process.exit(0));
-  });
-  process.send('ready');
+  for (const signal of ['SIGINT', 'SIGTERM'])
+    process.on(signal, () => {
+      isStopping = true;
+      void locks.close({ drain: '10s' }).then(() => process.exit(0));
+    });
+  process.send?.('ready');
 }
 
 void main();

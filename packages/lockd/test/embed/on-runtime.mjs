@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { get } from 'node:https';
 import process from 'node:process';
+import { setTimeout as pause } from 'node:timers/promises';
 import { createNode, embed } from 'lockd';
 import { connect } from 'lockd/client';
 
@@ -17,6 +18,7 @@ setTimeout(() => process.exit(3), 120_000).unref();
 if (process.env.IS_HOST === undefined) {
   await checkTakeover();
   await checkSecret();
+  await checkCluster();
 } else {
   await embed(options);
   process.stdout.write('hosting\n');
@@ -68,6 +70,39 @@ async function checkSecret() {
   assert.equal(await statusWithoutCertificate(port + 1, '/'), 403);
   await assert.rejects(statusWithoutCertificate(port + 3, '/'));
   await Promise.all(nodes.map((node) => node.stop()));
+}
+
+/** Instances on five ports: `lockd init`, a replaced founder, a wrong secret, and discovery by name. */
+async function checkCluster() {
+  const secret = '1'.repeat(32);
+  const portOf = (n) => port + 5 + n;
+  const peers = [0, 1, 2].map((n) => `127.0.0.1:${portOf(n)}`);
+  const start = (n, more) => embed({ peers, secret, port: portOf(n), dataDir: `${dataDir}/instance${n}`, ...more });
+  const founder = await start(0, { peers: 'dns:localhost' });
+  await until(founder, ({ reason }) => reason.includes('lockd init --peers dns:localhost'));
+  await founder.cluster.init();
+  const others = await Promise.all([start(1), start(2), start(3, { peers: async () => peers })]);
+  for (const each of others) assert.equal(await each.cluster.settled(), 'ready');
+  const held = await others[0].acquire('held');
+  await founder.close();
+  assert.ok((await others[1].withLock('other', (lock) => lock.token)) > held.token);
+  assert.equal((await others[2].tryAcquire('held')).ok, false);
+  await until(others[0], ({ node }) => node?.members.filter(({ role }) => role === 'voter').length === 3);
+  assert.ok(held.held);
+
+  const stranger = await start(4, { secret: '2'.repeat(32) });
+  await until(stranger, ({ reason }) => reason.includes('another secret'));
+  await assert.rejects(start(1, { dataDir: `${dataDir}/same-port` }), { code: 'listen' });
+  await Promise.all([stranger, ...others].map((each) => each.close({ handover: 0 })));
+}
+
+async function until(locks, isExpected) {
+  for (let attempt = 1; ; attempt++) {
+    const status = await locks.cluster.status();
+    if (isExpected(status)) return;
+    assert.ok(attempt < 300, JSON.stringify(status));
+    await pause(100);
+  }
 }
 
 function statusWithoutCertificate(to, path) {
