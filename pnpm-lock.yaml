@@ -124,6 +124,15 @@ importers:
         specifier: workspace:*
         version: link:../../packages/lockd
 
+  examples/web-shop:
+    dependencies:
+      '@lockd/example-support':
+        specifier: workspace:*
+        version: link:../support
+      lockd:
+        specifier: workspace:*
+        version: link:../../packages/lockd
+
   jepsen-style-tests:
     dependencies:
       '@lockd/client':

@@ -1,4 +1,8 @@
-// Runs an application that calls embed({ peers: 'this-machine' }) under PM2: pm2 start ecosystem.config.cjs
+// Runs an application that calls embed() under PM2, such as examples/web-shop/server.js.
+//
+// One machine:      LOCKD_PEERS=this-machine pm2 start ecosystem.config.cjs
+// Several machines: set LOCKD_PEERS to their addresses and LOCKD_SECRET, start PM2 on each, and run `lockd init` once.
+//                   Reload one machine at a time.
 //
 // The application must:
 // - call process.send('ready') after `await locks.cluster.settled()`;
@@ -13,8 +17,8 @@ module.exports = {
       // `pm2 reload` stops an old process only after its replacement can get locks.
       wait_ready: true,
       listen_timeout: 30_000,
-      // PM2 sends SIGKILL this long after SIGINT. It must exceed the `drain` of close() plus `releaseTimeout`, because a
-      // killed process keeps its locks until its session expires. The default is 1.6 s.
+      // PM2 sends SIGKILL this long after SIGINT. It must exceed the `handover` of close(), and its `drain` plus
+      // `releaseTimeout`, because a killed process keeps its locks until its session expires. The default is 1.6 s.
       kill_timeout: 30_000,
     },
   ],

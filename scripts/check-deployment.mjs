@@ -1,12 +1,27 @@
 // Runs what the container image contains, and lets the programs that read the files in deploy/ check them.
+import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
-import { chmodSync, chownSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { freePorts } from './lib/free-ports.mjs';
 import { root } from './lib/root.mjs';
 
 const NOBODY = 65_534;
+const SHOP = join(root, 'examples/web-shop');
 const work = mkdtempSync(join(tmpdir(), 'lockd-deployment-'));
 const image = join(work, 'image');
 const deploy = (name) => join(root, 'deploy', name);
@@ -34,6 +49,8 @@ try {
   await check('kubernetes.yaml', () =>
     run('kubectl', ['annotate', '--local', '-f', deploy('kubernetes.yaml'), 'checked=yes', '-o', 'name']),
   );
+  await check('kubernetes-embedded.yaml', runsAsPod);
+  await check('ecosystem.config.cjs', reloadsUnderPm2);
 } finally {
   rmSync(work, { recursive: true, force: true });
 }
@@ -79,18 +96,93 @@ async function runsHealthily() {
   const node = spawn(join(image, 'bin', 'lockd.js'), ['start'], { cwd: '/', env, stdio: 'ignore', ...user });
   const ended = new Promise((resolve) => node.once('exit', resolve));
   try {
-    for (let attempt = 1; ; attempt += 1) {
-      try {
-        run(process.execPath, ['-e', question]);
-        break;
-      } catch (error) {
-        if (attempt === 60 || node.exitCode !== null) throw error;
-        await pause(500);
-      }
-    }
+    await retried(() => run(process.execPath, ['-e', question]));
   } finally {
     node.kill('SIGTERM');
   }
   const code = await ended;
   if (code !== 0) throw new Error(`the node ended with ${code}`);
+}
+
+/** Repeats `attempt` until it succeeds, for about 30 s. */
+async function retried(attempt) {
+  for (let count = 1; ; count += 1) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (count === 60) throw error;
+      await pause(500);
+    }
+  }
+}
+
+async function expectOk(port, path) {
+  const response = await fetch(`http://127.0.0.1:${port}${path}`);
+  assert.equal(response.status, 200, `${path}: ${await response.text()}`);
+}
+
+/** Checks that the objects refer to each other, and runs the example shop with the pod's command, variables and probes. */
+async function runsAsPod() {
+  const file = deploy('kubernetes-embedded.yaml');
+  const printed = run('kubectl', ['annotate', '--local', '-f', file, 'checked=yes', '-o', 'json']);
+  const [service, budget, deployment] = printed.split(/^(?=\{)/m).map((text) => JSON.parse(text));
+  const { metadata, spec: pod } = deployment.spec.template;
+  const [container] = pod.containers;
+  const variables = Object.fromEntries(container.env.map(({ name, value = 's'.repeat(32) }) => [name, value]));
+  for (const selector of [
+    service.spec.selector,
+    budget.spec.selector.matchLabels,
+    deployment.spec.selector.matchLabels,
+  ])
+    assert.deepEqual(selector, metadata.labels);
+  assert.equal(variables.LOCKD_PEERS, `dns:${service.metadata.name}`);
+  assert.equal(variables.XDG_STATE_HOME, container.volumeMounts[0].mountPath);
+
+  // Only the addresses and the directory differ.
+  const port = await freePorts(101);
+  const state = join(work, 'pod');
+  const local = { LOCKD_PEERS: `127.0.0.1:${port}`, LOCKS_PORT: port, HOST: '127.0.0.1', PORT: port + 1 };
+  const options = { cwd: SHOP, env: { PATH: process.env.PATH, ...variables, ...local, XDG_STATE_HOME: state } };
+  const [, init] = /kubectl exec \S+ -- (.*)$/m.exec(readFileSync(file, 'utf8'));
+  const shop = spawn(container.command[0], container.command.slice(1), { ...options, stdio: 'ignore' });
+  const exited = once(shop, 'exit');
+  try {
+    for (const { httpGet } of [container.livenessProbe, container.readinessProbe])
+      await retried(() => expectOk(port + 1, httpGet.path));
+    execFileSync('sh', ['-c', init], { ...options, stdio: 'pipe' });
+    assert.ok(existsSync(join(state, 'lockd')), 'the data directory is not on the volume');
+    // The only instance waits longest for a successor.
+    shop.kill('SIGTERM');
+    const gracePeriod = pause(pod.terminationGracePeriodSeconds * 1000, ['killed'], { ref: false });
+    assert.equal((await Promise.race([exited, gracePeriod]))[0], 0);
+  } finally {
+    shop.kill('SIGKILL');
+  }
+}
+
+/** Starts and reloads the example shop. Every old process must exit by itself. */
+async function reloadsUnderPm2() {
+  const home = join(work, 'pm2');
+  mkdirSync(home);
+  // Without this file and the variable below, PM2 contacts its vendor to check its version.
+  writeFileSync(join(home, 'touch'), '');
+  cpSync(deploy('ecosystem.config.cjs'), join(work, 'ecosystem.config.cjs'));
+  writeFileSync(join(work, 'server.js'), `import(${JSON.stringify(pathToFileURL(join(SHOP, 'server.js')))});`);
+  const port = await freePorts(2);
+  const env = {
+    ...{ PM2_HOME: home, PM2_DISABLE_VERSION_CHECK: '1', XDG_STATE_HOME: join(work, 'machine') },
+    ...{ LOCKD_PEERS: 'this-machine', LOCKS_PORT: port, HOST: '127.0.0.1', PORT: port + 1 },
+  };
+  run('pm2', ['ping'], env);
+  try {
+    for (const command of ['start', 'reload']) {
+      run('pm2', [command, join(work, 'ecosystem.config.cjs')], env);
+      await retried(() => expectOk(port + 1, '/readyz'));
+    }
+    const log = readFileSync(join(home, 'pm2.log'), 'utf8');
+    const exits = [...log.matchAll(/exited with code \[(\w+)\] via signal \[(\w+)\]/g)].map(([, ...exit]) => `${exit}`);
+    assert.deepEqual(exits, Array(4).fill('0,SIGINT'));
+  } finally {
+    run('pm2', ['kill'], env);
+  }
 }

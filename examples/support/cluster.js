@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { createInterface } from 'node:readline';
+import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 
 /** Tests name the command that they have made for all of them. */
@@ -11,7 +12,7 @@ const LOCKD =
   process.env.TESTED_COMMAND ?? fileURLToPath(new URL('../../packages/lockd/bin/lockd.js', import.meta.url));
 
 /** The first of `count` neighbouring ports that are free on loopback. */
-async function freePorts(count) {
+export async function freePorts(count) {
   for (let attempt = 0; attempt < 50; attempt++) {
     const first = 20_000 + Math.floor(Math.random() * 10_000);
     const taken = await Promise.all(Array.from({ length: count }, (_, offset) => isTaken(first + offset)));
@@ -73,7 +74,7 @@ export async function startCluster(dataDir) {
 /** Who leads now, from the nodes themselves; retried for up to ten seconds, because there may be nobody for a moment. */
 export async function findLeader(endpoints) {
   for (let attempt = 0; attempt < 20; attempt++) {
-    const status = await lockd('status', '--endpoints', endpoints.join(','), '-o', 'json');
+    const status = await lockd('status', '--endpoints', endpoints.join(','));
     const leader = status.nodes.find((node) => node.name === status.leader);
     if (leader !== undefined && leader.reachable) return leader;
     await new Promise((resolve) => setTimeout(resolve, 500));
@@ -81,10 +82,10 @@ export async function findLeader(endpoints) {
   throw new Error('no leader within ten seconds');
 }
 
-async function lockd(...args) {
-  const child = spawn(process.execPath, [LOCKD, ...args], { stdio: ['ignore', 'pipe', 'ignore'] });
-  const chunks = [];
-  child.stdout.on('data', (chunk) => chunks.push(chunk));
-  await once(child, 'close');
-  return JSON.parse(Buffer.concat(chunks).toString());
+/** Runs a command with `-o json`, and resolves to its last line of output. */
+export async function lockd(...args) {
+  const child = spawn(process.execPath, [LOCKD, ...args, '-o', 'json'], { stdio: ['ignore', 'pipe', 'pipe'] });
+  const [output, errors] = await Promise.all([text(child.stdout), text(child.stderr)]);
+  if (output === '') throw new Error(`lockd ${args[0]} has failed: ${errors}`);
+  return JSON.parse(output.trim().split('\n').at(-1));
 }

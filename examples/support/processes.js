@@ -7,10 +7,10 @@ import { createInterface } from 'node:readline';
 const children = new Set();
 const failures = [];
 
-/** Starts a script of the example; `onEvent` sees each event and the process. `ended` resolves with all events. */
-export function startProcess(script, options, onEvent = () => {}) {
+/** Starts a script, with `env` added to its environment. `onEvent` receives each event and the process. `ended` resolves with all events. */
+export function startProcess(script, options, onEvent = () => {}, env = {}) {
   const args = [...process.execArgv, script, JSON.stringify(options)];
-  const child = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, args, { env: { ...process.env, ...env }, stdio: ['pipe', 'pipe', 'inherit'] });
   children.add(child);
   const events = [];
   createInterface({ input: child.stdout }).on('line', (line) => {

@@ -1,0 +1,61 @@
+// One instance of the shop. All instances run this file, and there is no other lockd process.
+
+import { createServer } from 'node:http';
+import { setTimeout as pause } from 'node:timers/promises';
+import { embed } from 'lockd';
+
+const { LOCKD_PEERS, LOCKD_SECRET, LOCKS_PORT, HOST, PORT = 3000, DATABASE_URL } = process.env;
+
+// The lock of a crashed instance is free when its session expires. The default TTL is 15 s.
+const locks = await embed({ peers: LOCKD_PEERS, secret: LOCKD_SECRET, port: LOCKS_PORT, sessionTtl: '5s' });
+
+/** Resolves to the ticket's number, or to null if the tickets are sold out. An order can be repeated. */
+function sell(order) {
+  return locks.withLock('tickets', async (lock) => {
+    const { left, sold, ticket } = await database('read', { order }, lock);
+    if (ticket !== null || left === 0) return ticket;
+    await pause(40); // charges the card
+    await database('write', { order, ticket: sold + 1, left: left - 1 }, lock);
+    return sold + 1;
+  });
+}
+
+async function database(operation, values, { token, signal }) {
+  const body = JSON.stringify({ ...values, token, pid: process.pid });
+  const response = await fetch(`${DATABASE_URL}/${operation}`, { method: 'POST', body, signal });
+  if (!response.ok) throw new Error(`the database has rejected fencing token ${token}`);
+  return response.json();
+}
+
+let isReady = false;
+
+async function route({ method, url }) {
+  if (url === '/livez') return [200, 'alive'];
+  if (url === '/readyz') return isReady ? [200, 'ready'] : [503, (await locks.cluster.status()).reason ?? 'starting'];
+  if (method !== 'PUT' || !url.startsWith('/orders/')) return [404, 'not found'];
+  const ticket = await sell(url.slice('/orders/'.length));
+  return ticket === null ? [410, 'sold out'] : [200, String(ticket)];
+}
+
+const server = createServer(async (request, response) => {
+  const [status, text] = await route(request).catch((error) => [503, error.message]);
+  response.writeHead(status, { connection: 'close' }).end(text);
+}).listen(PORT, HOST);
+
+// Kubernetes sends SIGTERM, and PM2 sends SIGINT.
+for (const signal of ['SIGTERM', 'SIGINT'])
+  process.once(signal, async () => {
+    await new Promise((resolve) => server.close(resolve)); // accepted orders still need the lock
+    await locks.close({ drain: '10s' }); // also hands this instance's vote over
+    process.exit(0);
+  });
+
+// A deploy stops an old instance only when this one is ready. `settled` rejects if a signal closes the client first.
+locks.cluster.settled().then(
+  (state) => {
+    isReady = true;
+    process.send?.('ready'); // for PM2
+    console.log(JSON.stringify({ state }));
+  },
+  () => {},
+);
