@@ -14,7 +14,7 @@ module.exports = {
       script: './server.js',
       exec_mode: 'cluster',
       instances: 4,
-      // `pm2 reload` stops an old process only after its replacement can get locks.
+      // `pm2 reload` stops an old process when its replacement can get locks, or after `listen_timeout`.
       wait_ready: true,
       listen_timeout: 30_000,
       // PM2 sends SIGKILL this long after SIGINT. It must exceed the `handover` of close(), and its `drain` plus

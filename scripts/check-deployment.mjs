@@ -70,6 +70,7 @@ async function check(name, body) {
 
 function run(command, args, env = {}) {
   return execFileSync(command, args, {
+    cwd: work,
     encoding: 'utf8',
     env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -176,7 +177,7 @@ async function reloadsUnderPm2() {
   run('pm2', ['ping'], env);
   try {
     for (const command of ['start', 'reload']) {
-      run('pm2', [command, join(work, 'ecosystem.config.cjs')], env);
+      run('pm2', [command, 'ecosystem.config.cjs'], env);
       await retried(() => expectOk(port + 1, '/readyz'));
     }
     const log = readFileSync(join(home, 'pm2.log'), 'utf8');
