@@ -18,7 +18,7 @@ describe('the README and the guides, as written', () => {
   test('its SDK snippet and its commands work against a running cluster', async () => {
     await withRealCluster(async ({ endpoints }) => {
       // Only the addresses differ: a test cannot count on the default ports.
-      const snippet = block(README, 'js', 'withLock').replace(
+      const snippet = block(README, 'js', 'connect(').replace(
         /endpoints: \[[^\]]*\]/,
         `endpoints: ${JSON.stringify(endpoints)}`,
       );
@@ -41,6 +41,23 @@ describe('the README and the guides, as written', () => {
       expect(said[0]).toMatch(/is the leader in term \d+/);
       expect(said[1]).toMatch(/holding nightly-report with fencing token \d+/);
     });
+  }, 60_000);
+
+  test('its embed() snippet works without a cluster', async () => {
+    const dataDir = mkdtempSync(join(tmpdir(), 'lockd-embedded-'));
+    const [port] = await freePorts(1, new Random(process.pid * 37));
+    const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
+    writeFileSync(
+      file,
+      block(README, 'js', 'embed(').replace('peers:', `...${JSON.stringify({ port, dataDir })}, peers:`),
+    );
+    try {
+      const { stdout } = await execute(process.execPath, [file]);
+      expect(stdout).toMatch(/^holding invoice:7 with fencing token \d+$/m);
+    } finally {
+      rmSync(file);
+      rmSync(dataDir, { recursive: true });
+    }
   }, 60_000);
 
   test('a node inside an application, as the guide shows it, serves a client', async () => {
