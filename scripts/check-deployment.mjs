@@ -181,7 +181,9 @@ async function reloadsUnderPm2() {
       await retried(() => expectOk(port + 1, '/readyz'));
     }
     const log = readFileSync(join(home, 'pm2.log'), 'utf8');
-    const exits = [...log.matchAll(/exited with code \[(\w+)\] via signal \[(\w+)\]/g)].map(([, ...exit]) => `${exit}`);
+    const exits = [...log.matchAll(/exited with code \[(\w+)\] via signal \[(\w+)\]/g)].map(([, ...exit]) =>
+      exit.join(),
+    );
     assert.deepEqual(exits, Array(4).fill('0,SIGINT'));
   } finally {
     run('pm2', ['kill'], env);

@@ -23,13 +23,15 @@ export async function startDatabase(left) {
     return { left: database.left, sold: database.tickets.size, ticket: database.tickets.get(order) ?? null };
   }
 
-  const server = createServer(async (request, response) => {
+  async function respond(request, response) {
     const result = await json(request).then(
       (values) => execute(request.url, values),
       () => undefined, // the instance has crashed in the middle of its request
     );
     response.writeHead(result === undefined ? 409 : 200).end(JSON.stringify(result));
-  });
+  }
+
+  const server = createServer((request, response) => void respond(request, response));
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   return Object.assign(database, { url: `http://127.0.0.1:${server.address().port}` });
 }

@@ -37,18 +37,20 @@ async function route({ method, url }) {
   return ticket === null ? [410, 'sold out'] : [200, String(ticket)];
 }
 
-const server = createServer(async (request, response) => {
-  const [status, text] = await route(request).catch((error) => [503, error.message]);
-  response.writeHead(status, { connection: 'close' }).end(text);
+const server = createServer((request, response) => {
+  void route(request)
+    .catch((error) => [503, error.message])
+    .then(([status, text]) => response.writeHead(status, { connection: 'close' }).end(text));
 }).listen(PORT, HOST);
 
+async function shutDown() {
+  await new Promise((resolve) => server.close(resolve)); // accepted orders still need the lock
+  await locks.close({ drain: '10s' }); // also hands this instance's vote over
+  process.exit(0);
+}
+
 // Kubernetes sends SIGTERM, and PM2 sends SIGINT.
-for (const signal of ['SIGTERM', 'SIGINT'])
-  process.once(signal, async () => {
-    await new Promise((resolve) => server.close(resolve)); // accepted orders still need the lock
-    await locks.close({ drain: '10s' }); // also hands this instance's vote over
-    process.exit(0);
-  });
+for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => void shutDown());
 
 // A deploy stops an old instance only when this one is ready. `settled` rejects if a signal closes the client first.
 locks.cluster.settled().then(
