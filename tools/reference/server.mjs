@@ -1,0 +1,135 @@
+// The pages of commands, metrics and error codes. They are read from the built packages.
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { root } from '../../scripts/lib/root.mjs';
+import { anchorOf, code, fenced, table } from './markdown.mjs';
+
+const built = (folder, module) => import(pathToFileURL(join(root, 'packages', folder, 'dist', `${module}.js`)).href);
+const capitalized = (text) => text.replace(/^[a-z]/, (letter) => letter.toUpperCase());
+/** Help texts are plain text. */
+const prose = (text) => text.replaceAll(/(?<![\w`-])(--[a-z-]+|LOCKD_\w+)/g, '`$1`').replaceAll('<', '\\<');
+
+export async function cliPage() {
+  const { COMMANDS } = await built('lockd', 'cli/command-table');
+  const { EXIT_CODES_HELP } = await built('lockd', 'cli/common/exit-codes');
+  const { variableName } = await built('client', 'protocol/index');
+  const flagTable = (flags) =>
+    table(
+      ['Flag', 'Meaning', 'Default', 'Environment variable'],
+      flags.map(({ name, syntax, aliases = [], help, choices, sources, ...flag }) => [
+        [syntax, ...aliases].map(code).join(', '),
+        [
+          prose(capitalized(help)),
+          choices && `One of ${choices.map(code).join(', ')}`,
+          !sources.includes('file') && sources.length > 1 && 'Not read from the configuration file',
+          sources.length === 1 && 'Command line only',
+        ]
+          .filter(Boolean)
+          .join('. '),
+        prose(flag.default ?? ''),
+        sources.includes('environment') ? code(variableName(name)) : '',
+      ]),
+    );
+  // The flags that most commands share are listed once.
+  const flagsOf = (wanted) => COMMANDS.find(({ name }) => name === wanted).flags;
+  const shared = flagsOf('status').filter((flag) => flagsOf('run').includes(flag));
+  return [
+    '# Commands and flags',
+    'A flag takes precedence over its environment variable, and that over its key in the file of `--config`. The [CLI guide](../cli.md) explains the commands and their [exit codes](../cli.md#exit-codes).',
+    table(
+      ['Command', 'Purpose'],
+      COMMANDS.map(({ name, summary }) => [
+        `[${code(name)}](${anchorOf(`lockd ${name}`)})`,
+        prose(capitalized(summary)),
+      ]),
+    ),
+    '## Connection flags',
+    flagTable(shared),
+    ...COMMANDS.flatMap(({ name, summary, usage, flags = [], details = '', load, ...command }) => {
+      const connects = shared.every((flag) => flags.includes(flag));
+      const operands = (command.arguments ?? []).map((argument) => argument.split(/ (.*)/));
+      const syntax = load === undefined ? ['COMMAND'] : [...operands.map(([operand]) => operand), '[options]'];
+      const notes = details.replace(EXIT_CODES_HELP, '');
+      return [
+        `## lockd ${name}`,
+        `${prose(capitalized(summary))}.${connects ? ' Also accepts the [connection flags](#connection-flags).' : ''}`,
+        fenced('text', `lockd ${name} ${usage ?? syntax.join(' ')}`),
+        ...operands.map(([operand, help]) => help && `${code(operand)}: ${prose(help)}.`),
+        flagTable(flags.filter((flag) => !connects || !shared.includes(flag))),
+        notes.trim() && fenced('text', notes),
+      ];
+    }),
+  ];
+}
+
+export async function metricsPage() {
+  const metrics = await declaredMetrics();
+  const sources = join(root, 'packages/lockd/src');
+  for (const file of readdirSync(sources, { recursive: true, encoding: 'utf8' }).filter((path) =>
+    path.endsWith('.ts'),
+  )) {
+    const text = readFileSync(join(sources, file), 'utf8');
+    for (const [, name] of text.matchAll(/(?:counter|gauge|histogram)\(\s*'(lockd_\w+)'/gi))
+      if (!metrics.some((metric) => metric.name === name))
+        throw new Error(`${name} is declared in ${file}, but the node in declaredMetrics() does not have it`);
+  }
+  const section = (title, type) => [
+    `## ${title}`,
+    table(
+      ['Metric', 'Meaning'],
+      metrics
+        .filter((metric) => metric.type === type)
+        .sort((a, b) => (a.name < b.name ? -1 : 1))
+        .map(({ name, help }) => [code(name), help.replaceAll(/\blockd_\w+/g, '`$&`')]),
+    ),
+  ];
+  return [
+    '# Metrics',
+    'The Prometheus metrics of a node. [Run a cluster in production](../operate.md#metrics) explains how to scrape them, and has alert rules and a dashboard.',
+    ...section('Histograms', 'histogram'),
+    ...section('Gauges', 'gauge'),
+    ...section('Counters', 'counter'),
+  ];
+}
+
+/** Starts a node with all optional parts, and returns the metrics that it exports. */
+async function declaredMetrics() {
+  const { LockNode } = await built('lockd', 'node/lock-node');
+  const { MetricsRegistry } = await built('lockd', 'metrics/registry');
+  const { declareCertificateMetrics } = await built('lockd', 'tls/certificates');
+  const certificates = new MetricsRegistry();
+  declareCertificateMetrics(certificates, {}, {});
+  const dataDir = mkdtempSync(join(tmpdir(), 'lockd-reference-'));
+  const address = { host: '127.0.0.1', port: 0 };
+  const initialCluster = new Map([['n1', '127.0.0.1:7201']]);
+  let node;
+  try {
+    const configuration = { name: 'n1', dataDir, listenClient: address, listenPeer: address, initialCluster };
+    node = await LockNode.start({ ...configuration, autopilot: true });
+    const text = await (await fetch(`${node.clientUrl.replace('ws:', 'http:')}/metrics`)).text();
+    const found = text.matchAll(/^# HELP (?<name>\w+) (?<help>.*)\n# TYPE \w+ (?<type>\w+)$/gm);
+    return [...[...found].map(({ groups }) => groups), ...certificates.describe()];
+  } finally {
+    await node?.stop();
+    rmSync(dataDir, { recursive: true, force: true });
+  }
+}
+
+export async function errorsPage() {
+  const { ERROR_CODES } = await built('client', 'protocol/error-codes');
+  const protocol = readFileSync(join(root, 'docs/protocol.md'), 'utf8');
+  const rows = ERROR_CODES.map((name) => {
+    const [, isLocal, meaning] =
+      new RegExp(`^### ${name}\\n\\n(\\*SDK only(?:\\.\\*|;\\*.*?\\.) )?(.*?\\.)(?= |$)`, 'm').exec(protocol) ?? [];
+    if (meaning === undefined) throw new Error(`docs/protocol.md does not describe ${name}`);
+    const linked = meaning.replaceAll('](#', '](protocol.md#').replaceAll('](', '](../');
+    return [`[${code(name)}](../protocol.md${anchorOf(name)})`, isLocal ? 'SDK' : 'Node or SDK', linked];
+  });
+  return [
+    '# Error codes',
+    'Each is a `code` of a [`LockdError`](client.md#lockderror), and links to its causes and remedies. [`NodeStartError`](modules.md#nodestarterror) and [`InitError`](modules.md#initerror) have codes of their own, and the CLI has [exit codes](../cli.md#exit-codes).',
+    table(['Code', 'Raised by', 'Meaning'], rows),
+  ];
+}
