@@ -11,6 +11,11 @@ export type EndpointsFunction = () => EndpointList | Promise<EndpointList>;
 /**
  * Lets TypeScript accept a function as `endpoints`, and returns that same function. The option is declared as an array, so
  * that existing code which reads it keeps compiling.
+ *
+ * @example
+ * ```ts
+ * const client = await connect({ endpoints: endpointsFrom(() => registry.addressesOf('lockd')) });
+ * ```
  */
 export function endpointsFrom(resolve: EndpointsFunction): readonly string[] {
   return resolve as unknown as readonly string[];

@@ -163,7 +163,17 @@ export class HeldLock implements AsyncDisposable {
     };
   }
 
-  /** Throws unless the lock is held: `LockLost` with the reason, or LOCKD_NOT_HELD after a release. */
+  /**
+   * Throws unless the lock is held: `LockLost` with the reason, or LOCKD_NOT_HELD after a release.
+   *
+   * @example
+   * ```ts
+   * for (const row of rows) {
+   *   lock.assertHeld();
+   *   await write(row, lock.token);
+   * }
+   * ```
+   */
   assertHeld(): void {
     if (this.#hold.isHeld()) return;
     this.#isLossReported = true;
@@ -174,6 +184,16 @@ export class HeldLock implements AsyncDisposable {
    * Resolves when the release is acknowledged. Rejects with LOCKD_LOST if the lock was already lost, LOCKD_NOT_HELD if it
    * was already released, and LOCKD_SESSION_EXPIRED (outcome `unknown`) if the session ended first. The lock is free in
    * each case. If the call is not awaited, a lost lock or session goes to `onReleaseError` instead.
+   *
+   * @example
+   * ```ts
+   * const lock = await client.acquire('report');
+   * try {
+   *   await buildReport(lock.token);
+   * } finally {
+   *   await lock.release();
+   * }
+   * ```
    */
   release(options: ReleaseOptions | undefined): Promise<void>;
   release(): Promise<void>;
@@ -211,7 +231,15 @@ export class HeldLock implements AsyncDisposable {
     }
   }
 
-  /** Restarts the lock's own lease with this length; it counts from now. Rejects with LOCKD_LOST when it was too late. */
+  /**
+   * Restarts the lock's own lease with this length; it counts from now. Rejects with LOCKD_LOST when it was too late.
+   *
+   * @example
+   * ```ts
+   * const lock = await client.acquire('import', { lease: '1m' });
+   * await lock.extend('1m');
+   * ```
+   */
   extend(lease: Duration, options: CallOptions | undefined): Promise<void>;
   extend(lease: Duration): Promise<void>;
   async extend(lease: Duration, options?: CallOptions): Promise<void> {

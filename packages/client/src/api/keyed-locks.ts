@@ -156,6 +156,11 @@ export class KeyedLocks {
   /**
    * Releases the lock, or cancels its wait. The key cannot acquire afterwards. Resolves with true if this call ended a
    * hold. After a reconnect it may resolve with false although its first attempt did.
+   *
+   * @example
+   * ```ts
+   * await client.keyed.release('doc:7', key);
+   * ```
    */
   async release(name: string, key: string, options?: CallOptions): Promise<boolean> {
     const { value } = await this.#release(this.#parts.names.wire(name), checkKey(key), options);

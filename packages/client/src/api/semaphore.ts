@@ -56,7 +56,15 @@ export class Semaphore {
     return this.#limit;
   }
 
-  /** Waits for a permit, in FIFO order. Rejects like `LockClient.acquire`. */
+  /**
+   * Waits for a permit, in FIFO order. Rejects like `LockClient.acquire`.
+   *
+   * @example
+   * ```ts
+   * await using permit = await client.semaphore('gpus', { limit: 4 }).acquire();
+   * await train(permit.slot);
+   * ```
+   */
   acquire(options?: PermitOptions): Promise<HeldLock> {
     return this.#parts.acquire(this.#limit, options);
   }

@@ -52,11 +52,27 @@ export interface SqlFence {
    *
    * Throws `StaleToken` if the lock was lost, `FenceConflict` if the whole transaction should be retried, LOCKD_INVALID
    * for a wrong call, and other errors of the database unchanged. Rejects with these if the driver returns promises.
+   *
+   * @example
+   * ```ts
+   * await connection.query('BEGIN');
+   * await fence.guard(lock, (sql, values) => connection.query(sql, values));
+   * await connection.query('UPDATE seats SET taken = true WHERE id = 12');
+   * await connection.query('COMMIT');
+   * ```
    */
   guard<Result>(lock: FencedLock, query: Query<Result>): Guarded<Result>;
 }
 
-/** Creates a fence for a SQL database. It keeps no state, so it can be created wherever it is needed. */
+/**
+ * Creates a fence for a SQL database. It keeps no state, so it can be created wherever it is needed.
+ *
+ * @example
+ * ```ts
+ * const fence = sqlFence('postgresql');
+ * await pool.query(fence.createTable);
+ * ```
+ */
 export function sqlFence(dialect: SqlDialect, options: SqlFenceOptions = {}): SqlFence {
   if (!Object.hasOwn(STATEMENTS, dialect))
     throw invalid(`sqlFence(dialect) knows ${Object.keys(STATEMENTS).join(', ')}, not ${JSON.stringify(dialect)}`);

@@ -22,6 +22,13 @@ export interface EmbeddedCluster {
   /**
    * Resolves when startup may continue: with `'ready'`, or with a state that waiting does not improve. Use it for a
    * readiness probe, never for liveness. Rejects with LOCKD_CLOSED if the client is closed first.
+   *
+   * @example
+   * ```ts
+   * const locks = await embed({ peers: 'dns:api', secret: process.env.LOCKD_SECRET });
+   * await locks.cluster.settled();
+   * server.listen(3000);
+   * ```
    */
   settled(): Promise<SettledState>;
   /**

@@ -37,6 +37,7 @@ const MEANT = {
 /** The options of `connect` that `embed` passes on. */
 export type SessionOptions = Omit<ConnectOptions, (typeof TARGET_OPTIONS)[number] | 'secret'>;
 
+/** Options of `embed`, including those of `connect` that it passes on. */
 export interface EmbedOptions extends SessionOptions {
   /**
    * How the instances of the application find each other: `'this-machine'`, `'dns:NAME'` (A and AAAA records), a list of

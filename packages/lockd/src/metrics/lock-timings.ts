@@ -43,7 +43,11 @@ export class LockTimings {
       BUCKETS,
     );
     const ended = (cause: string): Counter =>
-      metrics.counter('lockd_holds_ended_total', 'Holds that ended while this node was the leader.', { cause });
+      metrics.counter(
+        'lockd_holds_ended_total',
+        'Holds that ended while this node was the leader, by the label `cause`.',
+        { cause },
+      );
     this.#released = ended('released');
     this.#lost = new Map(LOSS_CAUSES.map((cause) => [cause, ended(cause)]));
     metrics.gauge(

@@ -32,7 +32,14 @@ export function warn(message: string): void {
   process.emitWarning(printable(message), { type: 'LockdWarning' });
 }
 
-/** Creates a logger that writes one line per entry, as text or JSON, and drops entries below `options.level`. */
+/**
+ * Creates a logger that writes one line per entry, as text or JSON, and drops entries below `options.level`.
+ *
+ * @example
+ * ```ts
+ * const log = createLogger({ level: 'info', format: 'json', write: (line) => process.stderr.write(line) });
+ * ```
+ */
 export function createLogger(options: LogOptions): Logger {
   const { clock = realClock } = options;
   const lowest = LOG_LEVELS.indexOf(options.level);

@@ -10,6 +10,7 @@ import { clientUrlOf } from './simulated-node.ts';
 import { StallWarning } from './stall-warning.ts';
 import { VirtualTime } from './virtual-time.ts';
 
+/** Options of `testCluster`. */
 export interface TestClusterOptions {
   /** A whole number. Runs with the same seed have the same leaders and the same times of elections. @default 1 */
   readonly seed?: number | undefined;
@@ -262,7 +263,18 @@ export class TestCluster {
   }
 }
 
-/** Starts a cluster for a test. Resolves when the cluster serves clients. It uses neither the disk nor the network. */
+/**
+ * Starts a cluster for a test. Resolves when the cluster serves clients. It uses neither the disk nor the network.
+ *
+ * @example
+ * ```ts
+ * await using cluster = await testCluster();
+ * const client = await cluster.connect();
+ * const lock = await client.acquire('import');
+ * await cluster.loseLock('import');
+ * assert.equal(lock.signal.aborted, true);
+ * ```
+ */
 export function testCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   return TestCluster.start(options);
 }
