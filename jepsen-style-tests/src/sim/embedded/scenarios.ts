@@ -2,6 +2,7 @@ import { InitError } from 'lockd/service';
 import { Violation } from '../world/violation.ts';
 import type { Fleet } from './fleet.ts';
 import type { Pod } from './pod.ts';
+import type { Volume } from './volume.ts';
 
 /** What happens to a healthy cluster. Afterwards the cluster must heal without an operator. */
 export interface Scenario {
@@ -212,6 +213,52 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     },
   },
 
+  // In these two, the leader still answers requests for a seat, but its quorum needs a log whose node has stopped.
+  'one write fails while a voter dies': {
+    instances: 3,
+    async run(fleet) {
+      const [dead, failing] = followersOf(fleet);
+      dead?.kill();
+      failing?.volume.disk?.failNext('batch');
+      await fleet.pass(2000);
+      fleet.start();
+    },
+  },
+
+  'one write of two voters fails, no seat is free': {
+    instances: 8,
+    async run(fleet) {
+      for (const { volume } of followersOf(fleet)) volume.disk?.failNext('batch');
+      await fleet.pass(2000);
+    },
+  },
+
+  'everything at once, disks kept': {
+    instances: 4,
+    async run(fleet) {
+      const { chance, context } = fleet;
+      const all = [...fleet.pods];
+      for (let strikes = 0; strikes < 14; strikes++) {
+        const [pod, ...others] = chance.sample(fleet.pods, 4);
+        const strike =
+          pod === undefined
+            ? 'start'
+            : chance.pick(['start', 'start', 'leave', 'leave', 'kill', 'stall', 'cut', 'mend']);
+        if (strike === 'start') all.push(fleet.start(chance.oneIn(2) ? unusedVolumes(all)[0] : undefined));
+        else if (strike === 'leave' && pod?.isStopping === false) pod.terminate();
+        else if (strike === 'kill') pod?.kill();
+        else if (strike === 'stall') pod?.process.stall(1000 * chance.between(100, 7000));
+        else if (strike === 'cut') for (const { host } of others) context.internet.cut(pod?.host ?? '', host);
+        else if (strike === 'mend') context.internet.mendAll();
+        await fleet.pass(chance.pick([10, 200, 1100, 2500]));
+      }
+      context.internet.mendAll();
+      await fleet.until('the handovers to end', 30_000, () => fleet.pods.every(({ isStopping }) => !isStopping));
+      for (const volume of unusedVolumes(all)) fleet.start(volume);
+      while (fleet.pods.length < 3) fleet.start();
+    },
+  },
+
   'quorum lost, init --replaces': {
     instances: 3,
     losesLocks: true,
@@ -239,6 +286,18 @@ async function restart(fleet: Fleet, pods: readonly Pod[]): Promise<void> {
     await fleet.pass(fleet.chance.below(1500));
     fleet.start(volume);
   }
+}
+
+function followersOf(fleet: Fleet): Pod[] {
+  return fleet.voters.filter((pod) => pod.controller?.status().role !== 'leader');
+}
+
+/** Returns the volumes that have a member's data, and no process. */
+function unusedVolumes(pods: readonly Pod[]): Volume[] {
+  const isUnused = (volume: Volume): boolean => !pods.some((pod) => pod.volume === volume && pod.process.isAlive);
+  return [...new Set(pods.map(({ volume }) => volume))].filter(
+    (volume) => volume.record !== undefined && isUnused(volume),
+  );
 }
 
 /** Kills the command at one of its steps, and sometimes an instance with it. */

@@ -49,9 +49,13 @@ const TIMING = {
   storeRetryMs: 30_000,
 } as const;
 
-/** An instance without a leader searches for one. A member with a leader only watches for other clusters. */
+/**
+ * An instance without a leader searches for one. A member with a leader only watches for other clusters. Each new
+ * connection costs both ends milliseconds of CPU time, so a large application must not open them all during an election.
+ */
 const SURVEYS = {
   search: { intervalMs: 500, sampleSize: 64 },
+  failover: { intervalMs: 500, sampleSize: 8 },
   watch: { intervalMs: 10_000, sampleSize: 8 },
 } as const;
 
@@ -320,7 +324,9 @@ export class Controller {
     const isLeaving = this.#onLeft !== undefined;
     const target = this.#ownTarget() ?? this.#target;
     this.#target = target;
-    if (target === undefined || this.#askFailure !== undefined) this.#surveyIfDue(SURVEYS.search);
+    const isFailover = this.#contact !== undefined && this.#clock.nowMs() - this.#ledMs < TIMING.contactMs;
+    if (target === undefined || this.#askFailure !== undefined)
+      this.#surveyIfDue(isFailover ? SURVEYS.failover : SURVEYS.search);
     else if (member.service !== undefined) this.#surveyIfDue(SURVEYS.watch);
     if (isLeaving && member.service === undefined && this.#seat !== 'waiting') this.#onLeft?.();
     if (target === undefined) return isLeaving ? TIMING.minRepeatMs : TIMING.checkMs;
@@ -372,8 +378,10 @@ export class Controller {
   async #follow({ seat, members }: SeatAnswer, cluster: ClusterRecord, wantsSeat: boolean): Promise<void> {
     const member = this.#member;
     const isRunning = member.service !== undefined;
+    // A node that has failed asks under a new name, but may recover, and the quorum may depend on its vote.
+    const isListed = members.some(({ name }) => name === member.record?.name);
     try {
-      if (seat === 'full' || (seat === 'removed' && isRunning)) {
+      if ((seat === 'full' && !isListed) || (seat === 'removed' && isRunning)) {
         await member.vacate('this instance is no longer a member');
       } else if (seat === 'member' && wantsSeat && !isRunning && this.#onLeft === undefined) {
         // If the new directory fails too, the disk is at fault.
@@ -405,8 +413,11 @@ export class Controller {
 
   async #runSurvey(sampleSize: number): Promise<void> {
     const member = this.#member;
-    const known = member.hasLeader ? [] : this.report().members.flatMap(({ client }) => client ?? []);
-    const survey = await this.#surveyor.survey(known, sampleSize);
+    const self = this.#environment.client;
+    const members = this.report().members.flatMap(({ client }) => client ?? []);
+    const survey = await (member.hasLeader
+      ? this.#surveyor.survey([], [self, ...members], sampleSize)
+      : this.#surveyor.survey(members, [self], sampleSize));
     if (this.#isStopped) return;
     const own = this.report();
     const reports = [own, ...survey.reports.filter(({ id }) => id !== own.id)];
@@ -422,7 +433,7 @@ export class Controller {
     const cluster = member.record?.cluster;
     if (cluster !== undefined && 'cluster' in finding && finding.cluster.id !== cluster.id) {
       const reason = `cluster ${finding.cluster.id} has replaced cluster ${cluster.id}`;
-      await member.quarantine({ cause: 'replaced', reason }).catch((error: unknown) => {
+      await member.quarantine(cluster.id, reason).catch((error: unknown) => {
         this.#log.error('the data directory cannot be used', { reason: (error as Error).message });
       });
     } else if (cluster !== undefined) {

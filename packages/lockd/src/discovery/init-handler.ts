@@ -49,7 +49,8 @@ export class InitHandler {
     const { member, report } = this.#dependencies;
     if (this.#reservation?.connection !== connection) return NOT_RESERVED;
     if (report().leader !== null) return refused('has-leader', 'the cluster has a leader');
-    await member.quarantine({ cause: 'replaced', reason: `lockd init --replaces ${String(replaces)} has stopped it` });
+    const reason = `lockd init --replaces ${String(replaces)} has stopped it`;
+    if (member.record !== undefined) await member.quarantine(member.record.cluster.id, reason);
     const { index = 0, term = 0, table = new LockTable() } = (await member.readLog()) ?? {};
     const pauseMs = isCount(given) ? given : pauseAfter(table);
     const remains: Remains = { index, term, pauseMs, ...pauseCoverage(table, pauseMs) };

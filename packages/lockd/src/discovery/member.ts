@@ -1,5 +1,5 @@
 import { nodeId } from '@lockd/raft';
-import type { LogStorage, Quarantine } from '@lockd/raft/node';
+import type { LogStorage } from '@lockd/raft/node';
 import type { SeatRequest } from '../autopilot/seats.ts';
 import { firstIndex } from '../backup/first-index.ts';
 import { beginCluster, recoveredCluster } from '../backup/new-cluster.ts';
@@ -143,14 +143,17 @@ export class Member {
     });
   }
 
-  /** Stops the node for good. Rejects if that could not be recorded in its directory. */
-  quarantine(quarantine: Quarantine): Promise<void> {
+  /**
+   * Stops the node of a replaced cluster for good, unless an earlier change has moved the member to another cluster.
+   * Rejects if that could not be recorded in its directory.
+   */
+  quarantine(clusterId: string, reason: string): Promise<void> {
     return this.#enqueue(async () => {
-      if (this.#record === undefined || this.#outage?.retryAtMs === Number.POSITIVE_INFINITY) return;
+      if (this.#record?.cluster.id !== clusterId || this.#outage?.retryAtMs === Number.POSITIVE_INFINITY) return;
       this.#service ??= await this.#open(this.#record);
       const { driver } = this.#service;
-      const isMarked = (await driver.quarantine(quarantine)) || driver.condition() === 'damaged';
-      await this.#stopNode(quarantine.reason);
+      const isMarked = (await driver.quarantine({ cause: 'replaced', reason })) || driver.condition() === 'damaged';
+      await this.#stopNode(reason);
       if (!isMarked) throw new Error(`${this.#environment.store.path} cannot be quarantined: ${this.#outage?.reason}`);
     });
   }

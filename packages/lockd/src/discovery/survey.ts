@@ -47,15 +47,18 @@ export class Surveyor {
     this.#dependencies = dependencies;
   }
 
-  /** Asks the instances in `known`, and a random sample of the discovered ones. Never rejects. */
-  async survey(known: readonly string[], sampleSize: number): Promise<Survey> {
+  /** Asks the instances in `known`, and a random sample of the discovered ones, but none in `skipped`. Never rejects. */
+  async survey(known: readonly string[], skipped: readonly string[], sampleSize: number): Promise<Survey> {
     const { clock } = this.#dependencies;
     this.#discovering ??= this.#discover().finally(() => {
       this.#discovering = undefined;
     });
     await within(clock, STEP_MS, this.#discovering);
     const discoveryProblem = this.#problem;
-    const clients = this.#isStopped ? [] : [...new Set([...known, ...this.#sample(sampleSize)])];
+    const isWanted = (client: string): boolean => !this.#isStopped && !skipped.includes(client);
+    const clients = [
+      ...new Set([...known.filter(isWanted), ...this.#sample(this.#found.filter(isWanted), sampleSize)]),
+    ];
     const reports: Report[] = [];
     const unreachable: Unreachable[] = [];
     await Promise.all(
@@ -115,8 +118,8 @@ export class Surveyor {
     }
   }
 
-  #sample(size: number): readonly string[] {
-    const left = [...this.#found];
+  #sample(clients: readonly string[], size: number): readonly string[] {
+    const left = [...clients];
     while (left.length > size) left.splice(this.#dependencies.random(left.length), 1);
     return left;
   }
