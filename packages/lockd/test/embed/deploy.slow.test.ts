@@ -2,76 +2,235 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect } from '@lockd/client';
-import { expect, onTestFinished, test } from 'vitest';
-import { startDnsServer } from '../support/dns-server.ts';
+import { setTimeout as pause } from 'node:timers/promises';
+import { connect, type LockClient } from '@lockd/client';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import type { InstanceStatus } from '../../src/index.ts';
+import { type DnsServer, startDnsServer } from '../support/dns-server.ts';
 import { startWorker, type Worker } from '../support/embed-worker.ts';
 import { neighbouringPorts } from '../support/ports.ts';
 import { Process } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 
-const secret = 's'.repeat(32);
+const NAME = 'shop.test';
+const SECRET = 's'.repeat(32);
+const OTHER_SECRET = 't'.repeat(32);
+
+interface Pod extends Worker {
+  readonly host: string;
+  readonly dataDir: string;
+}
+
+let directory: string;
+let port: number;
+let dns: DnsServer;
+let hosts: number;
+let lastToken: number;
+
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'lockd-deploy-'));
+  const own = directory;
+  onTestFinished(() => rmSync(own, { recursive: true, force: true, maxRetries: 5 }));
+  port = await neighbouringPorts(101);
+  dns = await startDnsServer();
+  hosts = 1;
+  lastToken = 0;
+});
+
+afterEach(() => dns.close());
+
+/** Returns a new address. DNS keeps it until `unpublish`, even if its instance has stopped. */
+function publish(): string {
+  const host = `127.0.0.${++hosts}`;
+  dns.records.set(NAME, [...(dns.records.get(NAME) ?? []), host]);
+  return host;
+}
+
+function unpublish(...gone: readonly string[]): void {
+  dns.records.set(NAME, dns.records.get(NAME)?.filter((host) => !gone.includes(host)) ?? []);
+}
+
+async function start(options: { readonly secret?: string; readonly dataDir?: string } = {}): Promise<Pod> {
+  const host = publish();
+  const { secret = SECRET, dataDir = join(directory, host) } = options;
+  const worker = await startWorker({ peers: `dns:${NAME}`, secret, host, port, dataDir }, dns.nodeOptions);
+  return { ...worker, host, dataDir };
+}
+
+async function close(pod: Pod): Promise<void> {
+  await Promise.all([pod.call('close'), once(pod.child, 'exit')]);
+}
+
+async function kill({ child }: Pod): Promise<void> {
+  child.kill('SIGKILL');
+  await once(child, 'exit');
+}
+
+function beginInit(...args: readonly string[]): Process {
+  const environment = { LOCKD_PEERS: `dns:${NAME}`, LOCKD_SECRET: SECRET, NODE_OPTIONS: dns.nodeOptions };
+  const run = new Process(['init', '--port', String(port), ...args], environment);
+  onTestFinished(() => void run.child.kill('SIGKILL'));
+  return run;
+}
+
+async function init(...args: readonly string[]) {
+  const run = beginInit(...args);
+  return { code: await run.ended(), output: run.stdout + run.stderr };
+}
+
+const statusOf = (pod: Pod): Promise<InstanceStatus> => pod.call('status');
+
+/** Waits until the voters are exactly these instances. */
+async function untilVoters(pods: readonly Pod[]): Promise<void> {
+  const expected = pods.map(({ host }) => `wss://${host}:${port}`).sort();
+  const areVoters = async (): Promise<boolean> => {
+    const members = (await statusOf(pods[0]!)).node?.members ?? [];
+    const voters = members.filter(({ role }) => role === 'voter').map(({ client }) => client ?? '');
+    return voters.sort().join() === expected.join();
+  };
+  await until(`the voters ${expected.join()}`, areVoters, 30_000);
+}
+
+async function createCluster(): Promise<[Pod, Pod, Pod]> {
+  const pods = await Promise.all([start(), start(), start()]);
+  expect(await init()).toEqual({ code: 0, output: expect.stringContaining('was created') });
+  await untilVoters(pods);
+  await expectGrant(pods[0]);
+  return pods;
+}
+
+/** Replaces each instance by one with a new address and an empty disk. */
+async function deploy(old: readonly Pod[], secret = SECRET): Promise<Pod[]> {
+  const fresh: Pod[] = [];
+  for (const pod of old) {
+    const next = await start({ secret });
+    expect(await next.call('settled')).toBe('ready');
+    await close(pod);
+    await expectGrant(next);
+    fresh.push(next);
+  }
+  return fresh;
+}
+
+/** Expects that the instance gets a lock, with a higher token than all before. */
+async function expectGrant(pod: Pod): Promise<void> {
+  const token = await pod.call<number>('cycle', 'counter');
+  expect(token).toBeGreaterThan(lastToken);
+  lastToken = token;
+}
+
+/** Takes a lock with a client outside the instances. The returned function expects that it is still held, and releases it. */
+async function hold(name = 'held throughout', secret = SECRET): Promise<() => Promise<void>> {
+  const witness: LockClient = await connect({ endpoints: [`dns:${NAME}:${port}`], secret, sessionTtl: '60s' });
+  onTestFinished(() => witness.close());
+  const lock = await witness.acquire(name);
+  return async () => {
+    expect((await witness.inspect(name)).holders).toMatchObject([{ token: lock.token }]);
+    expect(lock.held).toBe(true);
+    await witness.close();
+  };
+}
 
 // macOS has only one loopback address.
-test.runIf(process.platform === 'linux')(
-  'three instances keep a lock through lockd init, a rolling deploy and kill -9',
-  async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'lockd-deploy-'));
-    onTestFinished(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
-    const port = await neighbouringPorts(101);
-    const dns = await startDnsServer();
-    onTestFinished(() => dns.close());
-    const init = async () => {
-      const environment = { LOCKD_PEERS: 'dns:shop.test', LOCKD_SECRET: secret, NODE_OPTIONS: dns.nodeOptions };
-      const run = new Process(['init', '--port', String(port)], environment);
-      return { code: await run.ended(), output: run.stdout + run.stderr };
-    };
-    const running = new Map<string, Worker>();
-    let started = 1;
-    const start = async (): Promise<Worker> => {
-      const host = `127.0.0.${++started}`;
-      dns.records.set('shop.test', [...(dns.records.get('shop.test') ?? []), host]);
-      const options = { peers: 'dns:shop.test', secret, host, port, dataDir: join(directory, host) };
-      running.set(host, await startWorker(options, dns.nodeOptions));
-      return running.get(host)!;
-    };
-    const old = await Promise.all([start(), start(), start()]);
-    expect(await old[0].call('settled')).toBe('uninitialized');
-    expect(await init()).toEqual({
-      code: 0,
-      output: expect.stringContaining('was created'),
-    });
+describe.runIf(process.platform === 'linux')('instances that find each other through DNS', { timeout: 120_000 }, () => {
+  test('keep a lock through a rolling deploy and kill -9 of the leader, and refuse a second init', async () => {
+    const old = await createCluster();
+    const expectHeld = await hold();
+    const pods = [...(await deploy(old)), await start()];
+    expect(await pods[3]!.call('settled')).toBe('ready');
+    const { leader, members } = (await statusOf(pods[3]!)).node!;
+    const leaderUrl = members.find(({ name }) => name === leader)?.client;
+    const survivors = pods.filter(({ host }) => `wss://${host}:${port}` !== leaderUrl);
+    await kill(pods.find((pod) => !survivors.includes(pod))!);
+    await expectGrant(survivors[0]!);
+    await untilVoters(survivors);
+    await expectHeld();
+    expect(await init()).toEqual({ code: 1, output: expect.stringContaining('which has a leader') });
+  });
 
-    const witness = await connect({ endpoints: [`dns:shop.test:${port}`], secret, sessionTtl: '60s' });
-    onTestFinished(() => witness.close());
-    const lock = await witness.acquire('held throughout');
-    const tokens: number[] = [];
-    // DNS keeps the addresses of stopped instances.
-    for (const worker of old) {
-      const fresh = await start();
-      expect(await fresh.call('settled')).toBe('ready');
-      await Promise.all([worker.call('close'), once(worker.child, 'exit')]);
-      tokens.push(await fresh.call<number>('cycle', 'counter'));
+  test('do not stall the first deploy beside instances without lockd, and accept one of two concurrent inits', async () => {
+    const pods: Pod[] = [];
+    for (const withoutLockd of [publish(), publish(), publish()]) {
+      pods.push(await start());
+      expect(await pods.at(-1)!.call('settled')).toBe('uninitialized');
+      expect(await init()).toEqual({ code: expect.toBeOneOf([1, 69]), output: expect.stringContaining(withoutLockd) });
+      unpublish(withoutLockd);
     }
+    // The pause makes the two commands overlap.
+    const results = await Promise.all([init('--pause', '2s'), init('--pause', '2s')]);
+    expect(results.filter(({ code }) => code === 0)).toHaveLength(1);
+    await untilVoters(pods);
+    const statuses = await Promise.all(pods.map(statusOf));
+    expect(new Set(statuses.map(({ clusterId }) => clusterId)).size).toBe(1);
+  });
 
-    const spare = await start();
-    expect(await spare.call('settled')).toBe('ready');
-    const before = await witness.status();
-    const leader = before.members.find(({ name }) => name === before.leader);
-    running.get(new URL(leader!.client!).hostname)!.child.kill('SIGKILL');
-    tokens.push(await spare.call<number>('cycle', 'counter'));
-    const areVotersAlive = async (): Promise<boolean> => {
-      const voters = (await witness.status()).members.filter(({ role }) => role === 'voter');
-      return voters.length === 3 && voters.every(({ name }) => name !== before.leader);
-    };
-    await until('three live voters', areVotersAlive, 30_000);
+  test('keep a lock if all close at once, and return with their disks at new addresses', async () => {
+    const old = await createCluster();
+    const expectHeld = await hold();
+    await Promise.all(old.map(close));
+    unpublish(...old.map(({ host }) => host));
+    const pods = await Promise.all(old.map(({ dataDir }) => start({ dataDir })));
+    await untilVoters(pods);
+    await expectGrant(pods[0]!);
+    await expectHeld();
+  });
 
-    expect(tokens).toEqual([...new Set(tokens)].sort((one, other) => one - other));
-    expect((await witness.inspect(lock.name)).holders).toMatchObject([{ token: lock.token }]);
-    expect(lock.held).toBe(true);
-    const again = await init();
-    expect(again.code).toBe(1);
-    expect(again.output).toContain('which has a leader');
-  },
-  120_000,
-);
+  test('keep a lock if a voter leaves while another is dead', async () => {
+    const [dead, leaving, last] = await createCluster();
+    const expectHeld = await hold();
+    await kill(dead);
+    await close(leaving);
+    await untilVoters([last]);
+    await expectGrant(last);
+    await expectHeld();
+  });
+
+  test('get a successor from init --replaces after an earlier run was interrupted', async () => {
+    const [survivor, ...lost] = await createCluster();
+    const { clusterId } = await statusOf(survivor);
+    await Promise.all(lost.map(kill));
+    unpublish(...lost.map(({ host }) => host));
+    const pods = [survivor, ...(await Promise.all([start(), start()]))];
+    await until('the loss of the leader', async () => (await statusOf(survivor)).reason?.includes('--replaces'));
+    const replace = ['--replaces', clusterId!, '--force', '--pause'];
+    const interrupted = beginInit(...replace, '1h');
+    await interrupted.until(
+      'the pause',
+      () => `${interrupted.stdout}${interrupted.stderr}`.match(/Waiting/) ?? undefined,
+    );
+    interrupted.child.kill('SIGKILL');
+    await interrupted.ended();
+    expect((await statusOf(survivor)).reason).toContain(`--replaces ${clusterId}`);
+
+    expect(await init(...replace, '1s')).toEqual({
+      code: 0,
+      output: expect.stringContaining(`log of ${survivor.host}`),
+    });
+    await untilVoters([pods[1]!, pods[2]!, survivor]);
+    await until('a new session', async () => (await statusOf(survivor)).state === 'ready', 60_000);
+    expect((await statusOf(survivor)).clusterId).not.toBe(clusterId);
+    await expectGrant(survivor);
+  });
+
+  test('rotate the secret in three deploys, and keep locks', async () => {
+    const [oldFirst, newFirst] = [`${SECRET},${OTHER_SECRET}`, `${OTHER_SECRET},${SECRET}`];
+    let pods: Pod[] = await createCluster();
+    const expectFirstHeld = await hold('first', oldFirst);
+    pods = await deploy(pods, oldFirst);
+    const expectSecondHeld = await hold('second', newFirst);
+    pods = await deploy(pods, newFirst);
+    await expectFirstHeld();
+    await untilVoters(await deploy(pods, OTHER_SECRET));
+    await expectSecondHeld();
+  });
+
+  test('stall a rollout with a wrong secret, and keep serving', async () => {
+    const pods = await createCluster();
+    const wrong = await start({ secret: OTHER_SECRET });
+    // Longer than an instance needs to conclude that no cluster exists.
+    await pause(5000);
+    expect(await statusOf(wrong)).toMatchObject({ state: 'pending', reason: expect.stringContaining('secret') });
+    expect((await statusOf(pods[0])).node?.members).toHaveLength(3);
+    await expectGrant(pods[0]);
+  });
+});
