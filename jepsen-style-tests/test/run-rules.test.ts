@@ -83,7 +83,7 @@ describe('the schedule of faults', () => {
   test('knows faults by kind and by group, and says so when it does not', () => {
     expect(chooseFaults(['kill-leader']).map(({ kind }) => kind)).toEqual(['kill-leader']);
     expect(chooseFaults(['none'])).toEqual([]);
-    expect(chooseFaults(['all'])).toHaveLength(ALL_FAULTS.length);
+    expect(new Set([...chooseFaults(['all']), ...chooseFaults(['all'], true)])).toEqual(new Set(ALL_FAULTS));
     expect(() => chooseFaults(['gremlins'])).toThrow(/unknown fault gremlins: choose from/);
   });
 });
@@ -200,6 +200,14 @@ describe('arguments', () => {
     expect(() => parseCommand(['--check'], 1)).toThrow(/needs at least one history file/);
     expect(() => parseCommand(['--seed', ''], 1)).toThrow(/--seed is a whole number/);
     expect(() => parseCommand(['--fault', 'kill'], 1)).toThrow(/^Unknown option '--fault'$/);
+  });
+
+  test('with --embedded select only what embedded instances support', () => {
+    expect(parseCommand(['--embedded'], 1)).toMatchObject({ options: { isEmbedded: true, workloads: WORKLOADS } });
+    expect(chooseFaults(['members'], true).map(({ kind }) => kind)).toEqual(['deploy', 'kill-and-wipe']);
+    expect(() => parseCommand(['--faults', 'deploy'], 1)).toThrow('the fault deploy needs --embedded');
+    expect(() => parseCommand(['--embedded', '--faults', 'member-churn'], 1)).toThrow('does not work with --embedded');
+    expect(() => parseCommand(['--embedded', '--election-timeout', '99'], 1)).toThrow('does not work with --embedded');
   });
 
   test('of the operations are read', () => {

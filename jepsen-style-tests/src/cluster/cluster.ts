@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { mkdirSync, rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
@@ -5,11 +6,12 @@ import type { NodeStatus } from '@lockd/client/protocol';
 import { monotonicNs, waitFor } from '../clock.ts';
 import type { Random } from '../random.ts';
 import { dialerAmong } from './dialer.ts';
+import { initInstances, instanceSpecs, PEER_PORT_OFFSET, withProcessNames } from './embedded-instances.ts';
 import type { FakeClock } from './fake-clock.ts';
 import type { Namespaces } from './namespaces.ts';
 import type { Network } from './network.ts';
 import { NodeProcess, type NodeSpec } from './node-process.ts';
-import { StatusPoller } from './status-poller.ts';
+import { StatusPoller, type StatusSample } from './status-poller.ts';
 
 const POLL_MS = 200;
 
@@ -51,6 +53,8 @@ export class Cluster {
   readonly events: ClusterEvent[] = [];
   /** The spare node. At first it is no member and does not run. */
   readonly spare: NodeProcess;
+  /** Set if the nodes are embedded instances. `bin` runs `lockd init`. */
+  readonly embedded: { readonly secret: string; readonly bin: string } | undefined;
   readonly #founders: ReadonlyMap<string, NodeProcess>;
   readonly #pollers = new Map<string, StatusPoller>();
   readonly #peerProxies = new Map<string, string>();
@@ -62,7 +66,9 @@ export class Cluster {
     founders: ReadonlyMap<string, NodeProcess>,
     spare: NodeProcess,
     namespaces: Namespaces | undefined,
+    embedded?: Cluster['embedded'],
   ) {
+    this.embedded = embedded;
     this.network = network;
     this.#founders = founders;
     this.spare = spare;
@@ -138,6 +144,28 @@ export class Cluster {
     return cluster;
   }
 
+  /** Creates a cluster of applications that call `embed()`. The autopilot decides which of them vote. */
+  static async createEmbedded(
+    network: Network,
+    {
+      nodes,
+      bin,
+      directory,
+      random,
+      clockFor,
+    }: Pick<ClusterOptions, 'nodes' | 'bin' | 'directory' | 'random' | 'clockFor'>,
+  ): Promise<Cluster> {
+    const names = nodeNames(nodes);
+    const free = await freePorts(names.length, random, [0, PEER_PORT_OFFSET]);
+    const ports = new Map(names.map((name, index) => [name, free[index] as number]));
+    const secret = randomBytes(32).toString('hex');
+    mkdirSync(directory, { recursive: true });
+    const specs = await instanceSpecs(network, { directory, secret, ports, clockFor });
+    const spare = new NodeProcess(specs.pop() as NodeSpec);
+    const founders = new Map(specs.map((spec) => [spec.name, new NodeProcess(spec)]));
+    return new Cluster(network, founders, spare, undefined, { secret, bin });
+  }
+
   /** The founding members. Faults may change the membership, but they restore it in the end. */
   get names(): readonly string[] {
     return [...this.#founders.keys()];
@@ -162,7 +190,7 @@ export class Cluster {
   /** The URL that a node advertises to clients. Each client's transport replaces it with the client's own link. */
   clientUrl(name: string): string {
     const host = this.#namespaces?.host(name)?.watchAddress ?? '127.0.0.1';
-    return `ws://${host}:${this.node(name).spec.clientPort}`;
+    return `${this.#scheme}://${host}:${this.node(name).spec.clientPort}`;
   }
 
   /** The peer address of a node that may stand in the log. Each node that dials it gets its own link. */
@@ -173,6 +201,8 @@ export class Cluster {
   /** Starts the founding members and the status pollers. */
   async start(): Promise<void> {
     await Promise.all([...this.#founders.values()].map((node) => node.start()));
+    const ports = [...this.#founders.values()].map(({ spec }) => spec.clientPort);
+    if (this.embedded !== undefined) await initInstances(this.embedded.bin, this.embedded.secret, ports);
     for (const name of this.#founders.keys()) this.#watch(name);
   }
 
@@ -210,13 +240,21 @@ export class Cluster {
     for (const name of this.everyone) {
       const host = this.#namespaces?.host(name)?.address ?? '127.0.0.1';
       const address = { host, port: this.node(name).spec.clientPort };
-      links[this.clientUrl(name)] = `ws://127.0.0.1:${await this.network.listen(client, name, address)}`;
+      links[this.clientUrl(name)] = `${this.#scheme}://127.0.0.1:${await this.network.listen(client, name, address)}`;
     }
     return links;
   }
 
   status(name: string): NodeStatus | undefined {
-    return this.#pollers.get(name)?.last?.status;
+    const status = this.#pollers.get(name)?.last?.status;
+    if (status === undefined || this.embedded === undefined) return status;
+    return withProcessNames(status, (url) => this.everyone.find((other) => this.clientUrl(other) === url));
+  }
+
+  /** The member names of the voters, according to the leader. */
+  voters(): readonly string[] {
+    const members = this.status(this.leader()?.name ?? '')?.members ?? [];
+    return members.flatMap(({ name, role }) => (role === 'voter' ? name : []));
   }
 
   /** The running node that says it is leader. If there are several, the one with the highest term. */
@@ -246,15 +284,16 @@ export class Cluster {
     }, timeoutMs);
   }
 
-  /** Waits until every founding member answers and follows the same leader. */
+  /** Waits until every founding member answers and follows the same leader. Of embedded instances, three must vote. */
   async waitForHealth(timeoutMs: number): Promise<boolean> {
     const healthy = await waitFor(() => {
       const leader = this.leader()?.name;
       if (leader === undefined) return false;
-      return this.names.every((name) => {
-        const status = this.status(name);
-        return status?.leader === leader && (status.role === 'leader' || status.role === 'follower');
-      });
+      const statuses = this.names.map((name) => this.status(name));
+      if (statuses.some((status) => status?.leader !== leader)) return false;
+      const voting = statuses.filter((status) => status?.role === 'leader' || status?.role === 'follower');
+      if (this.embedded === undefined) return voting.length === statuses.length;
+      return voting.filter((status) => this.voters().includes(status?.name ?? '')).length === 3;
     }, timeoutMs);
     return healthy === true;
   }
@@ -275,15 +314,21 @@ export class Cluster {
 
   async stop(): Promise<void> {
     for (const poller of this.#pollers.values()) poller.close();
-    await Promise.all([...this.#founders.values(), this.spare].map((node) => node.terminate(5000)));
+    // The last embedded instances would wait for successors.
+    const end = (node: NodeProcess) => (this.embedded === undefined ? node.terminate(5000) : node.kill());
+    await Promise.all([...this.#founders.values(), this.spare].map(end));
     await this.network.close();
+  }
+
+  get #scheme(): string {
+    return this.embedded === undefined ? 'ws' : 'wss';
   }
 
   #watch(name: string): void {
     let before = '';
     this.#pollers.get(name)?.close();
-    const poller = new StatusPoller(this.clientUrl(name), POLL_MS, (sample) => {
-      const status = sample?.status;
+    const onSample = (sample: StatusSample | undefined): void => {
+      const status = this.status(name);
       const now = status === undefined ? 'silent' : `${status.role} ${status.term} ${status.leader}`;
       if (now === before) return;
       before = now;
@@ -295,8 +340,8 @@ export class Cluster {
             ? undefined
             : { role: status.role, term: status.term, commitIndex: status.commitIndex, leader: status.leader },
       });
-    });
-    this.#pollers.set(name, poller);
+    };
+    this.#pollers.set(name, new StatusPoller(this.clientUrl(name), POLL_MS, onSample, this.embedded?.secret));
   }
 
   #dialerOf({ localPort, remoteAddress, remotePort }: Socket): string | undefined {
@@ -316,14 +361,18 @@ export function nodeNames(nodes: number): readonly string[] {
 
 /**
  * Finds ports on which nobody listens. They are below the range that systems use for outgoing connections, because a
- * node that was killed must find its port free when it starts again.
+ * node that was killed must find its port free when it starts again. Each port is also free at all `offsets`.
  */
-export async function freePorts(count: number, random: Random): Promise<number[]> {
+export async function freePorts(count: number, random: Random, offsets: readonly number[] = [0]): Promise<number[]> {
   const ports: number[] = [];
+  const taken = new Set<number>();
   for (let tries = 0; ports.length < count; tries++) {
     if (tries > 1000) throw new Error('no free ports between 12000 and 31999');
     const port = random.between(12_000, 31_999);
-    if (!ports.includes(port) && (await isFree(port))) ports.push(port);
+    const needed = offsets.map((offset) => port + offset);
+    if (needed.some((each) => taken.has(each)) || (await Promise.all(needed.map(isFree))).includes(false)) continue;
+    ports.push(port);
+    for (const each of needed) taken.add(each);
   }
   return ports;
 }

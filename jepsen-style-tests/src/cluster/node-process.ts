@@ -19,13 +19,16 @@ export interface NodeSpec {
   readonly clock?: FakeClock | undefined;
   /** A module that Node loads before the node's program, with its environment. Planted bugs use it. */
   readonly preload?: { readonly module: string; readonly environment: Readonly<Record<string, string>> } | undefined;
+  /** How long a start may take. Default: 15 s. */
+  readonly readyWithinMs?: number;
+  readonly environment?: Readonly<Record<string, string>>;
   /** The beginning of the command line, for a node that has its own network. */
   readonly prefix?: readonly string[] | undefined;
 }
 
 export type NodeState = 'running' | 'stopped' | 'dead';
 
-/** The `lockd start` process of one node. After it has ended, it can be started again. */
+/** The process of one node or embedded instance. After it has ended, it can be started again. */
 export class NodeProcess {
   readonly spec: NodeSpec;
   /** How often the node was started. */
@@ -59,17 +62,17 @@ export class NodeProcess {
   }
 
   /** Resolves when the node says that it is ready. If it ends before that, rejects with what it said. */
-  async start(timeoutMs = 15_000): Promise<void> {
+  async start(timeoutMs: number = this.spec.readyWithinMs ?? 15_000): Promise<void> {
     if (this.#child !== undefined) throw new Error(`${this.spec.name} is running already`);
     this.starts++;
     this.#isEndExpected = false;
-    const { clock, prefix = [], preload } = this.spec;
+    const { clock, prefix = [], preload, environment } = this.spec;
     const imports = preload === undefined ? [] : ['--import', preload.module];
     const [command = '', ...args] = [...prefix, process.execPath, ...imports, this.bin, ...this.spec.args];
     const child = spawn(command, args, {
       // Through this channel the node notices when this process ends, also by kill -9.
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-      env: { ...process.env, ...clock?.environment, ...preload?.environment },
+      env: { ...process.env, ...clock?.environment, ...preload?.environment, ...environment },
     }) as ChildProcessByStdio<null, Readable, Readable>;
     registerChild(child);
     this.#child = child;

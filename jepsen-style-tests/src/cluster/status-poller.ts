@@ -15,6 +15,7 @@ export interface StatusSample {
 export class StatusPoller {
   last: StatusSample | undefined;
   readonly #url: string;
+  readonly #secret: string | undefined;
   readonly #onSample: (sample: StatusSample | undefined) => void;
   readonly #stop: () => void;
   #connection: Connection | undefined;
@@ -23,8 +24,9 @@ export class StatusPoller {
   #id = 0;
   #isOver = false;
 
-  constructor(url: string, intervalMs: number, onSample: (sample: StatusSample | undefined) => void) {
+  constructor(url: string, intervalMs: number, onSample: (sample: StatusSample | undefined) => void, secret?: string) {
     this.#url = url;
+    this.#secret = secret;
     this.#onSample = onSample;
     this.#stop = every(intervalMs, () => this.#tick());
     this.#tick();
@@ -57,7 +59,7 @@ export class StatusPoller {
 
   #open(): void {
     this.#askedNs = monotonicNs();
-    const connection = webSocketTransport({ codec: 'json' }).open(this.#url, {
+    const connection = webSocketTransport({ codec: 'json', secret: this.#secret }).open(this.#url, {
       onOpen: () => this.#send(['hello', { version: PROTOCOL_VERSION, client: 'jepsen-style-tests status' }]),
       onFrame: (frame) => {
         if (this.#connection !== connection) return;

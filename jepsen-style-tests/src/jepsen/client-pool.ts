@@ -108,6 +108,7 @@ export class ClientPool {
       ttlMs: this.#options.ttlMs,
       endpoints: this.#cluster.names.map((node) => this.#cluster.clientUrl(node)),
       links: await this.#cluster.linksFor(name),
+      secret: this.#cluster.embedded?.secret,
       codec: this.#names % 2 === 0 ? 'json' : 'msgpack',
       lanes,
       storePort: this.#store.port,

@@ -38,7 +38,8 @@ async function main(args: readonly string[]): Promise<number> {
       return 0;
     case 'list':
       print('faults');
-      for (const { kind, track, what } of ALL_FAULTS) print(`  ${kind.padEnd(20)} ${track.padEnd(7)} ${what}`);
+      for (const { kind, track, what, only } of ALL_FAULTS)
+        print(`  ${kind.padEnd(20)} ${track.padEnd(7)} ${what}${only === undefined ? '' : ` (${only} only)`}`);
       print(`workloads\n  ${PROCESS_WORKLOADS.join(', ')}`);
       return 0;
     case 'list-planted':

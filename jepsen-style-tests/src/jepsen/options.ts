@@ -1,11 +1,13 @@
 import { chooseFaults } from '../nemesis/nemesis.ts';
 import { readArguments, UsageError, wholeNumber } from '../usage.ts';
-import { PROCESS_WORKLOADS, type ProcessWorkload } from '../workload/messages.ts';
+import { PROCESS_WORKLOADS, type ProcessWorkload, WORKLOADS } from '../workload/messages.ts';
 import { PLANTED_IN_NODES } from './planted-bugs.ts';
 
 export interface JepsenOptions {
   readonly seconds: number;
   readonly nodes: number;
+  /** Whether the nodes are applications that call `embed()`. */
+  readonly isEmbedded: boolean;
   readonly seed: number;
   readonly out: string | undefined;
   readonly workloads: readonly ProcessWorkload[];
@@ -21,6 +23,7 @@ export const USAGE: string = `npm run jepsen -- [options]
 
   --seconds N       how long faults and clients run (default 60); a quarter more where too little has happened by then
   --nodes N         3 to 9 (default 3)
+  --embedded        the nodes are applications that call embed(), and the autopilot manages the members
   --seed N          schedule of faults and workload (default: random, printed first)
   --out DIR         histories, logs and report.html: missing or empty (default: a new one in ./jepsen-out)
   --workload A,B    ${PROCESS_WORKLOADS.join(', ')} (default: all)
@@ -46,11 +49,17 @@ export type Command =
     }
   | { readonly type: 'list' | 'list-planted' | 'help' };
 
+/** Embedded instances serve no HTTP clients. */
+export function workloadsOf(isEmbedded: boolean): readonly ProcessWorkload[] {
+  return isEmbedded ? WORKLOADS : PROCESS_WORKLOADS;
+}
+
 /** Parses the command line. Throws UsageError if it is wrong. `seed` is used if the command has none. */
 export function parseCommand(args: readonly string[], seed: number): Command {
   const { values, words } = readArguments(args, {
     seconds: { type: 'string' },
     nodes: { type: 'string' },
+    embedded: { type: 'boolean' },
     seed: { type: 'string' },
     out: { type: 'string' },
     workload: { type: 'string' },
@@ -96,17 +105,20 @@ export function parseCommand(args: readonly string[], seed: number): Command {
   const planted = PLANTED_IN_NODES.find(({ name }) => name === values['planted']);
   if (values['planted'] !== undefined && planted === undefined)
     throw new UsageError(`unknown bug ${values['planted']}: see --planted list`);
+  const isEmbedded = values['embedded'] === true;
+  for (const name of ['planted', 'election-timeout'])
+    if (isEmbedded && values[name] !== undefined) throw new UsageError(`--${name} does not work with --embedded`);
+  const usable = workloadsOf(isEmbedded);
   const chosen = names('workload') ?? ['all'];
   const workloads = new Set<ProcessWorkload>();
   for (const name of chosen) {
-    const matches = PROCESS_WORKLOADS.filter((workload) => name === 'all' || name === workload);
-    if (matches.length === 0)
-      throw new UsageError(`unknown workload ${name}: choose from ${PROCESS_WORKLOADS.join(', ')}`);
+    const matches = usable.filter((workload) => name === 'all' || name === workload);
+    if (matches.length === 0) throw new UsageError(`unknown workload ${name}: choose from ${usable.join(', ')}`);
     for (const workload of matches) workloads.add(workload);
   }
   const faults = names('faults') ?? planted?.faults ?? ['all'];
   try {
-    chooseFaults(faults);
+    chooseFaults(faults, isEmbedded);
   } catch (error) {
     throw new UsageError((error as Error).message);
   }
@@ -117,6 +129,7 @@ export function parseCommand(args: readonly string[], seed: number): Command {
     options: {
       seconds: whole('seconds', planted?.seconds ?? 60, 5, 86_400),
       nodes: whole('nodes', 3, 3, 9),
+      isEmbedded,
       seed: whole('seed', seed, 0, Number.MAX_SAFE_INTEGER),
       out: typeof values['out'] === 'string' ? values['out'] : undefined,
       workloads: [...workloads],

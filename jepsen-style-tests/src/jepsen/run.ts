@@ -15,10 +15,9 @@ import { mountSmallVolume } from '../nemesis/disk-faults.ts';
 import type { Fault, FaultContext, FaultRecord } from '../nemesis/fault.ts';
 import { chooseFaults, runNemesis } from '../nemesis/nemesis.ts';
 import { Random } from '../random.ts';
-import { PROCESS_WORKLOADS } from '../workload/messages.ts';
 import { ClientPool } from './client-pool.ts';
 import { Collector } from './collector.ts';
-import type { JepsenOptions } from './options.ts';
+import { type JepsenOptions, workloadsOf } from './options.ts';
 import { judgeRun } from './run-checks.ts';
 import { Store } from './store.ts';
 import { type Enough, isEnough, judgedTooLittle } from './thresholds.ts';
@@ -65,7 +64,7 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
   const network = new Network(Random.split(seed, 'network'));
   const volumeDirectory = join(directory, 'small-volume');
   mkdirSync(volumeDirectory, { recursive: true });
-  const chosen = chooseFaults(options.faults);
+  const chosen = chooseFaults(options.faults, options.isEmbedded);
   const volume = chosen.some(({ kind }) => kind === 'disk-full') ? mountSmallVolume(volumeDirectory) : undefined;
   const smallVolume = volume === undefined ? undefined : { node: `n${options.nodes}`, directory: volumeDirectory };
   const wantsPackets = chosen.some(({ kind }) => kind === 'packet-loss');
@@ -81,7 +80,7 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
     library === undefined ? undefined : new FakeClock(library, join(clocks, name));
   const bin = options.planted === undefined ? LOCKD_BIN : BUILT_LOCKD;
   if (!existsSync(bin)) throw new Error(`${bin} is not built`);
-  const cluster = await Cluster.create(network, {
+  const cluster = await Cluster[options.isEmbedded ? 'createEmbedded' : 'create'](network, {
     nodes: options.nodes,
     bin,
     directory: join(directory, 'nodes'),
@@ -118,6 +117,7 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
     await cluster.start();
     const leader = await cluster.waitForLeader(20_000);
     if (leader === undefined) throw new Error('no leader within 20 s of the start');
+    if (!(await cluster.waitForHealth(20_000))) throw new Error('the cluster was not whole within 20 s of the start');
     print(`${atSeconds()}  ${options.nodes} nodes run, ${leader} leads`);
     await clients.start();
     beginNs = monotonicNs();
@@ -265,9 +265,11 @@ function preloadOf(planted: string): NodeSpec['preload'] {
 /** The command that repeats a run. */
 export function commandOf(options: JepsenOptions): string {
   const parts = [`--seconds ${options.seconds}`, `--nodes ${options.nodes}`, `--seed ${options.seed}`];
+  if (options.isEmbedded) parts.push('--embedded');
   if (options.planted !== undefined) parts.push(`--planted ${options.planted}`);
   if (options.faults.join() !== 'all') parts.push(`--faults ${options.faults.join(',')}`);
-  if (options.workloads.length < PROCESS_WORKLOADS.length) parts.push(`--workload ${options.workloads.join(',')}`);
+  if (options.workloads.length < workloadsOf(options.isEmbedded).length)
+    parts.push(`--workload ${options.workloads.join(',')}`);
   if (options.clients !== 4) parts.push(`--clients ${options.clients}`);
   if (options.ttlMs !== 2500) parts.push(`--ttl ${options.ttlMs}`);
   if (options.electionTimeoutMs !== 500) parts.push(`--election-timeout ${options.electionTimeoutMs}`);
@@ -299,6 +301,7 @@ async function leftoverNames(cluster: Cluster, ttlMs: number): Promise<readonly 
   try {
     const client = await connect({
       endpoints: cluster.names.map((name) => cluster.clientUrl(name)),
+      secret: cluster.embedded?.secret,
       sessionTtl: Math.max(ttlMs, 5000),
       connectTimeout: 15_000,
     });

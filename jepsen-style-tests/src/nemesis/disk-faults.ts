@@ -125,6 +125,7 @@ const diskHang: Fault = {
 const diskError: Fault = {
   kind: 'disk-error',
   track: 'server',
+  only: 'standalone',
   what: 'fsync of a node fails with EIO: it must stop, and recover when it is started again',
   unavailable: straceProblem,
   async run({ cluster }: FaultContext, random: Random) {
@@ -148,6 +149,7 @@ const diskError: Fault = {
 const diskFull: Fault = {
   kind: 'disk-full',
   track: 'server',
+  only: 'standalone',
   what: "a node's volume has no room left; then it has again",
   unavailable: ({ smallVolume }) =>
     smallVolume === undefined ? 'no small volume: mounting a tmpfs needs root' : undefined,

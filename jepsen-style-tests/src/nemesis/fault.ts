@@ -65,6 +65,8 @@ export interface Fault {
   /** Server faults run one after another. Meanwhile one client fault may run at a time. */
   readonly track: 'server' | 'client';
   readonly what: string;
+  /** Set if the fault applies to only one kind of cluster. */
+  readonly only?: 'standalone' | 'embedded';
   /** Why the fault cannot run on this machine. `undefined` if it can. */
   unavailable?(context: FaultContext): string | undefined;
   /** Breaks something, checks that it is broken, and heals it. */

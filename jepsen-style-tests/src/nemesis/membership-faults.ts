@@ -156,6 +156,7 @@ const unavailable = (): string | undefined =>
 const memberChurn: Fault = {
   kind: 'member-churn',
   track: 'server',
+  only: 'standalone',
   what: 'a node is added as a learner, promoted, sometimes made to lead, and removed again',
   unavailable,
   async run({ cluster, signal }: FaultContext, random: Random) {
@@ -179,6 +180,7 @@ const memberChurn: Fault = {
 const memberReplace: Fault = {
   kind: 'member-replace',
   track: 'server',
+  only: 'standalone',
   what: "a member leaves (the leader in good order, or a follower by kill -9), loses its disk, and comes back through the others' log",
   unavailable,
   async run({ cluster }: FaultContext, random: Random) {

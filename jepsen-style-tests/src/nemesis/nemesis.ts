@@ -4,6 +4,7 @@ import { CLIENT_FAULTS } from './client-faults.ts';
 import { CLOCK_FAULTS } from './clock-faults.ts';
 import { DISK_FAULTS } from './disk-faults.ts';
 import type { Fault, FaultContext, FaultRecord } from './fault.ts';
+import { INSTANCE_FAULTS } from './instance-faults.ts';
 import { MEMBERSHIP_FAULTS } from './membership-faults.ts';
 import { NETWORK_FAULTS } from './network-faults.ts';
 import { PACKET_FAULTS } from './packet-faults.ts';
@@ -15,15 +16,17 @@ export const ALL_FAULTS: readonly Fault[] = [
   ...PACKET_FAULTS,
   ...DISK_FAULTS,
   ...MEMBERSHIP_FAULTS,
+  ...INSTANCE_FAULTS,
   ...CLOCK_FAULTS,
   ...CLIENT_FAULTS,
 ];
 
 /**
  * Finds faults by kind or by group (`kill`, `pause`, `partition`, `disk`, `members`, `clock`, `client`, `network`,
- * `all`, `none`). Throws if a name is unknown.
+ * `all`, `none`). Throws if a name is unknown, or does not apply to this kind of cluster.
  */
-export function chooseFaults(names: readonly string[]): readonly Fault[] {
+export function chooseFaults(names: readonly string[], isEmbedded = false): readonly Fault[] {
+  const usable = ALL_FAULTS.filter(({ only }) => only !== (isEmbedded ? 'standalone' : 'embedded'));
   const groups: Readonly<Record<string, (fault: Fault) => boolean>> = {
     all: () => true,
     none: () => false,
@@ -33,16 +36,18 @@ export function chooseFaults(names: readonly string[]): readonly Fault[] {
       ['isolate-leader', 'partition-minority', 'partition-halves', 'one-way', 'bridge', 'ring'].includes(kind),
     network: (fault) => NETWORK_FAULTS.includes(fault) || PACKET_FAULTS.includes(fault),
     disk: (fault) => DISK_FAULTS.includes(fault),
-    members: (fault) => MEMBERSHIP_FAULTS.includes(fault),
+    members: (fault) => MEMBERSHIP_FAULTS.includes(fault) || INSTANCE_FAULTS.includes(fault),
     clock: (fault) => CLOCK_FAULTS.includes(fault),
     client: ({ track }) => track === 'client',
   };
   const chosen = new Set<Fault>();
   for (const name of names) {
-    const matches = ALL_FAULTS.filter((fault) => groups[name]?.(fault) ?? fault.kind === name);
+    const matches = usable.filter((fault) => groups[name]?.(fault) ?? fault.kind === name);
     if (matches.length === 0 && name !== 'none') {
+      if (ALL_FAULTS.some(({ kind }) => kind === name))
+        throw new Error(`the fault ${name} ${isEmbedded ? 'does not work with' : 'needs'} --embedded`);
       throw new Error(
-        `unknown fault ${name}: choose from ${[...Object.keys(groups), ...ALL_FAULTS.map(({ kind }) => kind)].join(', ')}`,
+        `unknown fault ${name}: choose from ${[...Object.keys(groups), ...usable.map(({ kind }) => kind)].join(', ')}`,
       );
     }
     for (const fault of matches) chosen.add(fault);

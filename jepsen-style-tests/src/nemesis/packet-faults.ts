@@ -6,6 +6,7 @@ import { type Fault, type FaultContext, LEADER_WITHIN_MS, NOBODY_LEADS } from '.
 const packetLoss: Fault = {
   kind: 'packet-loss',
   track: 'server',
+  only: 'standalone',
   what: "no packet passes to a node, from it, or either way: a partition in the kernel, that the node's TCP has to notice",
   unavailable: ({ packets }) => (typeof packets === 'string' ? packets : undefined),
   async run({ cluster, packets, ttlMs, signal }: FaultContext, random: Random) {

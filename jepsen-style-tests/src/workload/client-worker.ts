@@ -26,7 +26,7 @@ async function main(spec: WorkerSpec): Promise<void> {
   });
   process.stdin.on('end', () => process.exit(0));
 
-  const tap = new TransportTap(webSocketTransport({ codec: spec.codec }), spec.links, realTime);
+  const tap = new TransportTap(webSocketTransport({ codec: spec.codec, secret: spec.secret }), spec.links, realTime);
   const endpoints = Random.split(spec.seed, `${spec.name} endpoints`).shuffle(spec.endpoints);
   const options = {
     endpoints,

@@ -9,6 +9,8 @@ export interface WorkerSpec {
   readonly endpoints: readonly string[];
   /** The client's own links, by the URL that a node advertises. */
   readonly links: Readonly<Record<string, string>>;
+  /** The shared secret of embedded instances. */
+  readonly secret?: string | undefined;
   readonly codec: 'msgpack' | 'json';
   /** The lanes that run in the process. All use one session. */
   readonly lanes: readonly ProcessWorkload[];

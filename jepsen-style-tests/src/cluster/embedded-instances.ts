@@ -1,0 +1,69 @@
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import type { NodeStatus } from '@lockd/client/protocol';
+import type { FakeClock } from './fake-clock.ts';
+import type { Network } from './network.ts';
+import type { NodeSpec } from './node-process.ts';
+
+const HOST = '127.0.0.1';
+/** An instance's peer port is its client port plus this. */
+export const PEER_PORT_OFFSET = 100;
+
+interface InstancesOptions {
+  readonly directory: string;
+  readonly secret: string;
+  /** Client ports by name. The last instance is the spare one. */
+  readonly ports: ReadonlyMap<string, number>;
+  readonly clockFor: ((name: string) => FakeClock | undefined) | undefined;
+}
+
+/** Returns the processes of embedded instances, which reach both ports of one another through links of `network`. */
+export async function instanceSpecs(network: Network, options: InstancesOptions): Promise<NodeSpec[]> {
+  const { directory, secret, ports, clockFor } = options;
+  const peers = [...ports.values()].map((port) => `${HOST}:${port}`);
+  const specs: NodeSpec[] = [];
+  for (const [name, clientPort] of ports) {
+    const links: Record<number, number> = {};
+    for (const [other, first] of ports) {
+      if (other === name) continue;
+      for (const port of [first, first + PEER_PORT_OFFSET])
+        links[port] = await network.listen(name, other, { host: HOST, port });
+    }
+    const dataDir = join(directory, name);
+    // Discovery does not return the spare instance to the others, as with a stale DNS answer.
+    const listed = peers.filter((peer, at) => at < peers.length - 1 || peer === `${HOST}:${clientPort}`);
+    specs.push({
+      name,
+      bin: fileURLToPath(new URL('./instance-process.js', import.meta.url)),
+      args: [JSON.stringify({ peers: listed, secret, host: HOST, port: clientPort, dataDir })],
+      dataDir,
+      clientPort,
+      peerPort: clientPort + PEER_PORT_OFFSET,
+      logFile: join(directory, `${name}.log`),
+      clock: clockFor?.(name),
+      // An instance is ready only when it has joined the cluster.
+      readyWithinMs: 45_000,
+      environment: {
+        JEPSEN_LINKS: JSON.stringify(links),
+        // Unlike a flag, this also reaches the thread of the node.
+        NODE_OPTIONS: `--import=${new URL('./redirect-process.js', import.meta.url).href}`,
+      },
+    });
+  }
+  return specs;
+}
+
+/** Runs `lockd init`. */
+export async function initInstances(bin: string, secret: string, ports: readonly number[]): Promise<void> {
+  const peers = ports.map((port) => `${HOST}:${port}`).join();
+  const env = { ...process.env, LOCKD_SECRET: secret };
+  await promisify(execFile)(process.execPath, [bin, 'init', '--peers', peers], { env });
+}
+
+/** Members have generated names, which change with the directory. Names the leader by its process instead. */
+export function withProcessNames(status: NodeStatus, nameAt: (clientUrl: string) => string | undefined): NodeStatus {
+  const client = status.members.find(({ name }) => name === status.leader)?.client;
+  return { ...status, leader: nameAt(client ?? '') ?? null };
+}
