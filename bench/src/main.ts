@@ -4,6 +4,7 @@ import { count, names, positiveNumber, wholeNumber, wholeNumbers } from './cli-o
 import { type CompareOptions, compare } from './compare.ts';
 import { type CommonOptions, runReport } from './run-report.ts';
 import type { Timing } from './scenarios/context.ts';
+import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-gaps.ts';
 import { type LimitsOptions, runLimits } from './scenarios/limits.ts';
 import { type MicroScenarioOptions, runMicroScenario } from './scenarios/micro.ts';
 import { runStability, type StabilityOptions } from './scenarios/stability.ts';
@@ -257,6 +258,14 @@ withCommon(program.command('limits'))
   .option('--only <list>', 'limits whose name contains one of these texts', (text: string) => text.split(','))
   .action(async (options: CommonOptions & LimitsOptions) => {
     await runReport(options, (context) => runLimits(context, options));
+  });
+
+withCommon(program.command('embedded-gaps'))
+  .description('embed() through deploys, scaling, kill -9 and PM2: longest gap in grants, and the cost when idle')
+  .option('--short', 'one deploy of each kind instead of 20, and a brief idle measurement')
+  .option('--only <list>', 'rows whose name contains one of these texts, or idle', (text: string) => text.split(','))
+  .action(async (options: CommonOptions & EmbeddedGapsOptions) => {
+    await runReport(options, (context) => runEmbeddedGaps(context, options));
   });
 
 withCommon(program.command('micro'))

@@ -1,0 +1,92 @@
+import { join } from 'node:path';
+import { type Child, pause, startChild, tailOf, waitUntil } from '../processes/children.ts';
+import { createHistory, longestGapMs, readHistory, sharedNowMs, violationsIn } from './history.ts';
+
+export const APPLICATION_PROGRAM: string = join(import.meta.dirname, '../../dist/embedded/application-process.js');
+export const DEADLINE_MS = 60_000;
+/** Load before and after an event. */
+const MARGIN_MS = 1000;
+
+export interface ApplicationSettings {
+  readonly history: string;
+  /** Whether the process calls `embed`, and not `connect`. */
+  readonly isEmbedded: boolean;
+  readonly isLoaded: boolean;
+  /** Whether it holds one lock throughout. */
+  readonly isWitness: boolean;
+  /** A file with the addresses of the instances. Undefined for `'this-machine'`. */
+  readonly peersFile?: string;
+  readonly secret?: string;
+  readonly port?: number;
+  readonly dataDir?: string;
+}
+
+export interface Gap {
+  readonly longestMs: number;
+  readonly grants: number;
+}
+
+/** The processes of an application, and their common history. */
+export class Application {
+  readonly directory: string;
+  readonly history: string;
+  readonly #children: Child[] = [];
+  readonly #ready = new Set<Child>();
+
+  constructor(directory: string) {
+    this.directory = directory;
+    this.history = join(directory, 'history.jsonl');
+    createHistory(this.history);
+  }
+
+  environmentOf(settings: Omit<ApplicationSettings, 'history'>): Record<string, string> {
+    return { BENCH_APPLICATION: JSON.stringify({ ...settings, history: this.history }) };
+  }
+
+  start(settings: Omit<ApplicationSettings, 'history'>): Child {
+    const logFile = join(this.directory, `process-${this.#children.length}.log`);
+    const env = this.environmentOf(settings);
+    const child = startChild(process.execPath, [APPLICATION_PROGRAM], { logFile, env, readStdout: true });
+    child.onLine(() => this.#ready.add(child));
+    this.#children.push(child);
+    return child;
+  }
+
+  /** Waits until the process can get locks, as a readiness probe on `cluster.settled()` does. */
+  async ready(child: Child): Promise<void> {
+    await waitUntil(`process ${child.pid}`, () => this.#ready.has(child) || !child.isRunning(), DEADLINE_MS, 10);
+    if (!child.isRunning()) throw new Error(`a process has ended:\n${tailOf(child.logFile)}`);
+  }
+
+  /** Sends `kill -9` to a process, once that neither holds nor awaits the shared name. */
+  async kill(pid: number): Promise<void> {
+    process.kill(pid, 'SIGUSR2');
+    const isWithdrawn = (): boolean => readHistory(this.history, 'withdrawn').some((event) => event.pid === pid);
+    await waitUntil(`process ${pid} to release the shared name`, isWithdrawn, DEADLINE_MS);
+    process.kill(pid, 'SIGKILL');
+  }
+
+  /** Measures an event, and ends the witness. Rejects if a guarantee was violated at any time. */
+  async measure(witness: Child, event: () => Promise<void>): Promise<Gap> {
+    await this.ready(witness);
+    await pause(MARGIN_MS);
+    const sinceMs = sharedNowMs();
+    await event();
+    await pause(MARGIN_MS);
+    // It first completes its cycles, so a gap that is still open ends up in the history.
+    witness.signal('SIGINT');
+    const isDone = (): boolean => !witness.isRunning() || readHistory(this.history, 'verified').length > 0;
+    await waitUntil('the witness to verify its lock', isDone, DEADLINE_MS, 200);
+    const history = readHistory(this.history);
+    const violations = violationsIn(history);
+    if (!history.some(({ type }) => type === 'verified')) violations.push('the witness has not verified its lock');
+    if (violations.length > 0) throw new Error(`a guarantee was violated:\n${violations.slice(0, 10).join('\n')}`);
+    const grants = history.filter(({ type, atMs }) => type === 'grant' && atMs > sinceMs).length;
+    return { longestMs: longestGapMs(history, sinceMs), grants };
+  }
+
+  async killAll(): Promise<void> {
+    for (const child of this.#children) child.signal('SIGKILL');
+    await Promise.all(this.#children.map(({ ended }) => ended));
+  }
+}

@@ -1,0 +1,120 @@
+import { execFile } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { connect, endpointsFrom, type LockClient } from '@lockd/client';
+import { type Child, tailOf, waitUntil } from '../processes/children.ts';
+import { findFreePorts } from '../processes/ports.ts';
+import { LOCKD_BIN } from '../systems/lockd-system.ts';
+import { type Application, DEADLINE_MS } from './application.ts';
+
+/** An instance's peer port is its client port plus this. So a block of twice as many ports serves this many instances. */
+const PEER_PORT_OFFSET = 100;
+
+export type Role = 'leader' | 'follower' | 'learner' | 'no node';
+
+export interface Instance {
+  readonly child: Child;
+  readonly address: string;
+}
+
+/** Embedded instances that each start with a new address and an empty data directory, and their orchestrator. */
+export class Fleet {
+  /** The instances that discovery returns, oldest first. */
+  instances: readonly Instance[] = [];
+  readonly #application: Application;
+  readonly #isLoaded: boolean;
+  readonly #shared: { readonly peersFile: string; readonly secret: string };
+  #ports: number[] = [];
+  #operator: LockClient | undefined;
+
+  constructor(application: Application, isLoaded: boolean) {
+    this.#application = application;
+    this.#isLoaded = isLoaded;
+    this.#shared = { peersFile: join(application.directory, 'peers'), secret: randomBytes(32).toString('hex') };
+  }
+
+  /** Starts the first instances, runs `lockd init`, and waits for three voters. */
+  async create(count: number): Promise<void> {
+    const { secret } = this.#shared;
+    const addresses = (): string[] => this.instances.map(({ address }) => address);
+    for (let started = 0; started < count; started++) await this.#start();
+    const init = [LOCKD_BIN, 'init', '--peers', addresses().join()];
+    const env = { ...process.env, LOCKD_SECRET: secret };
+    // It refuses until all instances listen.
+    const hasSucceeded = (): Promise<boolean> =>
+      promisify(execFile)(process.execPath, init, { env }).then(
+        () => true,
+        () => false,
+      );
+    await waitUntil('lockd init', hasSucceeded, DEADLINE_MS, 300);
+    await Promise.all(this.instances.map(({ child }) => this.#application.ready(child)));
+    this.#operator = await connect({ endpoints: endpointsFrom(addresses), secret });
+    await this.threeVoters();
+  }
+
+  /** Starts instances, and waits until they are ready. */
+  async add(count: number): Promise<void> {
+    for (let started = 0; started < count; started++) await this.#start();
+    await Promise.all(this.instances.map(({ child }) => this.#application.ready(child)));
+  }
+
+  /** Starts a process that uses the instances through the SDK alone. */
+  startClient(isWitness: boolean): Child {
+    return this.#application.start({ ...this.#shared, isEmbedded: false, isLoaded: this.#isLoaded, isWitness });
+  }
+
+  /** Signals these instances at once, and waits until they have closed their clients and exited. */
+  async stop(instances: readonly Instance[]): Promise<void> {
+    for (const { child } of instances) child.signal('SIGINT');
+    for (const { child } of instances) {
+      await waitUntil(`an instance to exit\n${tailOf(child.logFile)}`, () => !child.isRunning(), DEADLINE_MS, 10);
+    }
+    this.#publish(this.instances.filter((instance) => !instances.includes(instance)));
+  }
+
+  async kill(victim: Instance): Promise<void> {
+    await this.#application.kill(victim.child.pid);
+    this.#publish(this.instances.filter((instance) => instance !== victim));
+  }
+
+  /** Returns the instances that have one of these roles. */
+  async withRole(...roles: readonly Role[]): Promise<Instance[]> {
+    const { leader, members } = await (this.#operator as LockClient).status({ timeout: DEADLINE_MS });
+    return this.instances.filter(({ address }) => {
+      const member = members.find(({ client }) => client === `wss://${address}`);
+      if (member?.role !== 'voter') return roles.includes(member?.role ?? 'no node');
+      return roles.includes(member.name === leader ? 'leader' : 'follower');
+    });
+  }
+
+  /** Waits until three running instances vote. */
+  threeVoters(): Promise<void> {
+    const isComplete = async (): Promise<boolean> => (await this.withRole('leader', 'follower')).length === 3;
+    return waitUntil('three voters', isComplete, DEADLINE_MS);
+  }
+
+  async close(): Promise<void> {
+    await this.#operator?.close();
+  }
+
+  async #start(): Promise<void> {
+    if (this.#ports.length === 0) {
+      const first = await findFreePorts(2 * PEER_PORT_OFFSET);
+      this.#ports = Array.from({ length: PEER_PORT_OFFSET }, (_, offset) => first + offset);
+    }
+    const port = this.#ports.shift() as number;
+    const dataDir = join(this.#application.directory, `instance-${port}`);
+    const roles = { isEmbedded: true, isLoaded: this.#isLoaded, isWitness: false };
+    const child = this.#application.start({ ...this.#shared, ...roles, port, dataDir });
+    this.#publish([...this.instances, { child, address: `127.0.0.1:${port}` }]);
+  }
+
+  #publish(instances: readonly Instance[]): void {
+    const { peersFile } = this.#shared;
+    this.instances = instances;
+    writeFileSync(`${peersFile}.next`, instances.map(({ address }) => address).join());
+    renameSync(`${peersFile}.next`, peersFile);
+  }
+}

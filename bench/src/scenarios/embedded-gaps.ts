@@ -1,0 +1,243 @@
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { Application, type Gap } from '../embedded/application.ts';
+import { Fleet, type Instance, type Role } from '../embedded/fleet.ts';
+import { hasPm2, Pm2 } from '../embedded/pm2.ts';
+import { cpuBetween, readProcessUsage } from '../measure/process-cpu.ts';
+import { median } from '../measure/statistics.ts';
+import { pause } from '../processes/children.ts';
+import { findFreePorts } from '../processes/ports.ts';
+import { formatCount, formatMebibytes, formatNumber } from '../report/format.ts';
+import { ABSENT, type Findings, type Table } from '../report/report.ts';
+import { LOCKD_BIN, type LockdStatus } from '../systems/lockd-system.ts';
+import type { Context } from './context.ts';
+
+export interface EmbeddedGapsOptions {
+  /** Whether to run one deploy of each kind, and to measure the idle cost only briefly. */
+  readonly short?: boolean;
+  /** Runs the rows whose name contains one of these texts. */
+  readonly only?: readonly string[];
+}
+
+const FULL = { deploys: 20, restMs: 12_000, idleMs: 10_000 };
+const SHORT = { deploys: 1, restMs: 2000, idleMs: 3000 };
+const IDLE = 'idle cost';
+
+interface Measured extends Gap {
+  /** Time from a kill until three running instances vote. */
+  readonly threeVotersMs?: number;
+}
+
+interface Event {
+  readonly name: string;
+  readonly targetMs: number;
+  readonly needsPm2?: true;
+  readonly run: (application: Application) => Promise<Measured>;
+}
+
+type Row = Pick<Event, 'name' | 'targetMs'> & Measured;
+
+interface IdleCost {
+  readonly name: string;
+  readonly rssBytes: number;
+  readonly cpuPercent: number;
+}
+
+/** Deploys, scales and kills embedded instances under load. Rejects if a guarantee is violated, but not for a long gap. */
+export async function runEmbeddedGaps(context: Context, { short, only }: EmbeddedGapsOptions): Promise<Findings> {
+  const size = short === true ? SHORT : FULL;
+  const isChosen = (name: string): boolean => only?.some((text) => name.includes(text)) ?? true;
+  const chosen = eventsOf(size.deploys).filter(({ name }) => isChosen(name));
+  const events = hasPm2() ? chosen : chosen.filter(({ needsPm2 }) => needsPm2 !== true);
+  const notes = events.length < chosen.length ? ['PM2 left out: `pm2` is not on the PATH (npm install -g pm2)'] : [];
+  const rows: Row[] = [];
+  for (const { name, targetMs, run } of events) {
+    const measured = await withApplication(context, run);
+    context.log(`${name}: ${formatCount(measured.longestMs)} ms without a grant`);
+    rows.push({ name, targetMs, ...measured });
+  }
+  const idle = isChosen(IDLE) ? await withApplication(context, (application) => idleCosts(application, size)) : [];
+  const tables = [gapTable(rows), idleTable(idle, size)].filter((table) => table.rows.length > 0);
+  return { title: 'Embedded instances', systems: [], tables, charts: [], notes, data: { gaps: rows, idle } };
+}
+
+function eventsOf(deploys: number): readonly Event[] {
+  const deploy = (hasSurge: boolean): Event => ({
+    name: `rolling deploy ${hasSurge ? 'with' : 'without'} surge, ${deploys} in a row`,
+    targetMs: 300,
+    run: onFleet(3, async (fleet) => {
+      for (let replaced = 0; replaced < 3 * deploys; replaced++) {
+        if (hasSurge) await fleet.add(1);
+        await fleet.stop(fleet.instances.slice(0, 1));
+        if (!hasSurge) await fleet.add(1);
+      }
+    }),
+  });
+  const kill = (role: Role): Event => ({
+    name: `kill -9 among four: ${role}`,
+    targetMs: 1500,
+    async run(application) {
+      let threeVotersMs = 0;
+      const gap = await onFleet(4, async (fleet) => {
+        const [victim] = await fleet.withRole(role);
+        await fleet.kill(victim as Instance);
+        const killedMs = performance.now();
+        await fleet.threeVoters();
+        threeVotersMs = performance.now() - killedMs;
+      })(application);
+      return { ...gap, threeVotersMs };
+    },
+  });
+  return [
+    deploy(true),
+    deploy(false),
+    {
+      name: 'scale 3 → 12 → 3, stopping all voters',
+      targetMs: 500,
+      run: onFleet(3, async (fleet) => {
+        await fleet.add(9);
+        const voters = await fleet.withRole('leader', 'follower');
+        // The newest go first, as in Kubernetes.
+        const others = fleet.instances.filter((instance) => !voters.includes(instance)).slice(3);
+        await fleet.stop([...voters, ...others]);
+        await fleet.threeVoters();
+      }),
+    },
+    {
+      name: 'scale 3 → 1 → 3',
+      targetMs: 500,
+      run: onFleet(3, async (fleet) => {
+        const [staying] = await fleet.withRole('follower');
+        await fleet.stop(fleet.instances.filter((instance) => instance !== staying));
+        await fleet.add(2);
+        await fleet.threeVoters();
+      }),
+    },
+    ...(['leader', 'follower', 'learner'] as const).map(kill),
+    underPm2('reload of 3 processes', (pm2) => pm2.reload()),
+    underPm2('scale 3 → 6 → 2', (pm2) => pm2.scale(6).then(() => pm2.scale(2))),
+    underPm2('kill -9 of the host process', (_, killHost) => killHost()),
+  ];
+}
+
+async function withApplication<Result>(
+  { scratch }: Context,
+  use: (application: Application) => Promise<Result>,
+): Promise<Result> {
+  const application = new Application(scratch.make('embedded'));
+  try {
+    return await use(application);
+  } finally {
+    await application.killAll();
+  }
+}
+
+function onFleet(instances: number, event: (fleet: Fleet) => Promise<void>): Event['run'] {
+  return async (application) => {
+    const fleet = new Fleet(application, true);
+    try {
+      await fleet.create(instances);
+      return await application.measure(fleet.startClient(true), () => event(fleet));
+    } finally {
+      await fleet.close();
+    }
+  };
+}
+
+/** The event must end the process that hosts the node. The witness runs beside PM2, and may take the node over. */
+function underPm2(name: string, event: (pm2: Pm2, killHost: () => Promise<void>) => Promise<void>): Event {
+  async function run(application: Application): Promise<Gap> {
+    const port = await findFreePorts(1);
+    const dataDir = join(application.directory, 'data');
+    const settings = { isEmbedded: true, isLoaded: true, port, dataDir };
+    const pm2 = new Pm2();
+    try {
+      // The first process hosts the node, and PM2 stops it first when it scales down.
+      await pm2.start(1, application.environmentOf({ ...settings, isWitness: false }));
+      await pm2.scale(3);
+      const host = await hostOf(port, dataDir);
+      const witness = application.start({ ...settings, isWitness: true });
+      return await application.measure(witness, async () => {
+        await event(pm2, () => application.kill(host));
+        if ((await hostOf(port, dataDir)) === host) throw new Error(`${name} has not ended the host process`);
+      });
+    } finally {
+      pm2.close();
+    }
+  }
+  return { name: `PM2: ${name}`, targetMs: 1500, needsPm2: true, run };
+}
+
+/** Returns the ID of the process that hosts the node of `'this-machine'`. */
+async function hostOf(port: number, dataDir: string): Promise<number> {
+  const args = ['status', '--peers', 'this-machine', '--port', String(port), '--data-dir', dataDir, '-o', 'json'];
+  const { stdout } = await promisify(execFile)(process.execPath, [LOCKD_BIN, ...args]);
+  return (JSON.parse(stdout) as LockdStatus).nodes[0]?.pid as number;
+}
+
+/** Measures eight instances, of which seven have a seat, and a process with the SDK alone. */
+async function idleCosts(application: Application, { restMs, idleMs }: typeof FULL): Promise<IdleCost[]> {
+  const fleet = new Fleet(application, false);
+  try {
+    await fleet.create(7);
+    await fleet.add(1);
+    const sdk = fleet.startClient(false);
+    await application.ready(sdk);
+    await pause(restMs);
+    const pidsOf = async (role: Role): Promise<number[]> => (await fleet.withRole(role)).map(({ child }) => child.pid);
+    const groups = Object.entries({
+      'the SDK alone': [sdk.pid],
+      'an instance without a node': await pidsOf('no node'),
+      'a learner': await pidsOf('learner'),
+      'a follower': await pidsOf('follower'),
+      'the leader of seven': await pidsOf('leader'),
+    });
+    return await Promise.all(
+      groups.map(async ([name, pids]) => {
+        const before = pids.map(readProcessUsage);
+        await pause(idleMs);
+        const after = pids.map(readProcessUsage);
+        const cpuSeconds = median(after.map((usage, at) => cpuBetween(before[at], usage) ?? Number.NaN));
+        const rssBytes = median(after.map((usage) => usage?.rssBytes ?? Number.NaN));
+        return { name, rssBytes, cpuPercent: (100 * 1000 * cpuSeconds) / idleMs };
+      }),
+    );
+  } finally {
+    await fleet.close();
+  }
+}
+
+function gapTable(rows: readonly Row[]): Table {
+  return {
+    title: 'Longest gap in grants',
+    columns: ['event', 'longest gap ms', 'target ms', 'three voters after s', 'grants'],
+    rows: rows.map(({ name, longestMs, targetMs, threeVotersMs, grants }) => [
+      name,
+      formatCount(longestMs),
+      formatCount(targetMs),
+      threeVotersMs === undefined ? ABSENT : formatNumber(threeVotersMs / 1000, 2),
+      formatCount(grants),
+    ]),
+    notes: [
+      'Every process takes a lock of its own and one that all compete for, each with a pause of 20 ms between cycles. The gap is the longest time between two grants of any one name, so one stalled process is enough. A process stops using the shared name before it is killed.',
+      'One more client held a lock throughout each event, and kept it. No two holders overlapped, and every fencing token was higher than the one before.',
+      "Every instance starts with a new address and an empty data directory. A deploy replaces three, and waits for `cluster.settled()` and `close()`. Under PM2, `peers` is `'this-machine'`.",
+    ],
+  };
+}
+
+function idleTable(costs: readonly IdleCost[], { restMs, idleMs }: typeof FULL): Table {
+  const sdkBytes = costs[0]?.rssBytes ?? 0;
+  return {
+    title: 'Cost of an idle process',
+    columns: ['process', 'resident MiB', 'MiB more than the SDK', '% of a core'],
+    rows: costs.map(({ name, rssBytes, cpuPercent }) => [
+      name,
+      formatMebibytes(rssBytes),
+      formatMebibytes(rssBytes - sdkBytes),
+      formatNumber(cpuPercent, 2),
+    ]),
+    notes: [`Whole processes with one session each, measured for ${idleMs / 1000} s after ${restMs / 1000} s of rest.`],
+  };
+}
