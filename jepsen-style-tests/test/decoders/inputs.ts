@@ -96,6 +96,9 @@ export const message: fc.Arbitrary<readonly unknown[]> = fc.oneof(
   fc.tuple(fc.constant('hello'), fc.record({ version: uint, client: text, sessions: few(fc.tuple(uint, text, uint)) })),
   fc.tuple(fc.constantFrom('watch', 'unwatch'), uint, text, fc.option(text), fc.constantFrom('all', 'holder', null)),
   fc.tuple(fc.constantFrom('inspect', 'list', 'admin'), uint, text, uint, fc.option(text)),
+  fc.tuple(fc.constantFrom('sessions', 'end-session'), uint, uint, fc.option(metadata)),
+  fc.tuple(fc.constant('top'), uint, text, fc.constantFrom('wait', 'grants'), uint),
+  fc.tuple(fc.constant('history'), uint, text, fc.option(uint), fc.option(uint), uint),
   fc.tuple(fc.constant('granted'), uint, uint, uint, fc.option(fc.record({ slot: uint }))),
   fc.tuple(fc.constantFrom('ok', 'waiting', 'renewed', 'opened', 'attached'), uint, uint, uint, uint),
   fc.tuple(

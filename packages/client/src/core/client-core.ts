@@ -394,16 +394,18 @@ export class ClientCore implements RequestHost {
     const { session } = this;
     this.#sessionManager.dropRequests();
     this.#queries.failAll(closedError('not-applied'));
-    let isClean = true;
+    let ended = this.#sessionManager.closeEnding();
     if (session.id !== 0 && !session.isOver) {
       // Queued after pending releases, so that their callers get the real outcome.
       const finish = (): Promise<void> => this.#sessionManager.finish();
       // Keyed calls are sent only while the session is attached.
-      const ended = this.keyed.size === 0 ? finish() : this.keyed.whenIdle().then(finish);
-      const what = 'the end of the session was not acknowledged';
-      isClean = await this.releaseTimeout.wait(ended, now, what, 'it expires after its TTL', timeoutMs);
+      const own = this.keyed.size === 0 ? finish() : this.keyed.whenIdle().then(finish);
+      ended = ended?.then(() => own) ?? own;
     }
-    this.#stop(isClean);
+    const what = 'the end of the session was not acknowledged';
+    this.#stop(
+      ended === undefined || (await this.releaseTimeout.wait(ended, now, what, 'it expires after its TTL', timeoutMs)),
+    );
   }
 
   /** Frees the locks when the page is left. Sends at once, because an unloading page runs no later task. */

@@ -8,6 +8,7 @@ import {
   type NodeStatus,
   printable,
   REPLY,
+  SESSION_ENDING,
   type ServerMessage,
   TYPE,
 } from '../protocol/index.ts';
@@ -147,7 +148,9 @@ export class IncomingMessages {
         );
         return;
       case 'session-ended':
-        sessionManager.ended(message[REPLY['session-ended'].session], this.#timers.now());
+        if (message[REPLY['session-ended'].reason] === SESSION_ENDING)
+          sessionManager.ending(message[REPLY['session-ended'].session], this.#timers.now());
+        else sessionManager.ended(message[REPLY['session-ended'].session], this.#timers.now());
         return;
       case 'reattach': {
         const session = sessionManager.find(message[REPLY.reattach.session]);

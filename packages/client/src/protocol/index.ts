@@ -50,6 +50,7 @@ export {
   type RedisEntry,
   type RequestState,
   type ReservationInfo,
+  SESSION_ENDING,
   type ServerMessage,
   SUBPROTOCOL_JSON,
   SUBPROTOCOL_MSGPACK,
@@ -73,6 +74,20 @@ export { tidyPem } from './pem.ts';
 export { OPERATION, type Positions, positionsOf, REPLY, REQUEST, type RequestOf, TYPE } from './positions.ts';
 export { metadataWords, printable, printableJson, shortened } from './printable.ts';
 export { ProtocolError } from './protocol-error.ts';
+export {
+  type HoldCause,
+  type HoldInfo,
+  type LockHistory,
+  type Owner,
+  type PastHold,
+  type Period,
+  type SessionInfo,
+  type SessionList,
+  TOP_ORDERS,
+  type TopOrder,
+  type TopReport,
+  type TopRow,
+} from './reports.ts';
 export { parseSettings, settingIn, variableName } from './settings-file.ts';
 export { type TokenLine, tokenLinesIn, tokensIn } from './tokens.ts';
 export { utf8ByteLength } from './utf8.ts';

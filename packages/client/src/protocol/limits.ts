@@ -9,6 +9,8 @@ export const LIMITS = {
   maxMetadataKeys: 32,
   /** `program` and `host` of an identity, in UTF-16 code units. Longer ones are shortened. */
   maxIdentityLength: 100,
+  /** Rows in an answer to `top` or `history`. */
+  maxRowsPerReport: 200,
   /** Names of one acquire-all. */
   maxNamesPerAcquire: 1000,
   maxNamesAtLevel1: 64,

@@ -15,6 +15,9 @@ export const PROTOCOL_VERSION = 1;
 export const SUBPROTOCOL_JSON = 'lockd.v1.json';
 export const SUBPROTOCOL_MSGPACK = 'lockd.v1.msgpack';
 
+/** The reason in `session-ended` if an operator ends the session. The cluster keeps its locks until it is closed or expires. */
+export const SESSION_ENDING = 'ending';
+
 export interface Member {
   readonly name: string;
   /** WebSocket address for clients, or null while it is not known. */
@@ -320,6 +323,17 @@ export type ClientMessage =
   | readonly ['unwatch', id: number]
   /** Answer: `result` with up to `limit` {@link NameInfo} in order of names, those after `after` (null: from the start). */
   | readonly ['list', id: number, prefix: string, limit: number, after: string | null]
+  /** Answer: `result` with a `SessionList`, linearizable. */
+  | readonly ['sessions', id: number, limit: number]
+  /**
+   * Cancels the waits of any session, and stops renewing it. Its locks stay until it is closed or expires. Safe to repeat.
+   * Answer: `result` with its `SessionInfo` from before the request, or null if there is no such session. Level 3.
+   */
+  | readonly ['end-session', id: number, session: number, metadata: AuditMetadata]
+  /** Answer: `result` with a `TopReport` about the names that start with `prefix`. Works without a leader. */
+  | readonly ['top', id: number, prefix: string, order: 'wait' | 'grants', limit: number]
+  /** Answer: `result` with the `LockHistory` of a period, which is open where it has null. Works without a leader. */
+  | readonly ['history', id: number, name: string, since: number | null, until: number | null, limit: number]
   /** Answer: `result` with a {@link NodeStatus}. Works without a leader. */
   | readonly ['status', id: number]
   /** Changes who takes part. Answer: `result` with an {@link AdminAnswer}. */

@@ -8,6 +8,7 @@ import { LIMITS } from './limits.ts';
 import type { AcquireOptions, ClientMessage, Hello, OpenOptions } from './messages.ts';
 import { shortened } from './printable.ts';
 import { ProtocolError } from './protocol-error.ts';
+import { TOP_ORDERS } from './reports.ts';
 import { MAX_CREDENTIALS_LENGTH } from './tokens.ts';
 
 const MAX_NONCE_LENGTH = 64;
@@ -190,6 +191,28 @@ export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
       uint(raw[3], 'limit');
       if (isAbsent(raw[4])) raw[4] = null;
       else name(raw[4]);
+      break;
+    case 'sessions':
+      uint(raw[1], 'id');
+      uint(raw[2], 'limit');
+      break;
+    case 'end-session':
+      uint(raw[1], 'id');
+      uint(raw[2], 'session');
+      raw[3] = isAbsent(raw[3]) ? null : metadata(raw[3], 'metadata');
+      break;
+    case 'top':
+      uint(raw[1], 'id');
+      text(raw[2], 'prefix', LIMITS.maxFrameBytes);
+      choice(raw[3], 'order', TOP_ORDERS);
+      uint(raw[4], 'limit');
+      break;
+    case 'history':
+      uint(raw[1], 'id');
+      name(raw[2]);
+      raw[3] = isAbsent(raw[3]) ? null : uint(raw[3], 'since');
+      raw[4] = isAbsent(raw[4]) ? null : uint(raw[4], 'until');
+      uint(raw[5], 'limit');
       break;
     case 'status':
       uint(raw[1], 'id');

@@ -88,6 +88,10 @@ const REQUEST_FIELDS = {
   watch: ['type', 'id', 'name', 'version', 'scope'],
   unwatch: ['type', 'id'],
   list: ['type', 'id', 'prefix', 'limit', 'after'],
+  sessions: ['type', 'id', 'limit'],
+  'end-session': ['type', 'id', 'session', 'metadata'],
+  top: ['type', 'id', 'prefix', 'order', 'limit'],
+  history: ['type', 'id', 'name', 'since', 'until', 'limit'],
   status: ['type', 'id'],
   admin: ['type', 'id', 'op', 'args'],
 } as const;

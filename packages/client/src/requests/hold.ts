@@ -232,7 +232,10 @@ export class Hold implements Deadline, SignalSource {
   /** Releases the lock. Resolves when that is acknowledged. */
   release(): Promise<void> {
     const loss = this.loss('not-applied');
-    if (loss !== undefined) return rejection(loss);
+    if (loss !== undefined) {
+      this.session.vacate(this);
+      return rejection(loss);
+    }
     if (this.isReleased) return rejection(this.releasedError());
     this.isReleased = true;
     this.#publishEnd(undefined);
@@ -259,6 +262,7 @@ export class Hold implements Deadline, SignalSource {
     const now = timers.now();
     timers.enforce(now);
     const loss = this.loss('applied', now);
+    if (loss !== undefined) this.session.vacate(this);
     if (loss !== undefined || this.isReleased) return loss;
     const what = `the release of ${JSON.stringify(this.spec.name)} was not acknowledged`;
     const released = this.release().catch((error: unknown) => {
@@ -316,6 +320,7 @@ export class Hold implements Deadline, SignalSource {
     this.#finish();
     if (!this.isReleased) {
       this.#lossReason = reason;
+      this.session.lingering?.add(this);
       this.#publishEnd(reason);
       this.#causeOfLoss = this.#causeOf(reason);
       this.#abort(reason);

@@ -293,6 +293,22 @@ export class SessionManager {
     session.isEndedByService = this.#isLinked && session.closing === undefined && session.state(now) !== 'lost';
     if (session === this.#current && !this.#host.isClosing) this.#lose('session-ended', now, true);
     else session.end('session-ended', closedError());
+    if (session.closing === undefined) this.#forget(session);
+  }
+
+  /**
+   * Called when an operator ends the session. Its locks are lost now, but the server keeps them until the session is
+   * closed or expires. So it is closed only when the program has released them all.
+   */
+  ending(id: number, now: Instant): void {
+    const session = this.#current;
+    if (session.id !== id || session.isOver || this.#host.isClosing) return;
+    const { isAttached } = session;
+    session.lingering = new Set();
+    this.#lose('session-ended', now, true);
+    this.#keep(session, isAttached);
+    session.onVacated = () => void this.#closeLost(session);
+    if (session.lingering.size === 0) session.onVacated();
   }
 
   /** Handles the refusal of operation `number`. 0 stands for the attach that the hello asked for. */
@@ -303,7 +319,8 @@ export class SessionManager {
     else if (refusal.code === 'LOCKD_SESSION_EXPIRED') {
       // The session has either ended or is not attached here. An attach finds out which, and then resends unanswered
       // operations.
-      if (session.isAttached) this.attach(session, now);
+      const isAbandoned = session.isOver && session.closing?.seq !== number;
+      if (session.isAttached && !isAbandoned) this.attach(session, now);
     } else {
       const operation = session.refused(number, refusal);
       if (operation !== undefined) this.#retryLater(session, operation, now);
@@ -395,7 +412,10 @@ export class SessionManager {
     this.#isSuspect = false;
     // If this client closed the session, its locks would count as released, and no lock delay would begin. So leave the
     // session to its deadline, which comes in a moment.
-    if (!isKnownEnded && lost.id !== 0 && !isDelayed) this.#endRemotely(lost, wasAttached);
+    if (!isKnownEnded && lost.id !== 0 && !isDelayed) {
+      this.#keep(lost, wasAttached);
+      void this.#closeLost(lost);
+    }
     this.#current = new Session(this.#random.secret(), this.#options.ttlMs);
     this.#carryOver(unsent);
     if (lost.isAnnounced) this.#host.events.emit('lost', { session: lost.id, reason });
@@ -407,15 +427,31 @@ export class SessionManager {
     if (this.#current.id !== 0) this.#lose('session-ended', now, false);
   }
 
-  /** Repeats `close` until it is acknowledged or the session is known to be over. */
-  #endRemotely(session: Session, isAttached: boolean): void {
+  /** Keeps a lost session attached, so that it can be closed. */
+  #keep(session: Session, isAttached: boolean): void {
     session.isAttached = isAttached;
     this.#closing.push(session);
     if (this.#closing.length > MAX_CLOSING) this.#closing.shift();
-    void this.close(session).then(() => {
-      const index = this.#closing.indexOf(session);
-      if (index >= 0) this.#closing.splice(index, 1);
-    });
+  }
+
+  /** Repeats `close` until it is acknowledged or the session is known to be over. */
+  async #closeLost(session: Session): Promise<void> {
+    if (session.closing !== undefined || !this.#closing.includes(session)) return;
+    await this.close(session);
+    this.#forget(session);
+  }
+
+  #forget(session: Session): void {
+    const index = this.#closing.indexOf(session);
+    if (index >= 0) this.#closing.splice(index, 1);
+  }
+
+  /** Closes the sessions that an operator is ending. Returns undefined if none of them is waiting for that. */
+  closeEnding(): Promise<void> | undefined {
+    const waiting = this.#closing.filter((session) => session.closing === undefined);
+    return waiting.length === 0
+      ? undefined
+      : Promise.all(waiting.map((session) => this.#closeLost(session))).then(ignore);
   }
 
   /** Ends the session. Resolves when that is acknowledged, or the session is known to be over. Never rejects. */

@@ -52,6 +52,10 @@ export class Session {
   isEndedByService = false;
   /** The session's own `close`, the one operation that is sent after its end. */
   closing: Operation | undefined;
+  /** Set if an operator is ending the session: the lost locks that the program has not released yet. */
+  lingering: Set<object> | undefined;
+  /** Called when the last of them is released. */
+  onVacated: (() => void) | undefined;
   renewer: LeaseRenewer | undefined;
   /** Acquires that were answered and are not over: waiters and grants by handle. */
   readonly requests: Map<number, Acquire> = new Map<number, Acquire>();
@@ -331,6 +335,11 @@ export class Session {
       default:
         request.ended(state[REQUEST_STATE.reason]);
     }
+  }
+
+  /** The program has released a lost lock, so its work under that lock is over. */
+  vacate(hold: object): void {
+    if (this.lingering?.delete(hold) === true && this.lingering.size === 0) this.onVacated?.();
   }
 
   /** Records a lost grant with a `lockDelay`, which the server has yet to end. */

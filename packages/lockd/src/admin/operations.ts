@@ -3,7 +3,7 @@ import type { NodeId } from '@lockd/raft';
 import { membersOf } from '@lockd/raft';
 import { clientUrlProblem, hostPortProblem } from '../config/addresses.ts';
 import { isNodeName, NODE_NAME_RULE } from '../config/config.ts';
-import type { AppPayload, AppSender } from '../peers/app-payload.ts';
+import type { AppSender, GatewayPayload } from '../peers/app-payload.ts';
 import type { Clock } from '../support/clock.ts';
 import { AddMember, PromoteMember, RemoveMember } from './change-members.ts';
 import { FinishUpgrade } from './finish-upgrade.ts';
@@ -76,7 +76,7 @@ export class Operations {
     else this.#add(op, args, (result) => answer(result as AdminAnswer), true);
   }
 
-  onPayload(from: NodeId, payload: Extract<AppPayload, { readonly json: string }>): void {
+  onPayload(from: NodeId, payload: Extract<GatewayPayload, { readonly json: string }>): void {
     // Nodes send only maps. Ignore anything else: a node that gets no answer gives up after a while.
     let content: unknown;
     try {

@@ -2,9 +2,11 @@
  * The commands of `lockd`. To add one, add an entry to `COMMANDS` and write its handler. The parser and the help derive
  * from the entry.
  */
+import { TOP_ORDERS } from '@lockd/client/protocol';
 import { type Flag, flag } from '../config/flag.ts';
 import { CLUSTER_FLAGS, DEFAULTS, NODE_FLAGS } from '../config/settings.ts';
 import { EXIT_CODES_HELP } from './common/exit-codes.ts';
+import { TIME_FORMS } from './common/local-time.ts';
 import { DEFAULT_ENDPOINTS, OUTPUTS, type Settings, usage } from './common/settings.ts';
 
 export interface CommandDeclaration<Arguments extends readonly string[] = readonly string[], Handler = never> {
@@ -62,6 +64,8 @@ const LOG_FORMAT = flag('--log-format <FORMAT>', 'log format: human or json', {
 });
 const logLevel = (level: string): Flag =>
   flag('--log-level <LEVEL>', 'log level: debug, info, warn or error', { default: level });
+const rowLimit = (rows: number): Flag =>
+  flag('--limit <N>', 'maximum number of rows', { ...FLAG_ONLY, default: String(rows) });
 const MEMBER_CLIENT = flag('--client <URL>', 'URL at which clients reach the node', {
   default: 'the URL that it advertises',
 });
@@ -238,6 +242,44 @@ ${EXIT_CODES_HELP}`,
     arguments: ['[PREFIX]'],
     flags: [...CONNECTION, OUTPUT],
     load: async () => (await import('./commands/inspect.ts')).list,
+  }),
+  command({
+    name: 'top',
+    summary: 'show the locks and prefixes with the most waiting or grants in the last minute',
+    arguments: ['[PREFIX]'],
+    flags: [
+      flag('--sort <ORDER>', 'sort by wait time or by grants', { ...FLAG_ONLY, choices: TOP_ORDERS, default: 'wait' }),
+      rowLimit(10),
+      flag('--once', 'print one report, also on a terminal', FLAG_ONLY),
+      ...CONNECTION,
+      OUTPUT,
+    ],
+    load: async () => (await import('./commands/top.ts')).top,
+  }),
+  command({
+    name: 'history',
+    summary: 'show who held a lock: holds that were long, made others wait or were lost',
+    arguments: ['<NAME>'],
+    flags: [
+      flag('--at <TIME>', `only holds at this time, such as ${TIME_FORMS}`, FLAG_ONLY),
+      rowLimit(20),
+      ...CONNECTION,
+      OUTPUT,
+    ],
+    load: async () => (await import('./commands/history.ts')).history,
+  }),
+  command({
+    name: 'sessions',
+    summary: 'list the sessions that hold the most locks, or end one',
+    flags: [rowLimit(50), ...CONNECTION, OUTPUT],
+    load: async () => (await import('./commands/sessions.ts')).listSessions,
+  }),
+  command({
+    name: 'sessions end',
+    summary: 'end a session: its locks are free once its client closes it or its TTL expires',
+    arguments: ['<ID>'],
+    flags: [REASON, ...CONNECTION, OUTPUT],
+    load: async () => (await import('./commands/sessions.ts')).endSession,
   }),
   command({
     name: 'release',

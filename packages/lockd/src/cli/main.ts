@@ -101,7 +101,8 @@ function addFlag(command: Command, flag: Flag): void {
 }
 
 function settingsOf(command: Command, { name, flags }: AnyCommand): Settings {
-  const values = command.opts<Record<string, unknown>>();
+  // A group that is a command itself, such as `sessions`, parses the flags that come before its subcommand.
+  const values = { ...command.parent?.opts(), ...command.opts<Record<string, unknown>>() };
   const given = Object.fromEntries(command.options.map((option) => [option.name(), values[option.attributeName()]]));
   const settings = new Settings(given, withoutLockVariables(process.env), FILE_KEYS, flags);
   // A node writes these warnings to its log.

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type LogStorage, levelStorage, syncDirectory } from '@lockd/raft/node';
+import { HistoryFiles } from '../activity/history-files.ts';
 import { type RecoverySource, readDirectory } from '../backup/recovery-source.ts';
 import { isNodeName } from '../config/config.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
@@ -69,6 +70,10 @@ export class MemberDirectory implements MemberStore {
 
   openLog(): LogStorage {
     return this.#logIn(this.path);
+  }
+
+  openHistory(): HistoryFiles {
+    return new HistoryFiles(this.path);
   }
 
   readLog(): Promise<RecoverySource | undefined> {

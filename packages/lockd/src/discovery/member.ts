@@ -1,5 +1,6 @@
 import { nodeId } from '@lockd/raft';
 import type { LogStorage } from '@lockd/raft/node';
+import type { HistoryStore } from '../activity/history-files.ts';
 import type { SeatRequest } from '../autopilot/seats.ts';
 import { firstIndex } from '../backup/first-index.ts';
 import { beginCluster, recoveredCluster } from '../backup/new-cluster.ts';
@@ -30,6 +31,7 @@ export interface MemberStore {
   /** Creates a directory, and sets an existing one aside. `fill` writes the beginning of its log, and closes the storage. */
   create(record: MemberRecord, fill?: (storage: LogStorage) => Promise<void>): Promise<void>;
   openLog(): LogStorage;
+  openHistory?(): HistoryStore;
   /** Replays the log of the stopped node. Resolves to undefined if it is empty. */
   readLog(): Promise<RecoverySource | undefined>;
   /** Keeps the directory for an operator, until the next one is set aside. */
@@ -221,6 +223,7 @@ export class Member {
         ...node,
         tuning: { keepLogBytes: KEEP_LOG_BYTES, ...node.tuning },
         storage: store.openLog(),
+        historyStore: store.openHistory?.(),
         isEmbedded: true,
         hasSeats: true,
         // The autopilot ranks members by this time.

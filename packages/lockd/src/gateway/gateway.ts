@@ -17,17 +17,18 @@ import type { NodeCondition, Succession, TurnSchedule } from '@lockd/raft/node';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
-import type { AppPayload, AppSender, GatewayPayload } from '../peers/app-payload.ts';
+import type { AppSender, GatewayPayload } from '../peers/app-payload.ts';
 import { Audit, COMMAND_CLIENT } from '../requests/audit.ts';
 import { CommandRoute } from '../requests/command-route.ts';
 import { Dispatcher } from '../requests/dispatcher.ts';
 import { KeyedRequests } from '../requests/keyed-requests.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import { CEILING, MemoryGuard } from '../requests/memory-guard.ts';
-import { type OperatorRequests, Queries, type StatusSource } from '../requests/queries.ts';
+import { type OperatorRequests, Queries, type Reports, type StatusSource } from '../requests/queries.ts';
 import { Reads } from '../requests/reads.ts';
 import { Renewals } from '../requests/renewals.ts';
 import { entryOf } from '../requests/request-table.ts';
+import { SessionEndings } from '../requests/session-endings.ts';
 import { Sessions } from '../requests/sessions.ts';
 import { Watches } from '../requests/watches.ts';
 import type { Clock } from '../support/clock.ts';
@@ -81,9 +82,10 @@ export interface GatewayDependencies {
   readonly peers: AppSender & { givesLeaseGrace(node: NodeId): boolean };
   readonly addresses: { clientAddressOf(node: NodeId): string | undefined };
   readonly health: StatusSource;
+  readonly reports: Reports;
   readonly operations: OperatorRequests & {
     /** Handles a message about an operation between nodes. */
-    onPayload(from: NodeId, payload: Extract<AppPayload, { readonly json: string }>): void;
+    onPayload(from: NodeId, payload: Extract<GatewayPayload, { readonly json: string }>): void;
   };
 }
 
@@ -183,6 +185,7 @@ export class Gateway {
       cluster: this.#cluster,
       health: dependencies.health,
       operations: dependencies.operations,
+      reports: dependencies.reports,
       audit,
     });
     this.#watches = new Watches({ turns, clock, table, reads: this.#reads });
@@ -198,6 +201,14 @@ export class Gateway {
       keyed: this.keyed,
       queries: this.#queries,
       watches: this.#watches,
+      endings: new SessionEndings({
+        clock,
+        table,
+        audit,
+        reads: this.#reads,
+        route: this.route,
+        timeoutMs: electionTimeoutMs * 6,
+      }),
       metrics,
     });
     this.http = new HttpApi({
@@ -218,6 +229,10 @@ export class Gateway {
       onOutgoing: (connection) => this.#onOutgoing(connection),
       onClosed: (connection) => this.#onClosed(connection),
     };
+  }
+
+  get reads(): Pick<Reads, 'add'> {
+    return this.#reads;
   }
 
   members(): Member[] {

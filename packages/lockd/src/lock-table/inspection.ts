@@ -102,10 +102,21 @@ function completedAt(
   return { completedAt: Math.min(state.times.timeOf(generation) ?? wallMs, byMinutes) };
 }
 
-export function firstHolderOf(state: TableState, name: string): HolderInfo | undefined {
+export function firstHolderOf(state: TableState, name: string, wallMs?: number): HolderInfo | undefined {
   const holder = state.recordOf(name)?.firstHolding;
-  const room = { ...WHOLE_ROOM, waits: 0, isList: true, wallMs: undefined };
+  const room = { ...WHOLE_ROOM, waits: 0, isList: true, wallMs };
   return holder === undefined ? undefined : shownHolder(state, holder, room, true);
+}
+
+/** Returns the first holders of a name. Visits a bounded number of reservations between them. */
+export function holdsOf(state: TableState, name: string, limit: number): LockRequest[] {
+  const holds: LockRequest[] = [];
+  let holder = state.recordOf(name)?.firstHolding;
+  for (let visited = 0; holder !== undefined && holds.length < limit && visited < SHOWN; visited++) {
+    if (!holder.isReservation) holds.push(holder);
+    holder = holder.next;
+  }
+  return holds;
 }
 
 /**
@@ -262,7 +273,11 @@ function withinRoom(metadata: Readonly<Record<string, string>>, room: Room): Pic
   return room.metadata >= 0 ? { metadata } : {};
 }
 
-function shownSince(state: TableState, index: number, { wallMs }: Room): Pick<HolderInfo, 'since'> {
+export function shownSince(
+  state: TableState,
+  index: number,
+  { wallMs }: Pick<Room, 'wallMs'>,
+): Pick<HolderInfo, 'since'> {
   if (wallMs === undefined || state.level < 2 || state.times.isTooOld(index)) return {};
   return { since: state.times.timeOf(index) ?? wallMs };
 }

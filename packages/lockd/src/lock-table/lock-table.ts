@@ -1,4 +1,13 @@
-import type { ErrorDetail, HolderInfo, NameInfo, RedisEntry, RequestState, WatchScope } from '@lockd/client/protocol';
+import type {
+  ErrorDetail,
+  HolderInfo,
+  NameInfo,
+  RedisEntry,
+  RequestState,
+  SessionInfo,
+  SessionList,
+  WatchScope,
+} from '@lockd/client/protocol';
 import { acquire, acquireAll } from './apply/acquire.ts';
 import {
   type DeadlineVisitor,
@@ -30,7 +39,9 @@ import { redisAcquire, redisDelete, redisEntry, redisExtend, redisRelease } from
 import {
   admit,
   attach,
+  beginEnding,
   detach,
+  ENDING,
   endSession,
   expireSession,
   identify,
@@ -52,8 +63,9 @@ import {
 } from './commands/definitions.ts';
 import { breakDeadlock } from './deadlocks/check.ts';
 import { type Deadlock, searchDeadlocks } from './deadlocks/search.ts';
-import { firstHolderOf, inspectJobs, inspectName, listNames, requestState } from './inspection.ts';
+import { firstHolderOf, holdsOf, inspectJobs, inspectName, listNames, requestState } from './inspection.ts';
 import { oldestWaitIndex } from './oldest-wait.ts';
+import { listSessions, sessionInfo } from './session-list.ts';
 import { TableSnapshotReader } from './snapshot/reader.ts';
 import { Restoration } from './snapshot/restoration.ts';
 import { hashOf, quickHashOf, StateSum, stateLines } from './snapshot/state-hash.ts';
@@ -61,7 +73,8 @@ import { TableSnapshotWriter } from './snapshot/writer.ts';
 import { completionKey } from './state/completions.ts';
 import { latchKey } from './state/latches.ts';
 import { MAX_OVERTAKING_STEPS, TABLE_LIMITS, type TableLimits } from './state/limits.ts';
-import { NO_EXPIRY_MS } from './state/lock-request.ts';
+import { type LockRequest, NO_EXPIRY_MS } from './state/lock-request.ts';
+import type { NameRecord } from './state/name-record.ts';
 import type { StateRecord } from './state/records.ts';
 import type { Session } from './state/session.ts';
 import type { ChangeListener, DeadlineKind, TableSink } from './state/sink.ts';
@@ -179,6 +192,9 @@ export class LockTable {
         return;
       case OP.identify:
         identify(state, command);
+        return;
+      case OP.beginEnding:
+        beginEnding(state, command);
         return;
       case OP.detach:
         detach(state, command[COMMAND.detach.session], command[COMMAND.detach.epoch]);
@@ -345,10 +361,10 @@ export class LockTable {
     return liveSession(this.#state, session) !== undefined;
   }
 
-  /** True if the session is alive, unless it is bound to a connection that is closed. */
+  /** True if the session is alive, unless it is ending, or bound to a connection that is closed. */
   isRenewable(session: number): boolean {
     const found = liveSession(this.#state, session);
-    return found !== undefined && !(found.isDetached && found.isConnectionBound);
+    return found !== undefined && found.ending === undefined && !(found.isDetached && found.isConnectionBound);
   }
 
   /** Index of the entry that last attached a live session, or undefined. A proposal to end the session contains it, so that a later attach voids it. */
@@ -545,8 +561,39 @@ export class LockTable {
   }
 
   /** Returns the first holder of a name, or undefined. Much cheaper than `inspect`. */
-  firstHolder(name: string): HolderInfo | undefined {
-    return firstHolderOf(this.#state, name);
+  firstHolder(name: string, wallMs?: number): HolderInfo | undefined {
+    return firstHolderOf(this.#state, name, wallMs);
+  }
+
+  /** Returns up to `limit` holders of a name. The caller must not change or keep them. */
+  holdsOf(name: string, limit: number): readonly LockRequest[] {
+    return holdsOf(this.#state, name, limit);
+  }
+
+  /** The names that have waiters, the oldest queue first. The caller must not change or keep them. */
+  contended(): Iterable<NameRecord> {
+    return this.#state.contended;
+  }
+
+  /** Returns the first wall-clock time that the log has after an entry, or undefined if there is none yet. */
+  timeOf(index: number): number | undefined {
+    return this.#state.times.timeOf(index);
+  }
+
+  /** The sessions that hold the most locks. Entries may be applied between the steps. */
+  listSessions(limit: number, wallMs: number): Generator<void, SessionList, void> {
+    return listSessions(this.#state, limit, wallMs);
+  }
+
+  /** Returns undefined if the session is not alive. */
+  sessionInfo(id: number, wallMs: number): SessionInfo | undefined {
+    const session = liveSession(this.#state, id);
+    return session === undefined ? undefined : sessionInfo(this.#state, session, wallMs);
+  }
+
+  /** Whether the session is alive, and an operator is ending it. */
+  isEnding(session: number): boolean {
+    return liveSession(this.#state, session)?.ending !== undefined;
   }
 
   /** Index of the entry that queued the oldest waiter, for metrics. The search is bounded. */
@@ -573,7 +620,8 @@ export class LockTable {
 function operate(state: TableState, session: Session, command: SessionCommand): void {
   const seq = command[SESSION_COMMAND.seq];
   if (!session.isEligible && command[OPCODE] <= OP.acquireAll) {
-    state.refuse(session, seq, 'LOCKD_SESSION_EXPIRED', 'the connection to which this session belongs is closed');
+    const why = session.ending === undefined ? 'the connection to which this session belongs is closed' : ENDING;
+    state.refuse(session, seq, 'LOCKD_SESSION_EXPIRED', why);
     return;
   }
   switch (command[OPCODE]) {
@@ -666,6 +714,7 @@ function operate(state: TableState, session: Session, command: SessionCommand): 
     default:
       command satisfies CommandOf<'close'>;
       state.acknowledge(session, seq);
-      endSession(state, session, 'closed', true);
+      // The holder of an ending session was interrupted, so its lock delays apply.
+      endSession(state, session, 'closed', session.ending === undefined);
   }
 }

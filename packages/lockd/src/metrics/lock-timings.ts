@@ -2,7 +2,7 @@ import type { EndReason } from '@lockd/client/protocol';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';
 import type { Clock } from '../support/clock.ts';
-import { EntryTimes } from './entry-times.ts';
+import type { EntryTimes } from '../support/entry-times.ts';
 import type { Counter, Histogram, MetricsRegistry } from './registry.ts';
 
 const BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 900, 3600];
@@ -15,23 +15,17 @@ const LOSS_CAUSES: readonly EndReason[] = ['session-ended', 'lease-expired', 'ma
 export class LockTimings {
   isLeader = false;
   readonly #table: LockTable;
-  /** The end of the log at startup. Entries up to here are replayed, so their time of application means nothing. */
-  readonly #replayedIndex: number;
-  #times = new EntryTimes();
-  /** When `#times` was created. Entries without a note are at least this old. */
-  #sinceMs: number;
-  #nowMs = 0;
+  readonly #times: EntryTimes;
   readonly #clock: Clock;
   readonly #waits: Histogram;
   readonly #holds: Histogram;
   readonly #released: Counter;
   readonly #lost: ReadonlyMap<EndReason, Counter>;
 
-  constructor(metrics: MetricsRegistry, clock: Clock, table: LockTable, replayedIndex: number) {
+  constructor(metrics: MetricsRegistry, clock: Clock, table: LockTable, times: EntryTimes) {
     this.#table = table;
     this.#clock = clock;
-    this.#replayedIndex = replayedIndex;
-    this.#sinceMs = clock.nowMs();
+    this.#times = times;
     this.#waits = metrics.histogram(
       'lockd_wait_seconds',
       'Time that a request spent in a queue, whether it was granted or not. Only the leader records it.',
@@ -57,18 +51,6 @@ export class LockTimings {
     );
   }
 
-  /** Called before a run of entries is applied. */
-  onApply(nowMs: number): void {
-    this.#nowMs = nowMs;
-    this.#times.note(Math.max(this.#table.index, this.#replayedIndex) + 1, nowMs);
-  }
-
-  /** Called when a snapshot has replaced the state. The times of its entries are unknown. */
-  onReplaced(): void {
-    this.#times = new EntryTimes();
-    this.#sinceMs = this.#clock.nowMs();
-  }
-
   waitEnded(request: LockRequest): void {
     if (this.isLeader) this.#observe(this.#waits, Math.abs(request.order));
   }
@@ -81,12 +63,11 @@ export class LockTimings {
   }
 
   #observe(histogram: Histogram, beganIndex: number): void {
-    const beganMs = this.#times.timeOf(beganIndex);
-    if (beganMs !== undefined) histogram.observe((this.#nowMs - beganMs) / 1000);
+    if (this.#times.isExact(beganIndex)) histogram.observe(this.#times.ageOf(beganIndex) / 1000);
   }
 
   #oldestWaitMs(): number {
     const index = this.#table.oldestWaitIndex();
-    return index === undefined ? 0 : this.#clock.nowMs() - (this.#times.timeOf(index) ?? this.#sinceMs);
+    return index === undefined ? 0 : this.#times.ageOf(index, this.#clock.nowMs());
   }
 }

@@ -3,6 +3,7 @@ import { readSecrets, type SecretTls, secretTls } from '@lockd/client/node';
 import { type NodeStatus, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
 import { levelStorage, StorageError } from '@lockd/raft/node';
+import { HistoryFiles } from '../activity/history-files.ts';
 import { firstIndexAt } from '../backup/first-index.ts';
 import { clientUrlProblem, formatHostPort, isLoopback } from '../config/addresses.ts';
 import { asksForToken, ConfigurationError, type TlsFiles } from '../config/config.ts';
@@ -108,6 +109,7 @@ export class LockNode {
       clock,
       random: environment.random ?? ((bound: number) => randomInt(bound)),
       storage: levelStorage(logDirectory(configuration.dataDir), clock, { latestFormat: LATEST_LEVEL }),
+      historyStore: new HistoryFiles(configuration.dataDir),
       dialPeer: singleNode === undefined ? (address) => dialPeer(address, peerTls?.current ?? secret) : refusePeer,
       newClusterId: () => singleNode?.clusterId ?? randomUUID(),
       tuning: { firstIndex: () => bootstrapIndex(clock, log) },

@@ -9,6 +9,9 @@ import {
   type StateMachine,
   TurnSchedule,
 } from '@lockd/raft/node';
+import { Activity } from '../activity/activity.ts';
+import { ClusterHistory } from '../activity/cluster-history.ts';
+import type { HistoryStore } from '../activity/history-files.ts';
 import { Operations } from '../admin/operations.ts';
 import { Autopilot } from '../autopilot/autopilot.ts';
 import { ListedMembers } from '../autopilot/listed-members.ts';
@@ -70,6 +73,8 @@ export interface ServiceEnvironment {
   readonly random: Random;
   /** Storage of the log. The service closes it. */
   readonly storage: LogStorage;
+  /** Where the history of locks is kept. Default: none is recorded. */
+  readonly historyStore?: HistoryStore | undefined;
   /** Starts to connect to the peer at `host:port`. Throws only if the address is invalid. */
   readonly dialPeer: (address: string) => FrameSocket;
   readonly newClusterId: () => string;
@@ -128,6 +133,8 @@ export interface NodeParts {
   readonly guard: SplitBrainGuard;
   readonly table: LockTable;
   readonly sink: NodeSink;
+  readonly activity: Activity;
+  readonly histories: ClusterHistory;
   readonly leases: LeaseManager;
   readonly leaseDriver: LeaseDriver;
   /** The connections of clients. */
@@ -233,6 +240,8 @@ export async function openParts(
     'Unix time at which a backup was last taken from this node, or 0 if none was since it started.',
     () => backups.lastBackupMs / 1000,
   );
+  const activity = new Activity({ clock, log, table, electionTimeoutMs, store: environment.historyStore });
+  const histories = new ClusterHistory({ self, clock, own: activity.history, peers: transport });
   const operations = new Operations({
     clock,
     backups,
@@ -254,6 +263,10 @@ export async function openParts(
     health: environment.status === undefined ? health : { status: environment.status },
     operations,
     isLevelPending: () => levels.isAboutToRaise(),
+    reports: {
+      top: (prefix, order, limit) => activity.hotNames.report(prefix, order, limit),
+      history: (members, query) => histories.collect(members, query),
+    },
     peers: transport,
     tableBudgetOf: (member) => (member === self ? software : transport.versionOf(member))?.tableBudgetBytes,
     mayGather: environment.mayGather,
@@ -262,7 +275,8 @@ export async function openParts(
   // Set only now, because no client needs the events from replaying the log.
   sink.sessions = gateway.sessions;
   sink.keyed = gateway.keyed;
-  const lockTimings = new LockTimings(metrics, clock, table, driver.status().lastIndex);
+  sink.activity = activity;
+  const lockTimings = new LockTimings(metrics, clock, table, activity.times);
   sink.timings = lockTimings;
   return {
     environment,
@@ -277,6 +291,8 @@ export async function openParts(
     guard,
     table,
     sink,
+    activity,
+    histories,
     leases,
     gateway,
     operations,

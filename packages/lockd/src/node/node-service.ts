@@ -6,6 +6,7 @@ import { DEFAULTS } from '../config/settings.ts';
 import type { Arrival } from '../gateway/authentication.ts';
 import type { HttpApi } from '../gateway/http/api.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
+import { within } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type NodeParts, openParts, type ServiceConfiguration, type ServiceEnvironment } from './node-parts.ts';
 import { followLeader, turn } from './turn.ts';
@@ -68,6 +69,8 @@ export class NodeService {
         onPayload: (from, payload) => {
           if (payload.type === 'state-sum') comparison.onSum(from, payload.index, payload.hash);
           else if (payload.type === 'state-differs') comparison.onDiffers(payload.index);
+          else if (payload.type === 'history' || payload.type === 'history-answer')
+            parts.histories.onPayload(from, payload);
           else gateway.onPayload(from, payload);
         },
         onMembersReported: (members) => addresses.onReported(members),
@@ -221,6 +224,7 @@ export class NodeService {
       // Also after a failed final write, so that the process can exit.
       transport.stop(reason);
       turns.stop();
+      await within(environment.clock, DRAIN_MS, this.#parts.activity.history.stop());
     }
   }
 

@@ -1,4 +1,5 @@
 import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
+import type { Activity } from '../activity/activity.ts';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import { KEYED_HANDLE } from '../lock-table/state/keyed-lock.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';
@@ -19,6 +20,7 @@ export class NodeSink implements TableSink, StateMachineEvents {
   sessions: Sessions | undefined;
   keyed: KeyedRequests | undefined;
   timings: LockTimings | undefined;
+  activity: Activity | undefined;
   /** Time of the turn. Deadlines that begin in this turn count from it. */
   nowMs = 0;
   readonly #grants: Counter;
@@ -31,15 +33,33 @@ export class NodeSink implements TableSink, StateMachineEvents {
     this.#clock = clock;
   }
 
-  onApply(): void {
+  onApply(firstIndex: number, lastIndex: number): void {
     this.nowMs = this.#clock.nowMs();
-    this.timings?.onApply(this.nowMs);
+    this.activity?.onApply(firstIndex, lastIndex, this.nowMs);
   }
 
   onReplaced(): void {
     this.sessions?.stateReplaced();
     this.keyed?.stateReplaced();
-    this.timings?.onReplaced();
+    this.activity?.onReplaced();
+  }
+
+  holdBegan(request: LockRequest): void {
+    this.activity?.holdBegan(request);
+  }
+
+  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean): void {
+    this.activity?.holdEnded(request, reason, isUnclean);
+    this.timings?.holdEnded(request, reason, isUnclean);
+  }
+
+  waitEnded(request: LockRequest): void {
+    this.activity?.waitEnded(request);
+    this.timings?.waitEnded(request);
+  }
+
+  foundBusy(name: string): void {
+    this.activity?.foundBusy(name);
   }
 
   sessionOpened(session: number, nonce: string, ttlMs: number): void {
@@ -67,6 +87,10 @@ export class NodeSink implements TableSink, StateMachineEvents {
     this.#leases.sessionHeard(session, this.nowMs);
   }
 
+  sessionEnding(session: number): void {
+    this.sessions?.sessionEnding(session);
+  }
+
   sessionEnded(session: number, reason: string): void {
     this.#leases.sessionEnded(session);
     this.sessions?.sessionEnded(session, reason);
@@ -92,14 +116,6 @@ export class NodeSink implements TableSink, StateMachineEvents {
 
   ended(session: number, handle: number, reason: EndReason): void {
     this.sessions?.ended(session, handle, reason);
-  }
-
-  waitEnded(request: LockRequest): void {
-    this.timings?.waitEnded(request);
-  }
-
-  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean): void {
-    this.timings?.holdEnded(request, reason, isUnclean);
   }
 
   wanted(session: number, handle: number): void {

@@ -41,6 +41,7 @@ export function turn(node: NodeParts): void {
   node.comparison.tick();
   node.timeKeeper.tick();
   node.deadlocks.tick();
+  node.activity.tick(gateway.reads, driver.condition() === 'disk-full');
 
   // Arm the next deadline, and send to the other nodes.
   leaseDriver.arm();
@@ -53,6 +54,7 @@ export function followLeader(node: NodeParts, status: RaftStatus): void {
   node.leaseDriver.onStatus(status);
   node.addresses.refresh();
   node.gateway.onStatus(status);
+  node.activity.onStatus(status);
   node.diskHandover.check();
   node.autopilot?.checkSoon();
   node.roleLog.log(status);

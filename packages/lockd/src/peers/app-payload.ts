@@ -1,6 +1,11 @@
 import type { NodeId } from '@lockd/raft';
 /** Messages between two nodes over the peer link that are not Raft's. */
-export type AppPayload = GatewayPayload | StatePayload;
+export type AppPayload = GatewayPayload | StatePayload | HistoryPayload;
+
+/** A request for a node's history of a lock, and its answer, as JSON text. Sent only to nodes that support level 3. */
+export type HistoryPayload =
+  | { readonly type: 'history'; readonly id: number; readonly json: string }
+  | { readonly type: 'history-answer'; readonly id: number; readonly json: string };
 
 /** Messages to compare the states of nodes. Sent from level 2 on (../levels/state-comparison.ts). */
 export type StatePayload =

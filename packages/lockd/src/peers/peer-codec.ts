@@ -34,6 +34,8 @@ export const ITEM = {
   stateSum: 28,
   stateDiffers: 29,
   ping: 30,
+  history: 36,
+  historyAnswer: 37,
 } as const;
 
 /** An item of a frame, ready to be packed. */
@@ -207,6 +209,10 @@ export function encodeApp(payload: AppPayload): Item {
       return [ITEM.admin, payload.id, Buffer.from(payload.json)];
     case 'admin-answer':
       return [ITEM.adminAnswer, payload.id, Buffer.from(payload.json)];
+    case 'history':
+      return [ITEM.history, payload.id, Buffer.from(payload.json)];
+    case 'history-answer':
+      return [ITEM.historyAnswer, payload.id, Buffer.from(payload.json)];
     case 'state-sum':
       return [ITEM.stateSum, payload.index, payload.hash];
     case 'state-differs':
@@ -407,6 +413,14 @@ function decodeItem(item: unknown, from: NodeId, to: NodeId): PeerItem {
           json: Buffer.from(binary(fields[2])).toString(),
         },
       };
+    case ITEM.history:
+    case ITEM.historyAnswer: {
+      const type = fields[0] === ITEM.history ? 'history' : 'history-answer';
+      return {
+        kind: 'app',
+        payload: { type, id: integer(fields[1]), json: Buffer.from(binary(fields[2])).toString() },
+      };
+    }
     case ITEM.stateSum:
       return { kind: 'app', payload: { type: 'state-sum', index: integer(fields[1]), hash: text(fields[2]) } };
     case ITEM.stateDiffers:

@@ -92,6 +92,10 @@ export class Audit {
     );
   }
 
+  endedSession(session: Victim, caller: Caller, statement: Statement): void {
+    this.#record('operator', 'an operator ends a session', caller, statement, {}, session);
+  }
+
   /** Logs what an operator has changed. Does nothing if `op` changes nothing, or was refused. */
   operated(op: string, args: Statement & { readonly name?: unknown }, answer: AdminAnswer, caller: Caller): void {
     const change = CHANGES.get(op);

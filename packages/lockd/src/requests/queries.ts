@@ -2,14 +2,18 @@ import {
   type AdminAnswer,
   escapeLoneSurrogates,
   LIMITS,
+  type LockHistory,
   type Member,
   type NameInfo,
   type NodeStatus,
   REQUEST,
   type RequestOf,
+  type TopOrder,
+  type TopReport,
   type WatchScope,
 } from '@lockd/client/protocol';
 import type { TurnSchedule } from '@lockd/raft/node';
+import type { HistoryQuery } from '../activity/history-lines.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Audit } from './audit.ts';
@@ -25,14 +29,21 @@ const WALKED_PER_ROW = 100;
 type Answering = Generator<number, number, void>;
 
 export interface QueryDependencies {
-  readonly turns: Pick<TurnSchedule, 'wakeToSend'>;
+  readonly turns: Pick<TurnSchedule, 'wake' | 'wakeToSend'>;
   readonly clock: Clock;
   readonly table: LockTable;
   readonly reads: Reads;
   readonly cluster: { members(): readonly Member[] };
   readonly health: StatusSource;
   readonly operations: OperatorRequests;
+  readonly reports: Reports;
   readonly audit: Audit;
+}
+
+export interface Reports {
+  top(prefix: string, order: TopOrder, limit: number): TopReport;
+  /** Resolves to undefined if too many such requests are in progress. Never rejects. */
+  history(members: readonly string[], query: HistoryQuery): Promise<LockHistory | undefined>;
 }
 
 export interface StatusSource {
@@ -74,9 +85,41 @@ export class Queries {
     this.#read(responder, message[REQUEST.list.id], this.#list(responder, message));
   }
 
+  sessions(responder: Responder, message: RequestOf<'sessions'>): void {
+    this.#read(responder, message[REQUEST.sessions.id], this.#sessions(responder, message));
+  }
+
+  top(responder: Responder, message: RequestOf<'top'>): void {
+    if (responder.admit(message[REQUEST.top.id])) this.#answerSoon(responder, this.#top(responder, message));
+  }
+
+  history(responder: Responder, message: RequestOf<'history'>): void {
+    const at = REQUEST.history;
+    const id = message[at.id];
+    if (!responder.admit(id)) return;
+    const { reports, cluster } = this.#dependencies;
+    const query = {
+      name: storedName(message[at.name]),
+      since: message[at.since] ?? 0,
+      until: message[at.until] ?? Number.MAX_SAFE_INTEGER,
+      limit: Math.min(message[at.limit], LIMITS.maxRowsPerReport),
+    };
+    const members = cluster.members().map(({ name }) => name);
+    void reports.history(members, query).then((history) => {
+      responder.requestCount--;
+      if (history !== undefined) responder.send(['result', id, history]);
+      else responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many history requests are pending', 'not-applied', true);
+    });
+  }
+
+  #answerSoon(responder: Responder, answering: Answering): void {
+    this.#confirmed.push({ responder, answering, isBegun: false });
+    this.#dependencies.turns.wake();
+  }
+
   /** Runs `answering` once this node's state includes everything that was acknowledged before now. */
   #read(responder: Responder, id: number, answering: Answering): void {
-    if (!this.#admit(responder, id)) return;
+    if (!responder.admit(id)) return;
     this.#dependencies.reads.add({
       answer: () => {
         this.#confirmed.push({ responder, answering, isBegun: false });
@@ -93,23 +136,13 @@ export class Queries {
     const id = message[REQUEST.admin.id];
     const op = message[REQUEST.admin.op];
     const args = message[REQUEST.admin.args];
-    if (!this.#admit(responder, id)) return;
+    if (!responder.admit(id)) return;
     const { operations, audit } = this.#dependencies;
     operations.request(op, args, (value) => {
       audit.operated(op, args, value, responder.caller);
       responder.requestCount--;
       responder.send(['result', id, value]);
     });
-  }
-
-  /** Counts one more request of this connection, or refuses it. Returns whether it was counted. */
-  #admit(responder: Responder, id: number): boolean {
-    if (responder.requestCount >= GATEWAY_LIMITS.maxRequestsPerConnection) {
-      responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many requests without an answer', 'not-applied', true);
-      return false;
-    }
-    responder.requestCount++;
-    return true;
   }
 
   /**
@@ -149,6 +182,25 @@ export class Queries {
   *#redisGet(responder: Responder, id: number, name: string): Answering {
     responder.send(['result', id, this.#dependencies.table.redisEntry(storedName(name))]);
     return 1;
+  }
+
+  *#sessions(responder: Responder, message: RequestOf<'sessions'>): Answering {
+    const { table, clock } = this.#dependencies;
+    const limit = Math.min(message[REQUEST.sessions.limit], LIMITS.maxRowsPerList);
+    const listing = table.listSessions(limit, clock.wallMs());
+    let step = listing.next();
+    for (; step.done !== true; step = listing.next()) yield GATEWAY_LIMITS.maxRowsPerTurn;
+    responder.send(['result', message[REQUEST.sessions.id], step.value]);
+    return GATEWAY_LIMITS.maxRowsPerTurn;
+  }
+
+  // oxlint-disable-next-line require-yield -- a report is bounded, and takes a single slice
+  *#top(responder: Responder, message: RequestOf<'top'>): Answering {
+    const at = REQUEST.top;
+    const limit = Math.min(message[at.limit], LIMITS.maxRowsPerReport);
+    const report = this.#dependencies.reports.top(storedName(message[at.prefix]), message[at.order], limit);
+    responder.send(['result', message[at.id], report]);
+    return GATEWAY_LIMITS.maxRowsPerTurn;
   }
 
   /** Each slice takes a whole turn: a `list` examines every name, however few it returns. */

@@ -9,6 +9,7 @@ import { KEYED_LEVEL, type KeyedMessage, type KeyedRequests } from './keyed-requ
 import type { Queries } from './queries.ts';
 import type { Renewals } from './renewals.ts';
 import type { Caller, Responder } from './responder.ts';
+import { ENDING_LEVEL, type SessionEndings } from './session-endings.ts';
 import type { Sessions } from './sessions.ts';
 import {
   count,
@@ -48,6 +49,7 @@ export interface Services {
   readonly keyed: KeyedRequests;
   readonly queries: Queries;
   readonly watches: Watches;
+  readonly endings: SessionEndings;
   readonly audit: Audit;
 }
 
@@ -413,6 +415,36 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     // The names are in the answer.
     names: () => NO_NAMES,
     handle: ({ queries }, responder, message) => queries.list(responder, message),
+  },
+  sessions: {
+    kind: 'query',
+    level: 1,
+    access: () => 'see',
+    // The names are in the answer, in `locks`.
+    names: () => NO_NAMES,
+    handle: ({ queries }, responder, message) => queries.sessions(responder, message),
+  },
+  'end-session': {
+    kind: 'query',
+    level: ENDING_LEVEL,
+    access: () => 'admin',
+    names: () => NO_NAMES,
+    handle: ({ endings }, responder, message) => endings.handle(responder, message),
+  },
+  top: {
+    kind: 'query',
+    level: 1,
+    access: () => 'see',
+    // The names are in the answer.
+    names: () => NO_NAMES,
+    handle: ({ queries }, responder, message) => queries.top(responder, message),
+  },
+  history: {
+    kind: 'query',
+    level: 1,
+    access: () => 'see',
+    names: (message) => [message[REQUEST.history.name]],
+    handle: ({ queries }, responder, message) => queries.history(responder, message),
   },
   status: {
     kind: 'query',

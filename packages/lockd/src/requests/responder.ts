@@ -1,4 +1,5 @@
 import type { ErrorCode, ErrorDetail, Hello, Outcome, ServerMessage } from '@lockd/client/protocol';
+import { GATEWAY_LIMITS } from './limits.ts';
 import type { LocalSession, PendingOpen } from './local-session.ts';
 
 const NO_LEADER = 'no leader: the cluster has no majority, or is electing; try again';
@@ -37,6 +38,16 @@ export abstract class Responder {
 
   /** Sends what is queued, and disconnects the client. `code` is a WebSocket close code. */
   abstract close(code: number, reason: string): void;
+
+  /** Adds the request `id` to `requestCount`, or refuses it. Returns whether it was counted. */
+  admit(id: number): boolean {
+    if (this.requestCount >= GATEWAY_LIMITS.maxRequestsPerConnection) {
+      this.sendError(0, id, 'LOCKD_OVERLOADED', 'too many requests without an answer', 'not-applied', true);
+      return false;
+    }
+    this.requestCount++;
+    return true;
+  }
 
   /** Refuses a request because this node knows no leader. */
   sendNoLeader(session: number, number: number): void {

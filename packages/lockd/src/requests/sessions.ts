@@ -1,5 +1,5 @@
 import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
-import { LIMITS, REQUEST, type RequestOf } from '@lockd/client/protocol';
+import { LIMITS, REQUEST, type RequestOf, SESSION_ENDING } from '@lockd/client/protocol';
 import { COMMAND, type CommandOf, OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { commandBytes, identityBytes } from '../lock-table/state/footprint.ts';
@@ -203,6 +203,7 @@ export class Sessions {
       const epoch = table.epochOf(local.session);
       if (epoch === undefined) this.sessionEnded(local.session, 'ended while this node was behind');
       else if (epoch > local.epoch) this.#dropLocal(local);
+      else if (table.isEnding(local.session)) this.sessionEnding(local.session);
       else this.#pushReattach(local);
     }
     this.notifyPossibleLoss();
@@ -270,6 +271,7 @@ export class Sessions {
     this.#identify(local);
     const { index } = this.#dependencies.table;
     local.responder.send(['attached', local.attachId, session, epoch, ttlMs, index]);
+    if (this.#dependencies.table.isEnding(session)) this.sessionEnding(session);
   }
 
   attachRefused(session: number, epoch: number, code: ErrorCode, message: string): void {
@@ -288,6 +290,11 @@ export class Sessions {
     // it had left.
     const local = this.#attached.get(session);
     if (local !== undefined) this.#pushReattach(local);
+  }
+
+  /** Clients of every version stop relying on their locks after this message. The session stays attached, so that it can be closed. */
+  sessionEnding(session: number): void {
+    this.#attached.get(session)?.responder.send(['session-ended', session, SESSION_ENDING]);
   }
 
   sessionEnded(session: number, reason: string): void {

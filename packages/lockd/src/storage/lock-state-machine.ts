@@ -6,7 +6,7 @@ import type { TableSink } from '../lock-table/state/sink.ts';
 
 export interface StateMachineEvents {
   /** Called before each run of entries is applied. */
-  onApply(): void;
+  onApply(firstIndex: number, lastIndex: number): void;
   /** Called when a snapshot has replaced the state. The sink gets no events for the skipped entries. */
   onReplaced(): void;
 }
@@ -35,8 +35,8 @@ export class LockStateMachine implements StateMachine {
   }
 
   apply(run: EntryRun): void {
-    this.#events.onApply();
     const { bytes, term, firstIndex, lastIndex, ends } = run;
+    this.#events.onApply(firstIndex, lastIndex);
     let start = run.start;
     for (let index: number = firstIndex; index <= lastIndex; index++) {
       const end = ends[index - firstIndex] as number;

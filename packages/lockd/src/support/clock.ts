@@ -28,7 +28,12 @@ export function isoTime(wallMs: number): string {
   return new Date(wallMs).toISOString();
 }
 
-/** Parses a time from a certificate, like `Jan  2 03:04:05 2026 GMT`, to milliseconds since 1970. */
+/** Returns how far the local time zone is ahead of UTC at this time. */
+export function zoneOffsetMs(wallMs: number): number {
+  return -60_000 * new Date(wallMs).getTimezoneOffset();
+}
+
+/** Parses an ISO 8601 time, or one from a certificate like `Jan  2 03:04:05 2026 GMT`, to milliseconds since 1970. */
 export function wallMsOf(time: string): number {
   return Date.parse(time);
 }

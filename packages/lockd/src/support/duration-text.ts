@@ -6,3 +6,9 @@ export function durationText(ms: number): string {
   if (seconds < 172_800) return `${Math.round(seconds / 3600)} h`;
   return `${Math.round(seconds / 86_400)} days`;
 }
+
+/** Like {@link durationText}, but precise below ten seconds: `40 ms`, `1.5 s`. */
+export function preciseDurationText(ms: number): string {
+  if (ms < 1000) return `${Math.round(ms)} ms`;
+  return ms < 10_000 ? `${(ms / 1000).toFixed(1)} s` : durationText(ms);
+}

@@ -125,6 +125,13 @@ export class NodeConnection {
     return answer as AdminAnswer;
   }
 
+  /** Sends a request that is answered with a map or null. Rejects if it is refused, or if the connection fails. */
+  async query(build: (id: number) => ClientMessage, timeoutMs: number): Promise<object | null> {
+    const value = await this.#request(build(this.#id), timeoutMs);
+    if (this.#welcome === undefined || typeof value !== 'object') throw new ConnectionFailure(NOT_A_NODE);
+    return value;
+  }
+
   /** Requests the node's status. `timeoutMs` includes the time to connect. Rejects if the connection fails. */
   async status(timeoutMs: number): Promise<{ readonly welcome: Welcome; readonly status: NodeStatus }> {
     const status = await this.#request(['status', this.#id], timeoutMs);

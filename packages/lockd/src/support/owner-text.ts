@@ -1,27 +1,23 @@
-import { type HolderInfo, type Identity, metadataWords, printable } from '@lockd/client/protocol';
-
-export type Owner = Pick<HolderInfo, 'session' | 'isKeyed' | 'metadata' | 'identity'>;
+import { type Identity, metadataWords, type Owner, printable } from '@lockd/client/protocol';
 
 /**
  * Describes a holder, waiter or session for people, such as `worker.js on web-1 (pid 42, 10.0.0.7, job=mail, session 17…)`. Names come first, because IDs
  * have 16 digits. `more` goes at the end of the parentheses.
  */
-export function ownerText(
-  { session, isKeyed, metadata = {}, identity = {} }: Owner,
-  ...more: readonly string[]
-): string {
+export function ownerText(owner: Owner, ...more: readonly string[]): string {
+  const id = `${owner.isKeyed === true ? 'keyed lock' : 'session'} ${owner.session}`;
+  const [first = '', ...rest] = [...ownerWords(owner), id, ...more];
+  return rest.length === 0 ? first : `${first} (${rest.join(', ')})`;
+}
+
+/** Returns the identity and the metadata. */
+export function ownerWords({ metadata = {}, identity = {} }: Owner): readonly string[] {
   // `lockd run` and many applications repeat the host and the pid in their metadata.
   const own = Object.entries(metadata).filter(
     ([key, value]) =>
       !((key === 'host' && value === identity.host) || (key === 'pid' && value === identity.pid?.toString())),
   );
-  const [first = '', ...rest] = [
-    ...identityWords(identity),
-    ...metadataWords(Object.fromEntries(own)),
-    `${isKeyed === true ? 'keyed lock' : 'session'} ${session}`,
-    ...more,
-  ];
-  return rest.length === 0 ? first : `${first} (${rest.join(', ')})`;
+  return [...identityWords(identity), ...metadataWords(Object.fromEntries(own))];
 }
 
 /** Returns the known ones of `PROGRAM on HOST`, `pid PID` and the address. */

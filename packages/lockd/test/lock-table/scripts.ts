@@ -28,7 +28,11 @@ export type Step =
   | { readonly do: 'set-limit'; readonly by: number; readonly name: number; readonly limit: number }
   | { readonly do: 'close'; readonly by: number }
   | { readonly do: 'repeat'; readonly back: number }
-  | { readonly do: 'attach' | 'detach' | 'expire'; readonly by: number; readonly isLate: boolean }
+  | {
+      readonly do: 'attach' | 'detach' | 'expire' | 'begin-ending' | 'identify';
+      readonly by: number;
+      readonly isLate: boolean;
+    }
   | { readonly do: 'end'; readonly what: number; readonly by: number; readonly back: number; readonly isLate: boolean }
   | { readonly do: 'end-reserve'; readonly which: number }
   | KeyedStep
@@ -195,9 +199,15 @@ const keyedStep: fc.Arbitrary<Step> = fc.record({
 
 const theft = fc.tuple(by, fc.nat(3)).map(([thief, name]) => acquireOf(thief, name, { steal: true }));
 
-/** Like `script`, with keyed locks. Below level 3 their steps do nothing. */
+const operatorStep: fc.Arbitrary<Step> = fc.record({
+  do: fc.constantFrom('begin-ending' as const, 'identify' as const),
+  by,
+  isLate: rarely,
+});
+
+/** Like `script`, with keyed locks, identities and ending sessions. Below level 3 their steps do nothing. */
 export const keyedScript = (maxLength: number): fc.Arbitrary<Step[]> =>
-  fc.array(fc.oneof({ weight: 10, arbitrary: step }, { weight: 9, arbitrary: keyedStep }, theft), {
+  fc.array(fc.oneof({ weight: 10, arbitrary: step }, { weight: 9, arbitrary: keyedStep }, theft, operatorStep), {
     maxLength,
     size: 'max',
   });
@@ -406,7 +416,7 @@ export class ScriptWriter {
     const isLater =
       step.do === 'unreserve' || step.do === 'count-down' || (step.do === 'on-handle' && step.op === OP.confirm);
     if (isLater && this.#view.level < 2) return undefined;
-    if (/^(?:reset|revoke)/.test(step.do) && this.#view.level < 3) return undefined;
+    if (/^(?:reset|revoke|begin-ending|identify)/.test(step.do) && this.#view.level < 3) return undefined;
     if (step.do === 'open') return [OP.open, `nonce-${step.nonce}`, 15_000, this.index, step.flags, []];
     if (step.do === 'keyed') return this.#view.level < 3 ? undefined : this.#keyed(step);
     if (step.do === 'repeat') return this.sent[this.sent.length - 1 - step.back];
@@ -430,6 +440,10 @@ export class ScriptWriter {
         return [OP.attach, id, author.nonce, step.isLate ? epoch : epoch + 1];
       case 'detach':
         return [OP.detach, id, step.isLate ? Math.max(1, epoch - 1) : epoch];
+      case 'begin-ending':
+        return [OP.beginEnding, id, step.isLate ? [] : ['by', 'ops']];
+      case 'identify':
+        return [OP.identify, id, step.isLate ? epoch - 1 : epoch, ['address', `10.0.0.${this.index % 200}`]];
       case 'expire':
         return [OP.endSession, id, step.isLate ? this.term - 1 : this.term, this.#view.attachmentOf(id) ?? id];
       case 'end': {

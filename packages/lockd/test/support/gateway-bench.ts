@@ -96,6 +96,10 @@ export class BenchNode {
       succession: () => (bench.isFounded ? bench.succession : undefined),
     };
     this.gateway = new Gateway({
+      reports: {
+        top: () => ({ windowMs: 0, isStale: true, names: [], prefixes: [] }),
+        history: async () => undefined,
+      },
       ...{ self: name, clock, table, leases, turns, driver },
       log: createLogger({ level: 'info', format: 'human', clock, write: (line) => this.lines.push(line) }),
       // Each node has its own range of attempts.
@@ -201,7 +205,7 @@ export class BenchNode {
     this.clock.endTurn();
     // Messages arrive at once here, also in the middle of a turn, which wakes no other one.
     this.gateway.propose();
-    this.#sink.onApply();
+    this.#sink.onApply(0, 0);
     this.#bench.applyTo(this.table, this.#sink);
     if (this.#bench.leader === this.#name) this.gateway.onReadsConfirmed(this.#bench.round as ReadRound);
     this.gateway.answer();

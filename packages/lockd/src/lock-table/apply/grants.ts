@@ -319,7 +319,10 @@ export function holdCount(holder: LockRequest): number {
 export function leaveQueue(state: TableState, request: LockRequest): void {
   state.sink.waitEnded?.(request);
   state.touchRequest(request);
-  for (const part of partsOf(request)) part.record.removeWaiter(part);
+  for (const part of partsOf(request)) {
+    part.record.removeWaiter(part);
+    if (part.record.queue === undefined) state.contended.delete(part.record);
+  }
   request.session.waitingCount--;
   state.waitingCount--;
   unindexWaiter(state, request);
@@ -353,7 +356,9 @@ export function endWaiting(state: TableState, request: LockRequest, reason: EndR
 /** Call this when a request begins to wait, in the order of arrival. */
 export function indexWaiter(state: TableState, request: LockRequest): void {
   const { extra, name } = request;
+  state.contended.add(request.record);
   if (extra === undefined) return;
+  for (const part of extra.parts ?? []) state.contended.add(part.record);
   state.footprint.bytes += waiterBytes(request);
   if (extra.holding.length > 0) state.deadlockCandidates.add(request);
   if (extra.onceKey !== '') addTo(state.onceWaiters, completionKey(name, extra.onceKey), request);

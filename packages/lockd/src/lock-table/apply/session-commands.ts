@@ -1,8 +1,10 @@
 import { COMMAND, type CommandOf, SESSION_COMMAND, type SessionCommand } from '../commands/definitions.ts';
-import { identityBytes } from '../state/footprint.ts';
+import { endingBytes, identityBytes } from '../state/footprint.ts';
 import { Session } from '../state/session.ts';
 import type { TableState } from '../state/state.ts';
 import { reportRequest } from './acquire.ts';
+
+export const ENDING = 'an operator is ending this session: open a new one';
 
 /** Opens a session. Its id is the index of this entry. If a live session has the same nonce, the answer is that session. */
 export function open(state: TableState, command: CommandOf<'open'>): void {
@@ -12,6 +14,10 @@ export function open(state: TableState, command: CommandOf<'open'>): void {
   const { sink, index } = state;
   const before = state.byNonce.get(nonce);
   if (before !== undefined) {
+    if (before.ending !== undefined) {
+      sink.openRefused(nonce, 'LOCKD_SESSION_EXPIRED', ENDING);
+      return;
+    }
     if (before.isDetached && before.isConnectionBound) {
       const message = 'this session belongs to a connection that is closed';
       sink.openRefused(nonce, 'LOCKD_SESSION_EXPIRED', message);
@@ -100,6 +106,20 @@ export function identify(state: TableState, command: CommandOf<'identify'>): voi
   session.identity = identity;
 }
 
+/**
+ * Marks a session as ending: its waits are cancelled, and it gets no more grants or renewals. It keeps its locks until it is closed or expires, because its
+ * client may rely on them until then.
+ */
+export function beginEnding(state: TableState, command: CommandOf<'beginEnding'>): void {
+  const session = liveSession(state, command[COMMAND.beginEnding.session]);
+  if (session === undefined || session.ending !== undefined) return;
+  state.touchSession(session);
+  session.ending = command[COMMAND.beginEnding.metadata];
+  state.footprint.bytes += endingBytes(session.ending);
+  state.sink.sessionEnding?.(session.id);
+  revisit(state, session);
+}
+
 /** The node that had the session's connection reports that it is closed. */
 export function detach(state: TableState, id: number, epoch: number): void {
   const session = liveSession(state, id);
@@ -118,8 +138,11 @@ export function detach(state: TableState, id: number, epoch: number): void {
 /** The session has a live connection again. An expiry decided before is void, and the session's waiters get what is free. */
 function resumeSession(state: TableState, session: Session): void {
   state.touchSession(session);
-  session.attachment = state.index;
-  state.sink.sessionHeard(session.id);
+  // Reconnecting must not keep an ending session alive.
+  if (session.ending === undefined) {
+    session.attachment = state.index;
+    state.sink.sessionHeard(session.id);
+  }
   if (!session.isDetached) return;
   session.isDetached = false;
   if (session.waitingCount > 0) state.noteReturning(session);

@@ -54,7 +54,8 @@ function step(state: TableState, item: WorkItem): boolean {
         state.budget -= costOfVisiting(state, request);
         if (request.isGranted) continue;
         const isWaiting = session.requests.get(request.handle) === request;
-        if (state.level >= 3 && isWaiting && session.isEligible && isDone(state, request))
+        if (isWaiting && session.ending !== undefined) endWaiting(state, request, 'session-ended');
+        else if (state.level >= 3 && isWaiting && session.isEligible && isDone(state, request))
           endWaiting(state, request, 'done');
         for (const part of partsOf(request)) state.markDue(part.record);
         settleDue(state);

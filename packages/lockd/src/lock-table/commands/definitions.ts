@@ -76,6 +76,8 @@ const DEFINITIONS = {
   breakDeadlock: { op: 42, level: 2, fields: ['term: count', 'waits: counts'] },
   /** Replaces the identity of a session, which has a new address or was opened at a lower level. */
   identify: { op: 43, level: 3, fields: ['session: count', 'epoch: count', 'identity: strings'] },
+  /** An operator ends the session. `metadata` has who and why. */
+  beginEnding: { op: 44, level: 3, fields: ['session: count', 'metadata: strings'] },
 
   // Keyed locks. `key` is the hash of the names and the secret key. `attempt` identifies the command for the node that waits for its answer.
   keyedAcquire: {

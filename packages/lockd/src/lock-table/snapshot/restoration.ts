@@ -211,6 +211,7 @@ export class Restoration {
     session.answers.acknowledge(record[FIELD.session.acked]);
     session.highestSeq = record[FIELD.session.highestSeq];
     session.identity = record[FIELD.session.identity] ?? session.identity;
+    session.ending = record[FIELD.session.ending];
     this.#state.addSession(session);
     if (session.isDead) return;
     this.#state.byNonce.set(nonce, session);
@@ -315,6 +316,7 @@ export class Restoration {
       record.addWaiter(waiter);
       waiter.order = order;
     }
+    this.#state.contended.add(record);
     const indexed = waiters.filter((waiter) => waiter.extra !== undefined && waiter.main === waiter);
     for (const waiter of yield* sortedInSteps(indexed, (a, b) => Math.abs(a.order) - Math.abs(b.order)))
       yield indexWaiter(this.#state, waiter);

@@ -117,12 +117,24 @@ export function sessionBytes({
   nonce,
   metadata,
   identity,
+  ending,
 }: {
   readonly nonce: string;
   readonly metadata: readonly string[];
   readonly identity: readonly string[];
+  readonly ending?: readonly string[] | undefined;
 }): number {
-  return BYTES.session + textBytes(nonce) + textsBytes(metadata, BYTES.metadataEntry) + identityBytes(identity);
+  return (
+    BYTES.session +
+    textBytes(nonce) +
+    textsBytes(metadata, BYTES.metadataEntry) +
+    identityBytes(identity) +
+    endingBytes(ending ?? [])
+  );
+}
+
+export function endingBytes(ending: readonly string[]): number {
+  return textsBytes(ending, BYTES.pointer);
 }
 
 export function identityBytes(identity: readonly string[]): number {

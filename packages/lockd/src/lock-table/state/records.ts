@@ -38,7 +38,7 @@ const DEFINITIONS = {
       'acked: count',
       'highestSeq: count',
     ],
-    optional: [['identity: strings']],
+    optional: [['identity: strings'], ['ending: strings']],
   },
   answer: { kind: 2, fields: ['session: count', 'seq: count', 'type: string'], tail: ['details'] },
   request: {
@@ -189,7 +189,8 @@ export function checkRecord(record: StateRecord): asserts record is RecordOf<Rec
 }
 
 export function sessionRecords(session: Session): StateRecord[] {
-  const optional = session.identity.length > 0 ? [session.identity] : [];
+  const { identity, ending } = session;
+  const optional = ending !== undefined ? [identity, ending] : identity.length > 0 ? [identity] : [];
   if (session instanceof KeyedLock) {
     const { id, key, value, metadata, attempt, isDetached } = session;
     return [[RECORD.keyed, id, key, value, metadata, attempt, isDetached ? 1 : 0, ...optional]];

@@ -18,6 +18,8 @@ export class Session {
   readonly metadata: readonly string[];
   /** For display only: the fields of an `Identity`, in the same form. From cluster level 3 on. */
   identity: readonly string[] = NO_IDENTITY;
+  /** Set while an operator ends the session: who and why, in the same form. From cluster level 3 on. */
+  ending: readonly string[] | undefined = undefined;
   /** Number of the connection to which the session is attached. */
   epoch = 1;
   /** Index of the entry that opened or last attached the session. An expiry decided before that entry is void. */
@@ -68,7 +70,7 @@ export class Session {
 
   /** Whether waiters of this session can be granted anything. */
   get isEligible(): boolean {
-    return !this.isDetached && !this.isDead;
+    return !this.isDetached && !this.isDead && this.ending === undefined;
   }
 
   /**

@@ -39,6 +39,8 @@ export interface TableSink extends Partial<LockObserver> {
   sessionDetached(session: number): void;
   /** The log shows that the session's client is there. An expiry that was proposed before this entry is void. */
   sessionHeard(session: number): void;
+  /** An operator is ending the session. Its waits end after this call. */
+  sessionEnding?(session: number): void;
   sessionEnded(session: number, reason: string): void;
 
   /** The operation `seq` took effect, and this is its last answer. `value` is null if it has none. */

@@ -117,6 +117,8 @@ export class TableState {
   readonly reserved: ShardedMap<number, LockRequest> = new ShardedMap();
   /** Holds that their owner has released while re-entries still share them. */
   readonly orphans: Set<LockRequest> = new Set();
+  /** The names that have waiters. For display only: its order differs between replicas. */
+  readonly contended: Set<NameRecord> = new Set();
   /** Waits that can be part of a deadlock: those of callers that hold something. */
   readonly deadlockCandidates: Set<LockRequest> = new Set();
   /** Waiters with a key of `once`, by the key of its completion, in the order of their arrival. */

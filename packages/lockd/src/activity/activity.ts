@@ -1,0 +1,120 @@
+import type { EndReason } from '@lockd/client/protocol';
+import type { RaftStatus } from '@lockd/raft';
+import type { LockTable } from '../lock-table/lock-table.ts';
+import type { LockRequest } from '../lock-table/state/lock-request.ts';
+import type { LockObserver } from '../lock-table/state/sink.ts';
+import type { Clock } from '../support/clock.ts';
+import { EntryTimes } from '../support/entry-times.ts';
+import type { Logger } from '../support/log.ts';
+import { History } from './history.ts';
+import type { HistoryStore } from './history-files.ts';
+import { HotNames } from './hot-names.ts';
+
+/** A node is live if a linearizable read takes no longer than this. */
+const MAX_LAG_MS = 500;
+
+export interface ActivityDependencies {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly table: LockTable;
+  readonly electionTimeoutMs: number;
+  readonly store: HistoryStore | undefined;
+}
+
+interface Reads {
+  add(read: { answer(): void; fail(): void }): void;
+}
+
+/**
+ * Observes the lock table for `top` and `history`. Only entries that this node applies as they commit are counted,
+ * because those that it replays or catches up on happened at unknown times.
+ */
+export class Activity implements LockObserver {
+  readonly times: EntryTimes = new EntryTimes();
+  readonly hotNames: HotNames;
+  readonly history: History;
+  readonly #clock: Clock;
+  readonly #electionTimeoutMs: number;
+  #status: RaftStatus | undefined;
+  #lastTurnMs = 0;
+  #isProbing = false;
+
+  constructor({ clock, log, table, electionTimeoutMs, store }: ActivityDependencies) {
+    this.#clock = clock;
+    this.#electionTimeoutMs = electionTimeoutMs;
+    this.hotNames = new HotNames(clock, this.times, table);
+    this.history = new History({ clock, log, table, store, times: this.times });
+  }
+
+  /** Call this before a run of entries is applied. */
+  onApply(firstIndex: number, lastIndex: number, nowMs: number): void {
+    this.#checkForPause(nowMs);
+    this.times.onApply(firstIndex, lastIndex, nowMs);
+    this.hotNames.advance(nowMs);
+  }
+
+  /** A snapshot has replaced the table. */
+  onReplaced(): void {
+    this.times.isLive = false;
+    this.history.interrupt();
+  }
+
+  onStatus(status: RaftStatus): void {
+    const before = this.#status;
+    this.#status = status;
+    if (status.term !== before?.term || status.leader !== before.leader) this.times.isLive = false;
+    if (status.role === 'leader' && status.isReady) this.times.isLive = true;
+  }
+
+  /** Call this at the end of each turn. */
+  tick(reads: Reads, isDiskFull: boolean): void {
+    const nowMs = this.#clock.nowMs();
+    this.#checkForPause(nowMs);
+    if (!this.times.isLive && !this.#isProbing && this.#status?.leader !== undefined) this.#probe(reads, nowMs);
+    // A node that is cut off notices it within two election timeouts.
+    this.history.tick(nowMs, this.#isAlone ? 0 : 2 * this.#electionTimeoutMs, isDiskFull);
+  }
+
+  /** Whether this node is the only voter, so that nothing commits without it. */
+  get #isAlone(): boolean {
+    return this.#status?.role === 'leader' && this.#status.configuration.voters.length === 1;
+  }
+
+  /** Heartbeats cause turns. After a long time without one, the process was paused and the cluster may have moved on. */
+  #checkForPause(nowMs: number): void {
+    if (nowMs - this.#lastTurnMs > Math.max(1000, this.#electionTimeoutMs) && !this.#isAlone) this.times.isLive = false;
+    this.#lastTurnMs = nowMs;
+  }
+
+  /** A linearizable read is answered when this node has applied everything that was committed before it. */
+  #probe(reads: Reads, startMs: number): void {
+    this.#isProbing = true;
+    reads.add({
+      answer: () => {
+        this.#isProbing = false;
+        const maxLagMs = Math.max(MAX_LAG_MS, this.#electionTimeoutMs / 2);
+        if (this.#clock.nowMs() - startMs <= maxLagMs && this.#status?.leader !== undefined) this.times.isLive = true;
+      },
+      fail: () => {
+        this.#isProbing = false;
+      },
+    });
+  }
+
+  holdBegan(request: LockRequest): void {
+    if (this.times.isLive) this.hotNames.granted(request);
+  }
+
+  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean): void {
+    if (this.times.isLive) this.history.holdEnded(request, reason, isUnclean);
+    else this.history.interrupt();
+  }
+
+  waitEnded(request: LockRequest): void {
+    if (this.times.isLive) this.hotNames.waited(request);
+  }
+
+  foundBusy(name: string): void {
+    if (this.times.isLive) this.hotNames.foundBusy(name);
+  }
+}

@@ -1,0 +1,196 @@
+import type { TopOrder, TopReport, TopRow } from '@lockd/client/protocol';
+import { MODE } from '../lock-table/commands/definitions.ts';
+import type { LockTable } from '../lock-table/lock-table.ts';
+import { type LockRequest, partsOf } from '../lock-table/state/lock-request.ts';
+import type { Clock } from '../support/clock.ts';
+import type { EntryTimes } from '../support/entry-times.ts';
+
+/** The window consists of the current interval and the five before it. */
+const INTERVAL_MS = 10_000;
+const INTERVALS = 6;
+/** A full tally keeps this many names for each of its three sums. It is full at twice the total. */
+const KEPT_PER_SUM = 64;
+/** Events of one kind that are all counted in an interval. After that, the sampling rate halves every `SAMPLES_PER_RATE` samples. */
+const EXACT_EVENTS = 4096;
+const SAMPLES_PER_RATE = 1024;
+/** Most queues that one report visits, the oldest first. */
+const MAX_QUEUES = 10_000;
+
+interface Sums {
+  waitMs: number;
+  grants: number;
+  busy: number;
+}
+
+const SUMS = ['waitMs', 'grants', 'busy'] as const;
+
+const ORDERS: Readonly<Record<TopOrder, (a: TopRow, b: TopRow) => number>> = {
+  wait: (a, b) => b.waitMs - a.waitMs || b.waiting - a.waiting || b.busy - a.busy || b.grants - a.grants,
+  grants: (a, b) => b.grants - a.grants || b.waitMs - a.waitMs || b.busy - a.busy,
+};
+
+/**
+ * Returns the part of a name that related locks share, such as `app:order:` of `app:order:17:line`. It ends with the last
+ * `:` or `/` before a later segment that has a digit. Names without these characters are cut at `.`, `_` or `-`.
+ */
+export function prefixOf(name: string): string | undefined {
+  return /^[^:/]*[:/](?:[^:/\d]*[:/])*|^[^._-]+[._-]/.exec(name)?.[0];
+}
+
+/** Sums for a bounded number of names. When it is full, the names with the smallest sums are forgotten. */
+class Tally {
+  sums = new Map<string, Sums>();
+
+  add(name: string, sum: keyof Sums, amount: number): void {
+    let sums = this.sums.get(name);
+    if (sums === undefined) {
+      if (this.sums.size >= 2 * SUMS.length * KEPT_PER_SUM) this.#trim();
+      sums = { waitMs: 0, grants: 0, busy: 0 };
+      this.sums.set(name, sums);
+    }
+    sums[sum] += amount;
+  }
+
+  #trim(): void {
+    const all = [...this.sums];
+    const largest = (sum: keyof Sums): [string, Sums][] =>
+      all
+        .filter(([, sums]) => sums[sum] > 0)
+        .sort(([, a], [, b]) => b[sum] - a[sum])
+        .slice(0, KEPT_PER_SUM);
+    this.sums = new Map(SUMS.flatMap(largest));
+  }
+}
+
+/** Selects ever fewer events, so that the cost of counting grows only with the logarithm of the load. */
+class Sampler {
+  #weight = 1;
+  #samplesLeft = EXACT_EVENTS;
+  #state: number;
+
+  constructor(seed: number) {
+    this.#state = seed;
+  }
+
+  /** Returns the number of events that this one stands for, or 0 to skip it. */
+  next(): number {
+    const weight = this.#weight;
+    if (weight > 1) {
+      // A fixed stride would always select the same names of a regular workload.
+      this.#state = (Math.imul(this.#state, 1_664_525) + 1_013_904_223) & 0x3fff_ffff;
+      if (this.#state * weight > 0x3fff_ffff) return 0;
+    }
+    if (--this.#samplesLeft === 0) [this.#weight, this.#samplesLeft] = [2 * weight, SAMPLES_PER_RATE];
+    return weight;
+  }
+}
+
+class Interval {
+  readonly number: number;
+  readonly names = new Tally();
+  readonly prefixes = new Tally();
+  readonly grants: Sampler;
+  readonly waits: Sampler;
+  readonly busy: Sampler;
+
+  constructor(number: number) {
+    this.number = number;
+    this.grants = new Sampler(number);
+    this.waits = new Sampler(number + 1);
+    this.busy = new Sampler(number + 2);
+  }
+
+  add(name: string, sum: keyof Sums, amount: number): void {
+    this.names.add(name, sum, amount);
+    const prefix = prefixOf(name);
+    if (prefix !== undefined) this.prefixes.add(prefix, sum, amount);
+  }
+}
+
+/** Counts the grants, waits and refusals of the last minute by name and by prefix, in bounded memory. */
+export class HotNames {
+  readonly #clock: Clock;
+  readonly #times: EntryTimes;
+  readonly #table: LockTable;
+  readonly #startedMs: number;
+  #current = new Interval(0);
+  #intervals: readonly Interval[] = [this.#current];
+
+  constructor(clock: Clock, times: EntryTimes, table: LockTable) {
+    this.#clock = clock;
+    this.#times = times;
+    this.#table = table;
+    this.#startedMs = clock.nowMs();
+  }
+
+  /** Starts a new interval if one is due. Call this before entries are applied. */
+  advance(nowMs: number): void {
+    const number = Math.floor((nowMs - this.#startedMs) / INTERVAL_MS);
+    if (number === this.#current.number) return;
+    this.#current = new Interval(number);
+    this.#intervals = [...this.#intervals.filter((each) => each.number > number - INTERVALS), this.#current];
+  }
+
+  granted(request: LockRequest): void {
+    const weight = this.#current.grants.next();
+    if (weight > 0) for (const { name } of partsOf(request)) this.#current.add(name, 'grants', weight);
+  }
+
+  waited(request: LockRequest): void {
+    const index = Math.abs(request.order);
+    // One long wait can outweigh thousands of short ones, so it is never skipped.
+    const weight = index <= this.#times.longIndex ? 1 : this.#current.waits.next();
+    if (weight === 0 || request.mode === MODE.latch) return;
+    const waitMs = weight * Math.min(this.#times.ageOf(index), INTERVALS * INTERVAL_MS);
+    for (const { name } of partsOf(request)) this.#current.add(name, 'waitMs', waitMs);
+  }
+
+  foundBusy(name: string): void {
+    const weight = this.#current.busy.next();
+    if (weight > 0) this.#current.add(name, 'busy', weight);
+  }
+
+  /** Returns the first `limit` names, and as many prefixes, of those that start with `prefix`. */
+  report(prefix: string, order: TopOrder, limit: number): TopReport {
+    const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
+    this.advance(nowMs);
+    const windowMs = nowMs - this.#startedMs - Math.max(0, this.#current.number - INTERVALS + 1) * INTERVAL_MS;
+    const [names, prefixes] = [new Map<string, TopRow>(), new Map<string, TopRow>()];
+    const add = (rows: Map<string, TopRow>, name: string | undefined, sums: Sums, waiting = 0): void => {
+      if (name?.startsWith(prefix) !== true) return;
+      const row = rows.get(name);
+      rows.set(name, {
+        name,
+        waitMs: (row?.waitMs ?? 0) + Math.round(sums.waitMs),
+        grants: (row?.grants ?? 0) + sums.grants,
+        busy: (row?.busy ?? 0) + sums.busy,
+        waiting: (row?.waiting ?? 0) + waiting,
+      });
+    };
+    for (const interval of this.#intervals) {
+      for (const [name, sums] of interval.names.sums) add(names, name, sums);
+      for (const [name, sums] of interval.prefixes.sums) add(prefixes, name, sums);
+    }
+    const waitedMs = (waiter: LockRequest): number =>
+      Math.min(this.#times.ageOf(Math.abs(waiter.order), nowMs), windowMs);
+    let visited = 0;
+    for (const { name, queue } of this.#table.contended()) {
+      if (++visited > MAX_QUEUES) break;
+      if (queue?.head === undefined || queue.tail === undefined || queue.head.mode === MODE.latch) continue;
+      // Assumes that the waiters arrived evenly, so that a long queue costs no more than a short one.
+      const sums = { waitMs: (queue.count * (waitedMs(queue.head) + waitedMs(queue.tail))) / 2, grants: 0, busy: 0 };
+      add(names, name, sums, queue.count);
+      add(prefixes, prefixOf(name), sums, queue.count);
+    }
+    const first = (rows: Map<string, TopRow>): TopRow[] => [...rows.values()].sort(ORDERS[order]).slice(0, limit);
+    return {
+      windowMs: Math.round(windowMs),
+      isStale: !this.#times.isLive,
+      names: first(names).map((row) => {
+        const holder = this.#table.firstHolder(row.name, wallMs);
+        return holder === undefined ? row : { ...row, holder };
+      }),
+      prefixes: first(prefixes),
+    };
+  }
+}

@@ -1,0 +1,57 @@
+import { type ClientMessage, withoutSecrets } from '@lockd/client/protocol';
+import { realClock } from '../../support/clock.ts';
+import { NodeConnection } from '../../support/node-connection.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { type Settings, usage } from '../common/settings.ts';
+import { accessOf } from './access.ts';
+import { toOneCluster } from './admin-client.ts';
+import { endpointsOf } from './target.ts';
+
+/** Longer than a node waits for its peers or for a leader, with the default election timeout. */
+const TIMEOUT_MS = 10_000;
+
+/** Sends a request to the cluster, and resolves to its value. Rejects with a {@link CommandFailure}. */
+export type Query = <Value>(build: (id: number) => ClientMessage, isGood?: (value: Value) => boolean) => Promise<Value>;
+
+/**
+ * Returns a function for requests that any node can answer, and that are safe to repeat. It tries one endpoint after
+ * another, beginning with the last one that answered. A value that is not `isGood` is used only if no node has a better one.
+ */
+export async function queryFor(settings: Settings): Promise<Query> {
+  let urls = [...(await endpointsOf(settings))];
+  const access = await toOneCluster(urls, accessOf(settings), realClock);
+  return async <Value>(build: (id: number) => ClientMessage, isGood: (value: Value) => boolean = () => true) => {
+    const reasons: string[] = [];
+    let fallback: { readonly value: Value } | undefined;
+    for (const url of urls) {
+      let connection: NodeConnection | undefined;
+      try {
+        connection = await NodeConnection.open(url, access);
+        const value = (await connection.query(build, TIMEOUT_MS)) as Value;
+        fallback ??= { value };
+        if (!isGood(value)) continue;
+        urls = [url, ...urls.filter((other) => other !== url)];
+        return value;
+      } catch (error) {
+        const { message } = error as Error;
+        const tooLow = /^LOCKD_PROTOCOL: (.* needs cluster level .*)/.exec(message)?.[1];
+        if (tooLow !== undefined) throw new CommandFailure(tooLow, EXIT.failed);
+        const isOld = message.startsWith('LOCKD_PROTOCOL: unknown message');
+        reasons.push(
+          `${withoutSecrets(url)}: ${isOld ? 'this command needs lockd 0.3.0 or later on the node' : message}`,
+        );
+      } finally {
+        connection?.close();
+      }
+    }
+    if (fallback !== undefined) return fallback.value;
+    throw new CommandFailure(`no node could answer (${reasons.join('; ')})`, EXIT.unavailable);
+  };
+}
+
+/** Reads `--limit`. */
+export function limitOf(settings: Settings, fallback: number, max: number): number {
+  const limit = settings.integer('limit') ?? fallback;
+  if (limit < 1 || limit > max) throw usage(`--limit ${limit}: expected a number from 1 to ${max}`);
+  return limit;
+}

@@ -1,0 +1,79 @@
+import {
+  LIMITS,
+  metadataWords,
+  originalName,
+  printable,
+  type SessionInfo,
+  type SessionList,
+  withGrace,
+} from '@lockd/client/protocol';
+import { realClock } from '../../support/clock.ts';
+import { durationText } from '../../support/duration-text.ts';
+import { ownerText, ownerWords } from '../../support/owner-text.ts';
+import { statementOf } from '../client/admin-client.ts';
+import { limitOf, queryFor } from '../client/query.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { print, printError, printJson, table } from '../common/output.ts';
+import { type Settings, usage } from '../common/settings.ts';
+
+const DEFAULT_LIMIT = 50;
+
+/** `lockd sessions`: lists the sessions that hold the most locks. */
+export async function listSessions(settings: Settings): Promise<number> {
+  const limit = limitOf(settings, DEFAULT_LIMIT, LIMITS.maxRowsPerList);
+  const query = await queryFor(settings);
+  const { sessions, total } = await query<SessionList>((id) => ['sessions', id, limit]);
+  const rows = sessions.map(withOriginalNames);
+  if (settings.isJson) for (const row of rows) printJson(row);
+  else if (rows.length === 0) print('There are no sessions.');
+  else print(...table([['CLIENT', 'AGE', 'HELD', 'WAITING', 'OLDEST LOCK', 'STATE', 'SESSION'], ...rows.map(cellsOf)]));
+  if (total > rows.length && rows.length === limit)
+    printError(`lockd: showing ${rows.length} of ${total} sessions; --limit changes that`);
+  return EXIT.ok;
+}
+
+/** `lockd sessions end ID`: stops a session from renewing, so that its locks become free. */
+export async function endSession(given: string, settings: Settings): Promise<number> {
+  const session = Number(given);
+  if (!/^\s*\d+\s*$/.test(given) || !Number.isSafeInteger(session))
+    throw usage(`${printable(given, 'name')} is not a session ID: see the last column of lockd sessions`);
+  const query = await queryFor(settings);
+  const info = await query<SessionInfo | null>((id) => ['end-session', id, session, statementOf(settings)]);
+  if (info === null)
+    throw new CommandFailure(
+      `there is no session ${session}: it may have ended already (see lockd sessions). A keyed lock has no session: use lockd release --force`,
+      EXIT.failed,
+    );
+  const freeInMs = withGrace(info.ttlMs);
+  if (settings.isJson) printJson({ ok: true, ...withOriginalNames(info), freeInMs });
+  else
+    print(
+      `${info.ending === undefined ? 'Ending' : 'Already ending'} the session of ${ownerText(info)}: ${info.held} held, ${info.waiting} waiting.`,
+      `Its waits are cancelled. Its locks are free when the client closes the session, or within ${durationText(freeInMs)}, plus any lockDelay.`,
+      'The application can open a new session and acquire locks again.',
+    );
+  return EXIT.ok;
+}
+
+function withOriginalNames(info: SessionInfo): SessionInfo {
+  return { ...info, locks: info.locks.map((lock) => ({ ...lock, name: originalName(lock.name) })) };
+}
+
+function cellsOf(info: SessionInfo): readonly (string | number)[] {
+  const [oldest] = info.locks;
+  const [first = 'unknown', ...rest] = ownerWords(info);
+  const ending = info.ending === undefined ? undefined : ['ending', ...metadataWords(info.ending)].join(' ');
+  return [
+    rest.length === 0 ? first : `${first} (${rest.join(', ')})`,
+    ageOf(info.since),
+    info.held,
+    info.waiting,
+    oldest === undefined ? '-' : `${printable(oldest.name, 'name')} (${ageOf(oldest.since)})`,
+    ending ?? (info.isDisconnected === true ? 'disconnected' : 'connected'),
+    info.session,
+  ];
+}
+
+function ageOf(since: number | undefined): string {
+  return since === undefined ? '?' : durationText(Math.max(0, realClock.wallMs() - since));
+}

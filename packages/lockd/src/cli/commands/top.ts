@@ -1,0 +1,76 @@
+import {
+  canonicalName,
+  LIMITS,
+  originalName,
+  printable,
+  TOP_ORDERS,
+  type TopReport,
+  type TopRow,
+} from '@lockd/client/protocol';
+import { pause, realClock } from '../../support/clock.ts';
+import { durationText, preciseDurationText } from '../../support/duration-text.ts';
+import { ownerText, ownerWords } from '../../support/owner-text.ts';
+import { limitOf, queryFor } from '../client/query.ts';
+import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { print, printJson, table } from '../common/output.ts';
+import type { Settings } from '../common/settings.ts';
+
+const DEFAULT_LIMIT = 10;
+const REFRESH_MS = 2000;
+const CLEAR_SCREEN = '\u001b[H\u001b[J';
+
+/** `lockd top [PREFIX]`: shows the hottest locks. On a terminal, it refreshes until it is interrupted. */
+export async function top(prefix: string | undefined, settings: Settings): Promise<number> {
+  const limit = limitOf(settings, DEFAULT_LIMIT, LIMITS.maxRowsPerReport);
+  const order = settings.oneOf('sort', TOP_ORDERS) ?? 'wait';
+  const query = await queryFor(settings);
+  const read = async (): Promise<TopReport> => {
+    const report = await query<TopReport>(
+      (id) => ['top', id, canonicalName(prefix ?? ''), order, limit],
+      ({ isStale }) => !isStale,
+    );
+    const original = (row: TopRow): TopRow => ({ ...row, name: originalName(row.name) });
+    return { ...report, names: report.names.map(original), prefixes: report.prefixes.map(original) };
+  };
+  const first = await read();
+  if (settings.isJson) printJson(first);
+  else if (!process.stdout.isTTY || settings.flag('once')) print(...describe(first));
+  else
+    for (let lines = describe(first); ; lines = await read().then(describe, describeFailure)) {
+      process.stdout.write(CLEAR_SCREEN);
+      print(...lines.slice(0, Math.max(1, (process.stdout.rows || lines.length + 1) - 1)));
+      await pause(REFRESH_MS);
+    }
+  return EXIT.ok;
+}
+
+/** A live view outlasts an outage. */
+function describeFailure(error: unknown): readonly string[] {
+  if (!(error instanceof CommandFailure)) throw error;
+  return [`${error.message}; retrying`];
+}
+
+function describe({ windowMs, isStale, names, prefixes }: TopReport): readonly string[] {
+  const warning = isStale ? ' The node has no leader or is catching up, so recent activity may be missing.' : '';
+  if (names.length + prefixes.length === 0) return [`No activity in the last ${durationText(windowMs)}.${warning}`];
+  const columns = ['WAIT TIME', 'WAITING', 'GRANTS', 'BUSY'];
+  const cellsOf = ({ name, waitMs, waiting, grants, busy }: TopRow): readonly (string | number)[] => [
+    printable(name, 'name'),
+    preciseDurationText(waitMs),
+    waiting,
+    grants,
+    busy,
+  ];
+  return [
+    `Activity of the last ${durationText(windowMs)}.${warning}`,
+    '',
+    ...table([['LOCK', ...columns, 'HELD'], ...names.map((row) => [...cellsOf(row), holderOf(row)])]),
+    ...(prefixes.length === 0 ? [] : ['', ...table([['PREFIX', ...columns], ...prefixes.map(cellsOf)])]),
+  ];
+}
+
+function holderOf({ holder }: TopRow): string {
+  if (holder === undefined) return '-';
+  const age = holder.since === undefined ? '' : `for ${durationText(Math.max(0, realClock.wallMs() - holder.since))} `;
+  return `${age}by ${ownerWords(holder)[0] ?? ownerText(holder)}`;
+}

@@ -1,0 +1,193 @@
+import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { nodeId } from '@lockd/raft';
+import { expect, onTestFinished, test } from 'vitest';
+import { Activity } from '../../src/activity/activity.ts';
+import { ClusterHistory } from '../../src/activity/cluster-history.ts';
+import { HistoryFiles, type HistoryStore } from '../../src/activity/history-files.ts';
+import { prefixOf } from '../../src/activity/hot-names.ts';
+import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
+import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
+import type { Clock } from '../../src/support/clock.ts';
+import { EntryTimes } from '../../src/support/entry-times.ts';
+import { silentLogger } from '../../src/support/log.ts';
+import { tableAt } from '../lock-table/bench-client.ts';
+
+const START_MS = 1_800_000_000_000;
+
+function directory(): string {
+  const path = mkdtempSync(join(tmpdir(), 'lockd-history-'));
+  onTestFinished(() => rmSync(path, { recursive: true }));
+  return path;
+}
+
+/** A live node with one session, in virtual time. */
+function setUp(store?: HistoryStore, startMs = 0) {
+  let nowMs = startMs;
+  const clock: Clock = {
+    nowMs: () => nowMs,
+    wallMs: () => START_MS + nowMs,
+    after: () => () => {},
+    endOfTurn: () => {},
+  };
+  const table = tableAt(LATEST_LEVEL);
+  const activity = new Activity({ clock, log: silentLogger, table, electionTimeoutMs: 1e9, store });
+  const sink = {
+    ...SILENT_SINK,
+    holdBegan: activity.holdBegan.bind(activity),
+    holdEnded: activity.holdEnded.bind(activity),
+    waitEnded: activity.waitEnded.bind(activity),
+  };
+  const apply = (command: Command): number => {
+    const index = table.index + 1;
+    activity.onApply(index, index, nowMs);
+    table.apply(command, index, 1, sink);
+    return index;
+  };
+  const peers = { sendApp: () => false, versionOf: () => undefined };
+  const histories = new ClusterHistory({ self: nodeId('n1'), clock, own: activity.history, peers });
+  const history = (name: string, limit = 200) => histories.collect([], { name, since: 0, until: 2 * START_MS, limit });
+  activity.times.isLive = true;
+  activity.history.tick(nowMs, 0, false);
+  const session = apply([OP.open, 'nonce', 15_000, table.index, 0, []]);
+  let seq = 0;
+  return {
+    activity,
+    history,
+    acquire: (name: string): number => {
+      apply([OP.acquire, session, 1, ++seq, seq - 1, name, 60_000]);
+      return seq;
+    },
+    release: (handle: number) => apply([OP.release, session, 1, ++seq, seq - 1, handle]),
+    /** Also waits for the writes. */
+    pass: async (ms: number): Promise<void> => {
+      nowMs += ms;
+      activity.history.tick(nowMs, 0, false);
+      await history('', 0);
+    },
+  };
+}
+
+test('the age of an entry stays within its stated error', () => {
+  const times = new EntryTimes();
+  const applied: number[] = [];
+  let nowMs = 0;
+  for (let index = 0; index < 200_000; index++) {
+    nowMs += index % 1000 === 0 ? 300_000 : 1 + (index % 97);
+    applied.push(nowMs);
+    times.onApply(index + 1, index + 1, nowMs);
+  }
+  const wrong = applied.filter((appliedMs, place) => {
+    const ageMs = nowMs - appliedMs;
+    const errorMs = times.ageOf(place + 1) - ageMs;
+    return errorMs < 0 || errorMs > Math.max(Math.min(ageMs / 50, 1000), ageMs / 1000);
+  });
+  expect(wrong).toEqual([]);
+});
+
+test('prefixes end before the part that varies', () => {
+  const names = ['order:17', 'app:order:17:line', 's3/bucket/key', 'job-17', 'nightly'];
+  expect(names.map(prefixOf)).toEqual(['order:', 'app:order:', 's3/bucket/', 'job-', undefined]);
+});
+
+test('top finds one hot name among very many different ones, and forgets it after a minute', async () => {
+  const { activity, acquire, release, pass } = setUp();
+  for (let count = 0; count < 64_000; count++) release(acquire(count % 8 === 0 ? 'hot' : `order:${count}`));
+  const { names, prefixes } = activity.hotNames.report('', 'grants', Number.POSITIVE_INFINITY);
+  expect(names.length).toBeLessThan(400);
+  expect([names[0]?.name, prefixes[0]?.name]).toEqual(['hot', 'order:']);
+  expect((names[0]?.grants ?? 0) / 8000).toBeCloseTo(1, 0.5);
+  expect((prefixes[0]?.grants ?? 0) / 56_000).toBeCloseTo(1, 0.5);
+  await pass(60_000);
+  expect(activity.hotNames.report('', 'grants', 10).names).toEqual([]);
+});
+
+test('history has long holds and those that end after a long wait, but no other short ones', async () => {
+  const { acquire, release, pass, history } = setUp(new HistoryFiles(directory()));
+  release(acquire('a'));
+  const handles = [acquire('a'), acquire('a'), acquire('a')];
+  for (const [place, ms] of [1500, 10, 10].entries()) {
+    await pass(ms);
+    release(handles[place] as number);
+  }
+  expect(await history('a')).toMatchObject({
+    holds: [
+      { since: START_MS + 1500, until: START_MS + 1510, waiters: 1, waitedMs: 1510 },
+      { since: START_MS, until: START_MS + 1500, waiters: 2, cause: 'released' },
+    ],
+    gaps: [{ since: 0, until: START_MS }],
+  });
+  expect(await history('a', 1)).toMatchObject({ holds: [{ waiters: 1 }], isMore: true, gaps: [] });
+});
+
+test('holds beyond the rate limit are a gap for their own name only', async () => {
+  const { acquire, release, pass, history } = setUp(new HistoryFiles(directory()));
+  const handles = Array.from({ length: 2500 }, () => acquire('hot'));
+  await pass(2000);
+  for (const handle of handles) release(handle);
+  await pass(2000);
+  await pass(2000);
+  expect((await history('other'))?.gaps).toEqual([{ since: 0, until: START_MS }]);
+  expect((await history('hot'))?.gaps).toEqual([{ since: START_MS + 2000, until: START_MS + 4000 }]);
+});
+
+test('a failed write, and holds that end while the node catches up, are gaps', async () => {
+  const files = new HistoryFiles(directory());
+  let isBroken = false;
+  const { activity, acquire, release, pass, history } = setUp({
+    append: (lines) => (isBroken ? Promise.reject(new Error('EIO')) : files.append(lines)),
+    chunks: () => files.chunks(),
+  });
+  const [lost, unseen] = [acquire('a'), acquire('b')];
+  await pass(600_000);
+  await pass(5000);
+  isBroken = true;
+  release(lost);
+  await pass(1000);
+  isBroken = false;
+  await pass(1000);
+  await pass(1000);
+  activity.times.isLive = false;
+  release(unseen);
+  const late = acquire('b');
+  await pass(3000);
+  activity.times.isLive = true;
+  await pass(1000);
+  release(late);
+  const gaps = (await history('a'))?.gaps.map(({ since, until }) => [since - START_MS, until - START_MS]);
+  expect(gaps?.slice(0, -1)).toEqual([
+    [608_000, 612_000],
+    [600_000, 607_000],
+  ]);
+  expect((await history('b'))?.holds).toMatchObject([{ handle: late, isApproximate: true }]);
+});
+
+test('the files stay within their limit and survive a torn line, and deleted holds are a gap', async () => {
+  const path = directory();
+  const limits = { fileBytes: 1000, totalBytes: 5000 };
+  const before = setUp(new HistoryFiles(path, limits));
+  const ends: number[] = [];
+  for (let count = 1; count <= 60; count++) {
+    const handle = before.acquire('a');
+    await before.pass(20_000);
+    before.release(handle);
+    ends.push(START_MS + count * 20_000);
+  }
+  await before.activity.history.stop();
+  const files = readdirSync(join(path, 'history')).map((name) => join(path, 'history', name));
+  expect(files.reduce((sum, file) => sum + statSync(file).size, 0)).toBeLessThanOrEqual(5000);
+  appendFileSync(files.sort().at(-1) as string, '{"name":"a","hold":{"sin');
+
+  const after = setUp(new HistoryFiles(path, limits), 2_000_000);
+  after.release(after.acquire('filler'));
+  const handle = after.acquire('a');
+  await after.pass(2000);
+  after.release(handle);
+  const { holds = [], gaps = [] } = (await after.history('a')) ?? {};
+  expect(holds.slice(0, 2).map(({ until }) => until)).toEqual([START_MS + 2_002_000, ends.at(-1)]);
+  const missing = ends.filter((end) => !holds.some(({ until }) => until === end));
+  expect(gaps).toHaveLength(2);
+  expect(missing.at(-1)).toBeLessThanOrEqual(gaps[1]?.until ?? 0);
+});

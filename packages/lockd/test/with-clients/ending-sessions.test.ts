@@ -1,0 +1,93 @@
+import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
+import { expect, onTestFinished, test } from 'vitest';
+import { NodeConnection } from '../../src/support/node-connection.ts';
+import { TestNodes } from '../support/nodes.ts';
+import { until } from '../support/until.ts';
+
+async function setUp(count: number, clusterLevel = 3) {
+  const cluster = await TestNodes.start(count, { clusterLevel });
+  const clients: LockClient[] = [];
+  onTestFinished(async () => {
+    await Promise.all(clients.map((client) => client.close()));
+    await cluster.stop();
+  });
+  await until('the level', () => [...cluster.nodes.values()].every((node) => node.status().level === clusterLevel));
+  const endpoints = [...cluster.nodes.values()].map((node) => node.clientUrl);
+  const client = async (options: ConnectOptions = {}): Promise<LockClient> => {
+    // Only a close can free the locks of such a session before the test times out.
+    clients.push(await connect({ endpoints, sessionTtl: '5m', onReleaseError: () => {}, ...options }));
+    return clients.at(-1) as LockClient;
+  };
+  const end = async (session: number | undefined): Promise<unknown> => {
+    const access = { credentials: undefined, tls: undefined };
+    const connection = await NodeConnection.open((await cluster.leader()).clientUrl, access);
+    return connection.query((id) => ['end-session', id, session ?? 0, null], 10_000).finally(() => connection.close());
+  };
+  return { cluster, client, end, other: await client() };
+}
+
+test.each(['keep', 'release'] as const)(
+  'with onDisconnect %s, re-entered locks and permits are free only when the last body has returned',
+  async (onDisconnect) => {
+    const { client, end, other } = await setUp(1);
+    const victim = await client({ onDisconnect });
+    const { session } = victim;
+    await other.acquire('taken');
+    const wait = victim.acquire('taken').catch((error: unknown) => error);
+    const permit = await victim.semaphore('pool', { limit: 1 }).acquire();
+    const finishes: (() => void)[] = [];
+    const step = (): Promise<void> => new Promise((resolve) => finishes.push(resolve));
+    let signal: AbortSignal | undefined;
+    const body = victim
+      .withLock('job', async () => {
+        const inner = victim.withLock('job', { reentrant: true }, async (lock) => {
+          signal = lock.signal;
+          await step();
+        });
+        await inner.catch(step);
+      })
+      .catch((error: unknown) => error);
+    await until('the inner body', () => signal);
+
+    expect(await end(session)).toMatchObject({ held: 3, waiting: 1 });
+    expect(await wait).toMatchObject({ code: 'LOCKD_SESSION_EXPIRED' });
+    expect([signal?.reason, permit.held]).toMatchObject([{ reason: 'session-ended' }, false]);
+    await permit.release().catch(() => {});
+    finishes.shift()?.();
+    await until('the outer body', () => finishes.length > 0);
+    // This also waits for any close that was sent before it.
+    await victim.acquire('anew');
+    expect(victim.session).not.toBe(session);
+    expect((await other.inspect('job')).holders).toMatchObject([{ session }]);
+    expect(await end(session)).toMatchObject({ ending: {} });
+
+    finishes.shift()?.();
+    expect(await body).toMatchObject({ code: 'LOCKD_LOST' });
+    await Promise.all([other.acquire('job'), other.semaphore('pool', { limit: 1 }).acquire()]);
+    expect(await end(session)).toBeNull();
+  },
+);
+
+test('the mark survives a failover, close() frees leaked locks, and lockDelay applies', async () => {
+  const { cluster, client, end, other } = await setUp(3);
+  const victim = await client();
+  const { session } = victim;
+  const leaked = await victim.acquire('leaked');
+  await victim.acquire('delayed', { lockDelay: '1m' });
+  await end(session);
+  await until('the loss', () => !leaked.held);
+  await cluster.stopNode((await cluster.leader()).name);
+  await victim.acquire('anew');
+  expect(await end(session)).toMatchObject({ held: 2, ending: {} });
+  await victim.close();
+  await other.acquire('leaked');
+  expect(await other.tryAcquire('delayed')).toMatchObject({ ok: false, because: 'delay' });
+});
+
+test('a cluster at level 2 refuses, and names the remedy', async () => {
+  const { end, other } = await setUp(1, 2);
+  const lock = await other.acquire('job');
+  await expect(end(other.session)).rejects.toThrow(/needs cluster level 3.*finish-upgrade/);
+  expect((await other.inspect('job')).holders[0]).not.toHaveProperty('identity');
+  await lock.release();
+});
