@@ -16,9 +16,12 @@ const options = { peers: 'this-machine', port, dataDir: `${dataDir}/machine` };
 setTimeout(() => process.exit(3), 120_000).unref();
 
 if (process.env.IS_HOST === undefined) {
+  // So is one that exits in the middle, because nothing keeps it alive.
+  process.exitCode = 4;
   await checkTakeover();
   await checkSecret();
   await checkCluster();
+  process.exitCode = 0;
 } else {
   await embed(options);
   process.stdout.write('hosting\n');
