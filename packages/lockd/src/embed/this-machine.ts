@@ -101,9 +101,9 @@ export class ThisMachine implements Instance {
       if (node.isReady !== true) problem = node.reason ?? 'the node is starting';
       else if (client.session === 0) problem = 'the client has no session yet';
     } catch (error) {
-      problem =
-        this.#failure?.error.message ??
-        `${(error as Error).message}. Check whether the process that listens on port ${this.#settings.port} is frozen`;
+      const { code, message } = error as NodeJS.ErrnoException;
+      const remedy = `Check whether the process that listens on port ${this.#settings.port} is frozen`;
+      problem = code === 'LOCKD_CLOSED' ? message : (this.#failure?.error.message ?? `${message}. ${remedy}`);
     }
     const nowMs = this.#clock.nowMs();
     this.#leaderlessSinceMs = node?.leader === null ? (this.#leaderlessSinceMs ?? nowMs) : undefined;

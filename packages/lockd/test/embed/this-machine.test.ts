@@ -128,6 +128,12 @@ describe("embed({ peers: 'this-machine' })", { timeout: 60_000 }, () => {
     expect((await lockd('ls', '--endpoints', `127.0.0.1:${options.port}`)).stderr).toContain('LOCKD_UNAUTHORIZED');
   });
 
+  test('close() may be repeated, and status() then reports it', async () => {
+    const client = await embed();
+    await Promise.all([client.close(), client.close()]);
+    expect(await client.cluster.status()).toMatchObject({ reason: 'the client is closed', isHost: false });
+  });
+
   test('close() inside a body keeps the node until the lock is released', async () => {
     const client = await embed({ releaseTimeout: '10s' });
     await client.withLock('name', () => client.close());
