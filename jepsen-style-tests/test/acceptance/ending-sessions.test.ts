@@ -1,0 +1,29 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { connect } from '@lockd/client';
+import type { LockHistory } from '@lockd/client/protocol';
+import { expect, onTestFinished, test } from 'vitest';
+import { LOCKD_BIN } from '../../src/cluster/command.ts';
+import { withRealCluster } from '../support/real-cluster.ts';
+import { Release } from '../support/release.ts';
+
+test('a client of 0.2.0 whose session is ended loses its lock before the next holder gets it, and continues', async () => {
+  const release = new Release('2201029');
+  onTestFinished(() => release.remove());
+  await withRealCluster(async ({ endpoints }) => {
+    const lockd = async (...args: string[]): Promise<unknown> => {
+      const words = [LOCKD_BIN, ...args, '--endpoints', endpoints.join(), '-o', 'json'];
+      return JSON.parse((await promisify(execFile)(process.execPath, words)).stdout);
+    };
+    await using other = await connect({ endpoints });
+    await using victim = await (await release.client()).connect({ endpoints, sessionTtl: '4s' });
+    const { signal, session } = await victim.acquire('job');
+    const reasonAtGrant = other.acquire('job').then((): unknown => signal.reason);
+    const ended = await lockd('sessions', 'end', String(session));
+    expect(ended).toMatchObject({ ok: true, held: 1, identity: { address: '127.0.0.1' } });
+    expect(await reasonAtGrant).toMatchObject({ reason: 'session-ended' });
+    expect((await victim.acquire('anew')).session).not.toBe(session);
+    const { holds } = (await lockd('history', 'job')) as LockHistory;
+    expect(holds).toMatchObject([{ session, cause: 'session-ended' }]);
+  });
+}, 60_000);
