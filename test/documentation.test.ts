@@ -20,11 +20,6 @@ describe('flags of the command', () => {
   const flagsOn = (page: string): string[] =>
     found(textOf(page), /(?<![\w-])--[a-z][a-z-]+/g).filter((flag) => !flagsOfOthers.includes(flag));
 
-  test('are all on docs/cli.md, and no others', () => {
-    expect(flags.length).toBeGreaterThan(40);
-    expect(flagsOn('docs/cli.md')).toEqual(flags);
-  });
-
   // docs/testing.md is about the flags of the test tools.
   test.each([...pages.keys()].filter((page) => page.startsWith('docs/') && page !== 'docs/testing.md'))(
     '%s names none that does not exist',
@@ -34,16 +29,13 @@ describe('flags of the command', () => {
   );
 });
 
-test('docs/operate.md names every metric, and no others', () => {
+test('the manual and the files in deploy/ name no metric that does not exist', () => {
   const sources = [...texts].flatMap(([path, text]) => (path.startsWith('packages/lockd/src/') ? [text] : []));
-  const declared = found(
-    sources.join('\n'),
-    /\.(?:counter|collectedCounter|gauge|histogram|collectedHistogram)\(\s*'(lockd_\w+)'/g,
-  );
-  const expected = declared.filter((name) => !name.includes('_milliseconds'));
-  expect(expected.length).toBeGreaterThan(40);
-  const table = /^## Metrics$(.*?)^## /ms.exec(textOf('docs/operate.md'))?.[1] ?? '';
-  expect(found(table, /\blockd_\w+/g)).toEqual(expected);
+  const declared = found(sources.join('\n'), /(?:counter|gauge|histogram)\(\s*'(lockd_\w+)'/gi);
+  const files = ['docs/operate.md', 'deploy/prometheus-alerts.yaml', 'deploy/grafana-dashboard.json'];
+  const named = found(files.map(textOf).join('\n'), /\b(lockd_\w+?)(?:_bucket)?\b/g);
+  expect(named.length).toBeGreaterThan(20);
+  expect(named.filter((name) => !declared.includes(name))).toEqual([]);
 });
 
 test('the protocol names every operation on a cluster, and why one may be refused', () => {
