@@ -43,7 +43,7 @@ function commandsIn(page: string, text: string): string[][] {
     .map((code) => (page === 'docs/cli.md' && /^[a-z]+(?:-[a-z]+)? [[A-Z]/.test(code) ? `lockd ${code}` : code))
     .filter((code) => /^(?:sudo )?(?:lockd|node|npm|npx) \S/.test(code))
     .map((code) => code.replaceAll(/\[options\] |[[\]…]/g, ''));
-  return [...scripts.map((script) => script.text), ...spans].flatMap(commandsOf);
+  return [...scripts.map((script) => script.text.replaceAll(' …', '')), ...spans].flatMap(commandsOf);
 }
 
 /** Returns what is wrong with a command; undefined if a reader can run it. */
@@ -57,9 +57,9 @@ async function problemOf(command: readonly string[]): Promise<string | undefined
     vi.spyOn(process.stdout, 'write').mockReturnValue(true);
     const exitCode = await main(args);
     vi.restoreAllMocks();
-    // Without arguments it is not a command to run but the name of one, such as `lockd member add`.
-    const isName = args.every((word) => /^[a-z-]+$/.test(word) && !word.startsWith('-'));
-    return exitCode === 0 || (isName && !told.join('').includes('unknown command')) ? undefined : told.join('');
+    // Without arguments it is not a command to run but the name of one, such as `lockd member add` or `lockd run --key`.
+    const isName = args.every((word) => /^[a-z-]+$/.test(word));
+    return exitCode === 0 || (isName && !told.join('').includes('unknown')) ? undefined : told.join('');
   }
   if (!PROGRAMS.has(program)) return 'an unknown program';
   const paths = words.filter((word) => /^(?:bench|examples|packages|scripts|test)\/[\w./-]+$/.test(word));
