@@ -10,8 +10,11 @@ import type { Fault, Program, ProgramClient, Step } from './program.ts';
 import type { Actor, Stage } from './scope.ts';
 
 const TICK_MS = 250;
-/** Longer than any finite wait, and than the expiry of any session with its reservations. */
-const STUCK_MS = 45_000;
+/**
+ * Longer than any finite wait, and than the expiry of any session with its reservations. Also longer than the minute for
+ * which a keyed waiter with its caller's key keeps its place after `close()`.
+ */
+const STUCK_MS = 65_000;
 
 export interface RunSettings {
   /** The cluster level. @default the latest */
