@@ -133,6 +133,15 @@ export interface ConnectOptions {
    */
   readonly releaseTimeout?: Duration | undefined;
   /**
+   * Whether `withLock`, `withAll` and `withPermit` wait until their release is acknowledged. If false, they settle when
+   * the body does, which saves one commit. Later calls of this client still observe the release, but another client may
+   * find the lock busy for a moment, and a steal that only the release detects goes to `onReleaseError`. Call `close()`
+   * before the process exits.
+   *
+   * @defaultValue true
+   */
+  readonly awaitRelease?: boolean | undefined;
+  /**
    * How long a call waits for a lock that its enclosing `withLock` holds, before it rejects with LOCKD_SELF_DEADLOCK.
    * The delay allows for calls that the enclosing body does not await. 0 rejects immediately.
    *

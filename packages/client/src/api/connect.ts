@@ -116,7 +116,11 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       keepContext: holding.keepContext,
     },
   );
-  const client = new LockClient(core, holding, { releaseTimeoutMs, deadlockAfterMs });
+  const client = new LockClient(core, holding, {
+    releaseTimeoutMs,
+    deadlockAfterMs,
+    awaitsRelease: options.awaitRelease !== false,
+  });
   if (options.background === true) {
     holding.outsideOf(() => core.connectInBackground());
     return client;

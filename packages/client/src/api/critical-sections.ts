@@ -50,34 +50,40 @@ export class CriticalSections {
   }
 
   /**
-   * Runs `body` and releases the lock. Settles like `body`, but rejects with a `LockLost` if the lock was lost
-   * meanwhile.
+   * Runs `body` under the lock that `acquired` resolves with, and releases it. Settles like `body`, but rejects with a
+   * `LockLost` if the lock was lost meanwhile. Unless `awaitsRelease`, it settles before the release is sent.
+   *
+   * This is the path of `withLock`. It is one function, because async context tracking makes every promise expensive.
    */
-  async run<Value>(lock: HeldLock, body: LockBody<Value>): Promise<Value> {
+  async run<Value>(acquired: Promise<HeldLock>, body: LockBody<Value>, awaitsRelease: boolean): Promise<Value> {
+    const lock = await acquired;
     const hold = HeldLock.holdOf(lock);
-    const value = await this.within(lock, async () => {
-      const result = await body(lock);
+    let value: Value;
+    try {
+      value = await this.#start(lock, body, true);
       // Part of the body ran without the lock.
       const loss = hold.loss();
       if (loss !== undefined) throw loss;
-      return result;
-    });
+    } catch (error) {
+      if (awaitsRelease || hold.loss() !== undefined) return await this.#fail(lock, error);
+      this.#endInBackground(lock);
+      throw lossBehind(error, undefined) ?? error;
+    }
+    if (!awaitsRelease) {
+      this.#endInBackground(lock);
+      return value;
+    }
+    await HeldLock.dispose(lock);
+    this.#end(lock);
     // The loss may have been reported only after the release was sent.
     if (hold.lossWhileHeld !== undefined) throw hold.lossWhileHeld;
     return value;
   }
 
-  /**
-   * Runs `action` under the lock, then releases it. If `isDeclared`, nested requests declare the lock to the server.
-   */
-  async execute<Value>(lock: HeldLock, action: () => Value | PromiseLike<Value>, isDeclared: boolean): Promise<Value> {
-    // The client may have been closed just as the lock was granted.
-    const loss = HeldLock.holdOf(lock).loss();
-    if (loss !== undefined) throw loss;
-    this.addSignalToJobs(HeldLock.holdOf(lock));
-    this.#running.add(lock);
+  /** Runs `action` under the lock, then releases it. Nested requests do not declare the lock to the server. */
+  async execute<Value>(lock: HeldLock, action: () => Value | PromiseLike<Value>): Promise<Value> {
     try {
-      return await this.#holding.run(lock, action, isDeclared);
+      return await this.#start(lock, () => action(), false);
     } finally {
       await HeldLock.dispose(lock);
       this.#end(lock);
@@ -88,18 +94,46 @@ export class CriticalSections {
   async within<Value>(lock: HeldLock, action: () => Promise<Value>): Promise<Value> {
     let value: Value;
     try {
-      value = await this.execute(lock, action, true);
+      value = await this.#start(lock, action, true);
     } catch (error) {
-      const loss = await HeldLock.dispose(lock);
-      const cause = lossBehind(error, loss);
-      // The caller gets the body's error, so report the loss separately. `close()` reports its own losses.
-      if (cause === undefined && loss !== undefined && loss.reason !== 'client-closed')
-        this.#releaseTimeout.report(loss);
-      throw cause ?? error;
+      return await this.#fail(lock, error);
     }
     await HeldLock.dispose(lock);
+    this.#end(lock);
     return value;
   }
+
+  /** Calls `body`, or throws the loss of its lock. If `isDeclared`, nested requests declare the lock to the server. */
+  #start<Value>(lock: HeldLock, body: LockBody<Value>, isDeclared: boolean): Promise<Value> {
+    const hold = HeldLock.holdOf(lock);
+    // The client may have been closed just as the lock was granted.
+    const loss = hold.loss();
+    if (loss !== undefined) throw loss;
+    this.addSignalToJobs(hold);
+    this.#running.add(lock);
+    // Query builders do their work in `then`, which must run in the body's async context too.
+    return this.#holding.run(lock, () => Promise.resolve(body(lock)), isDeclared);
+  }
+
+  /** Releases the lock of a body that has thrown `error`. Rejects with the error for its caller. */
+  async #fail(lock: HeldLock, error: unknown): Promise<never> {
+    const loss = await HeldLock.dispose(lock);
+    this.#end(lock);
+    const cause = lossBehind(error, loss);
+    // The caller gets the body's error, so report the loss separately.
+    if (cause === undefined) this.#reportLoss(loss);
+    throw cause ?? error;
+  }
+
+  #endInBackground(lock: HeldLock): void {
+    void HeldLock.dispose(lock, true).then(this.#reportLoss);
+    this.#end(lock);
+  }
+
+  readonly #reportLoss = (loss: LockLost | undefined): void => {
+    // `close()` reports its own losses.
+    if (loss !== undefined && loss.reason !== 'client-closed') this.#releaseTimeout.report(loss);
+  };
 
   /**
    * Runs a `once` body under `lock`. Rejects with a `LockLost` if the lock was lost, or if the body may have returned
@@ -133,10 +167,10 @@ export class CriticalSections {
     for (const lock of this.#holding.isKnown ? this.#holding.enclosing() : this.#jobs) jobs.get(lock)?.add(hold);
   }
 
-  /** Called when the body has returned, and its lock is released. */
+  /** Called when the body has returned, and its lock is released or being released in the background. */
   #end(lock: HeldLock): void {
-    this.#running.delete(lock);
-    this.#leading.delete(lock);
+    if (!this.#running.delete(lock)) return;
+    if (this.#leading.size > 0) this.#leading.delete(lock);
     this.#notifyCloseWaiters();
     this.onEnd();
   }

@@ -290,8 +290,8 @@ export class HeldLock implements AsyncDisposable {
    * @internal For the SDK itself. Where a browser has no `Symbol.asyncDispose`, a program defines it, which is after this class
    * was made, and the method above has another name. Resolves with the loss of a lock that ended before it was released.
    */
-  static dispose(lock: HeldLock): Promise<LockLost | undefined> {
-    lock.#disposal ??= lock.#hold.releaseQuietly();
+  static dispose(lock: HeldLock, isInBackground = false): Promise<LockLost | undefined> {
+    lock.#disposal ??= lock.#hold.releaseQuietly(isInBackground);
     return lock.#disposal;
   }
 

@@ -91,7 +91,8 @@ export class HoldingContext {
     // Keep only locks that are still held. If a task starts the next one from within its lock, the chain would
     // otherwise grow with each round.
     let outer: Holding | undefined;
-    for (const enclosing of this.#holdings().toReversed()) if (enclosing.lock.held) outer = { ...enclosing, outer };
+    if (!this.isEmpty)
+      for (const enclosing of this.#holdings().toReversed()) if (enclosing.lock.held) outer = { ...enclosing, outer };
     return storage.run({ lock, isDeclared, outer }, action);
   }
 

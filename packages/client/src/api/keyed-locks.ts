@@ -125,6 +125,7 @@ export class KeyedLocks {
         signal,
         acquire: {
           isInside,
+          isHeldBack: core.backgroundReleases.barrier(wireName),
           onUncertain: () => {
             // A caller with its own key may repeat the call.
             if (isOwnKey || signal?.aborted === true) this.#release(wireName, key, undefined).catch(() => {});

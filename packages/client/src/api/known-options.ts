@@ -65,6 +65,7 @@ const CONNECT: Kinds<ConnectOptions> = {
   signal: 'any',
   requestTimeout: 'any',
   releaseTimeout: 'any',
+  awaitRelease: 'flag',
   deadlockAfter: 'any',
   maxPending: 'any',
   trackHolding: 'flag',

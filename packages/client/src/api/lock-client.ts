@@ -49,6 +49,7 @@ function checkKeep(keep: Duration | undefined): number {
 export interface LockClientSettings {
   readonly releaseTimeoutMs: number;
   readonly deadlockAfterMs: number;
+  readonly awaitsRelease: boolean;
 }
 
 /**
@@ -66,6 +67,7 @@ export class LockClient implements AsyncDisposable {
   readonly #sections: CriticalSections;
   readonly #shutdown: Shutdown;
   readonly #acquiring: Acquiring;
+  readonly #awaitsRelease: boolean;
 
   static {
     lossesFirst(LockClient, (client) => client.#core.timers);
@@ -74,6 +76,7 @@ export class LockClient implements AsyncDisposable {
   /** @internal */
   constructor(core: ClientCore, holding: HoldingContext, settings: LockClientSettings) {
     this.#core = core;
+    this.#awaitsRelease = settings.awaitsRelease;
     this.#names = new Names(core.prefix);
     this.#sections = new CriticalSections(holding, core.releaseTimeout);
     core.onSignalRead = (hold) => this.#sections.addSignalToJobs(hold);
@@ -103,7 +106,7 @@ export class LockClient implements AsyncDisposable {
       tryAcquire: (name, options) => this.tryAcquire(name, options),
       list: (prefix, options) => this.list(prefix, options),
       inspect: (name) => this.inspect(name),
-      execute: (lock, callback) => this.#sections.execute(lock, callback, false),
+      execute: (lock, callback) => this.#sections.execute(lock, callback),
       pause: (ms) => core.pause(ms),
     });
   }
@@ -163,7 +166,7 @@ export class LockClient implements AsyncDisposable {
   /**
    * Acquires a lock, runs `body`, releases the lock, and then settles like `body`. If the lock was lost while `body`
    * ran, it rejects with the `LockLost`, unless `body` threw an error of its own. A release that times out goes to
-   * `onReleaseError`.
+   * `onReleaseError`. With the client option `awaitRelease: false`, it does not wait for the release.
    *
    * @example
    * ```ts
@@ -178,7 +181,7 @@ export class LockClient implements AsyncDisposable {
   ): Promise<Value> {
     const [options, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
     if (typeof body !== 'function') throw invalid('withLock(name, options?, body) needs a function to run');
-    return this.#sections.run(await this.acquire(name, options), body);
+    return await this.#sections.run(this.acquire(name, options), body, this.#awaitsRelease);
   }
 
   /**
@@ -214,7 +217,7 @@ export class LockClient implements AsyncDisposable {
   ): Promise<Value> {
     const [options, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
     if (typeof body !== 'function') throw invalid('withAll(names, options?, body) needs a function to run');
-    return this.#sections.run(await this.acquireAll(names, options), body);
+    return await this.#sections.run(this.acquireAll(names, options), body, this.#awaitsRelease);
   }
 
   /**
@@ -239,7 +242,7 @@ export class LockClient implements AsyncDisposable {
         this.#acquiring.permits(LOCK, name, permits, acquireOptions) as Promise<HeldLock>,
       tryAcquire: (permits, acquireOptions) =>
         this.#acquiring.permits(TRY, name, permits, acquireOptions) as Promise<TryResult>,
-      run: (lock, body) => this.#sections.run(lock, body),
+      run: (acquired, body) => this.#sections.run(acquired, body, this.#awaitsRelease),
       setLimit: async (newLimit, callOptions) => {
         this.#shutdown.refuseFromOutside();
         await boundedCall(this.#core, callOptions, 'unknown', () =>
@@ -323,12 +326,16 @@ export class LockClient implements AsyncDisposable {
     return new Election(name, {
       timers: this.#core.timers,
       lead: (options, body) =>
-        this.withLock(name, options, (term) => {
-          this.#sections.lead(term);
-          // The client was closed just as it was elected.
-          if (this.#shutdown.hasBegun) HeldLock.holdOf(term).askToStop();
-          return body(term);
-        }),
+        this.#sections.run(
+          this.acquire(name, options),
+          (term) => {
+            this.#sections.lead(term);
+            // The client was closed just as it was elected.
+            if (this.#shutdown.hasBegun) HeldLock.holdOf(term).askToStop();
+            return body(term);
+          },
+          true,
+        ),
       isLeading: () => this.#sections.isLeading(name),
       isClosing: () => this.#shutdown.hasBegun,
       holder: async (options) => (await this.inspect(name, options)).holders[0],

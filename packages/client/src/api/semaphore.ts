@@ -28,7 +28,7 @@ export interface SemaphoreParts {
   readonly timers: TimerQueue;
   acquire(limit: number, options: PermitOptions | undefined): Promise<HeldLock>;
   tryAcquire(limit: number, options: PermitOptions | undefined): Promise<TryResult>;
-  run<Value>(lock: HeldLock, body: (permit: HeldLock) => Value | PromiseLike<Value>): Promise<Value>;
+  run<Value>(acquired: Promise<HeldLock>, body: (permit: HeldLock) => Value | PromiseLike<Value>): Promise<Value>;
   setLimit(limit: number, options: CallOptions | undefined): Promise<void>;
 }
 
@@ -87,7 +87,7 @@ export class Semaphore {
     options?: PermitOptions,
   ): Promise<Value> {
     if (typeof body !== 'function') throw invalid('withPermit(body, options?) needs a function to run');
-    return this.#parts.run(await this.#parts.acquire(this.#limit, options), body);
+    return await this.#parts.run(this.#parts.acquire(this.#limit, options), body);
   }
 
   /**

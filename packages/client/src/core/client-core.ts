@@ -21,6 +21,7 @@ import { countAsHandled } from '../errors/expected-errors.ts';
 import { warnOf } from '../errors/warnings.ts';
 import { type ClientMessage, type OpenOptions, type Outcome, type ServerMessage } from '../protocol/index.ts';
 import type { Answers } from '../requests/answers.ts';
+import { BackgroundReleases } from '../requests/background-releases.ts';
 import { Blockers } from '../requests/blockers.ts';
 import { traceWait } from '../requests/diagnostics-channels.ts';
 import { EarlyCalls } from '../requests/early-calls.ts';
@@ -78,6 +79,7 @@ export class ClientCore implements RequestHost {
   readonly timers: TimerQueue;
   readonly connector: Connector;
   readonly releaseTimeout: ReleaseTimeout;
+  readonly backgroundReleases: BackgroundReleases = new BackgroundReleases();
   readonly random: Random;
   readonly keyed: KeyedCalls = new KeyedCalls(this);
   readonly watches: Watches = new Watches(this);
@@ -308,8 +310,9 @@ export class ClientCore implements RequestHost {
 
   /** Reads the lock table. Rejects if the endpoints belong to two clusters. */
   async read(build: (id: number) => ClientMessage): Promise<unknown> {
+    const isHeldBack = this.backgroundReleases.barrier();
     await this.checkCluster();
-    return this.query(build);
+    return this.query(build, isHeldBack);
   }
 
   /** Rejects if the endpoints belong to two clusters. */
@@ -323,12 +326,16 @@ export class ClientCore implements RequestHost {
   }
 
   /** Sends a read, and repeats it on the next connection. Rejects with LOCKD_NO_QUORUM after `requestTimeoutMs`. */
-  query(build: (id: number) => ClientMessage): Promise<unknown> {
+  query(build: (id: number) => ClientMessage, isHeldBack?: () => boolean): Promise<unknown> {
     if (this.#isClosing) return rejection(closedError('not-applied'));
     if (this.#queries.isFull) return rejection(overloadedError('too many reads are pending: wait for earlier ones'));
     const id = this.nextId();
-    const answer = this.#queries.add(id, build, this.timers.now(), (timeoutMs) =>
-      this.#noAnswer(`no response within ${timeoutMs} ms: ${this.connector.lastFailure}`),
+    const answer = this.#queries.add(
+      id,
+      build,
+      this.timers.now(),
+      (timeoutMs) => this.#noAnswer(`no response within ${timeoutMs} ms: ${this.connector.lastFailure}`),
+      isHeldBack,
     );
     this.flushSoon();
     return answer;
@@ -599,7 +606,7 @@ export class ClientCore implements RequestHost {
 
   onFrameEnd(): void {
     // Answers make room in the window, and repeats may be due.
-    if (this.#sessionManager.hasWork || this.#queries.hasWork) this.flushSoon();
+    if (this.#sessionManager.hasWork || this.#queries.hasWork || this.keyed.hasUnsent) this.flushSoon();
     if (this.#isClosing) this.#sessionManager.checkAllReleased();
     this.onProgress();
   }

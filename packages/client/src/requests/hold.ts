@@ -11,7 +11,7 @@ import { publishHoldEnd, traceHoldStart } from './diagnostics-channels.ts';
 import type { GrantDeadline } from './grant-deadline.ts';
 import { Downgrade, Extension, Upgrade } from './hold-operations.ts';
 import { ListenedSignal } from './listened-signal.ts';
-import { Discard, Release } from './release-operations.ts';
+import { Discard, Release, TimedRelease } from './release-operations.ts';
 import type { RequestHost, SignalSource } from './request-host.ts';
 import type { RequestSpec } from './request-spec.ts';
 
@@ -237,12 +237,16 @@ export class Hold implements Deadline, SignalSource {
       return rejection(loss);
     }
     if (this.isReleased) return rejection(this.releasedError());
+    return this.#release(new Release(this));
+  }
+
+  #release(operation: Release): Promise<void> {
     this.isReleased = true;
     this.#publishEnd(undefined);
     this.#unobserve();
     // Keep the deadline until the response, because a re-entry on its way may still share the hold.
     this.root.#sharers?.delete(this);
-    return this.#submit(new Release(this));
+    return this.#submit(operation);
   }
 
   /** The error for calls that need a lock which its holder has released. */
@@ -255,21 +259,26 @@ export class Hold implements Deadline, SignalSource {
 
   /**
    * Releases the lock, and settles when that is done or has taken too long. Failures go to `onReleaseError`. Resolves
-   * with the loss if the lock had ended while its holder still relied on it. Never rejects.
+   * with the loss if the lock had ended while its holder still relied on it. Never rejects. `isInBackground` means that
+   * the program goes on before that.
    */
-  async releaseQuietly(): Promise<LockLost | undefined> {
-    const { timers, releaseTimeout } = this.host;
+  async releaseQuietly(isInBackground: boolean): Promise<LockLost | undefined> {
+    const { timers, releaseTimeout, backgroundReleases } = this.host;
     const now = timers.now();
     timers.enforce(now);
     const loss = this.loss('applied', now);
     if (loss !== undefined) this.session.vacate(this);
     if (loss !== undefined || this.isReleased) return loss;
-    const what = `the release of ${JSON.stringify(this.spec.name)} was not acknowledged`;
-    const released = this.release().catch((error: unknown) => {
+    const release = new TimedRelease(this);
+    if (isInBackground) release.backgroundNumber = backgroundReleases.add(this.root.spec.wireNames);
+    timers.waits.add(release, now.monotonicMs + releaseTimeout.ms);
+    timers.wakeAt(release.dueMs);
+    try {
+      await this.#release(release);
+    } catch (error) {
       // The caller gets the loss from `lossWhileHeld`, so it is not also reported as a failed release.
-      if (this.lossWhileHeld === undefined) throw error;
-    });
-    await releaseTimeout.wait(released, now, what, 'it continues in the background');
+      if (this.lossWhileHeld === undefined) releaseTimeout.report(error);
+    }
     return this.lossWhileHeld;
   }
 

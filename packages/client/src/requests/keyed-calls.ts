@@ -38,6 +38,8 @@ export interface KeyedCallSpec {
   readonly acquire?: {
     /** Whether a running body made the call. */
     readonly isInside: boolean;
+    /** While this returns true, the request is not sent. */
+    readonly isHeldBack: (() => boolean) | undefined;
     /** Called if the call fails, and a request that it sent may be granted anyway. */
     onUncertain(): void;
   };
@@ -81,6 +83,10 @@ export class KeyedCalls {
     return this.#calls.size;
   }
 
+  get hasUnsent(): boolean {
+    return this.#unsent.size > 0;
+  }
+
   /** Rejects with the node's refusal, with LOCKD_NO_QUORUM after `timeoutMs`, or with the signal's reason. */
   add(spec: KeyedCallSpec): Promise<KeyedResponse> {
     const { timers } = this.#host;
@@ -122,6 +128,8 @@ export class KeyedCalls {
     let hasWait = false;
     for (const call of this.#unsent) {
       const { spec } = call;
+      if (spec.acquire?.isHeldBack?.() === true) continue;
+      this.#unsent.delete(call);
       const restMs = spec.waitMs === 0 ? 0 : Math.max(1, Math.ceil(call.startMs + spec.waitMs - now.monotonicMs));
       this.#forgetRequest(call);
       call.id = this.#host.nextId();
@@ -134,7 +142,6 @@ export class KeyedCalls {
       out.push(spec.build(call.id, call.sentWaitMs));
       hasWait ||= restMs > 0;
     }
-    this.#unsent.clear();
     // A wait has no response until it ends, and the connector gives up a node that leaves a frame without any.
     if (hasWait) out.push(['status', this.#host.nextId()]);
   }

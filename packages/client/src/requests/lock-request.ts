@@ -135,6 +135,10 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       this.#askFromMs = this.#timeoutAtMs - Math.min(ASK_BEFORE_MS, waitMs / 2);
     this.#scheduleCheck(now);
     if (signal !== undefined) onAbort(signal, this);
+    // A request that only waits may overtake a release, because it then queues behind it. A re-entry shares a held lock.
+    const { options, wireNames } = this.spec;
+    const onlyWaits = waitMs > 0 && options?.steal === undefined && options?.skipIfRunning === undefined;
+    if (!onlyWaits && !this.isReentry) this.isHeldBack = this.host.backgroundReleases.barrier(wireNames);
   }
 
   moveTo(session: Session, error: LockdError): boolean {
@@ -433,8 +437,10 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   // Timeouts.
 
   #scheduleCheck(now: Instant): void {
-    const checkTimes = [this.#answerUntilMs, this.#stuckFromMs, this.#askFromMs].filter((ms) => ms > now.monotonicMs);
-    this.#scheduleCheckAt(Math.min(this.#timeoutAtMs, ...checkTimes));
+    let dueMs = this.#timeoutAtMs;
+    for (const ms of [this.#answerUntilMs, this.#stuckFromMs, this.#askFromMs])
+      if (ms > now.monotonicMs) dueMs = Math.min(dueMs, ms);
+    this.#scheduleCheckAt(dueMs);
   }
 
   #scheduleCheckAt(dueMs: number): void {

@@ -9,6 +9,8 @@ interface Query {
   readonly build: (id: number) => ClientMessage;
   readonly deferred: Deferred<unknown>;
   readonly bound: Alarm;
+  /** While this returns true, the read is not sent. */
+  readonly isHeldBack: (() => boolean) | undefined;
 }
 
 /**
@@ -53,6 +55,7 @@ export class Queries {
     build: (id: number) => ClientMessage,
     now: Instant,
     noAnswer: (timeoutMs: number) => LockdError,
+    isHeldBack?: () => boolean,
   ): Promise<unknown> {
     const deferred = new Deferred<unknown>();
     const timeoutMs = this.#options.requestTimeoutMs;
@@ -60,7 +63,7 @@ export class Queries {
       this.#take(id);
       deferred.fail(noAnswer(timeoutMs));
     });
-    const query = { build, deferred, bound };
+    const query = { build, deferred, bound, isHeldBack };
     this.#pending.set(id, query);
     this.#unsent.set(id, query);
     return deferred.promise;
@@ -75,6 +78,7 @@ export class Queries {
   take(out: ClientMessage[]): void {
     for (const [id, query] of this.#unsent) {
       if (!this.hasWork) return;
+      if (query.isHeldBack?.() === true) continue;
       this.#unsent.delete(id);
       out.push(query.build(id));
     }

@@ -5,6 +5,8 @@
 import type { LockdError, LockLost, Refusal } from '../errors/errors.ts';
 import type { ClientMessage } from '../protocol/index.ts';
 import { AwaitedOperation, isWorthRetrying, Operation } from '../session/operation.ts';
+import type { Deadline } from '../time/deadline-heap.ts';
+import type { RequestHost } from './request-host.ts';
 
 interface Cancelled {
   readonly handle: number;
@@ -100,5 +102,55 @@ export class Release extends AwaitedOperation<void> {
     // The session was closed, which releases everything: what was asked for.
     if (error.code === 'LOCKD_CLOSED') this.deferred.resolve();
     else super.abandoned(error);
+  }
+}
+
+interface QuietlyReleased extends Released {
+  readonly host: Pick<RequestHost, 'timers' | 'releaseTimeout' | 'backgroundReleases'>;
+  readonly spec: { readonly name: string };
+}
+
+/**
+ * The release at the end of a body or block. It rejects after `releaseTimeout`, and continues. As a heap entry, it
+ * represents that timeout.
+ */
+export class TimedRelease extends Release implements Deadline {
+  dueMs = 0;
+  heapIndex = -1;
+  /** Its number among the background releases, if it is one. */
+  backgroundNumber: number | undefined;
+
+  readonly #hold: QuietlyReleased;
+
+  constructor(hold: QuietlyReleased) {
+    super(hold);
+    this.#hold = hold;
+  }
+
+  onDue(): void {
+    const { host, spec } = this.#hold;
+    const what = `the release of ${JSON.stringify(spec.name)} was not acknowledged`;
+    this.deferred.fail(host.releaseTimeout.error(what, 'it continues in the background'));
+  }
+
+  override succeeded(): void {
+    this.#settle();
+    super.succeeded();
+  }
+
+  override refused(refusal: Refusal): 'retry' | undefined {
+    if (!isWorthRetrying(refusal)) this.#settle();
+    return super.refused(refusal);
+  }
+
+  override abandoned(error: LockdError): void {
+    this.#settle();
+    super.abandoned(error);
+  }
+
+  #settle(): void {
+    const { timers, backgroundReleases } = this.#hold.host;
+    timers.waits.remove(this);
+    if (this.backgroundNumber !== undefined) backgroundReleases.settled(this.backgroundNumber);
   }
 }

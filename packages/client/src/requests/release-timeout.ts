@@ -20,21 +20,24 @@ export class ReleaseTimeout {
     this.#timers = timers;
   }
 
+  get ms(): number {
+    return this.#options.releaseTimeoutMs;
+  }
+
+  /** The error for a release that has taken too long. */
+  error(what: string, consequence: string, timeoutMs: number = this.ms): LockdError {
+    const message = `${what} within ${timeoutMs} ms; ${consequence}`;
+    return new LockdError('LOCKD_OUTCOME_UNKNOWN', message, { retryable: false, outcome: 'unknown' });
+  }
+
   /**
-   * Waits for `action`, at most `releaseTimeoutMs`. Resolves with whether it was done by then. Reports what goes wrong;
+   * Waits for `action`, at most `timeoutMs`. Resolves with whether it was done by then. Reports what goes wrong;
    * never rejects.
    */
-  wait(
-    action: Promise<void>,
-    now: Instant,
-    what: string,
-    consequence: string,
-    timeoutMs: number = this.#options.releaseTimeoutMs,
-  ): Promise<boolean> {
+  wait(action: Promise<void>, now: Instant, what: string, consequence: string, timeoutMs: number): Promise<boolean> {
     const settled = new Deferred<boolean>();
     const bound = this.#timers.alarmIn(timeoutMs, now, () => {
-      const message = `${what} within ${timeoutMs} ms; ${consequence}`;
-      this.report(new LockdError('LOCKD_OUTCOME_UNKNOWN', message, { retryable: false, outcome: 'unknown' }));
+      this.report(this.error(what, consequence, timeoutMs));
       settled.resolve(false);
     });
     action.then(

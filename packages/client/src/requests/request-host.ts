@@ -2,6 +2,7 @@ import type { Connector } from '../connection/connector.ts';
 import type { ClientMessage } from '../protocol/index.ts';
 import type { KeepContext } from '../time/context.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
+import type { BackgroundReleases } from './background-releases.ts';
 import type { Blockers } from './blockers.ts';
 import type { EarlyCalls } from './early-calls.ts';
 import type { ReleaseTimeout } from './release-timeout.ts';
@@ -19,6 +20,7 @@ export interface RequestHost {
   readonly timers: TimerQueue;
   readonly connector: Connector;
   readonly releaseTimeout: ReleaseTimeout;
+  readonly backgroundReleases: BackgroundReleases;
   /** For listeners of the program. */
   readonly keepContext: KeepContext;
   readonly blockers: Blockers;

@@ -28,7 +28,7 @@ export class OperationQueue {
   takeAcquires(): Acquire[] {
     const acquires: Acquire[] = [];
     const others: Operation[] = [];
-    for (let next = this.shift(); next !== undefined; next = this.shift()) {
+    for (let next = this.shift(true); next !== undefined; next = this.shift(true)) {
       if (next instanceof Acquire) acquires.push(next);
       else others.push(next);
     }
@@ -45,9 +45,11 @@ export class OperationQueue {
     }
   }
 
-  shift(): Operation | undefined {
+  /** Returns undefined if the queue is empty, or if its first operation is held back and `isForced` is false. */
+  shift(isForced = false): Operation | undefined {
     while (this.#head < this.#items.length) {
       const operation = this.#items[this.#head] as Operation;
+      if (!isForced && !operation.isWithdrawn && operation.isHeldBack?.() === true) return undefined;
       this.#items[this.#head++] = undefined;
       if (this.#head === this.#items.length) {
         this.#items = [];

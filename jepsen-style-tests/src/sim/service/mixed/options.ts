@@ -99,6 +99,7 @@ export const CONNECT = {
   sessionTtl: [2000, 4000, 8000],
   onDisconnect: ['release', 'keep'],
   releaseTimeout: [500, 2000],
+  awaitRelease: [false],
   requestTimeout: [1000],
   connectTimeout: [30_000],
   background: [true],

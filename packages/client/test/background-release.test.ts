@@ -1,0 +1,145 @@
+import { type ConnectOptions, type LockClient, LockLost } from '@lockd/client';
+import { describe, expect, test, vi } from 'vitest';
+import { connected, outcome, type Scene } from './support/setup.ts';
+
+const inBackground = (options: Partial<ConnectOptions> = {}) => connected({ awaitRelease: false, ...options });
+
+/** Swallows every release. */
+function ignoreReleases({ cluster }: Scene): void {
+  cluster.intercept = (_connection, message) => message[0] === 'release';
+}
+
+/** Refuses the next release, so that the client sends it again later under a new number. */
+function refuseOneRelease({ cluster }: Scene): void {
+  let isDone = false;
+  cluster.intercept = (connection, message) => {
+    if (message[0] !== 'release' || isDone) return false;
+    isDone = true;
+    cluster.refuse(connection, message, 'LOCKD_NO_QUORUM', true);
+    return true;
+  };
+}
+
+describe('awaitRelease: false', () => {
+  test.each<[string, (client: LockClient) => Promise<unknown>]>([
+    ['withLock', (client) => client.withLock('a', () => 7)],
+    ['withAll', (client) => client.withAll(['a', 'b'], () => 7)],
+    ['withPermit', (client) => client.semaphore('a', { limit: 2 }).withPermit(() => 7)],
+  ])('%s resolves before its release is acknowledged', async (_name, call) => {
+    const scene = await inBackground();
+    ignoreReleases(scene);
+    const result = outcome(call(scene.client));
+    await scene.world.settle();
+    expect([result.value, scene.cluster.sent('release').length]).toEqual([7, 1]);
+  });
+
+  test.each<[string, (client: LockClient) => Promise<unknown>]>([
+    ['once', (client) => client.once('a', { key: 'k' }, () => 7)],
+    ['cronJob', (client) => client.cronJob('a', { key: 'k' }, () => 7)],
+    ['an election', (client) => client.election('a').run(() => 7)],
+    ['a Web Lock', (client) => client.locks.request('a', () => 7)],
+  ])('%s still waits for its release', async (_name, call) => {
+    const scene = await inBackground();
+    ignoreReleases(scene);
+    const result = outcome(call(scene.client));
+    await scene.world.settle();
+    expect([result.state, scene.cluster.sent('release').length]).toEqual(['pending', 1]);
+  });
+
+  test("rejects with the body's error, and releases the lock", async () => {
+    const { world, cluster, client } = await inBackground();
+    const error = new Error('failed');
+    const result = outcome(client.withLock('a', () => Promise.reject(error)));
+    await world.settle();
+    expect([result.error, cluster.holder('a')]).toEqual([error, undefined]);
+  });
+
+  test('sends the release and the next acquire of the same name in one frame', async () => {
+    const { world, cluster, client } = await inBackground();
+    const sees = vi.spyOn(cluster, 'sees');
+    const result = outcome(client.withLock('a', () => {}).then(() => client.withLock('a', () => 7)));
+    await world.settle();
+    const frames = sees.mock.calls.map(([, messages]) => messages.map(([type]) => type).join(' '));
+    expect([result.value, frames]).toEqual([7, ['acquire', 'release acquire', 'release']]);
+  });
+
+  test.each<[string, (client: LockClient) => Promise<boolean>]>([
+    ['tryLock', async (client) => (await client.tryLock('b')) !== undefined],
+    ['acquireAll without a wait', async (client) => (await client.acquireAll(['c', 'b'], { wait: 0 })).held],
+    ['acquire', async (client) => (await client.acquire('b')).held],
+    ['a keyed lock', async (client) => (await client.keyed.acquire('b', { lease: '1m', wait: 0 })).token > 0],
+    ['inspect', async (client) => (await client.inspect('b')).holderCount === 0],
+    ['list', async (client) => (await client.list()).length === 0],
+  ])('%s observes a release that was retried', async (_name, isFree) => {
+    const scene = await inBackground({ prefix: 'app:' });
+    refuseOneRelease(scene);
+    const result = outcome(scene.client.withAll(['a', 'b'], () => {}).then(() => isFree(scene.client)));
+    await scene.world.advance(2000);
+    expect([result.value, scene.cluster.sent('release').length]).toEqual([true, 2]);
+  });
+
+  test('keeps the order of requests behind one that waits for a release', async () => {
+    const scene = await inBackground();
+    const { client } = scene;
+    refuseOneRelease(scene);
+    const tried = outcome(
+      client
+        .withLock('a', () => {})
+        .then(() => {
+          const first = client.tryAcquire('a');
+          outcome(client.acquire('a'));
+          return first;
+        }),
+    );
+    await scene.world.advance(2000);
+    expect(tried.value?.ok).toBe(true);
+  });
+
+  test('does not delay requests for other names, or `status`', async () => {
+    const scene = await inBackground();
+    const { client } = scene;
+    ignoreReleases(scene);
+    const results = outcome(
+      client.withLock('a', () => {}).then(() => Promise.all([client.tryAcquire('b'), client.status()])),
+    );
+    await scene.world.settle();
+    expect(results.value?.[0].ok).toBe(true);
+  });
+
+  test('calls that wait for a release keep their own timeouts, and a late release is reported', async () => {
+    const onReleaseError = vi.fn<(error: unknown) => void>();
+    const scene = await inBackground({ requestTimeout: 300, releaseTimeout: 400, onReleaseError });
+    const { client } = scene;
+    ignoreReleases(scene);
+    const results = outcome(
+      client.withLock('a', () => {}).then(() => Promise.allSettled([client.tryAcquire('a'), client.inspect('a')])),
+    );
+    await scene.world.advance(500);
+    expect(results.value).toMatchObject(Array(2).fill({ reason: { outcome: 'not-applied' } }));
+    expect(onReleaseError.mock.calls).toMatchObject([[{ code: 'LOCKD_OUTCOME_UNKNOWN' }]]);
+  });
+
+  test('a loss during the body rejects, and one that only the release finds goes to onReleaseError', async () => {
+    const onReleaseError = vi.fn<(error: unknown) => void>();
+    const { world, cluster, client } = await inBackground({ onReleaseError });
+    const early = outcome(
+      client.withLock('a', (lock) => {
+        cluster.take('a', 'stolen');
+        return new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
+      }),
+    );
+    const late = outcome(client.withLock('b', () => cluster.take('b', 'stolen')));
+    await world.settle();
+    expect(early.error).toBeInstanceOf(LockLost);
+    expect(late.state).toBe('fulfilled');
+    expect(onReleaseError.mock.calls).toMatchObject([[{ reason: 'stolen', message: expect.stringContaining('"b"') }]]);
+  });
+
+  test('close() sends the release first, and resolves after the lock is free', async () => {
+    const scene = await inBackground();
+    const { world, cluster, client } = scene;
+    const closed = outcome(client.withLock('a', { lockDelay: '1m' }, () => {}).then(() => client.close()));
+    await world.settle();
+    expect([closed.state, cluster.sent('release').length, cluster.holder('a')]).toEqual(['fulfilled', 1, undefined]);
+  });
+});
