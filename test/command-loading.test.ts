@@ -24,17 +24,21 @@ const ofRaft = (path: string): string[] =>
 
 test('`lockd --version` loads no command', () => {
   const packages = [...packagesLoadedBy(`${CLI}/main.ts`)].filter((name) => !name.startsWith('node:'));
-  expect(packages.toSorted()).toEqual(['@lockd/client/protocol', 'commander']);
+  expect(packages.toSorted()).toEqual(['@lockd/client/node', '@lockd/client/protocol', 'commander']);
 });
 
-test.each(['commands/inspect', 'commands/member', 'commands/release', 'run/run', 'commands/status'])(
-  '`%s` loads no Raft and no LevelDB',
-  (name) => {
-    expect(packagesLoadedBy(`${CLI}/${name}.ts`).size).toBeGreaterThan(0);
-    expect(ofRaft(`${CLI}/${name}.ts`)).toEqual([]);
-  },
-);
+test.each([
+  'commands/cluster',
+  'commands/inspect',
+  'commands/member',
+  'commands/release',
+  'run/run',
+  'commands/status',
+])('`%s` loads no Raft and no LevelDB', (name) => {
+  expect(packagesLoadedBy(`${CLI}/${name}.ts`).size).toBeGreaterThan(0);
+  expect(ofRaft(`${CLI}/${name}.ts`)).toEqual([]);
+});
 
-test.each(['commands/cluster', 'commands/start', 'commands/verify'])('`%s` does', (name) => {
+test.each(['commands/start', 'commands/verify'])('`%s` does', (name) => {
   expect(ofRaft(`${CLI}/${name}.ts`)).toContain('@lockd/raft/node');
 });
