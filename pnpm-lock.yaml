@@ -62,6 +62,9 @@ importers:
       commander:
         specifier: ^14.0.3
         version: 14.0.3
+      ioredis:
+        specifier: ^5.11.1
+        version: 5.11.1(supports-color@7.2.0)
       level:
         specifier: 'catalog:'
         version: 10.0.0
@@ -71,6 +74,9 @@ importers:
       msgpackr:
         specifier: 'catalog:'
         version: 2.1.3
+      redlock:
+        specifier: 5.0.0-beta.2
+        version: 5.0.0-beta.2
       ws:
         specifier: 'catalog:'
         version: 8.23.0

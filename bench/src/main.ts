@@ -3,8 +3,10 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { count, names, positiveNumber, wholeNumber, wholeNumbers } from './cli-options.ts';
 import { type CompareOptions, compare } from './compare.ts';
 import { type CommonOptions, runReport } from './run-report.ts';
+import { runAgainst } from './scenarios/against.ts';
 import type { Timing } from './scenarios/context.ts';
 import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-gaps.ts';
+import { runHttp } from './scenarios/http.ts';
 import { type LimitsOptions, runLimits } from './scenarios/limits.ts';
 import { type MicroScenarioOptions, runMicroScenario } from './scenarios/micro.ts';
 import { runStability, type StabilityOptions } from './scenarios/stability.ts';
@@ -13,6 +15,7 @@ import { runW5 } from './scenarios/w5-sessions.ts';
 import { DIMENSIONS, type Dimension, runW6 } from './scenarios/w6-growth.ts';
 import { runW7 } from './scenarios/w7-nodes.ts';
 import { runW8, type W8Options } from './scenarios/w8-distance.ts';
+import { runWithLock } from './scenarios/with-lock.ts';
 import { distantLockdSystem } from './systems/distant-lockd.ts';
 import { etcdSystem } from './systems/etcd-system.ts';
 import { lockdSystem } from './systems/lockd-system.ts';
@@ -29,6 +32,10 @@ interface TimingOptions {
   readonly seconds: number;
   readonly warmUp: number;
   readonly nodes: number;
+}
+
+interface RoundsOptions extends CommonOptions, Omit<TimingOptions, 'nodes'> {
+  readonly workers: readonly number[];
 }
 
 interface LoadOptions extends CommonOptions, TimingOptions {
@@ -65,7 +72,16 @@ function withTiming(command: Command, seconds = 4): Command {
     .option('--nodes <n>', 'nodes of the lockd cluster', wholeNumber, 3);
 }
 
-function timingOf(options: TimingOptions): Timing {
+/** Options of commands that compare calls in paired rounds. */
+function withRounds(command: Command, workers: string): Command {
+  return withCommon(command)
+    .option('--repeats <n>', 'rounds; the median is shown', wholeNumber, 5)
+    .option('--seconds <s>', 'measured time of each call in each round', positiveNumber, 2)
+    .option('--warm-up <s>', 'load before the measured time', positiveNumber, 0.75)
+    .option('--workers <list>', 'concurrent workers', wholeNumbers, wholeNumbers(workers));
+}
+
+function timingOf(options: Omit<TimingOptions, 'nodes'>): Timing {
   return { repeats: options.repeats, warmUpMs: options.warmUp * 1000, measureMs: options.seconds * 1000 };
 }
 
@@ -156,7 +172,8 @@ const program = new Command('bench')
     `
 Examples:
   npm run bench                                          the two figures to watch, in under a minute
-  npm run bench -- --compare --save peers                one table with etcd, ZooKeeper, Redlock and Redis, saved with a chart
+  npm run bench -- --compare --save comparison           one table with etcd, ZooKeeper, Redlock and Redis, saved with a chart
+  npm run bench -- --against HEAD~1                      this checkout beside another commit, in turns
   npm run bench -- w1 --workers 64 --rate 5000           latency at a fixed rate, without coordinated omission
   npm run bench -- w1 --workers 256 --node-options "--cpu-prof --cpu-prof-dir=/tmp/prof"
   npm run bench -- w8 --compare --data-dir /dev/shm      round trips with servers in three places
@@ -166,16 +183,23 @@ Peers come from Debian's packages: apt-get install etcd-server zookeeper redis-s
 figures: bench/README.md.`,
   );
 
-withLoad(program, '1,256').action(async (options: LoadOptions) => {
-  const comparing = options.compare === true;
-  const workers =
-    comparing && program.getOptionValueSource('workers') === 'default' ? [1, 16, 64, 256] : options.workers;
-  await runWorkloads(
-    { ...options, workers },
-    comparing ? 'lockd and its peers' : 'lockd',
-    comparing ? ['w1', 'w2', 'w3'] : ['w1'],
-  );
-});
+withLoad(program, '1,256')
+  .option('--against <commit>', 'compare with another commit, or with the directory of a built checkout, in turns')
+  .action(async (options: LoadOptions & { against?: string }) => {
+    const { against } = options;
+    if (against !== undefined) {
+      await runReport(options, (context) => runAgainst(context, against, { ...options, ...timingOf(options) }));
+      return;
+    }
+    const comparing = options.compare === true;
+    const workers =
+      comparing && program.getOptionValueSource('workers') === 'default' ? [1, 16, 64, 256] : options.workers;
+    await runWorkloads(
+      { ...options, workers },
+      comparing ? 'lockd and its peers' : 'lockd',
+      comparing ? ['w1', 'w2', 'w3'] : ['w1'],
+    );
+  });
 
 withLoad(program.command('w1'), '1,16,64,256')
   .description('uncontended acquire + release: cycles/s, latency, CPU of each process')
@@ -188,6 +212,23 @@ withLoad(program.command('w2'), '64')
 withLoad(program.command('w3'), '16')
   .description('kill -9 of the leader: longest time without any grant')
   .action((options: LoadOptions) => runWorkloads(options, 'W3', ['w3']));
+
+withRounds(program.command('with-lock'), '1,16,256')
+  .description(
+    'withLock beside redlock.using: standalone, embedded, with the release in the background, and when quiet',
+  )
+  .option('--quiet-seconds <s>', 'measured time of each fresh cluster at 20 calls a second; 0 skips this', count, 10)
+  .option('--only <list>', 'calls whose name contains one of these texts', (text: string) => text.split(','))
+  .action(async (options: RoundsOptions & { quietSeconds: number; only?: readonly string[] }) => {
+    const chosen = { ...options, ...timingOf(options), quietMs: options.quietSeconds * 1000 };
+    await runReport(options, (context) => runWithLock(context, chosen));
+  });
+
+withRounds(program.command('http'), '1,64')
+  .description("the HTTP API beside etcd's JSON gateway")
+  .action(async (options: RoundsOptions) => {
+    await runReport(options, (context) => runHttp(context, { ...options, ...timingOf(options) }));
+  });
 
 withCommon(program.command('w4'))
   .description('many held locks: time, memory per lock and node, snapshot, restart')

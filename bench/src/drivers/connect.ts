@@ -1,11 +1,11 @@
-import type { ConnectOptions, DriverSpec, LockDriver } from './driver.ts';
+import type { ConnectOptions, DriverSpec, LockDriver, SectionDriver } from './driver.ts';
 import { createMemoryDriver } from './memory-driver.ts';
 
 /**
  * Connects the driver that a spec names. Each driver is loaded only when it is used, so that no load generator carries
  * the code of another one.
  */
-export async function connectDriver(spec: DriverSpec, options: ConnectOptions): Promise<LockDriver> {
+export async function connectDriver(spec: DriverSpec, options: ConnectOptions): Promise<LockDriver | SectionDriver> {
   switch (spec.type) {
     case 'lockd':
       return (await import('./lockd-driver.ts')).connectLockd(spec, options);
@@ -20,5 +20,19 @@ export async function connectDriver(spec: DriverSpec, options: ConnectOptions): 
       return (await import('./pipeline-driver.ts')).connectPipeline(spec, options);
     case 'memory':
       return createMemoryDriver();
+    case 'lockd-http':
+      return (await import('./http-drivers.ts')).connectLockdHttp(spec, options);
+    case 'etcd-http':
+    case 'etcd-http-txn':
+      return (await import('./http-drivers.ts')).connectEtcdHttp(spec, options);
+    case 'with-lock':
+      return (await import('./section-drivers.ts')).connectWithLock(spec, options);
+    case 'embedded':
+      return (await import('./section-drivers.ts')).connectEmbedded(spec, options);
+    case 'redlock-using':
+    case 'redlock-unawaited':
+      return (await import('./section-drivers.ts')).connectRedlock(spec, options);
+    case 'redlock-on-lockd':
+      return (await import('./section-drivers.ts')).connectRedlockOnLockd(spec, options);
   }
 }

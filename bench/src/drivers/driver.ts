@@ -1,12 +1,34 @@
+import type { ConnectOptions as ClientOptions } from '@lockd/client';
+import type { EmbedOptions } from 'lockd';
+
 /** Names a driver and what it connects to. It is sent to the load generator's process. */
 export interface DriverSpec {
-  readonly type: 'lockd' | 'etcd' | 'zookeeper' | 'redis' | 'redlock' | 'pipeline' | 'memory';
+  readonly type:
+    | 'lockd'
+    | 'etcd'
+    | 'zookeeper'
+    | 'redis'
+    | 'redlock'
+    | 'pipeline'
+    | 'memory'
+    | 'lockd-http'
+    | 'etcd-http'
+    | 'etcd-http-txn'
+    | 'with-lock'
+    | 'embedded'
+    | 'redlock-using'
+    | 'redlock-unawaited'
+    | 'redlock-on-lockd';
   readonly endpoints: readonly string[];
   /**
    * Shorter ways to some servers, by the address that the servers name for them. Only for lockd, whose clients follow
    * these addresses.
    */
   readonly shortcuts?: Readonly<Record<string, string>>;
+  /** The directory of another build of lockd, whose SDK is used. */
+  readonly checkout?: string;
+  readonly clientOptions?: Pick<ClientOptions, 'awaitRelease'>;
+  readonly embedOptions?: Pick<EmbedOptions, 'port' | 'secret' | 'dataDir'>;
 }
 
 /** How many connections the workers share, and how they use locks. */
@@ -30,5 +52,11 @@ export interface LockDriver<Handle = unknown> {
   /** Waits until the lock is held. Rejects if the service refuses, or after the driver's limit of 30 s. */
   acquire(worker: number, name: string): Promise<Handle>;
   release(worker: number, handle: Handle): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** A library call that acquires a lock, runs an empty body and releases the lock. Only for the workload `cycles`. */
+export interface SectionDriver {
+  run(worker: number, name: string): Promise<void>;
   close(): Promise<void>;
 }

@@ -1,12 +1,22 @@
-import { connect, type HeldLock, type LockClient, type Transport, webSocketTransport } from '@lockd/client';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { HeldLock, LockClient, Transport } from '@lockd/client';
 import type { ConnectOptions, DriverSpec, LockDriver } from './driver.ts';
 
 const UNCONTENDED_WAIT_MS = 30_000;
 const CONTENDED_WAIT_MS = 120_000;
 
+type Sdk = typeof import('@lockd/client');
+
+export function loadSdk({ checkout }: DriverSpec): Promise<Sdk> {
+  if (checkout === undefined) return import('@lockd/client');
+  return import(pathToFileURL(join(checkout, 'packages', 'client', 'dist', 'index.js')).href) as Promise<Sdk>;
+}
+
 /** Uses the SDK as users do. Each of `connections` is one client with its own session. */
 export async function connectLockd(spec: DriverSpec, options: ConnectOptions): Promise<LockDriver> {
-  const transport = spec.shortcuts === undefined ? undefined : transportWith(spec.shortcuts);
+  const { connect, webSocketTransport } = await loadSdk(spec);
+  const transport = spec.shortcuts === undefined ? undefined : withShortcuts(webSocketTransport(), spec.shortcuts);
   const clients = await Promise.all(
     Array.from({ length: options.connections }, () =>
       connect({ endpoints: [...spec.endpoints], sessionTtl: options.ttlMs, transport }),
@@ -23,7 +33,6 @@ export async function connectLockd(spec: DriverSpec, options: ConnectOptions): P
   return driver;
 }
 
-function transportWith(shortcuts: NonNullable<DriverSpec['shortcuts']>): Transport {
-  const direct = webSocketTransport();
+function withShortcuts(direct: Transport, shortcuts: NonNullable<DriverSpec['shortcuts']>): Transport {
   return { ...direct, open: (endpoint, handler) => direct.open(shortcuts[endpoint] ?? endpoint, handler) };
 }

@@ -1,4 +1,4 @@
-import type { LockDriver } from '../drivers/driver.ts';
+import type { LockDriver, SectionDriver } from '../drivers/driver.ts';
 import { Histogram } from '../measure/histogram.ts';
 import { pause } from '../processes/children.ts';
 import { ErrorCounts } from './errors.ts';
@@ -11,23 +11,23 @@ import type { CyclesWorkload, WorkloadResult } from './workload.ts';
 const PAUSE_AFTER_ERROR_MS = 10;
 
 export function runCycles(
-  driver: LockDriver,
+  driver: LockDriver | SectionDriver,
   workload: CyclesWorkload,
   onPhase: PhaseListener,
 ): Promise<WorkloadResult> {
-  return workload.ratePerSecond === undefined
-    ? runClosedLoop(driver, workload, onPhase)
-    : runOpenLoop(driver, workload, workload.ratePerSecond, onPhase);
+  if (workload.ratePerSecond === undefined) return runClosedLoop(driver, workload, onPhase);
+  if ('run' in driver) throw new Error('an open loop needs a driver that acquires and releases');
+  return runOpenLoop(driver, workload, workload.ratePerSecond, onPhase);
 }
 
 async function runClosedLoop(
-  driver: LockDriver,
+  driver: LockDriver | SectionDriver,
   workload: CyclesWorkload,
   onPhase: PhaseListener,
 ): Promise<WorkloadResult> {
   const acquire = new Histogram();
   const errors = new ErrorCounts();
-  const namesPerWorker = workload.namesPerWorker ?? 8;
+  const { namesPerWorker = 8, intervalMs } = workload;
   const time = new MeasuredTime();
   let cycles = 0;
 
@@ -37,10 +37,12 @@ async function runClosedLoop(
       const begunInside = time.isMeasuring;
       const begun = performance.now();
       try {
-        const handle = await driver.acquire(worker, names[turn % namesPerWorker] as string);
+        const name = names[turn % namesPerWorker] as string;
+        const handle = await ('run' in driver ? driver.run(worker, name) : driver.acquire(worker, name));
         if (begunInside) acquire.record((performance.now() - begun) * 1000);
-        await driver.release(worker, handle);
+        if ('release' in driver) await driver.release(worker, handle);
         if (time.isMeasuring) cycles++;
+        if (intervalMs !== undefined) await pause(begun + intervalMs - performance.now());
       } catch (error) {
         if (begunInside) errors.add(error);
         await pause(PAUSE_AFTER_ERROR_MS);

@@ -3,7 +3,7 @@
  * bench and the servers. It receives requests from the bench over Node's IPC, and ends with the bench.
  */
 import { connectDriver } from '../drivers/connect.ts';
-import type { LockDriver } from '../drivers/driver.ts';
+import type { LockDriver, SectionDriver } from '../drivers/driver.ts';
 import { runContended } from './contended.ts';
 import { runCycles } from './cycles.ts';
 import { GapMonitor } from './gap-monitor.ts';
@@ -12,7 +12,7 @@ import type { LoadAnswer, LoadMessage, LoadRequest, RequestMessage } from './mes
 import { RawSessions } from './raw-sessions.ts';
 import type { Workload, WorkloadResult } from './workload.ts';
 
-let driver: LockDriver | undefined;
+let driver: LockDriver | SectionDriver | undefined;
 let watch: GapMonitor | undefined;
 let holding: Holding | undefined;
 let sessions: RawSessions | undefined;
@@ -25,7 +25,7 @@ async function serve(request: LoadRequest): Promise<LoadAnswer> {
   switch (request.type) {
     case 'connect':
       driver = await connectDriver(request.spec, request.options);
-      holding = new Holding(driver);
+      holding = 'run' in driver ? undefined : new Holding(driver);
       return undefined;
     case 'run':
       return run(request.workload);
@@ -55,10 +55,10 @@ async function run(workload: Workload): Promise<WorkloadResult | undefined> {
     if (sessions === undefined) throw new Error('no sessions are open');
     return sessions.renew(workload, onPhase);
   }
-  if (driver === undefined || holding === undefined) throw new Error('not connected');
+  if (driver === undefined) throw new Error('not connected');
+  if (workload.type === 'cycles') return runCycles(driver, workload, onPhase);
+  if ('run' in driver || holding === undefined) throw new Error(`${workload.type} needs a driver that holds locks`);
   switch (workload.type) {
-    case 'cycles':
-      return runCycles(driver, workload, onPhase);
     case 'contended':
       return runContended(driver, workload, onPhase);
     case 'watch-gaps':

@@ -71,6 +71,8 @@ export interface CyclesWorkload {
    * latency is the time of one request.
    */
   readonly ratePerSecond?: number;
+  /** In the closed loop, a worker begins a cycle at most this often. */
+  readonly intervalMs?: number;
   /** How many names a worker uses in turn. Default 8. In the open loop each cycle has its own name. */
   readonly namesPerWorker?: number;
 }
@@ -79,7 +81,7 @@ export interface WorkloadResult {
   /** How many cycles ended within the measured time. For `contended` it counts grants, and for `hold` locks. */
   readonly cycles: number;
   readonly seconds: number;
-  /** Latency of each acquire that began within the measured time, even if it ended later. In microseconds. */
+  /** Latency of each acquire that began within the measured time, even if it ended later, in microseconds. For a `SectionDriver`, that of the whole call. */
   readonly acquire: HistogramData;
   /** Only for `contended`: the time from the call of release to the next grant, in microseconds. */
   readonly handOff?: HistogramData;

@@ -18,7 +18,11 @@ export interface Sample {
 }
 
 /** Runs a workload, and measures the CPU time and memory of all server processes and of the load generator. */
-export async function measure(system: RunningSystem, load: LoadGenerator, workload: Workload): Promise<Sample> {
+export async function measure(
+  system: Pick<RunningSystem, 'processes'>,
+  load: LoadGenerator,
+  workload: Workload,
+): Promise<Sample> {
   const servers = await system.processes();
   const account = new CpuAccount([...servers, { role: 'client', name: 'client', pid: load.pid }]);
   // A workload without a warm-up reports no phases. Then all of it is measured.

@@ -31,6 +31,8 @@ export interface LockdOptions {
   readonly garbageMbPerSecond?: number;
   /** Flags for every node's `node`, such as `--cpu-prof`. */
   readonly nodeOptions?: string;
+  /** The directory of another build of lockd, whose nodes and SDK are used. */
+  readonly checkout?: string;
   /** A cluster that was stopped. The new one uses its data and ports. */
   readonly again?: RunningLockd;
 }
@@ -83,6 +85,7 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
   const directory = scratch.make('lockd');
   const dataDirectory = options.again?.dataDirectory ?? join(directory, 'data');
   const firstPort = options.again?.firstPort ?? (await findFreePorts(options.nodes * 2));
+  const { checkout } = options;
   const begun = performance.now();
   const hasProbe = options.probe === true || options.garbageMbPerSecond !== undefined;
   // `lockd cluster` passes its own flags for `node` on to its nodes. NODE_OPTIONS would not allow --cpu-prof.
@@ -95,7 +98,7 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
     process.execPath,
     [
       ...nodeFlags,
-      LOCKD_BIN,
+      checkout === undefined ? LOCKD_BIN : join(checkout, 'packages', 'lockd', 'bin', 'lockd.js'),
       'cluster',
       '--nodes',
       String(options.nodes),
@@ -127,7 +130,7 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
   return {
     name: 'lockd',
     version: 'this checkout',
-    driver: { type: 'lockd', endpoints },
+    driver: { type: 'lockd', endpoints, ...(checkout !== undefined && { checkout }) },
     dataDirectory,
     firstPort,
     startMs: performance.now() - begun,
@@ -229,12 +232,12 @@ function parseEvent(line: string): ReadyLine | undefined {
 }
 
 /** The output of `lockd status -o json`. Rejects if the command prints none. */
-export function readStatus(endpoints: readonly string[]): Promise<LockdStatus> {
+export function readStatus(endpoints: readonly string[], env: NodeJS.ProcessEnv = process.env): Promise<LockdStatus> {
   return new Promise((resolve, reject) => {
     execFile(
       process.execPath,
       [LOCKD_BIN, 'status', '--endpoints', endpoints.join(','), '-o', 'json'],
-      { timeout: 10_000, maxBuffer: 16 * 1024 * 1024 },
+      { env, timeout: 10_000, maxBuffer: 16 * 1024 * 1024 },
       (error, stdout) => {
         try {
           // Without a leader the command may fail, but its output still counts.

@@ -1,0 +1,66 @@
+/** Critical sections with an empty body, written as applications write them. Each driver has one client. */
+import { createRequire } from 'node:module';
+import type { LockClient } from '@lockd/client';
+import type { ConnectOptions, DriverSpec, SectionDriver } from './driver.ts';
+import { loadSdk } from './lockd-driver.ts';
+
+const body = async (): Promise<void> => {};
+
+/** `withLock`, with a client of a standalone cluster. */
+export async function connectWithLock(spec: DriverSpec, options: ConnectOptions): Promise<SectionDriver> {
+  const { connect } = await loadSdk(spec);
+  return withLockOf(
+    await connect({ endpoints: [...spec.endpoints], sessionTtl: options.ttlMs, ...spec.clientOptions }),
+  );
+}
+
+/** `withLock`, with the client that `embed` returns. This process hosts a node. */
+export async function connectEmbedded(spec: DriverSpec, options: ConnectOptions): Promise<SectionDriver> {
+  const { embed } = await import('lockd');
+  const client = await embed({ peers: spec.endpoints.join(','), sessionTtl: options.ttlMs, ...spec.embedOptions });
+  return { ...withLockOf(client), close: () => client.close({ handover: 0 }) };
+}
+
+function withLockOf(client: LockClient): SectionDriver {
+  return { run: (_worker, name) => client.withLock(name, body), close: () => client.close() };
+}
+
+/** The part of the `redlock` package that is used. Version 5 exports no types to Node's module resolution. */
+interface Redlock {
+  using(names: readonly string[], durationMs: number, routine: () => Promise<void>): Promise<void>;
+  acquire(names: readonly string[], durationMs: number): Promise<{ release(): Promise<unknown> }>;
+}
+
+function createRedlock(clients: readonly object[]): Redlock {
+  const library = createRequire(import.meta.url)('redlock') as {
+    readonly default: new (clients: readonly object[]) => Redlock;
+  };
+  return new library.default(clients);
+}
+
+/** `redlock.using` on all Redis servers. The type `redlock-unawaited` does not wait for the release. */
+export async function connectRedlock(spec: DriverSpec, { ttlMs }: ConnectOptions): Promise<SectionDriver> {
+  const { Redis } = await import('ioredis');
+  const clients = spec.endpoints.map((url) => new Redis(url, { enableAutoPipelining: true }));
+  await Promise.all(clients.map((client) => client.ping()));
+  const redlock = createRedlock(clients);
+  const runUnawaited = async (_worker: number, name: string): Promise<void> => {
+    const lock = await redlock.acquire([name], ttlMs);
+    await body();
+    void lock.release();
+  };
+  return {
+    run: spec.type === 'redlock-unawaited' ? runUnawaited : (_worker, name) => redlock.using([name], ttlMs, body),
+    async close() {
+      await Promise.all(clients.map((client) => client.quit()));
+    },
+  };
+}
+
+/** `redlock.using` on lockd, through `lockd/redis`. */
+export async function connectRedlockOnLockd(spec: DriverSpec, { ttlMs }: ConnectOptions): Promise<SectionDriver> {
+  const [{ connect }, { redisForLocks }] = await Promise.all([loadSdk(spec), import('@lockd/client/redis')]);
+  const client = await connect({ endpoints: [...spec.endpoints] });
+  const redlock = createRedlock([redisForLocks(client)]);
+  return { run: (_worker, name) => redlock.using([name], ttlMs, body), close: () => client.close() };
+}

@@ -1,0 +1,135 @@
+/** Measures contenders in turns, and compares each round with the same round of a baseline. */
+import type { DriverSpec } from '../drivers/driver.ts';
+import { LoadGenerator } from '../load/load-generator.ts';
+import { median } from '../measure/statistics.ts';
+import { formatCount, formatMillis, formatNumber, formatRatio } from '../report/format.ts';
+import type { Table } from '../report/report.ts';
+import type { RunningSystem } from '../systems/system.ts';
+import { type Context, freshPrefix, SESSION_TTL_MS, type Timing } from './context.ts';
+import { cpuPerThousand, measure, medianOf, mergeErrors, type Sample } from './measure.ts';
+import { errorText } from './w1-uncontended.ts';
+
+/** One way to take locks: a load generator that is connected to a system. */
+export interface Contender {
+  readonly name: string;
+  /** The contender that this one is compared with. */
+  readonly baseline: string;
+  readonly system: Pick<RunningSystem, 'processes'>;
+  readonly load: LoadGenerator;
+}
+
+/** All rounds of one contender under one load. */
+export interface Row {
+  readonly name: string;
+  readonly baseline: string;
+  readonly workers: number;
+  readonly samples: Sample[];
+}
+
+export interface PairedOptions extends Timing {
+  readonly workers: readonly number[];
+}
+
+/** The unmeasured load before the first round lasts this many times as long as a warm-up. */
+const RAMP_UP_FACTOR = 4;
+
+/** Starts a load generator with one client. It is stopped with `cleanups`. */
+export async function connectLoad(
+  cleanups: Cleanups,
+  spec: DriverSpec,
+  workers: readonly number[],
+): Promise<LoadGenerator> {
+  const load = new LoadGenerator();
+  cleanups.push(() => load.stop());
+  await load.connect(spec, {
+    connections: 1,
+    workers: Math.max(...workers),
+    usage: 'uncontended',
+    ttlMs: SESSION_TTL_MS,
+  });
+  return load;
+}
+
+export type Cleanups = (() => Promise<void>)[];
+
+/** Runs `action`, and then the cleanups that it has added, in reverse order. */
+export async function withCleanups<Value>(action: (cleanups: Cleanups) => Promise<Value>): Promise<Value> {
+  const cleanups: Cleanups = [];
+  try {
+    return await action(cleanups);
+  } finally {
+    for (const cleanup of cleanups.toReversed()) await cleanup();
+  }
+}
+
+export async function measureInTurns(
+  context: Context,
+  contenders: readonly Contender[],
+  { workers: loads, repeats, warmUpMs, measureMs }: PairedOptions,
+): Promise<readonly Row[]> {
+  for (const { name, load } of contenders) {
+    context.log(`warming up ${name} …`);
+    const rampUp = { workers: Math.min(64, Math.max(...loads)), warmUpMs: 0, measureMs: RAMP_UP_FACTOR * warmUpMs };
+    await load.run({ type: 'cycles', prefix: freshPrefix('warm-up'), ...rampUp });
+  }
+  const cells = loads.flatMap((workers) =>
+    contenders.map((contender): readonly [Contender, Row] => [
+      contender,
+      { name: contender.name, baseline: contender.baseline, workers, samples: [] },
+    ]),
+  );
+  for (let round = 1; round <= repeats; round++) {
+    // The order alternates, so that a machine that gets slower or faster favours nobody.
+    for (const [{ system, load }, { name, workers, samples }] of round % 2 === 1 ? cells : cells.toReversed()) {
+      const prefix = freshPrefix('paired');
+      const sample = await measure(system, load, { type: 'cycles', prefix, workers, warmUpMs, measureMs });
+      const figure = `${formatCount(sample.cyclesPerSecond)} cycles/s${errorText(sample.errors)}`;
+      context.log(`${round}/${repeats} ${name}, workers ${workers}: ${figure}`);
+      samples.push(sample);
+    }
+  }
+  return cells.map(([, row]) => row);
+}
+
+/** For each round, the row's `speed` divided by that of its baseline. Empty for a baseline, or if that did not run. */
+export function pairedRatios(row: Row, rows: readonly Row[], speed: (sample: Sample) => number): readonly number[] {
+  const baseline = rows.find(({ name, workers }) => name === row.baseline && workers === row.workers);
+  if (baseline === undefined || baseline === row) return [];
+  return row.samples.map((sample, round) => speed(sample) / speed(baseline.samples[round] as Sample));
+}
+
+/** The median and the range of the ratios, as two cells. */
+export function ratioCells(ratios: readonly number[]): readonly [string, string] {
+  if (ratios.length === 0) return ['', ''];
+  const range = `${formatNumber(Math.min(...ratios))} to ${formatNumber(Math.max(...ratios))}`;
+  return [formatRatio(median(ratios)), range];
+}
+
+export function errorCount(samples: readonly Sample[]): string {
+  return formatCount(Object.values(mergeErrors(samples)).reduce((sum, count) => sum + count, 0));
+}
+
+/** `baseline` is the heading of the column with the ratios. */
+export function throughputTable(title: string, baseline: string, rows: readonly Row[], timing: Timing): Table {
+  const microseconds = (samples: readonly Sample[], ...roles: Parameters<typeof cpuPerThousand>[1][]): string => {
+    const ms = medianOf(samples, (sample) => cpuPerThousand(sample, ...roles));
+    return formatCount(ms === undefined ? undefined : ms * 1000);
+  };
+  return {
+    title,
+    columns: ['call', 'workers', 'cycles/s', baseline, 'range', 'p99 ms', 'client CPU µs', 'server CPU µs', 'errors'],
+    rows: rows.map((row) => [
+      row.name,
+      String(row.workers),
+      formatCount(medianOf(row.samples, (sample) => sample.cyclesPerSecond)),
+      ...ratioCells(pairedRatios(row, rows, (sample) => sample.cyclesPerSecond)),
+      formatMillis(medianOf(row.samples, (sample) => sample.acquire.p99)),
+      microseconds(row.samples, 'client'),
+      microseconds(row.samples, 'leader', 'follower', 'server'),
+      errorCount(row.samples),
+    ]),
+    notes: [
+      `One client process and a closed loop. Medians of ${timing.repeats} rounds of ${timing.measureMs / 1000} s, in which the calls take turns. A ratio is the median of the ratios within each round, and the range shows the smallest and the largest. CPU time is per cycle, and that of all servers together.`,
+    ],
+  };
+}

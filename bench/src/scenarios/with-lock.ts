@@ -1,0 +1,186 @@
+/** `withLock` beside `redlock.using`, with the packages that applications install. */
+import type { DriverSpec } from '../drivers/driver.ts';
+import type { LoadGenerator } from '../load/load-generator.ts';
+import { formatMillis } from '../report/format.ts';
+import type { Findings, Table } from '../report/report.ts';
+import { embedCluster, embedOnThisMachine } from '../systems/embedded-system.ts';
+import { lockdSystem } from '../systems/lockd-system.ts';
+import { redlockSystem } from '../systems/redis-system.ts';
+import type { LockSystem, RunningSystem } from '../systems/system.ts';
+import { type Context, freshPrefix, isLeftOut } from './context.ts';
+import { measure, medianOf } from './measure.ts';
+import {
+  type Cleanups,
+  type Contender,
+  connectLoad,
+  errorCount,
+  measureInTurns,
+  type PairedOptions,
+  pairedRatios,
+  type Row,
+  ratioCells,
+  throughputTable,
+  withCleanups,
+} from './paired.ts';
+
+export interface WithLockOptions extends PairedOptions {
+  /** How long each fresh cluster is measured at a low rate. 0 leaves that out. */
+  readonly quietMs: number;
+  /** Only the calls whose name contains one of these texts. */
+  readonly only?: readonly string[];
+}
+
+/** A call of a client that connects to servers. */
+interface Call extends Omit<DriverSpec, 'endpoints'> {
+  readonly name: string;
+  readonly system: LockSystem;
+  /** Whether the call is also measured on a quiet cluster. */
+  readonly isQuietToo?: true;
+}
+
+const BASELINE = 'redlock.using on Redis';
+const lockd = lockdSystem({ nodes: 3 });
+
+const CALLS: readonly Call[] = [
+  { name: BASELINE, system: redlockSystem, type: 'redlock-using', isQuietToo: true },
+  { name: 'withLock', system: lockd, type: 'with-lock', isQuietToo: true },
+  { name: 'redlock.using on lockd', system: lockd, type: 'redlock-on-lockd' },
+  { name: 'redlock on Redis, release not awaited', system: redlockSystem, type: 'redlock-unawaited' },
+  { name: 'withLock, awaitRelease: false', system: lockd, type: 'with-lock', clientOptions: { awaitRelease: false } },
+];
+const EMBEDDED = {
+  leader: 'withLock, embed() on the leader',
+  follower: 'withLock, embed() on a follower',
+  machine: "withLock, embed() with 'this-machine'",
+} as const;
+
+const QUIET_CALLS_PER_SECOND = 20;
+
+export async function runWithLock(context: Context, options: WithLockOptions): Promise<Findings> {
+  const notes: string[] = [];
+  const isChosen = (name: string): boolean => options.only?.some((text) => name.includes(text)) ?? true;
+  const systems = [lockd, redlockSystem].filter((system) => !isLeftOut(context, system, notes));
+  const calls = CALLS.filter(({ name, system }) => systems.includes(system) && isChosen(name));
+  const versions = new Map<LockSystem, string>();
+  const rows = await withCleanups(async (cleanups) => {
+    const running = new Map<LockSystem, RunningSystem>();
+    const contenders: Contender[] = [];
+    for (const call of calls) {
+      const system = running.get(call.system) ?? (await start(context, cleanups, call.system));
+      running.set(call.system, system);
+      versions.set(call.system, system.version);
+      contenders.push(await connectCall(cleanups, call, system, options.workers));
+    }
+    contenders.push(...(await embeddedContenders(context, cleanups, options.workers, isChosen)));
+    return measureInTurns(context, contenders, options);
+  });
+  const quietCalls = options.quietMs === 0 ? [] : calls.filter(({ isQuietToo }) => isQuietToo);
+  const quiet = await measureQuiet(context, quietCalls, options);
+  return {
+    title: 'withLock beside redlock.using',
+    systems: [...versions].map(([system, version]) => ({
+      name: system.name,
+      version,
+      description:
+        system === lockd
+          ? '3 nodes, every write synced on a majority'
+          : '3 independent servers, appendfsync always; redlock 5 and ioredis with auto-pipelining',
+    })),
+    tables: [
+      throughputTable('Critical sections with an empty body', '× redlock.using', rows, options),
+      ...(quiet.length === 0 ? [] : [quietTable(quiet, options)]),
+    ],
+    charts: [],
+    notes: [
+      ...notes,
+      "With embed(), the client's CPU time includes its own node, and connections use TLS. 'this-machine' has one node, so it is not replicated.",
+    ],
+    data: { rows, quiet },
+  };
+}
+
+async function start(context: Context, cleanups: Cleanups, system: LockSystem): Promise<RunningSystem> {
+  const running = await system.start(context.scratch);
+  cleanups.push(() => running.stop());
+  return running;
+}
+
+async function connectCall(
+  cleanups: Cleanups,
+  { name, system: _system, isQuietToo: _isQuietToo, ...spec }: Call,
+  system: RunningSystem,
+  workers: readonly number[],
+): Promise<Contender> {
+  const load = await connectLoad(cleanups, { ...system.driver, ...spec }, workers);
+  return { name, baseline: BASELINE, system, load };
+}
+
+async function embeddedContenders(
+  { scratch }: Context,
+  cleanups: Cleanups,
+  workers: readonly number[],
+  isChosen: (name: string) => boolean,
+): Promise<readonly Contender[]> {
+  const connect = (spec: DriverSpec): Promise<LoadGenerator> => connectLoad(cleanups, spec, workers);
+  const contenders: Contender[] = [];
+  const add = (name: string, load: LoadGenerator, all: readonly LoadGenerator[]): void => {
+    const others = all
+      .filter((other) => other !== load)
+      .map(({ pid }) => ({ name: 'instance', role: 'server' as const, pid }));
+    if (isChosen(name)) contenders.push({ name, baseline: BASELINE, system: { processes: async () => others }, load });
+  };
+  if (isChosen(EMBEDDED.leader) || isChosen(EMBEDDED.follower)) {
+    const loads = await embedCluster(scratch, connect);
+    add(EMBEDDED.leader, loads[0] as LoadGenerator, loads);
+    add(EMBEDDED.follower, loads[1] as LoadGenerator, loads);
+  }
+  if (isChosen(EMBEDDED.machine)) add(EMBEDDED.machine, await embedOnThisMachine(scratch, connect), []);
+  return contenders;
+}
+
+/** Starts new servers and a new client for every round, so that V8 has compiled little of their code. */
+async function measureQuiet(
+  context: Context,
+  calls: readonly Call[],
+  options: WithLockOptions,
+): Promise<readonly Row[]> {
+  const cells = calls.map((call): readonly [Call, Row] => [
+    call,
+    { name: call.name, baseline: BASELINE, workers: 1, samples: [] },
+  ]);
+  for (let round = 1; round <= options.repeats; round++) {
+    for (const [call, { samples }] of cells) {
+      const sample = await withCleanups(async (cleanups) => {
+        const { system, load } = await connectCall(cleanups, call, await start(context, cleanups, call.system), [1]);
+        return measure(system, load, {
+          type: 'cycles',
+          prefix: freshPrefix('quiet'),
+          workers: 1,
+          warmUpMs: 0,
+          measureMs: options.quietMs,
+          intervalMs: 1000 / QUIET_CALLS_PER_SECOND,
+        });
+      });
+      context.log(`${round}/${options.repeats} ${call.name}, quiet: p50 ${formatMillis(sample.acquire.p50)} ms`);
+      samples.push(sample);
+    }
+  }
+  return cells.map(([, row]) => row);
+}
+
+function quietTable(rows: readonly Row[], { repeats, quietMs }: WithLockOptions): Table {
+  return {
+    title: `${QUIET_CALLS_PER_SECOND} calls a second, in fresh processes`,
+    columns: ['call', 'p50 ms', 'speed × redlock.using', 'range', 'p99 ms', 'errors'],
+    rows: rows.map((row) => [
+      row.name,
+      formatMillis(medianOf(row.samples, (sample) => sample.acquire.p50)),
+      ...ratioCells(pairedRatios(row, rows, (sample) => 1 / sample.acquire.p50)),
+      formatMillis(medianOf(row.samples, (sample) => sample.acquire.p99)),
+      errorCount(row.samples),
+    ]),
+    notes: [
+      `The time of a whole call, during the first ${quietMs / 1000} s of new servers and a new client. Medians of ${repeats} rounds. Speed is the inverse of p50.`,
+    ],
+  };
+}

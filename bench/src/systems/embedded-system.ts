@@ -1,0 +1,47 @@
+import { execFile } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { promisify } from 'node:util';
+import type { DriverSpec } from '../drivers/driver.ts';
+import type { LoadGenerator } from '../load/load-generator.ts';
+import { waitUntil } from '../processes/children.ts';
+import { findFreePorts } from '../processes/ports.ts';
+import type { Scratch } from '../processes/scratch.ts';
+import { LOCKD_BIN, readStatus } from './lockd-system.ts';
+
+const INSTANCES = 3;
+/** An instance's peer port is this much higher than its client port. */
+const PEER_PORT_OFFSET = 100;
+const DEADLINE_MS = 60_000;
+
+type Connect = (spec: DriverSpec) => Promise<LoadGenerator>;
+
+/** Starts a load generator that hosts the only node, as `peers: 'this-machine'` does. */
+export async function embedOnThisMachine(scratch: Scratch, connect: Connect): Promise<LoadGenerator> {
+  const port = await findFreePorts(PEER_PORT_OFFSET + 1);
+  const embedOptions = { port, dataDir: scratch.make('this-machine') };
+  return connect({ type: 'embedded', endpoints: ['this-machine'], embedOptions });
+}
+
+/** Starts three load generators that embed one node each. Resolves when all vote, with the leader first. */
+export async function embedCluster(scratch: Scratch, connect: Connect): Promise<readonly LoadGenerator[]> {
+  const firstPort = await findFreePorts(PEER_PORT_OFFSET + INSTANCES);
+  const ports = Array.from({ length: INSTANCES }, (_, index) => firstPort + index);
+  const endpoints = ports.map((port) => `127.0.0.1:${port}`);
+  const secret = randomBytes(32).toString('hex');
+  const loads = await Promise.all(
+    ports.map((port) =>
+      connect({ type: 'embedded', endpoints, embedOptions: { port, secret, dataDir: scratch.make('embedded') } }),
+    ),
+  );
+  const env = { ...process.env, LOCKD_SECRET: secret };
+  await promisify(execFile)(process.execPath, [LOCKD_BIN, 'init', '--peers', endpoints.join(',')], { env });
+  const urls = endpoints.map((endpoint) => `wss://${endpoint}`);
+  let leaderPid: number | undefined;
+  const allVote = async (): Promise<boolean> => {
+    const { leader, nodes } = await readStatus(urls, env);
+    leaderPid = nodes.find(({ name }) => name === leader)?.pid;
+    return leaderPid !== undefined && nodes.filter(({ role }) => role === 'follower').length === INSTANCES - 1;
+  };
+  await waitUntil('three embedded voters', allVote, DEADLINE_MS, 500);
+  return loads.toSorted((a, b) => Number(b.pid === leaderPid) - Number(a.pid === leaderPid));
+}
