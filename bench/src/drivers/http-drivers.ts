@@ -66,7 +66,7 @@ export async function connectEtcdHttp(spec: DriverSpec, { workers }: ConnectOpti
   const client = new JsonClient(spec);
   const grant = async (): Promise<unknown> => (await client.post('/v3/lease/grant', { TTL: LEASE_SECONDS }))['ID'];
   const leases = await Promise.all(Array.from({ length: workers }, grant));
-  const lockService: LockDriver<unknown> = {
+  const lockService: LockDriver = {
     acquire: async (worker, name) =>
       (await client.post('/v3/lock/lock', { name: btoa(name), lease: leases[worker] }))['key'],
     async release(_worker, key) {

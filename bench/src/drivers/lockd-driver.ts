@@ -1,12 +1,13 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import type * as sdk from '@lockd/client';
 import type { HeldLock, LockClient, Transport } from '@lockd/client';
 import type { ConnectOptions, DriverSpec, LockDriver } from './driver.ts';
 
 const UNCONTENDED_WAIT_MS = 30_000;
 const CONTENDED_WAIT_MS = 120_000;
 
-type Sdk = typeof import('@lockd/client');
+type Sdk = typeof sdk;
 
 export function loadSdk({ checkout }: DriverSpec): Promise<Sdk> {
   if (checkout === undefined) return import('@lockd/client');

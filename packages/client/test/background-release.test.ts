@@ -115,7 +115,8 @@ describe('awaitRelease: false', () => {
       client.withLock('a', () => {}).then(() => Promise.allSettled([client.tryAcquire('a'), client.inspect('a')])),
     );
     await scene.world.advance(500);
-    expect(results.value).toMatchObject(Array(2).fill({ reason: { outcome: 'not-applied' } }));
+    const notSent = { reason: { outcome: 'not-applied' } };
+    expect(results.value).toMatchObject([notSent, notSent]);
     expect(onReleaseError.mock.calls).toMatchObject([[{ code: 'LOCKD_OUTCOME_UNKNOWN' }]]);
   });
 
