@@ -5,7 +5,7 @@ import { createMemoryDriver } from './memory-driver.ts';
  * Connects the driver that a spec names. Each driver is loaded only when it is used, so that no load generator carries
  * the code of another one.
  */
-export async function connectDriver(spec: DriverSpec, options: ConnectOptions): Promise<LockDriver | SectionDriver> {
+export async function connectDriver(spec: DriverSpec, options: ConnectOptions): Promise<LockDriver> {
   switch (spec.type) {
     case 'lockd':
       return (await import('./lockd-driver.ts')).connectLockd(spec, options);
@@ -25,6 +25,14 @@ export async function connectDriver(spec: DriverSpec, options: ConnectOptions): 
     case 'etcd-http':
     case 'etcd-http-txn':
       return (await import('./http-drivers.ts')).connectEtcdHttp(spec, options);
+    default:
+      throw new Error(`${spec.type} cannot acquire and release separately`);
+  }
+}
+
+/** Like `connectDriver`, but also connects the drivers that run whole critical sections. */
+export async function connectAnyDriver(spec: DriverSpec, options: ConnectOptions): Promise<LockDriver | SectionDriver> {
+  switch (spec.type) {
     case 'with-lock':
       return (await import('./section-drivers.ts')).connectWithLock(spec, options);
     case 'embedded':
@@ -34,5 +42,7 @@ export async function connectDriver(spec: DriverSpec, options: ConnectOptions): 
       return (await import('./section-drivers.ts')).connectRedlock(spec, options);
     case 'redlock-on-lockd':
       return (await import('./section-drivers.ts')).connectRedlockOnLockd(spec, options);
+    default:
+      return connectDriver(spec, options);
   }
 }

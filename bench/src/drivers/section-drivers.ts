@@ -4,6 +4,8 @@ import type { LockClient } from '@lockd/client';
 import type { ConnectOptions, DriverSpec, SectionDriver } from './driver.ts';
 import { loadSdk } from './lockd-driver.ts';
 
+const require = createRequire(import.meta.url);
+
 const body = async (): Promise<void> => {};
 
 /** `withLock`, with a client of a standalone cluster. */
@@ -32,7 +34,7 @@ interface Redlock {
 }
 
 function createRedlock(clients: readonly object[]): Redlock {
-  const library = createRequire(import.meta.url)('redlock') as {
+  const library = require('redlock') as {
     readonly default: new (clients: readonly object[]) => Redlock;
   };
   return new library.default(clients);

@@ -2,7 +2,7 @@
  * Entry point of the load generator. It is a separate process, so that its CPU time is counted apart from that of the
  * bench and the servers. It receives requests from the bench over Node's IPC, and ends with the bench.
  */
-import { connectDriver } from '../drivers/connect.ts';
+import { connectAnyDriver } from '../drivers/connect.ts';
 import type { LockDriver, SectionDriver } from '../drivers/driver.ts';
 import { runContended } from './contended.ts';
 import { runCycles } from './cycles.ts';
@@ -24,7 +24,7 @@ function send(message: LoadMessage): void {
 async function serve(request: LoadRequest): Promise<LoadAnswer> {
   switch (request.type) {
     case 'connect':
-      driver = await connectDriver(request.spec, request.options);
+      driver = await connectAnyDriver(request.spec, request.options);
       holding = 'run' in driver ? undefined : new Holding(driver);
       return undefined;
     case 'run':

@@ -94,12 +94,12 @@ async function measureSystem(
   const follower = servers.find(({ role }) => role === 'follower');
   const other: ServerProcess = follower ?? (servers[1] as ServerProcess);
   const connect = async (beside: ServerProcess, usage: 'uncontended' | 'contended'): Promise<LockDriver> =>
-    (await connectDriver(await specBeside(system, servers, beside, distance), {
+    connectDriver(await specBeside(system, servers, beside, distance), {
       connections: 1,
       workers: 1,
       usage,
       ttlMs: SESSION_TTL_MS,
-    })) as LockDriver;
+    });
 
   await using(connect(leader, 'uncontended'), (driver) =>
     cycles(driver, operations, (acquireMs, releaseMs) => {
