@@ -274,6 +274,7 @@ describe('no call settles before overdue signals have aborted, whatever its argu
         client.latch('l', { count: 1 }),
         client.election('e'),
         client.locks,
+        client.keyed,
       ],
     };
   }

@@ -10,8 +10,8 @@ export const LEVELS_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         module: KEEPER,
-        find: 'if (this.blocker() !== undefined || !this.#isTime())',
-        replace: 'if (!this.#isTime())',
+        find: 'this.blocker() === undefined && this.#isTime() &&',
+        replace: 'this.#isTime() &&',
       },
       {
         module: KEEPER,
