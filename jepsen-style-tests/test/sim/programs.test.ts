@@ -57,6 +57,20 @@ describe.each([
   });
 });
 
+test('watches never go back while locks change hands, the leader dies and a client closes', async () => {
+  const watching = { name: 'a', states: 20, pauseMs: 0 };
+  const { clients, tasks } = program(
+    200,
+    [0, { call: 'watch', ...watching }],
+    [0, { call: 'observe', ...watching }],
+    [100, withLock('a', 1000)],
+    [200, withLock('a', 1000, ENDLESS)],
+  );
+  const closing: Task = { client: 1, atMs: 2500, steps: [{ call: 'close', afterMs: 0 }] };
+  const faults = [{ fault: 'leader dies', client: 0, afterMs: 500, forMs: 1000 }] as const;
+  await expect(runProgram({ clients, tasks: [...tasks, closing], faults })).resolves.toBeUndefined();
+});
+
 test('two endless steals that leave reservations do not take the lock from each other for ever', async () => {
   const thief = withLock('a', 100, { ...ENDLESS, steal: true, minHold: 1000 });
   await expect(runProgram(program(0, [0, thief], [0, thief]))).resolves.toBeUndefined();
