@@ -6,8 +6,8 @@ import { fileURLToPath } from 'node:url';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 
 const textFile =
-  /\.(?:[cm]?[jt]s|json|jsonl|jsonc|md|ya?ml|html|css|sh|txt|toml|service)$|(?:^|\/)(?:\.ci\/run|LICENSE|Dockerfile|\.[\w-]+)$/;
-const sourceFile = /\.(?:[cm]?js|m?ts)$/;
+  /\.(?:[cm]?[jt]s|tsx|json|jsonl|jsonc|md|ya?ml|html|css|sh|txt|toml|service)$|(?:^|\/)(?:\.ci\/run|LICENSE|Dockerfile|\.[\w-]+)$/;
+const sourceFile = /\.(?:[cm]?js|m?ts|tsx)$/;
 const sizeBytesMax = 2 * 1024 * 1024;
 
 /** Every text file that is, or is about to be, in the repository: by path from the root, with `/`. */
