@@ -12,3 +12,10 @@ export function preciseDurationText(ms: number): string {
   if (ms < 1000) return `${Math.round(ms)} ms`;
   return ms < 10_000 ? `${(ms / 1000).toFixed(1)} s` : durationText(ms);
 }
+
+/** Formats the duration of a disk write or a round trip, or `-` if it is unknown. */
+export function latencyText(ms: number | null | undefined): string {
+  if (typeof ms !== 'number') return '-';
+  if (ms >= 1000) return `${(ms / 1000).toFixed(1)} s`;
+  return `${ms < 0.1 ? '<0.1' : ms.toFixed(ms < 10 ? 1 : 0)} ms`;
+}

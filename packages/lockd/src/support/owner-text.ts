@@ -5,9 +5,13 @@ import { type Identity, metadataWords, type Owner, printable } from '@lockd/clie
  * have 16 digits. `more` goes at the end of the parentheses.
  */
 export function ownerText(owner: Owner, ...more: readonly string[]): string {
-  const id = `${owner.isKeyed === true ? 'keyed lock' : 'session'} ${owner.session}`;
-  const [first = '', ...rest] = [...ownerWords(owner), id, ...more];
+  const [first = '', ...rest] = [...ownerParts(owner), ...more];
   return rest.length === 0 ? first : `${first} (${rest.join(', ')})`;
+}
+
+/** Returns the identity, the metadata and the ID. */
+export function ownerParts(owner: Owner): readonly string[] {
+  return [...ownerWords(owner), `${owner.isKeyed === true ? 'keyed lock' : 'session'} ${owner.session}`];
 }
 
 /** Returns the identity and the metadata. */

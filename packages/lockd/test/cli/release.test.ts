@@ -1,10 +1,10 @@
 import { connect, type LockClient } from '@lockd/client';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { release } from '../../src/cli/commands/release.ts';
-import { explain } from '../../src/cli/commands/why.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { main } from '../../src/cli/main.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { explain } from '../../src/support/lock-text.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 

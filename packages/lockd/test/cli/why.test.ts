@@ -1,8 +1,9 @@
 import { connect, type LockClient, type NameInfo } from '@lockd/client';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { inspect, list } from '../../src/cli/commands/inspect.ts';
-import { explain, why } from '../../src/cli/commands/why.ts';
+import { why } from '../../src/cli/commands/why.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
+import { explain } from '../../src/support/lock-text.ts';
 import { TestNodes } from '../support/nodes.ts';
 
 const MINUTE_MS = 60_000;

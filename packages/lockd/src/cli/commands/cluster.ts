@@ -284,7 +284,7 @@ class ClusterRun {
       `  ${command} run${flag} nightly -- sh -c 'echo "I hold $LOCKD_NAME, fencing token $LOCKD_TOKEN"; sleep 10'`,
       `  ${command} run${flag} -n nightly -- echo "runs only if the lock is free"`,
       '',
-      `Status page: http://${HOST}:${first?.clientPort}`,
+      `Dashboard: http://${HOST}:${first?.clientPort}`,
       '',
       `Data is in ${this.#dataDir}. Press Ctrl-C to stop all nodes.`,
     ];

@@ -1,7 +1,8 @@
 import type { NameInfo } from '@lockd/client';
-import { printable, type ReservationInfo } from '@lockd/client/protocol';
+import { printable } from '@lockd/client/protocol';
 import { realClock } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
+import { isBreak, keyList, RECOVERED, reservedText } from '../../support/lock-text.ts';
 import { ownerText } from '../../support/owner-text.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
@@ -16,20 +17,6 @@ const REASONS = {
   delay: 'lockDelay',
   break: 'another name of this lock was stolen; grace period for the holder',
 } as const;
-
-export const RECOVERED = 'the recovery of a keyed lock';
-
-/** Metadata that distinguishes the break of a forced release from an application's `minHold`. */
-export const BREAK_MARK = { command: 'lockd release' } as const;
-
-/** Whether the reservation is the break of a forced release. */
-export function isBreak({ metadata }: ReservationInfo): boolean {
-  return metadata?.['command'] === BREAK_MARK.command;
-}
-
-export function reservedText({ restMs, isPermanent }: ReservationInfo): string {
-  return isPermanent === true ? 'reserved without expiry' : `reserved for ${durationText(restMs)}`;
-}
 
 /** `lockd inspect NAME`: shows who holds a name and who waits for it. */
 export async function inspect(name: string, settings: Settings): Promise<number> {
@@ -111,11 +98,6 @@ function describeJobs({ completions = [], completionCount = 0, latch }: NameInfo
       `  latch: ${latch.counted} counted (${keyList(latch.keys, latch.counted)}), resets in ${durationText(latch.restMs)}`,
     );
   return lines;
-}
-
-/** Joins the first of `total` keys. */
-export function keyList(keys: readonly string[], total: number): string {
-  return [...keys.map((key) => printable(key, 'name')), ...(total > keys.length ? ['…'] : [])].join(', ');
 }
 
 function ageText(since: number | undefined): string {

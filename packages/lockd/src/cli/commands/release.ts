@@ -1,6 +1,6 @@
 import type { HolderInfo, NameInfo } from '@lockd/client';
-import { LIMITS, metadataWords, printable, withGrace } from '@lockd/client/protocol';
-import { durationText } from '../../support/duration-text.ts';
+import { LIMITS, printable, withGrace } from '@lockd/client/protocol';
+import { BREAK_MARK, describeBreak } from '../../support/lock-text.ts';
 import { ownerText } from '../../support/owner-text.ts';
 import { statementOf } from '../client/admin-client.ts';
 import { withClient } from '../client/connection.ts';
@@ -8,21 +8,12 @@ import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
-import { BREAK_MARK, isBreak } from './inspect.ts';
 
 /** An unreachable holder with the default session TTL detects the loss within this time. */
 const DEFAULT_BREAK_MS = 15_000;
 
 /** The error for a missing --holder lists at most this many. */
 const HOLDERS_SHOWN = 20;
-
-/** Describes the break of a forced release that keeps the name reserved. Returns undefined if there is none. */
-export function describeBreak({ reservations = [] }: NameInfo): string | undefined {
-  const found = reservations.find(isBreak);
-  if (found === undefined) return undefined;
-  const { command: _command, ...statement } = found.metadata ?? {};
-  return `the break after a forced release (${metadataWords(statement).join(', ')}), with ${durationText(found.restMs)} left`;
-}
 
 /**
  * `lockd release NAME --force`: takes a lock from its holder. The name stays reserved for the break period. If nobody holds

@@ -1,14 +1,9 @@
-/** The latency columns of `lockd status`, and the sentences that name what is slow. */
+/** The sentences of `lockd status` that name what is slow. */
+import { latencyText } from '../../support/duration-text.ts';
 import type { StatusRow } from '../client/cluster-status.ts';
 
 /** Latencies from this value on are pointed out. */
 const SLOW_MS = 50;
-
-export function latencyText(ms: number | null | undefined): string {
-  if (typeof ms !== 'number') return '-';
-  if (ms >= 1000) return `${(ms / 1000).toFixed(1)} s`;
-  return `${ms < 0.1 ? '<0.1' : ms.toFixed(ms < 10 ? 1 : 0)} ms`;
-}
 
 /** Returns one sentence for each resource that is slow: CPU, disk or network. */
 export function describeSlowness(nodes: readonly StatusRow[]): string[] {

@@ -2,6 +2,7 @@ import { printable, withoutSecrets } from '@lockd/client/protocol';
 import { FIRST_LEVEL, LATEST_LEVEL } from '../../lock-table/commands/levels.ts';
 import { QUORUM_LOSS_REMEDY } from '../../node/remedies.ts';
 import { realClock } from '../../support/clock.ts';
+import { latencyText } from '../../support/duration-text.ts';
 import { VERSION } from '../../support/version.ts';
 import { accessOf } from '../client/access.ts';
 import { describeClusters } from '../client/admin-client.ts';
@@ -16,7 +17,7 @@ import {
 import { endpointsOf, peersOf } from '../client/target.ts';
 import { print, printJson, table } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
-import { describeSlowness, latencyText } from './status-latency.ts';
+import { describeSlowness } from './status-latency.ts';
 
 const HEADER = 'NODE ROLE TERM COMMITTED APPLIED HELD WAITING SESSIONS CLIENTS VERSION LAG DISK RTT NOTE'.split(' ');
 

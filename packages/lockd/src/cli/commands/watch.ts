@@ -1,9 +1,9 @@
 import { isoTime, realClock } from '../../support/clock.ts';
+import { explain } from '../../support/lock-text.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
-import { explain } from './why.ts';
 
 const INTERRUPTIONS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 

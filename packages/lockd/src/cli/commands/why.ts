@@ -1,139 +1,20 @@
-import type { HolderInfo, LockClient, NameInfo } from '@lockd/client';
-import { metadataWords, printable } from '@lockd/client/protocol';
 import { realClock } from '../../support/clock.ts';
-import { durationText } from '../../support/duration-text.ts';
-import { ownerText } from '../../support/owner-text.ts';
-import { shellWord } from '../../support/shell-word.ts';
+import { chainFrom, explain, isCycle } from '../../support/lock-text.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { print, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
-import { keyList, RECOVERED, reservedText } from './inspect.ts';
-import { describeBreak } from './release.ts';
-
-/** Maximum number of locks to follow in a chain of waiting holders. */
-const LINKS_MAX = 20;
-const KEYS_SHOWN = 5;
 
 /** `lockd why NAME`: explains what blocks a lock. */
 export async function why(name: string, settings: Settings): Promise<number> {
-  const names = await withClient(settings, (client) => follow(client, name));
+  const names = await withClient(settings, async (client) => {
+    const chain = await chainFrom(name, (next) => client.inspect(next));
+    if (chain[0] !== undefined) await noteCopiedName(client, chain[0]);
+    return chain;
+  });
   const sentences = explain(names, realClock.wallMs());
   if (settings.isJson) printJson({ name, sentences, isCycle: isCycle(names), names });
   else print(...sentences);
   return EXIT.ok;
-}
-
-/** Returns the name, then the name that its holder waits for, and so on. */
-async function follow(client: LockClient, name: string): Promise<NameInfo[]> {
-  const names: NameInfo[] = [];
-  for (
-    let next: string | undefined = name;
-    next !== undefined && names.length < LINKS_MAX;
-    next = waitOf(names.at(-1))
-  ) {
-    if (names.some((info) => info.name === next)) break;
-    names.push(await client.inspect(next));
-  }
-  if (names[0] !== undefined) await noteCopiedName(client, names[0]);
-  return names;
-}
-
-function waitOf(info: NameInfo | undefined): string | undefined {
-  return info?.holders.flatMap((holder) => holder.waitsFor ?? [])[0]?.name;
-}
-
-function isCycle(names: readonly NameInfo[]): boolean {
-  const next = waitOf(names.at(-1));
-  return names.some((info) => info.name === next);
-}
-
-/** Describes who holds each lock of the chain, and what that holder is waiting for. */
-export function explain(names: readonly NameInfo[], nowMs: number): string[] {
-  const since = (time: number | undefined): string =>
-    time === undefined ? '' : durationText(Math.max(0, nowMs - time));
-  const sentences: string[] = [];
-  for (const info of names) {
-    sentences.push(stateOf(info, since));
-    const [first] = info.waiters;
-    if (first !== undefined) {
-      const waited = since(first.since);
-      const they = info.waiterCount === 1 ? '1 request is waiting' : `${info.waiterCount} requests are waiting`;
-      sentences.push(`${they}; the first${waited === '' ? '' : `, for ${waited},`} is ${ownerText(first)}.`);
-    }
-    for (const holder of info.holders.slice(0, 3)) {
-      const [wait] = holder.waitsFor ?? [];
-      if (wait === undefined) continue;
-      const who = info.holderCount === 1 ? `The holder of ${printable(info.name, 'name')}` : ownerText(holder);
-      const perhaps = wait.isCertain ? '' : ', possibly in an unrelated task';
-      sentences.push(`${who} is itself waiting for ${printable(wait.name, 'name')}${perhaps}.`);
-    }
-  }
-  if (names[0] !== undefined) sentences.push(...jobsOf(names[0]));
-  if (isCycle(names))
-    sentences.push(
-      'This is a deadlock: the sessions are waiting for each other. Acquire these locks in a consistent order, or with acquireAll.',
-    );
-  return sentences;
-}
-
-function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo): string[] {
-  const sentences: string[] = [];
-  const operand = `${name.startsWith('-') ? '-- ' : ''}${shellWord(name)}`;
-  if (completions.length > 0) {
-    const keys = completions.slice(0, KEYS_SHOWN).map(({ key }) => key);
-    sentences.push(
-      `Jobs with these keys have completed and will not run again: ${keyList(keys, completionCount)}. To allow one, run lockd reset --key KEY ${operand}.`,
-    );
-  }
-  if (latch !== undefined) {
-    const keys = keyList(latch.keys.slice(0, KEYS_SHOWN), latch.counted);
-    sentences.push(
-      `The latch of this name has counted ${latch.counted} (${keys}), and resets in ${durationText(latch.restMs)}.`,
-    );
-  }
-  return sentences;
-}
-
-function stateOf(info: NameInfo, since: (time: number | undefined) => string): string {
-  const name = printable(info.name, 'name');
-  const [holder] = info.holders;
-  const forced = describeBreak(info);
-  if (holder !== undefined) {
-    const held = since(holder.since);
-    const permits = holder.permits === undefined ? '' : ` with ${holder.permits} permits`;
-    const others = info.holderCount > 1 ? `, and by ${info.holderCount - 1} more` : '';
-    const limit = info.limit === null ? '' : ` It is a semaphore with ${info.limit} permits.`;
-    const revoked = forced === undefined ? '' : ` A permit is in ${forced}.`;
-    const gone =
-      holder.isDisconnected === true
-        ? ' Its client is disconnected. Unless it reconnects, the lock is released when the session expires.'
-        : '';
-    return `${name} is held${held === '' ? '' : ` for ${held}`}${permits} by ${ownerText(holder)}${others}.${limit}${gone}${leaseOf(holder)}${revoked}`;
-  }
-  if (forced !== undefined)
-    return `Nobody holds ${name}. It is in ${forced}. Wait for it to end: the former holder may still be working.`;
-  const { reservations = [] } = info;
-  // Other reservations protect against a holder that has not detected its loss, so they matter more than a minHold.
-  const reservation = reservations.find(({ why }) => why !== 'minHold') ?? reservations[0];
-  if (reservation !== undefined) {
-    const option = { minHold: 'minHold', delay: 'lockDelay', break: 'a steal of another name of the same lock' }[
-      reservation.why
-    ];
-    const words = metadataWords(reservation.metadata);
-    const what = reservation.isRecovered === true ? RECOVERED : option;
-    const cause = words.length === 0 ? what : `${what} (${words.join(', ')})`;
-    const operand = `${info.name.startsWith('-') ? '-- ' : ''}${shellWord(info.name)}`;
-    // Always warn: below level 3, the break of a forced release looks like any other minHold.
-    return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${cause}; lockd release --force ${operand} removes the reservation. Do that only if the former holder has stopped working.`;
-  }
-  return info.waiterCount > 0 ? `Nobody holds ${name}.` : `${name} is free.`;
-}
-
-function leaseOf({ isKeyed, restMs }: HolderInfo): string {
-  if (isKeyed !== true) return '';
-  return restMs === undefined
-    ? ' It has no expiry, so only a release ends it.'
-    : ` Unless it is extended or released, it expires within ${durationText(restMs)}.`;
 }

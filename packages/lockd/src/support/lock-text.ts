@@ -1,0 +1,145 @@
+/** Explains the state of a lock for people. The CLI and the dashboard share this wording, so it must run in a browser too. */
+import { type HolderInfo, metadataWords, type NameInfo, printable, type ReservationInfo } from '@lockd/client/protocol';
+import { durationText } from './duration-text.ts';
+import { ownerText } from './owner-text.ts';
+import { shellWord } from './shell-word.ts';
+
+/** Maximum number of locks to follow in a chain of waiting holders. */
+const LINKS_MAX = 20;
+const KEYS_SHOWN = 5;
+
+export const RECOVERED = 'the recovery of a keyed lock';
+
+/** Metadata that distinguishes the break of a forced release from an application's `minHold`. */
+export const BREAK_MARK = { command: 'lockd release' } as const;
+
+/** Whether the reservation is the break of a forced release. */
+export function isBreak({ metadata }: ReservationInfo): boolean {
+  return metadata?.['command'] === BREAK_MARK.command;
+}
+
+export function reservedText({ restMs, isPermanent }: ReservationInfo): string {
+  return isPermanent === true ? 'reserved without expiry' : `reserved for ${durationText(restMs)}`;
+}
+
+/** Describes the break of a forced release that keeps the name reserved. Returns undefined if there is none. */
+export function describeBreak({ reservations = [] }: NameInfo): string | undefined {
+  const found = reservations.find(isBreak);
+  if (found === undefined) return undefined;
+  const { command: _command, ...statement } = found.metadata ?? {};
+  return `the break after a forced release (${metadataWords(statement).join(', ')}), with ${durationText(found.restMs)} left`;
+}
+
+/** Joins the first of `total` keys. */
+export function keyList(keys: readonly string[], total: number): string {
+  return [...keys.map((key) => printable(key, 'name')), ...(total > keys.length ? ['…'] : [])].join(', ');
+}
+
+/** Returns the state of the name, then that of the name that its holder waits for, and so on. */
+export async function chainFrom(name: string, inspect: (name: string) => Promise<NameInfo>): Promise<NameInfo[]> {
+  const names: NameInfo[] = [];
+  let next: string | undefined = name;
+  while (next !== undefined && names.length < LINKS_MAX && !isCycle(names)) {
+    names.push(await inspect(next));
+    next = waitOf(names.at(-1));
+  }
+  return names;
+}
+
+function waitOf(info: NameInfo | undefined): string | undefined {
+  return info?.holders.flatMap((holder) => holder.waitsFor ?? [])[0]?.name;
+}
+
+export function isCycle(names: readonly NameInfo[]): boolean {
+  const next = waitOf(names.at(-1));
+  return names.some((info) => info.name === next);
+}
+
+/** Describes who holds each lock of the chain, and what that holder is waiting for. */
+export function explain(names: readonly NameInfo[], nowMs: number): string[] {
+  const since = (time: number | undefined): string =>
+    time === undefined ? '' : durationText(Math.max(0, nowMs - time));
+  const sentences: string[] = [];
+  for (const info of names) {
+    sentences.push(stateOf(info, since));
+    const [first] = info.waiters;
+    if (first !== undefined) {
+      const waited = since(first.since);
+      const they = info.waiterCount === 1 ? '1 request is waiting' : `${info.waiterCount} requests are waiting`;
+      sentences.push(`${they}; the first${waited === '' ? '' : `, for ${waited},`} is ${ownerText(first)}.`);
+    }
+    for (const holder of info.holders.slice(0, 3)) {
+      const [wait] = holder.waitsFor ?? [];
+      if (wait === undefined) continue;
+      const who = info.holderCount === 1 ? `The holder of ${printable(info.name, 'name')}` : ownerText(holder);
+      const perhaps = wait.isCertain ? '' : ', possibly in an unrelated task';
+      sentences.push(`${who} is itself waiting for ${printable(wait.name, 'name')}${perhaps}.`);
+    }
+  }
+  if (names[0] !== undefined) sentences.push(...jobsOf(names[0]));
+  if (isCycle(names))
+    sentences.push(
+      'This is a deadlock: the sessions are waiting for each other. Acquire these locks in a consistent order, or with acquireAll.',
+    );
+  return sentences;
+}
+
+function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo): string[] {
+  const sentences: string[] = [];
+  const operand = `${name.startsWith('-') ? '-- ' : ''}${shellWord(name)}`;
+  if (completions.length > 0) {
+    const keys = completions.slice(0, KEYS_SHOWN).map(({ key }) => key);
+    sentences.push(
+      `Jobs with these keys have completed and will not run again: ${keyList(keys, completionCount)}. To allow one, run lockd reset --key KEY ${operand}.`,
+    );
+  }
+  if (latch !== undefined) {
+    const keys = keyList(latch.keys.slice(0, KEYS_SHOWN), latch.counted);
+    sentences.push(
+      `The latch of this name has counted ${latch.counted} (${keys}), and resets in ${durationText(latch.restMs)}.`,
+    );
+  }
+  return sentences;
+}
+
+function stateOf(info: NameInfo, since: (time: number | undefined) => string): string {
+  const name = printable(info.name, 'name');
+  const [holder] = info.holders;
+  const forced = describeBreak(info);
+  if (holder !== undefined) {
+    const held = since(holder.since);
+    const permits = holder.permits === undefined ? '' : ` with ${holder.permits} permits`;
+    const others = info.holderCount > 1 ? `, and by ${info.holderCount - 1} more` : '';
+    const limit = info.limit === null ? '' : ` It is a semaphore with ${info.limit} permits.`;
+    const revoked = forced === undefined ? '' : ` A permit is in ${forced}.`;
+    const gone =
+      holder.isDisconnected === true
+        ? ' Its client is disconnected. Unless it reconnects, the lock is released when the session expires.'
+        : '';
+    return `${name} is held${held === '' ? '' : ` for ${held}`}${permits} by ${ownerText(holder)}${others}.${limit}${gone}${leaseOf(holder)}${revoked}`;
+  }
+  if (forced !== undefined)
+    return `Nobody holds ${name}. It is in ${forced}. Wait for it to end: the former holder may still be working.`;
+  const { reservations = [] } = info;
+  // Other reservations protect against a holder that has not detected its loss, so they matter more than a minHold.
+  const reservation = reservations.find(({ why }) => why !== 'minHold') ?? reservations[0];
+  if (reservation !== undefined) {
+    const option = { minHold: 'minHold', delay: 'lockDelay', break: 'a steal of another name of the same lock' }[
+      reservation.why
+    ];
+    const words = metadataWords(reservation.metadata);
+    const what = reservation.isRecovered === true ? RECOVERED : option;
+    const cause = words.length === 0 ? what : `${what} (${words.join(', ')})`;
+    const operand = `${info.name.startsWith('-') ? '-- ' : ''}${shellWord(info.name)}`;
+    // Always warn: below level 3, the break of a forced release looks like any other minHold.
+    return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${cause}; lockd release --force ${operand} removes the reservation. Do that only if the former holder has stopped working.`;
+  }
+  return info.waiterCount > 0 ? `Nobody holds ${name}.` : `${name} is free.`;
+}
+
+function leaseOf({ isKeyed, restMs }: HolderInfo): string {
+  if (isKeyed !== true) return '';
+  return restMs === undefined
+    ? ' It has no expiry, so only a release ends it.'
+    : ` Unless it is extended or released, it expires within ${durationText(restMs)}.`;
+}
