@@ -103,7 +103,11 @@ describe("embed({ peers: 'this-machine' })", { timeout: 60_000 }, () => {
     await expect(fetch(`http://127.0.0.1:${options.port + 100}/`)).rejects.toThrow('fetch failed');
     expect(statSync(join(options.dataDir, 'token')).mode & 0o777).toBe(0o600);
     await expect(embed({ port: options.port + 1 })).rejects.toThrow('already uses');
+    const watch = first.watch('job');
+    await watch.next();
+    const changed = watch.next();
     await first.once('job', { key: 'k' }, () => {});
+    expect((await changed).value).toMatchObject({ name: 'job' });
     await Promise.all([first.close(), first.close()]);
     await expect(first.cluster.settled()).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
     expect((await second.status()).term).toBe(status.node?.term);
