@@ -1,14 +1,15 @@
 import { HTML, SCRIPT_HASH, STYLE_HASH } from '#status-page';
 
-/** The status page that browsers get at the client port. It loads no other files. Its sources are in `browser`. */
+/** The dashboard that browsers get at the client port. It loads no other files. Its sources are in `browser`. */
 export const PAGE: string = HTML;
 
-/** Only the page's own script and style are allowed, and no other page may frame it. It may connect to any host, because it queries all members. */
+/** Only the page's own script, style and icon are allowed. It may connect only to the node that served it, and no other page may frame it. */
 export const PAGE_POLICY: string = [
   "default-src 'none'",
   `script-src '${SCRIPT_HASH}'`,
   `style-src '${STYLE_HASH}'`,
-  'connect-src ws: wss:',
+  'img-src data:',
+  "connect-src 'self'",
   "form-action 'none'",
   "base-uri 'none'",
   "frame-ancestors 'none'",

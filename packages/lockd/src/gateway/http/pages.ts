@@ -15,7 +15,7 @@ export interface HttpViews {
 
 const HELP = `lockd: clients connect with WebSocket (subprotocol lockd.v1.json or lockd.v1.msgpack).
 /v1/      HTTP API: POST /v1/acquire, /v1/extend and /v1/release; GET /v1/lock?name=
-/         status page: leader, holders and waiters
+/         dashboard, for browsers
 /livez    liveness probe: fails only if a restart would help
 /readyz   readiness probe: succeeds while the node serves requests
 /metrics  Prometheus metrics

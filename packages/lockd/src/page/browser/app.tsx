@@ -1,0 +1,153 @@
+import { type NodeStatus, printable } from '@lockd/client/protocol';
+import type { JSX } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { MAX_SPAN_MS } from './chart.tsx';
+import { connection, type RequestError } from './connection.ts';
+import { verdictOf } from './health.ts';
+import { LockView } from './lock-view.tsx';
+import { LocksView } from './locks-view.tsx';
+import { Login } from './login.tsx';
+import { Overview, type Sample } from './overview.tsx';
+import { clockText, Logo } from './parts.tsx';
+import { type Polled, ReportFreshness, usePoll } from './polling.ts';
+import { linkTo, type Route, useRoute } from './route.ts';
+import { SessionsView } from './sessions-view.tsx';
+
+const TABS = [
+  ['overview', 'Overview'],
+  ['locks', 'Locks'],
+  ['sessions', 'Sessions'],
+] as const;
+
+export function App(): JSX.Element {
+  const [login, setLogin] = useState<{ readonly problem: RequestError | undefined }>();
+  connection.onRefused = (problem) => setLogin({ problem });
+  if (login !== undefined) return <Login problem={login.problem} onSignedIn={() => setLogin(undefined)} />;
+  const signOut = (): void => {
+    connection.signOut();
+    setLogin({ problem: undefined });
+  };
+  return <Dashboard onSignOut={signOut} />;
+}
+
+function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Element | null {
+  const route = useRoute();
+  const [view, setView] = useState<Polled<unknown>>({});
+  const { polled, samples } = useStatus();
+  const { data: status, error } = polled;
+  const notice = noticeOf(polled, view);
+  const headline = error === undefined ? status && printable(verdictOf(status).headline) : 'Disconnected';
+  useEffect(() => {
+    document.title = headline === undefined ? 'lockd' : `${headline} · lockd`;
+    return () => {
+      document.title = 'lockd';
+    };
+  }, [headline]);
+  useEffect(() => {
+    scrollTo(0, 0);
+  }, [route]);
+  // The login may still follow.
+  if (status === undefined && error === undefined) return null;
+
+  return (
+    <div class={error !== undefined ? 'offline' : notice && 'stale'}>
+      <header class="top">
+        <div class="bar">
+          <Logo />
+          <nav>
+            {TABS.map(([name, title]) => (
+              <a key={name} href={linkTo(name)} aria-current={name.startsWith(route.view) ? 'page' : undefined}>
+                {title}
+              </a>
+            ))}
+          </nav>
+          <Search route={route} />
+          <div class="live row">
+            <span class={`dot ${notice === undefined ? 'good' : 'bad'}`} />
+            <span>
+              {notice === undefined ? 'Live' : 'Not live'}
+              {status && ` · ${printable(status.name, 'name')}`}
+            </span>
+            {connection.hasCredentials && (
+              <button type="button" onClick={onSignOut}>
+                Sign out
+              </button>
+            )}
+          </div>
+        </div>
+        {notice && (
+          <p class="notice bad" role="alert">
+            <strong>{notice.title}</strong> {notice.text}
+          </p>
+        )}
+      </header>
+      <main>
+        <ReportFreshness.Provider value={setView}>
+          {route.view === 'overview' && status && <Overview status={status} samples={samples} />}
+          {route.view === 'locks' && <LocksView prefix={route.text} />}
+          {route.view === 'lock' && <LockView key={route.text} name={route.text} />}
+          {route.view === 'sessions' && <SessionsView />}
+        </ReportFreshness.Provider>
+      </main>
+    </div>
+  );
+}
+
+/** Polls the node's status, also in a hidden tab, which keeps the charts and the title current. */
+function useStatus(): { readonly polled: Polled<NodeStatus>; readonly samples: readonly Sample[] } {
+  const samples = useRef<readonly Sample[]>([]);
+  const record = (status: NodeStatus | undefined): void => {
+    const atMs = Date.now();
+    samples.current = [...samples.current.filter((each) => each.atMs > atMs - MAX_SPAN_MS), { atMs, status }];
+  };
+  const load = async (): Promise<NodeStatus> => {
+    let status: NodeStatus | undefined;
+    try {
+      status = await connection.request<NodeStatus>((id) => ['status', id]);
+      return status;
+    } finally {
+      record(status);
+    }
+  };
+  return { polled: usePoll('', load, { isAlways: true }), samples: samples.current };
+}
+
+/** Returns why the page may be out of date, or undefined. */
+function noticeOf(node: Polled<NodeStatus>, view: Polled<unknown>): { title: string; text: string } | undefined {
+  const asOf = ({ atMs }: Polled<unknown>): string =>
+    atMs === undefined ? '' : ` The data below is from ${clockText(atMs)}.`;
+  if (node.error !== undefined)
+    return { title: 'Disconnected:', text: `${node.error.message}. Reconnecting.${asOf(node)}` };
+  if (node.data?.leader === null) {
+    const age = view.error === undefined ? ' The data below may be out of date.' : asOf(view);
+    return { title: 'No leader:', text: `${printable(node.data.name, 'name')} cannot read the current state.${age}` };
+  }
+  return view.error && { title: 'Not updating:', text: `${view.error.message}.${asOf(view)}` };
+}
+
+function Search({ route }: { readonly route: Route }): JSX.Element {
+  const input = useRef<HTMLInputElement>(null);
+  const prefix = route.view === 'locks' ? route.text : '';
+  useEffect(() => {
+    // The route follows the field with a delay, so writing it back could drop characters.
+    if (input.current !== null && (input.current !== document.activeElement || route.view !== 'locks'))
+      input.current.value = prefix;
+  }, [prefix, route.view]);
+  const search = (text: string): void => {
+    // One entry in the browser's history for the whole search.
+    if (route.view === 'locks') location.replace(linkTo('locks', text));
+    else location.assign(linkTo('locks', text));
+  };
+  return (
+    <input
+      ref={input}
+      class="search"
+      type="search"
+      placeholder="Lock prefix"
+      aria-label="Search locks by prefix"
+      autocapitalize="off"
+      spellcheck={false}
+      onInput={({ currentTarget }) => search(currentTarget.value)}
+    />
+  );
+}

@@ -1,0 +1,147 @@
+import {
+  type ClientMessage,
+  type ErrorCode,
+  originalName,
+  PROTOCOL_VERSION,
+  printable,
+  REPLY,
+  type ServerMessage,
+  SUBPROTOCOL_JSON,
+  TYPE,
+} from '@lockd/client/protocol';
+
+const TIMEOUT_MS = 5000;
+const STORAGE_KEY = 'credentials';
+/** Includes the path: behind a proxy, the root may belong to another service, which must not get the auth token. */
+const OWN_URL = `${location.protocol === 'https:' ? 'wss' : 'ws'}://${location.host}${location.pathname}`;
+
+/** A failed request. The message is safe to display. `code` is set if the node replied with an error. */
+export class RequestError extends Error {
+  readonly code: ErrorCode | undefined;
+
+  constructor(message: string, code?: ErrorCode) {
+    super(message);
+    this.code = code;
+  }
+}
+
+interface Pending {
+  resolve(value: unknown): void;
+  reject(error: RequestError): void;
+  readonly timer: number;
+}
+
+/** The page's only connection, to the node that served it. It is opened again by the next request after a failure. */
+export class Connection {
+  /** Called when the node has refused the connection's auth token, or its lack of one. */
+  onRefused: (error: RequestError) => void = () => {};
+  #credentials = stored(() => sessionStorage.getItem(STORAGE_KEY)) ?? null;
+  #socket: WebSocket | undefined;
+  /** Messages that wait for the socket to open. */
+  #unsent: ClientMessage[] = [];
+  readonly #pending = new Map<number, Pending>();
+  #nextId = 1;
+  /** Rejected credentials are not sent again, because the node counts every failed attempt. */
+  #refusal: RequestError | undefined;
+
+  get hasCredentials(): boolean {
+    return this.#credentials !== null;
+  }
+
+  /** Resolves with the result, in which names and metadata are as users wrote them. Rejects with a {@link RequestError}. */
+  request<Result>(build: (id: number) => ClientMessage): Promise<Result> {
+    if (this.#refusal !== undefined) return Promise.reject(this.#refusal);
+    const id = this.#nextId++;
+    return new Promise<Result>((resolve, reject) => {
+      const timer = setTimeout(() => this.#timeOut(id), TIMEOUT_MS);
+      this.#pending.set(id, { resolve, reject, timer });
+      this.#socket ??= this.#open();
+      this.#unsent.push(build(id));
+      if (this.#socket.readyState === WebSocket.OPEN) this.#socket.send(JSON.stringify(this.#unsent.splice(0)));
+    });
+  }
+
+  /** Connects with this auth token, and keeps it for this browser tab. Rejects with a {@link RequestError}. */
+  async signIn(typed: string): Promise<void> {
+    this.signOut();
+    this.#credentials = typed;
+    this.#refusal = undefined;
+    await this.request((id) => ['status', id]);
+    stored(() => sessionStorage.setItem(STORAGE_KEY, typed));
+  }
+
+  signOut(): void {
+    this.#credentials = null;
+    stored(() => sessionStorage.removeItem(STORAGE_KEY));
+    this.#refusal = new RequestError('signed out', 'LOCKD_UNAUTHORIZED');
+    this.#close(this.#refusal);
+  }
+
+  #open(): WebSocket {
+    const socket = new WebSocket(OWN_URL, SUBPROTOCOL_JSON);
+    const hello = { version: PROTOCOL_VERSION, client: 'lockd-page', credentials: this.#credentials };
+    socket.onopen = () => {
+      socket.send(JSON.stringify([['hello', hello]]));
+      if (this.#unsent.length > 0) socket.send(JSON.stringify(this.#unsent.splice(0)));
+    };
+    socket.onclose = () => this.#close(new RequestError('the node cannot be reached'));
+    socket.onmessage = (event: MessageEvent<string>) => {
+      for (const reply of JSON.parse(event.data, unescaped) as ServerMessage[]) this.#receive(reply);
+    };
+    return socket;
+  }
+
+  #receive(reply: ServerMessage): void {
+    if (reply[TYPE] === 'result') this.#take(reply[REPLY.result.id])?.resolve(reply[REPLY.result.value]);
+    if (reply[TYPE] !== 'error') return;
+    const error = new RequestError(printable(reply[REPLY.error.message]), reply[REPLY.error.code]);
+    const id = reply[REPLY.error.number];
+    if (id !== 0) {
+      this.#take(id)?.reject(error);
+      return;
+    }
+    if (error.code === 'LOCKD_UNAUTHORIZED') {
+      this.#refusal = error;
+      this.onRefused(error);
+    }
+    this.#close(error);
+  }
+
+  /** A port-forward that has died may leave the socket open, so only a new one can recover. */
+  #timeOut(id: number): void {
+    if (this.#pending.has(id)) this.#close(new RequestError('the node does not respond'));
+  }
+
+  #close(error: RequestError): void {
+    const socket = this.#socket;
+    this.#socket = undefined;
+    this.#unsent = [];
+    if (socket !== undefined) Object.assign(socket, { onopen: null, onclose: null, onmessage: null }).close();
+    for (const id of [...this.#pending.keys()]) this.#take(id)?.reject(error);
+  }
+
+  #take(id: number): Pending | undefined {
+    const pending = this.#pending.get(id);
+    this.#pending.delete(id);
+    clearTimeout(pending?.timer);
+    return pending;
+  }
+}
+
+/** Converts the strings and keys of a reply from their wire form. */
+function unescaped(_key: string, value: unknown): unknown {
+  if (typeof value === 'string') return originalName(value);
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [originalName(key), item]));
+}
+
+/** A browser that blocks site data throws on each use of `sessionStorage`. */
+function stored<Value>(use: () => Value): Value | undefined {
+  try {
+    return use();
+  } catch {
+    return undefined;
+  }
+}
+
+export const connection: Connection = new Connection();

@@ -1,0 +1,155 @@
+import {
+  canonicalName,
+  type HoldInfo,
+  type LockHistory,
+  type PastHold,
+  type Period,
+  printable,
+} from '@lockd/client/protocol';
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { preciseDurationText } from '../../support/duration-text.ts';
+import { ownerParts } from '../../support/owner-text.ts';
+import { connection } from './connection.ts';
+import { Badge, Card, type Column, clockText, countText, Missing, Table, type Tone, Who } from './parts.tsx';
+import { usePoll } from './polling.ts';
+
+const HOLDS_SHOWN = 50;
+/** Holds that overlap, such as permits, get rows of their own in the timeline, up to this many. */
+const MAX_LANES = 6;
+/** Each request reads files on all nodes. */
+const POLL_INTERVAL_MS = 10_000;
+
+type Hold = HoldInfo & Partial<PastHold>;
+
+const COLUMNS: readonly Column<Hold>[] = [
+  {
+    title: 'Holder',
+    cell: (hold) => <Who owner={hold} isBrief more={notesOf(hold)} />,
+  },
+  {
+    title: 'From',
+    kind: 'short',
+    cell: ({ since, isApproximate }) => `${isApproximate ? 'about ' : ''}${clockText(since)}`,
+  },
+  {
+    title: 'Held for',
+    kind: 'number',
+    cell: ({ since, until = Date.now() }) => preciseDurationText(Math.max(0, until - since)),
+  },
+  { title: 'End', kind: 'short', cell: (hold) => <Badge tone={toneOf(hold)}>{endOf(hold)}</Badge> },
+];
+
+function endOf({ cause }: Hold): string {
+  return cause === undefined ? 'still held' : printable(cause.replace('-', ' '));
+}
+
+function toneOf({ cause }: Hold): Tone {
+  return cause === undefined ? 'info' : cause === 'released' || cause === 'closed' ? 'good' : 'bad';
+}
+
+function notesOf({ waiters = 0, takenBy }: Hold): string[] {
+  return [
+    ...(waiters > 0 ? [`${countText(waiters)} waiting at the end`] : []),
+    ...(takenBy === undefined ? [] : [`taken by ${ownerParts(takenBy)[0]}`]),
+  ];
+}
+
+/** The notable holds of a lock, as a timeline and as a list. */
+export function History({ name }: { readonly name: string }): JSX.Element {
+  const [until, setUntil] = useState<number | null>(null);
+  const polled = usePoll(
+    String(until),
+    () => connection.request<LockHistory>((id) => ['history', id, canonicalName(name), null, until, HOLDS_SHOWN]),
+    { intervalMs: POLL_INTERVAL_MS },
+  );
+  const { data, atMs = 0, error } = polled;
+  const picker = (
+    <label class="row">
+      <small>Up to</small>
+      <input
+        type="datetime-local"
+        onChange={({ currentTarget }) => {
+          // The field has minutes, and the user means all of the minute.
+          const wallMs = new Date(currentTarget.value).getTime() + 59_999;
+          setUntil(wallMs >= 0 ? wallMs : null);
+        }}
+      />
+    </label>
+  );
+  if (data === undefined) {
+    return (
+      <Card title="History" aside={picker}>
+        <Missing polled={polled} />
+      </Card>
+    );
+  }
+  const holds: readonly Hold[] = [...data.current, ...data.holds];
+  const period = { since: Math.min(...holds.map(({ since }) => since)), until: Math.min(until ?? atMs, atMs) };
+  const gaps = data.gaps.filter((gap) => gap.since > 0 && gap.until > period.since);
+  const start = data.gaps.find((gap) => gap.since === 0);
+  const notes = [
+    'Only holds that were long, made others wait, or were lost are recorded.',
+    data.isMore ? 'Set a time to see earlier ones.' : start && `The records begin at ${clockText(start.until)}.`,
+    gaps.length > 0 && 'Holds that ended in the hatched periods may be missing.',
+    data.missingNodes.length > 0 && printable(`The records of ${data.missingNodes.join(', ')} are missing.`),
+    error && `Not updated since ${clockText(atMs)}: ${error.message}.`,
+  ];
+  return (
+    <Card title="History" aside={picker} footer={<small>{notes.filter(Boolean).join(' ')}</small>}>
+      {holds.length > 0 && <Timeline period={period} holds={holds} gaps={gaps} />}
+      <Table
+        rows={holds}
+        columns={COLUMNS}
+        keyOf={({ session, handle, token }) => `${session}/${handle}/${token}`}
+        empty="No holds are recorded."
+      />
+    </Card>
+  );
+}
+
+interface TimelineProps {
+  readonly period: Period;
+  readonly holds: readonly Hold[];
+  readonly gaps: readonly Period[];
+}
+
+function Timeline({ period, holds, gaps }: TimelineProps): JSX.Element {
+  const percentOf = (wallMs: number): number =>
+    100 * Math.min(1, Math.max(0, (wallMs - period.since) / Math.max(1, period.until - period.since)));
+  const placeOf = ({ since, until = period.until }: Hold | Period): { left: string; right: string } => ({
+    left: `${percentOf(since)}%`,
+    right: `${100 - percentOf(until)}%`,
+  });
+  const ends: number[] = [];
+  const placed = holds
+    .toSorted((a, b) => a.since - b.since)
+    .map((hold) => {
+      const free = hold.mode === 'exclusive' ? 0 : ends.findIndex((end) => end <= hold.since);
+      const lane = free >= 0 ? free : Math.min(ends.length, MAX_LANES - 1);
+      ends[lane] = hold.until ?? Number.POSITIVE_INFINITY;
+      return { hold, lane };
+    });
+  return (
+    <>
+      <div class="timeline" role="img" aria-label="Timeline of the holds in the table">
+        {gaps.map((gap) => (
+          <span key={gap.since} class="gap" style={placeOf(gap)} title="Holds may be missing" />
+        ))}
+        {placed.map(({ hold, lane }) => (
+          <span
+            key={`${hold.session}/${hold.handle}/${hold.token}`}
+            class={toneOf(hold)}
+            style={{ ...placeOf(hold), top: `${(100 * lane) / ends.length}%`, height: `${100 / ends.length}%` }}
+            title={`${ownerParts(hold)[0]}, from ${clockText(hold.since)}: ${endOf(hold)}`}
+          />
+        ))}
+      </div>
+      <div class="axis">
+        {[0, 0.5, 1].map((share) => (
+          <small key={share}>{clockText(period.since + share * (period.until - period.since))}</small>
+        ))}
+      </div>
+    </>
+  );
+}

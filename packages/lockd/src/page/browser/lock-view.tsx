@@ -1,0 +1,131 @@
+import { canonicalName, type HolderInfo, type NameInfo, printable } from '@lockd/client/protocol';
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { chainFrom, explain, isCycle } from '../../support/lock-text.ts';
+import { connection } from './connection.ts';
+import { History } from './history.tsx';
+import { KindBadge } from './locks-view.tsx';
+import { ageText, Badge, Card, type Column, countText, LockLink, Missing, Name, Table, Who } from './parts.tsx';
+import { useViewData } from './polling.ts';
+
+/** Rows of a list until the user asks for all. */
+const FIRST_ROWS = 5;
+
+type Waiter = NameInfo['waiters'][number];
+
+const HOLDERS: readonly Column<HolderInfo>[] = [
+  {
+    title: 'Holder',
+    cell: (holder) => (
+      <Who owner={holder} more={[`fencing token ${holder.token}`]}>
+        {holder.permits !== undefined && <Badge tone="plain">{holder.permits} permits</Badge>}
+        {holder.isDisconnected === true && <Badge tone="warn">disconnected</Badge>}
+      </Who>
+    ),
+  },
+  { title: 'Held for', kind: 'number', cell: ({ since }) => ageText(since) || undefined },
+];
+
+const WAITERS: readonly Column<Waiter>[] = [
+  {
+    title: 'Waiter',
+    cell: (waiter) => <Who owner={waiter}>{waiter.mode === 'shared' && <Badge tone="plain">shared</Badge>}</Who>,
+  },
+  { title: 'Position', kind: 'number', cell: ({ position }) => position },
+  { title: 'Waited', kind: 'number', cell: ({ since }) => ageText(since) || undefined },
+];
+
+/** One lock: what `lockd why` prints, its holders, its queue and its history. */
+export function LockView({ name }: { readonly name: string }): JSX.Element {
+  const polled = useViewData(name, () =>
+    chainFrom(name, (next) => connection.request<NameInfo>((id) => ['inspect', id, canonicalName(next)])),
+  );
+  const chain = polled.data ?? [];
+  const [info, ...blockers] = chain;
+  return (
+    <>
+      <section class="card data">
+        <header>
+          <div class="row">
+            <h1>
+              <Name name={name} />
+            </h1>
+            {info && <StateBadge info={info} />}
+            {info && <KindBadge info={info} />}
+            {isCycle(chain) && <Badge tone="bad">deadlock</Badge>}
+          </div>
+        </header>
+        {info === undefined ? (
+          <Missing polled={polled} />
+        ) : (
+          <ul class="why" aria-label="Why">
+            {explain(chain, Date.now()).map((sentence, at) => (
+              <li key={at}>{withSoftDetails(printable(sentence))}</li>
+            ))}
+          </ul>
+        )}
+        {blockers.length > 0 && (
+          <footer class="row">
+            Also involved:
+            {blockers.map((blocker) => (
+              <LockLink key={blocker.name} name={blocker.name} />
+            ))}
+          </footer>
+        )}
+      </section>
+      {info && <Requests title="Holders" rows={info.holders} total={info.holderCount} columns={HOLDERS} />}
+      {info && <Requests title="Queue" rows={info.waiters} total={info.waiterCount} columns={WAITERS} />}
+      <History name={name} />
+    </>
+  );
+}
+
+/** Tones down the parentheses that end in an ID, so that names and ages stand out. */
+function withSoftDetails(sentence: string): (string | JSX.Element)[] {
+  return sentence
+    .split(/(\([^()]*(?:session|keyed lock) \d+\))/)
+    .map((part, at) => (at % 2 === 0 ? part : <small key={at}>{part}</small>));
+}
+
+function StateBadge({ info: { holderCount, reservationCount } }: { readonly info: NameInfo }): JSX.Element {
+  if (holderCount > 0) return <Badge tone="info">held</Badge>;
+  return reservationCount === undefined ? <Badge tone="good">free</Badge> : <Badge tone="warn">reserved</Badge>;
+}
+
+interface RequestsProps<Row> {
+  readonly title: string;
+  /** The first ones of `total`. */
+  readonly rows: readonly Row[];
+  readonly total: number;
+  readonly columns: readonly Column<Row>[];
+}
+
+function Requests<Row extends HolderInfo | Waiter>({
+  title,
+  rows,
+  total,
+  columns,
+}: RequestsProps<Row>): JSX.Element | null {
+  const [isExpanded, setExpanded] = useState(false);
+  if (total === 0) return null;
+  const shown = isExpanded ? rows : rows.slice(0, FIRST_ROWS);
+  return (
+    <Card
+      title={title}
+      aside={
+        <div class="row">
+          <small>
+            {shown.length < total ? `first ${countText(shown.length)} of ${countText(total)}` : countText(total)}
+          </small>
+          {rows.length > FIRST_ROWS && (
+            <button type="button" onClick={() => setExpanded(!isExpanded)}>
+              {isExpanded ? 'Show fewer' : 'Show more'}
+            </button>
+          )}
+        </div>
+      }
+    >
+      <Table rows={shown} columns={columns} keyOf={({ session, handle }) => `${session}/${handle}`} empty="" />
+    </Card>
+  );
+}

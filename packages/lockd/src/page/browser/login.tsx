@@ -1,0 +1,59 @@
+import type { JSX } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { connection, type RequestError } from './connection.ts';
+import { Logo } from './parts.tsx';
+
+/** The node's reply to a page without an auth token. That is the expected first step, and no error. */
+const NEEDS_TOKEN = 'Enter an auth token.';
+const NOT_ACCEPTED = 'This node does not accept that token.';
+
+interface LoginProps {
+  /** Why the node refused the page. Undefined after the user has signed out. */
+  readonly problem: RequestError | undefined;
+  readonly onSignedIn: () => void;
+}
+
+export function Login({ problem, onSignedIn }: LoginProps): JSX.Element {
+  const [failure, setFailure] = useState(problem);
+  const [isBusy, setBusy] = useState(false);
+  const input = useRef<HTMLInputElement>(null);
+  useEffect(() => input.current?.focus(), []);
+
+  const submit = async (): Promise<void> => {
+    setBusy(true);
+    try {
+      await connection.signIn(input.current?.value ?? '');
+      onSignedIn();
+    } catch (error) {
+      setFailure(error as RequestError);
+    }
+    setBusy(false);
+  };
+
+  return (
+    <main class="login">
+      <form
+        class="card"
+        onSubmit={(event) => {
+          event.preventDefault();
+          void submit();
+        }}
+      >
+        <Logo />
+        <h1>Sign in to this cluster</h1>
+        <p>Enter one of its auth tokens. The dashboard only reads, and forgets the token when you close this tab.</p>
+        <label for="credentials">Auth token</label>
+        <input id="credentials" ref={input} type="password" autocomplete="off" required />
+        {failure && failure.message !== NEEDS_TOKEN && <p role="alert">{problemText(failure)}</p>}
+        <button type="submit" disabled={isBusy}>
+          Sign in
+        </button>
+      </form>
+    </main>
+  );
+}
+
+/** The node's own text for a wrong auth token is about options of the SDK. */
+function problemText({ message }: RequestError): string {
+  return message.includes('LOCKD_CREDENTIALS') ? NOT_ACCEPTED : `Cannot sign in: ${message}.`;
+}

@@ -1,0 +1,150 @@
+/** Components and formats that several views share. Users' text is only ever inserted as text, escaped as in the output of the CLI. */
+import { type Owner, printable } from '@lockd/client/protocol';
+import type { ComponentChildren, JSX } from 'preact';
+import { durationText } from '../../support/duration-text.ts';
+import { ownerParts } from '../../support/owner-text.ts';
+import type { Polled } from './polling.ts';
+import { linkTo } from './route.ts';
+
+export function countText(count: number): string {
+  return Math.round(count).toLocaleString('en-US');
+}
+
+export function ageText(since: number | undefined): string {
+  return since === undefined ? '' : durationText(Math.max(0, Date.now() - since));
+}
+
+/** The local time, with the date unless that is today. */
+export function clockText(wallMs: number): string {
+  const time = new Date(wallMs);
+  const isToday = time.toDateString() === new Date().toDateString();
+  const day = isToday ? '' : `${time.toLocaleDateString('en-US', { month: 'short', day: 'numeric' })}, `;
+  return `${day}${time.toLocaleTimeString('en-GB')}`;
+}
+
+export function Logo(): JSX.Element {
+  return (
+    <span class="logo">
+      <svg viewBox="0 0 24 24" aria-hidden="true">
+        <path d="M8 11V7a4 4 0 0 1 8 0v4" fill="none" stroke="currentColor" stroke-width="2.5" />
+        <rect x="4" y="10" width="16" height="12" rx="3" fill="currentColor" />
+      </svg>
+      lockd
+    </span>
+  );
+}
+
+/** With `bdi`, right-to-left text does not reorder its neighbors. */
+export function Name({ name }: { readonly name: string }): JSX.Element {
+  return <bdi class="name">{printable(name, 'name')}</bdi>;
+}
+
+export function LockLink({ name }: { readonly name: string }): JSX.Element {
+  return (
+    <a href={linkTo('lock', name)}>
+      <Name name={name} />
+    </a>
+  );
+}
+
+export type Tone = 'good' | 'warn' | 'bad' | 'info' | 'plain';
+
+export function Badge({ tone, children }: { readonly tone: Tone; readonly children: ComponentChildren }): JSX.Element {
+  return <span class={`badge ${tone}`}>{children}</span>;
+}
+
+interface WhoProps {
+  readonly owner: Owner;
+  /** Leaves out the session ID, unless nothing else is known. */
+  readonly isBrief?: boolean;
+  /** Follows the details. */
+  readonly more?: readonly string[];
+  /** Badges next to the name. */
+  readonly children?: ComponentChildren;
+}
+
+/** A holder, waiter or session: its name, and the details in a second line. */
+export function Who({ owner, isBrief = false, more = [], children }: WhoProps): JSX.Element {
+  const [first, ...others] = ownerParts(owner);
+  const details = [...(isBrief ? others.slice(0, -1) : others), ...more];
+  return (
+    <div class="owner">
+      <div class="row">
+        <bdi>{first}</bdi>
+        {children}
+      </div>
+      <small class={isBrief ? 'brief' : undefined} title={details.join(', ')}>
+        {details.flatMap((detail, at) => [at > 0 && ' · ', <bdi key={at}>{detail}</bdi>])}
+      </small>
+    </div>
+  );
+}
+
+interface CardProps {
+  readonly title: ComponentChildren;
+  /** At the right end of the header. */
+  readonly aside?: ComponentChildren;
+  readonly footer?: ComponentChildren;
+  readonly children: ComponentChildren;
+}
+
+export function Card({ title, aside, footer, children }: CardProps): JSX.Element {
+  return (
+    <section class="card data">
+      <header class="row">
+        <h2>{title}</h2>
+        {aside}
+      </header>
+      {children}
+      {footer ? <footer class="row">{footer}</footer> : undefined}
+    </section>
+  );
+}
+
+/** Stands in for data that has not been loaded. */
+export function Missing({ polled: { error } }: { readonly polled: Polled<unknown> }): JSX.Element {
+  return <p class="empty">{error === undefined ? 'Loading…' : `Not available: ${error.message}.`}</p>;
+}
+
+export interface Column<Row> {
+  readonly title: string;
+  /** Narrow columns. The others share the rest of the width. */
+  readonly kind?: 'number' | 'short';
+  readonly cell: (row: Row) => ComponentChildren;
+}
+
+interface TableProps<Row> {
+  readonly rows: readonly Row[];
+  readonly columns: readonly Column<Row>[];
+  readonly keyOf: (row: Row) => string | number;
+  /** Shown instead of a table without rows. */
+  readonly empty: ComponentChildren;
+}
+
+export function Table<Row>({ rows, columns, keyOf, empty }: TableProps<Row>): JSX.Element {
+  if (rows.length === 0) return <p class="empty">{empty}</p>;
+  return (
+    <table>
+      <thead>
+        <tr>
+          {columns.map(({ title, kind }) => (
+            <th key={title} class={kind} scope="col">
+              {title}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map((row) => (
+          <tr key={keyOf(row)}>
+            {columns.map(({ title, kind, cell }) => (
+              <td key={title} class={kind} data-title={title}>
+                {cell(row)}
+              </td>
+            ))}
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

@@ -1,0 +1,59 @@
+import type { SessionInfo, SessionList } from '@lockd/client/protocol';
+import type { JSX } from 'preact';
+import { connection } from './connection.ts';
+import { ageText, Badge, Card, type Column, countText, LockLink, Missing, Table, Who } from './parts.tsx';
+import { useViewData } from './polling.ts';
+
+const SESSIONS_SHOWN = 100;
+const LOCKS_SHOWN = 3;
+
+const COLUMNS: readonly Column<SessionInfo>[] = [
+  {
+    title: 'Client',
+    cell: (session) => (
+      <Who owner={session}>
+        {session.isDisconnected && <Badge tone="warn">disconnected</Badge>}
+        {session.ending && <Badge tone="bad">ending</Badge>}
+      </Who>
+    ),
+  },
+  {
+    title: 'Oldest locks',
+    cell: ({ locks }) =>
+      locks.length > 0 && (
+        <div class="row">
+          {locks.slice(0, LOCKS_SHOWN).map(({ name }, at) => (
+            <LockLink key={at} name={name} />
+          ))}
+        </div>
+      ),
+  },
+  { title: 'Held', kind: 'number', cell: ({ held }) => countText(held) },
+  { title: 'Waiting', kind: 'number', cell: ({ waiting }) => countText(waiting) },
+  { title: 'Age', kind: 'number', cell: ({ since }) => ageText(since) || undefined },
+];
+
+export function SessionsView(): JSX.Element {
+  const polled = useViewData('', () => connection.request<SessionList>((id) => ['sessions', id, SESSIONS_SHOWN]));
+  const { sessions, total = 0 } = polled.data ?? {};
+  const count = sessions && `${sessions.length < total ? `first ${sessions.length} of ` : ''}${countText(total)}`;
+  return (
+    <Card
+      title="Sessions"
+      aside={count && <small>{count} open, sorted by locks held</small>}
+      footer={
+        total > 0 && (
+          <small>
+            To stop a client that leaks locks, run <code>lockd sessions end ID</code>.
+          </small>
+        )
+      }
+    >
+      {sessions === undefined ? (
+        <Missing polled={polled} />
+      ) : (
+        <Table rows={sessions} columns={COLUMNS} keyOf={({ session }) => session} empty="No client is connected." />
+      )}
+    </Card>
+  );
+}

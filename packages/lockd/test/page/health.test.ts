@@ -1,0 +1,23 @@
+import type { Member, NodeStatus } from '@lockd/client/protocol';
+import { expect, test } from 'vitest';
+import { verdictOf } from '../../src/page/browser/health.ts';
+
+const voters = (count: number): Member[] =>
+  Array.from({ length: count }, (_, at) => ({ name: `n${at + 1}`, client: null, role: 'voter' }));
+const HEALTHY = { name: 'n1', role: 'follower', reason: null, leader: 'n2', members: voters(3), peers: ['n2', 'n3'] };
+
+test.each<[string, Partial<NodeStatus>, string, string]>([
+  ['all voters', {}, 'Healthy', 'tolerates the failure of 1 of its 3 voters'],
+  ['one voter', { leader: 'n1', members: voters(1), peers: [] }, 'Healthy', 'the only voter'],
+  ['two voters', { members: voters(2) }, 'Healthy', 'Any failure of a voter may stop'],
+  ['two of three', { peers: ['n2'] }, 'Degraded', 'n1 cannot reach n3. n2 is the leader. Any further failure'],
+  ['four of five', { members: voters(5), peers: ['n2', 'n3', 'n4'] }, 'Degraded', '1 of its 4 reachable voters'],
+  ['a stalled disk', { reason: 'the disk is stalled' }, 'Needs attention', 'n1: the disk is stalled.'],
+  ['a warning', { warnings: ['another cluster'] }, 'Needs attention', 'Warning: another cluster.'],
+  ['an election', { leader: null }, 'No leader', 'until an election succeeds'],
+  ['a minority', { leader: null, peers: [] }, 'No leader', 'reaches 1 of 3 voters, and a quorum needs 2'],
+  ['a damaged node', { role: 'damaged', reason: 'bad block' }, 'n1 is not serving (damaged)', 'bad block'],
+])('the verdict for %s', (_, change, headline, text) => {
+  const verdict = verdictOf({ ...HEALTHY, ...change } as NodeStatus);
+  expect([verdict.headline, verdict.sentences.join(' ')]).toEqual([headline, expect.stringContaining(text)]);
+});
