@@ -25,19 +25,21 @@ type Arguments = Readonly<Record<string, unknown>>;
 export class InitHandler {
   readonly #dependencies: InitHandlerDependencies;
   #reservation: { readonly connection: Connection; readonly cancelExpiry: () => void } | undefined;
+  /** The connection whose bootstrap is running. That outlasts an interrupted command, and reports no cluster until it ends. */
+  #founder: Connection | undefined;
 
   constructor(dependencies: InitHandlerDependencies) {
     this.#dependencies = dependencies;
   }
 
   get isReserved(): boolean {
-    return this.#reservation !== undefined;
+    return this.#reservation !== undefined || this.#founder !== undefined;
   }
 
   /** Reserves the instance, or renews the reservation. */
   reserve(connection: Connection): AdminAnswer {
     const { clock, report } = this.#dependencies;
-    if (this.#reservation !== undefined && this.#reservation.connection !== connection)
+    if ((this.#reservation?.connection ?? this.#founder ?? connection) !== connection)
       return refused('reserved', 'another lockd init is in progress');
     this.#reservation?.cancelExpiry();
     this.#reservation = { connection, cancelExpiry: clock.after(RESERVATION_MS, () => connection.cut()) };
@@ -64,7 +66,10 @@ export class InitHandler {
     const { cluster } = report();
     if (cluster !== null && cluster.family !== replaced?.family)
       return refused('initialized', `it belongs to cluster ${cluster.id}`);
-    await member.bootstrap(newName(), replaced, isCount(above) ? above : 0);
+    this.#founder = connection;
+    await member.bootstrap(newName(), replaced, isCount(above) ? above : 0).finally(() => {
+      this.#founder = undefined;
+    });
     log.info('created a cluster', { clusterId: member.record?.cluster.id, replaces: replaced?.id });
     return { ok: true, cluster: member.record?.cluster };
   }
