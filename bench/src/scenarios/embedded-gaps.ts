@@ -1,12 +1,12 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { Application, type Gap } from '../embedded/application.ts';
+import { Application, DEADLINE_MS, type Gap } from '../embedded/application.ts';
 import { Fleet, type Instance, type Role } from '../embedded/fleet.ts';
 import { hasPm2, Pm2 } from '../embedded/pm2.ts';
 import { cpuBetween, readProcessUsage } from '../measure/process-cpu.ts';
 import { median } from '../measure/statistics.ts';
-import { pause } from '../processes/children.ts';
+import { pause, waitUntil } from '../processes/children.ts';
 import { findFreePorts } from '../processes/ports.ts';
 import { formatCount, formatMebibytes, formatNumber } from '../report/format.ts';
 import { ABSENT, type Findings, type Table } from '../report/report.ts';
@@ -160,6 +160,8 @@ function underPm2(name: string, event: (pm2: Pm2, killHost: () => Promise<void>)
       const witness = application.start({ ...settings, isWitness: true });
       return await application.measure(witness, async () => {
         await event(pm2, () => application.kill(host));
+        // The check takes CPU time that the takeover needs.
+        await pause(1500);
         if ((await hostOf(port, dataDir)) === host) throw new Error(`${name} has not ended the host process`);
       });
     } finally {
@@ -172,8 +174,14 @@ function underPm2(name: string, event: (pm2: Pm2, killHost: () => Promise<void>)
 /** Returns the ID of the process that hosts the node of `'this-machine'`. */
 async function hostOf(port: number, dataDir: string): Promise<number> {
   const args = ['status', '--peers', 'this-machine', '--port', String(port), '--data-dir', dataDir, '-o', 'json'];
-  const { stdout } = await promisify(execFile)(process.execPath, [LOCKD_BIN, ...args]);
-  return (JSON.parse(stdout) as LockdStatus).nodes[0]?.pid as number;
+  let output: { readonly stdout: string } | undefined;
+  // The command fails during a takeover.
+  const hasSucceeded = async (): Promise<boolean> => {
+    output = await promisify(execFile)(process.execPath, [LOCKD_BIN, ...args]).catch(() => undefined);
+    return output !== undefined;
+  };
+  await waitUntil('lockd status', hasSucceeded, DEADLINE_MS, 500);
+  return (JSON.parse(output?.stdout ?? '') as LockdStatus).nodes[0]?.pid as number;
 }
 
 /** Measures eight instances, of which seven have a seat, and a process with the SDK alone. */
