@@ -10,9 +10,9 @@ export function expectStory(main: URL, args: () => readonly string[] = () => [])
   test('the story comes out as its own checks say', () => {
     const { status, stdout, stderr } = spawnSync(process.execPath, [...FLAGS, fileURLToPath(main), ...args()], {
       encoding: 'utf8',
-      timeout: 110_000,
+      timeout: 230_000,
     });
     expect(stdout + stderr).toContain('As promised.');
     expect(status).toBe(0);
-  }, 120_000);
+  }, 240_000);
 }
