@@ -61,3 +61,18 @@ test('an extended lease counts from the sending of the extension, however late i
   expect(extending.state).toBe('fulfilled');
   expect(acquiring.value?.remaining).toBeLessThanOrEqual(10_000 * 0.98 - 100 - 900);
 });
+
+test('a duplicate of `once` resolves if its key completes before the cancel of its timed-out wait arrives', async () => {
+  const { world, cluster, client } = await connected();
+  cluster.occupy('a');
+  const duplicate = outcome(client.once('a', { key: 'k', wait: 500 }, () => {}));
+  await world.settle();
+  const [, session, seq] = cluster.sent('acquire')[0] ?? [];
+  cluster.loses = ([type]) => type === 'ended';
+  cluster.intercept = (connection, [type]) => {
+    if (type === 'cancel') connection.push(['ok', session as number, seq as number, { done: true }]);
+    return type === 'cancel';
+  };
+  await world.advance(600);
+  expect(duplicate.value).toEqual({ ran: false });
+});

@@ -298,9 +298,10 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   /** The response `ok` to an acquire: the job has completed or is skipped, or the latch is open. */
   override succeeded(value: unknown): void {
     if (this.#state === 'over' || this.#state === 'held') return;
-    this.#finish();
     const isSkipped = (value as { readonly skipped?: unknown } | null)?.skipped === true;
-    if (!this.#isCancelled) this.deferred.resolve(isSkipped ? this.#answers.skipped : undefined);
+    // A wait that has just timed out has not been rejected yet, and this result is more useful.
+    if (!this.#isCancelled || this.#isTimedOut) this.deferred.resolve(isSkipped ? this.#answers.skipped : undefined);
+    this.#finish();
   }
 
   override refused(refusal: Refusal): 'retry' | undefined {
