@@ -30,7 +30,8 @@ export async function keepData(checkout, target) {
   });
   try {
     const sdk = await import(pathToFileURL(join(checkout, 'packages/client/dist/index.js')).href);
-    const connect = () => sdk.connect({ endpoints: [`ws://${client}`], sessionTtl: '1h' });
+    // Without `identity`, the archive does not contain this machine's host name.
+    const connect = () => sdk.connect({ endpoints: [`ws://${client}`], sessionTtl: '1h', identity: false });
     const first = await connect();
     await take(first, 'in the snapshot');
     await snapshotMade(client);
@@ -61,6 +62,10 @@ async function take(client, where) {
   await client.acquireAll([named('a'), named('b'), named('c')]);
   await client.semaphore(named('permits'), { limit: 3 }).acquire();
   await client.once(named('once'), { key: 'first' }, () => 'done');
+  if (client.keyed !== undefined) {
+    await client.keyed.acquire(named('keyed'), { key: 'the key of this archive', lease: '1h' });
+    await client.latch(named('latch'), { count: 2 }).countDown('first');
+  }
   client.acquire(named('plain'), { wait: '1h' }).catch(() => {});
   for (let more = 0; more < 50; more += 1) await client.acquire(named(`many ${more}`));
 }

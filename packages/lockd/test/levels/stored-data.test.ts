@@ -47,7 +47,7 @@ async function start(): Promise<LockNode> {
 }
 
 /** What the first release does not show. */
-const LATER = new Set(['reservations', 'reservationCount', 'since', 'isDisconnected', 'waitsFor']);
+const LATER = new Set(['reservations', 'reservationCount', 'since', 'isDisconnected', 'waitsFor', 'restMs']);
 const asFirst = (shown: object, later: ReadonlySet<string> = LATER): object =>
   Object.fromEntries(Object.entries(shown).filter(([key]) => !later.has(key)));
 
@@ -71,6 +71,11 @@ describe.each(readdirSync(KEPT))('data of a released version: %s', (archive) => 
     for (const where of ['in the snapshot', 'in the log']) {
       const repeated = await (client as LockClient).once(`${where}: once`, { key: 'first' }, () => 'again');
       expect(repeated.ran).toBe(false);
+    }
+    for (const { name, holders } of await (client as LockClient).list()) {
+      if (holders[0]?.isKeyed !== true) continue;
+      const extended = await (client as LockClient).keyed.extend(name, 'the key of this archive', '1h');
+      expect(extended.token).toBe(holders[0].token);
     }
     expect(await askAdmin(first.clientUrl, 'finish-upgrade')).toMatchObject({ ok: true, level: LATEST_LEVEL });
     await (client as LockClient).close();
