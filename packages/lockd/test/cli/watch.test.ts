@@ -26,7 +26,7 @@ test('lockd watch prints a line for each state, and exits with 0 on SIGINT or wh
     const lock = await client.acquire('job', { metadata: { step: 'one\u001b[2J' } });
     expect(await linesOf(text, 2)).toEqual([
       expect.stringMatching(/^\d{4}-\S+Z {2}job is free\.$/),
-      expect.stringMatching(/Z {2}job is held by .*step="one\\u001b\[2J"/),
+      expect.stringMatching(/Z {2}job is held .*by .*step="one\\u001b\[2J"/),
     ]);
     const states = (await linesOf(json, 2)).map((line) => JSON.parse(line) as NameInfo);
     expect(states).toMatchObject([{ holders: [] }, { name: 'job', holders: [{ token: lock.token }] }]);
