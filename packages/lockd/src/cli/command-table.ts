@@ -6,8 +6,7 @@ import { TOP_ORDERS } from '@lockd/client/protocol';
 import { type Flag, flag } from '../config/flag.ts';
 import { CLUSTER_FLAGS, DEFAULTS, NODE_FLAGS } from '../config/settings.ts';
 import { EXIT_CODES_HELP } from './common/exit-codes.ts';
-import { TIME_FORMS } from './common/local-time.ts';
-import { DEFAULT_ENDPOINTS, OUTPUTS, type Settings, usage } from './common/settings.ts';
+import { DEFAULT_ENDPOINTS, OUTPUTS, type Settings, TIME_FORMS, usage } from './common/settings.ts';
 
 export interface CommandDeclaration<Arguments extends readonly string[] = readonly string[], Handler = never> {
   /** A subcommand, such as `member add`, comes after the entry of its group. */

@@ -61,7 +61,8 @@ test('status tells a slow disk from a slow network', async () => {
   disk.ms = 400;
   await reports(/in term \d+\.\nSlow disk: a log write takes \d+ ms on n3\.\n$/);
   expect(output).toMatch(/ VERSION +LAG +DISK +RTT +NOTE\n/);
-  expect(output).toMatch(new RegExp(`^n3 .* ${VERSION} +\\d+ +\\d{2,} ms +\\S+ ms$`, 'm'));
+  // The lag is unknown until n3 has acknowledged an entry since its restart.
+  await reports(new RegExp(`^n3 .* ${VERSION} +\\d+ +\\d{2,} ms +\\S+ ms$`, 'm'));
   await until('a lag', async () => (JSON.parse(await status('-o', 'json')) as ClusterStatus).nodes[2]?.lag !== 0);
 
   disk.ms = 0;

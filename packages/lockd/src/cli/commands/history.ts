@@ -15,9 +15,9 @@ import { preciseDurationText } from '../../support/duration-text.ts';
 import { ownerText } from '../../support/owner-text.ts';
 import { limitOf, queryFor } from '../client/query.ts';
 import { EXIT } from '../common/exit-codes.ts';
-import { localTime, periodOf, TIME_FORMS, zoneText } from '../common/local-time.ts';
+import { localTime, periodOf, zoneText } from '../common/local-time.ts';
 import { print, printJson } from '../common/output.ts';
-import { type Settings, usage } from '../common/settings.ts';
+import { type Settings, TIME_FORMS, usage } from '../common/settings.ts';
 
 const DEFAULT_LIMIT = 20;
 const GAPS_SHOWN = 5;

@@ -2,8 +2,6 @@
 import { durationMs, type Period } from '@lockd/client/protocol';
 import { isoTime, wallMsOf, zoneOffsetMs } from '../../support/clock.ts';
 
-export const TIME_FORMS = "03:10, '2026-01-31 03:10:05', 2026-01-31T03:10Z, or '20m ago'";
-
 const DAY_MS = 86_400_000;
 const TIME =
   /^(?:(?<date>\d{4}-\d\d-\d\d)[T ]+)?(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)(?<fraction>[.,]\d+)?)? *(?<zone>Z|UTC|(?:UTC)?[+-]\d\d:?\d\d)?$/i;

@@ -17,6 +17,9 @@ export const DEFAULT_ENDPOINTS: readonly string[] = [0, 1, 2].map(
   (offset) => `ws://127.0.0.1:${DEFAULTS.clientPort + offset}`,
 );
 
+/** Examples of the times that `periodOf` accepts. */
+export const TIME_FORMS = "03:10, '2026-01-31 03:10:05', 2026-01-31T03:10Z, or '20m ago'";
+
 /** The formats that `--output` accepts. */
 export const OUTPUTS = ['text', 'json'] as const;
 
