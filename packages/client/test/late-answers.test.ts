@@ -70,7 +70,7 @@ test('a duplicate of `once` resolves if its key completes before the cancel of i
   const [, session, seq] = cluster.sent('acquire')[0] ?? [];
   cluster.loses = ([type]) => type === 'ended';
   cluster.intercept = (connection, [type]) => {
-    if (type === 'cancel') connection.push(['ok', session as number, seq as number, { done: true }]);
+    if (type === 'cancel') connection.push(['ok', session as number, Number(seq), { done: true }]);
     return type === 'cancel';
   };
   await world.advance(600);
