@@ -114,7 +114,7 @@ components:
     authToken:
       type: http
       scheme: bearer
-      description: Required if the nodes were started with auth tokens.
+      description: Required if the nodes were started with auth tokens or an access file.
 
   responses:
     Held:
@@ -131,7 +131,7 @@ components:
       description: "`LOCKD_UNAUTHORIZED`: the auth token is missing or wrong."
       content: *error
     Forbidden:
-      description: "`LOCKD_UNAUTHORIZED`: the node refuses the client's certificate, origin or host name."
+      description: "`LOCKD_UNAUTHORIZED`: the credential lacks a right for this lock, or the node refuses the client's certificate, origin or host name."
       content: *error
     Busy:
       description: "`LOCKD_BUSY`: the lock is taken, also after `waitMs`. The key may try again."
@@ -334,6 +334,7 @@ components:
         host: { type: string }
         pid: { type: integer }
         address: { type: string, description: The IP address from which it connected last. }
+        credential: { type: string, description: The name of its credential in the access file. }
     Reservation:
       type: object
       description: Blocks the name for some time after its holder has gone.

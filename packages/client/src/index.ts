@@ -29,6 +29,7 @@ export type {
   CompletionInfo,
   Duration,
   ErrorCode,
+  ForcedBy,
   HolderInfo,
   Identity,
   LatchInfo,

@@ -24,6 +24,7 @@ type Call =
   | 'latch.wait'
   | 'latch.reset'
   | 'resetCompletion'
+  | 'unreserve'
   | 'revokePermit';
 
 const ACQUIRE: Kinds<AcquireLockOptions> = {
@@ -84,6 +85,7 @@ const KNOWN: Readonly<Record<Call, Readonly<Record<string, Kind>>>> = {
   once: ONCE,
   cronJob: CRON_JOB,
   resetCompletion: FORCE,
+  unreserve: FORCE,
   revokePermit: REVOKE,
   'latch.reset': FORCE,
   list: { limit: 'any', after: 'any', ...CALL_OPTIONS },

@@ -12,7 +12,7 @@ import {
 import type { ClientEvents } from '../session/events.ts';
 import { Acquiring } from './acquiring.ts';
 import { boundedCall, type CallOptions, repeatableCall } from './bounded-call.ts';
-import { checkDuration, checkIsObject, checkName, checkSignal } from './checks.ts';
+import { checkDuration, checkIsObject, checkMetadata, checkName, checkSignal } from './checks.ts';
 import { CriticalSections } from './critical-sections.ts';
 import { type CronJobOptions, rememberedFor, warnOfKey } from './cron-job.ts';
 import { Election } from './election.ts';
@@ -577,16 +577,25 @@ export class LockClient implements AsyncDisposable {
    * Removes the reservations that `minHold` and `lockDelay` have left on a name, and resolves with their number.
    * Current holders keep the lock. After a `lockDelay`, the former holder may still be running.
    */
-  unreserve(name: string, options: CallOptions | undefined): Promise<number>;
+  unreserve(name: string, options: ForceOptions | undefined): Promise<number>;
   unreserve(name: string): Promise<number>;
-  async unreserve(name: string, options?: CallOptions): Promise<number> {
+  async unreserve(name: string, options?: ForceOptions): Promise<number> {
+    checkOptions('unreserve', options, this.#core.isStrict);
     const canonical = this.#names.wire(name);
+    const metadata = options?.metadata === undefined ? null : checkMetadata(options.metadata);
     this.#shutdown.refuseFromOutside();
     let total = 0;
-    return repeatableCall(this.#core, options, async () => {
+    return repeatableCall(this.#core, { timeout: options?.timeout, signal: options?.signal }, async () => {
       this.#core.requireLevel(2, 'unreserve');
       for (;;) {
-        const answer = await this.#core.operate((session, seq, acked) => ['unreserve', session, seq, acked, canonical]);
+        const answer = await this.#core.operate((session, seq, acked) => [
+          'unreserve',
+          session,
+          seq,
+          acked,
+          canonical,
+          metadata,
+        ]);
         const { ended, isMore } = answer as { readonly ended: number; readonly isMore: boolean };
         total += ended;
         if (!isMore) return total;

@@ -2,6 +2,7 @@ import type { Connector } from '../connection/connector.ts';
 import type { LeaderRouting } from '../connection/leader-routing.ts';
 import type { Link } from '../connection/link.ts';
 import { LockdError, type Refusal, refusalError } from '../errors/errors.ts';
+import { shownForcedBy } from '../errors/shown.ts';
 import {
   type ClientMessage,
   isErrorCode,
@@ -115,7 +116,11 @@ export class IncomingMessages {
       case 'ended':
         sessionManager
           .find(message[REPLY.ended.session])
-          ?.ended(message[REPLY.ended.handle], message[REPLY.ended.reason]);
+          ?.ended(
+            message[REPLY.ended.handle],
+            message[REPLY.ended.reason],
+            shownForcedBy(message[REPLY.ended.forcedBy]),
+          );
         return;
       case 'wanted':
         sessionManager.find(message[REPLY.wanted.session])?.requests.get(message[REPLY.wanted.handle])?.isWanted();
@@ -149,7 +154,11 @@ export class IncomingMessages {
         return;
       case 'session-ended':
         if (message[REPLY['session-ended'].reason] === SESSION_ENDING)
-          sessionManager.ending(message[REPLY['session-ended'].session], this.#timers.now());
+          sessionManager.ending(
+            message[REPLY['session-ended'].session],
+            this.#timers.now(),
+            shownForcedBy(message[REPLY['session-ended'].forcedBy]),
+          );
         else sessionManager.ended(message[REPLY['session-ended'].session], this.#timers.now());
         return;
       case 'reattach': {

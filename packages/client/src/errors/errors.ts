@@ -2,7 +2,9 @@ import {
   type EndReason,
   type ErrorCode,
   type ErrorDetail,
+  type ForcedBy,
   type HolderInfo,
+  metadataWords,
   type Outcome,
   originalName,
   printable,
@@ -114,6 +116,8 @@ export class LockLost extends LockdError {
   readonly reason: LossReason;
   readonly lockName: string;
   readonly token: number;
+  /** Who took the lock or ended its session, and why. Undefined for other losses, and if the client was disconnected at that time. */
+  readonly forcedBy: ForcedBy | undefined;
 
   /**
    * `outcome` is `applied` if the lock was held for a while, and `not-applied` for an operation on a lock that was
@@ -126,10 +130,12 @@ export class LockLost extends LockdError {
     token: number,
     outcome: Outcome = 'applied',
     why?: string | Interruption,
+    forcedBy?: ForcedBy,
   ) {
     let text = Object.hasOwn(LOSS_TEXT, reason) ? LOSS_TEXT[reason] : reason;
     if (typeof why === 'string') text = `its session could not be renewed: ${why}`;
     else if (why !== undefined) text = interruptedText(reason, why);
+    if (forcedBy !== undefined) text += ` (${metadataWords(forcedBy as Record<string, string>).join(', ')})`;
     super('LOCKD_LOST', `lock ${JSON.stringify(lockName)} (fencing token ${token}) is lost: ${text}`, {
       retryable: false,
       outcome,
@@ -138,6 +144,7 @@ export class LockLost extends LockdError {
     this.reason = reason;
     this.lockName = lockName;
     this.token = token;
+    this.forcedBy = forcedBy;
   }
 }
 

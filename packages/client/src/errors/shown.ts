@@ -2,7 +2,14 @@
  * Converts names and metadata between their wire form (protocol/names.ts) and the form in which the user wrote them.
  * The two differ for lone surrogates, U+FDD0 and the key `__proto__`.
  */
-import { canonicalKey, canonicalName, type HolderInfo, type NameInfo, originalName } from '../protocol/index.ts';
+import {
+  canonicalKey,
+  canonicalName,
+  type ForcedBy,
+  type HolderInfo,
+  type NameInfo,
+  originalName,
+} from '../protocol/index.ts';
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -35,6 +42,15 @@ export function shownInfo(info: NameInfo): NameInfo {
     ...(completions && { completions: completions.map((each) => ({ ...each, key: originalName(each.key) })) }),
     ...(latch && { latch: { ...latch, keys: latch.keys.map(originalName) } }),
   };
+}
+
+/** Takes the known fields from `value`, which the parser of messages has not checked. Returns undefined if there are none. */
+export function shownForcedBy(value: ForcedBy | undefined): ForcedBy | undefined {
+  const entries = (['credential', 'by', 'reason'] as const).flatMap((key) => {
+    const text = value?.[key];
+    return typeof text === 'string' ? [[key, originalName(text)] as const] : [];
+  });
+  return entries.length === 0 ? undefined : Object.fromEntries(entries);
 }
 
 function withMetadata<Owner extends { readonly metadata?: Metadata }>(owner: Owner): Owner {

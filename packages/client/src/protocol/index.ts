@@ -23,10 +23,12 @@ export {
 export { ERROR_CODES, type ErrorCode, type Outcome } from './error-codes.ts';
 export { fileFailure } from './file-failure.ts';
 export { type HttpHeaders, headersProblem, readHeaders, upgradeProblem } from './http.ts';
+export { endOfJson } from './json-end.ts';
 export { readJson } from './json-reader.ts';
 export { usableMs, withGrace } from './lease-grace.ts';
 export { LIMITS } from './limits.ts';
 export {
+  type AccessFileStatus,
   type AcquireOptions,
   type AdminAnswer,
   type BlockedBy,
@@ -34,6 +36,7 @@ export {
   type CompletionInfo,
   type EndReason,
   type ErrorDetail,
+  type ForcedBy,
   type GrantDetail,
   type Hello,
   type HolderInfo,
@@ -88,6 +91,6 @@ export {
   type TopReport,
   type TopRow,
 } from './reports.ts';
-export { parseSettings, settingIn, variableName } from './settings-file.ts';
+export { parseSettings, settingIn, variableName, withoutComments } from './settings-file.ts';
 export { type TokenLine, tokenLinesIn, tokensIn } from './tokens.ts';
 export { utf8ByteLength } from './utf8.ts';

@@ -25,7 +25,7 @@ export interface Member {
   readonly role: 'voter' | 'learner';
 }
 
-/** The process behind a session, for people. The client reports all but `address`, and nothing verifies them. */
+/** The process behind a session, for people. The client reports `program`, `host` and `pid`, and nothing verifies them. */
 export interface Identity {
   /** Base name of the script or executable. */
   readonly program?: string | undefined;
@@ -33,6 +33,18 @@ export interface Identity {
   readonly pid?: number | undefined;
   /** IP address from which the client connected last. Absent if it runs in the node's process. */
   readonly address?: string | undefined;
+  /** Name of the client's credential in the access file. */
+  readonly credential?: string | undefined;
+}
+
+/** Who ended a hold by force, and why. A field is absent if it is unknown. */
+export interface ForcedBy {
+  /** Name of the credential in the access file. Needs cluster level 3. */
+  readonly credential?: string | undefined;
+  /** The `by` of the request's metadata, or else its program and host. Nothing verifies it. */
+  readonly by?: string | undefined;
+  /** The `reason` of the request's metadata. */
+  readonly reason?: string | undefined;
 }
 
 /** First message of a connection, alone in its frame. */
@@ -41,7 +53,7 @@ export interface Hello {
   /** Name and version of the client software, for people. */
   readonly client: string;
   /** Shown with the sessions of this connection, from cluster level 3 on. */
-  readonly identity?: Omit<Identity, 'address'> | undefined;
+  readonly identity?: Omit<Identity, 'address' | 'credential'> | undefined;
   /** Bearer credential, where the server asks for one. */
   readonly credentials?: string | null;
   /**
@@ -220,7 +232,7 @@ export type ClientMessage =
    * Ends what `minHoldMs` and `lockDelayMs` have left on a name, up to 1,000 reservations at a time. Answer: `ok` with
    * `{"ended": …, "isMore": …}`. Level 2.
    */
-  | readonly ['unreserve', session: number, seq: number, acked: number, name: string]
+  | readonly ['unreserve', session: number, seq: number, acked: number, name: string, metadata?: AuditMetadata]
   /** Removes one completion of `once`. Answer: `ok` with `{"existed": …}`. Level 3. */
   | readonly [
       'reset-completion',
@@ -423,6 +435,7 @@ export interface ErrorDetail {
   readonly holder?: HolderInfo;
   readonly because?: 'holder' | 'waiter' | 'delay' | 'break' | 'minHold';
   readonly retryAfterMs?: number;
+  /** The names in a deadlock, without those that the caller may not see. */
   readonly cycle?: readonly string[];
   readonly limit?: number;
 }
@@ -441,12 +454,12 @@ export type ServerMessage =
   /** Answer to an acquire that queues; position 1 is next. */
   | readonly ['waiting', session: number, handle: number, position: number]
   /** A waiting request or a grant is over, not by its owner's release. */
-  | readonly ['ended', session: number, handle: number, reason: EndReason]
+  | readonly ['ended', session: number, handle: number, reason: EndReason, forcedBy?: ForcedBy]
   /** Somebody asks the holder to let go, and takes the lock some time later. */
   | readonly ['wanted', session: number, handle: number]
   /** Answer to `ask`, in the order asked. */
   | readonly ['requests', session: number, states: readonly RequestState[]]
-  | readonly ['session-ended', session: number, reason: string]
+  | readonly ['session-ended', session: number, reason: string, forcedBy?: ForcedBy]
   /** Requests of this session that have no answer may be lost: attach with the next epoch and send them again, in order. */
   | readonly ['reattach', session: number]
   /** Who leads has changed; null while unknown. */
@@ -611,6 +624,15 @@ export interface NodeStatus {
   readonly succession?: Succession | undefined;
   /** Set by an embedded instance whose cluster manages its members by itself. */
   readonly isInstance?: true | undefined;
+  /** Absent if the node has no access file. */
+  readonly accessFile?: AccessFileStatus | undefined;
+}
+
+export interface AccessFileStatus {
+  /** Equal for files with the same credentials and rights, whatever their comments and layout. */
+  readonly hash: string;
+  /** Whether the file on disk is invalid, so that its last valid version is in force. */
+  readonly isStale: boolean;
 }
 
 /** A member as one node sees it. */

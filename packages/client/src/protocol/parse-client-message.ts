@@ -115,6 +115,7 @@ export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
     case 'unreserve':
       operation(raw);
       name(raw[4]);
+      if (!isAbsent(raw[5])) metadata(raw[5], 'metadata');
       break;
     case 'reset-completion':
       operation(raw);

@@ -84,7 +84,7 @@ const COMMENTS = new RegExp(`${STRING}|//[^\\n]*|/\\*[^]*?\\*/|[^\\S\\t\\n\\r ]|
 const LAST_COMMAS = new RegExp(`${STRING}|,(?=\\s*[}\\]])`, 'g');
 
 /** JSON, without the comments, odd spaces and trailing commas that people write into files. Every other character keeps its line and column. */
-function withoutComments(text: string): string {
+export function withoutComments(text: string): string {
   return blanked(blanked(text, COMMENTS), LAST_COMMAS);
 }
 

@@ -2,7 +2,7 @@ import { abortedSignals } from '../errors/aborted-signals.ts';
 import { rejection } from '../errors/deferred.ts';
 import { type Interruption, LockdError, LockLost, type LossReason, withoutStack } from '../errors/errors.ts';
 import { markExpected } from '../errors/expected-errors.ts';
-import type { EndReason, GrantDetail, Outcome } from '../protocol/index.ts';
+import type { EndReason, ForcedBy, GrantDetail, Outcome } from '../protocol/index.ts';
 import type { AwaitedOperation } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
 import type { Instant } from '../time/clock.ts';
@@ -68,6 +68,8 @@ export class Hold implements Deadline, SignalSource {
   #causeOfLoss: string | Interruption | undefined;
   /** Why the server ended the lock while its holder could still rely on it. */
   #lossWhileHeld: LossReason | undefined;
+  /** Who took the lock. Only set on a root. */
+  #forcedBy: ForcedBy | undefined;
   #isDiscarded = false;
   #lost: ListenedSignal | undefined;
   #wanted: ListenedSignal | undefined;
@@ -313,8 +315,9 @@ export class Hold implements Deadline, SignalSource {
   // Its loss.
 
   /** The server has ended the grant. */
-  ended(reason: EndReason): void {
+  ended(reason: EndReason, forcedBy?: ForcedBy): void {
     if (this.#state !== 'held') return;
+    this.root.#forcedBy ??= forcedBy;
     // If one of several names was stolen, the server reserves the others until each handle of the hold is given back.
     const isPartlyStolen = reason === 'stolen' && typeof this.root.spec.wireNames !== 'string';
     const handles = isPartlyStolen ? [this, ...(this.#sharers ?? [])] : [];
@@ -393,7 +396,9 @@ export class Hold implements Deadline, SignalSource {
   }
 
   #lostError(reason: LossReason, outcome: Outcome): LockLost {
-    const loss = new LockLost(reason, this.spec.name, this.root.token, outcome, this.#causeOfLoss);
+    const isTaken = reason === 'stolen' || reason === 'forced';
+    const forcedBy = isTaken ? this.root.#forcedBy : reason === 'session-ended' ? this.session.endedBy : undefined;
+    const loss = new LockLost(reason, this.spec.name, this.root.token, outcome, this.#causeOfLoss, forcedBy);
     return this.isSignalGiven || reason === 'client-closed' ? markExpected(loss) : loss;
   }
 

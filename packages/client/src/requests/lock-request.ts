@@ -3,7 +3,7 @@ import { Deferred } from '../errors/deferred.ts';
 import { type LockdError, type LossReason, type Refusal, refusalError, unauthorizedError } from '../errors/errors.ts';
 import { countAsHandled } from '../errors/expected-errors.ts';
 import { shownHolder } from '../errors/shown.ts';
-import type { ClientMessage, EndReason, GrantDetail, HolderInfo, Outcome } from '../protocol/index.ts';
+import type { ClientMessage, EndReason, ForcedBy, GrantDetail, HolderInfo, Outcome } from '../protocol/index.ts';
 import { Acquire } from '../session/acquire.ts';
 import { PlainOperation } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
@@ -258,9 +258,9 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#hold?.isWanted();
   }
 
-  ended(reason: EndReason): void {
+  ended(reason: EndReason, forcedBy?: ForcedBy): void {
     if (this.#state === 'held') {
-      this.#hold?.ended(reason);
+      this.#hold?.ended(reason, forcedBy);
       return;
     }
     if (this.#state === 'over') return;

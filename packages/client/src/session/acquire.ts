@@ -1,5 +1,5 @@
 import type { LockdError, LossReason } from '../errors/errors.ts';
-import type { EndReason, GrantDetail } from '../protocol/index.ts';
+import type { EndReason, ForcedBy, GrantDetail } from '../protocol/index.ts';
 import { Operation } from './operation.ts';
 import type { Session } from './session.ts';
 
@@ -23,7 +23,7 @@ export abstract class Acquire extends Operation {
   abstract granted(token: number, detail: GrantDetail | null, isImmediate: boolean, isLeadersPush: boolean): void;
   /** Called when the request has been queued. */
   abstract isWaiting(): void;
-  abstract ended(reason: EndReason): void;
+  abstract ended(reason: EndReason, forcedBy?: ForcedBy): void;
   /** Called when another request announces a steal. */
   abstract isWanted(): void;
 

@@ -1,7 +1,7 @@
 import type { Connector } from '../connection/connector.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { closedError, expiredError, type LossReason, type Refusal } from '../errors/errors.ts';
-import type { ClientMessage, OpenOptions } from '../protocol/index.ts';
+import type { ClientMessage, ForcedBy, OpenOptions } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Random } from '../time/random.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
@@ -300,11 +300,12 @@ export class SessionManager {
    * Called when an operator ends the session. Its locks are lost now, but the server keeps them until the session is
    * closed or expires. So it is closed only when the program has released them all.
    */
-  ending(id: number, now: Instant): void {
+  ending(id: number, now: Instant, endedBy?: ForcedBy): void {
     const session = this.#current;
     if (session.id !== id || session.isOver || this.#host.isClosing) return;
     const { isAttached } = session;
     session.lingering = new Set();
+    session.endedBy = endedBy;
     this.#lose('session-ended', now, true);
     this.#keep(session, isAttached);
     session.onVacated = () => void this.#closeLost(session);

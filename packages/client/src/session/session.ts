@@ -2,6 +2,7 @@ import type { LockdError, LossReason, Refusal } from '../errors/errors.ts';
 import {
   type ClientMessage,
   type EndReason,
+  type ForcedBy,
   type GrantDetail,
   LIMITS,
   ProtocolError,
@@ -54,7 +55,9 @@ export class Session {
   closing: Operation | undefined;
   /** Set if an operator is ending the session: the lost locks that the program has not released yet. */
   lingering: Set<object> | undefined;
-  /** Called when the last of them is released. */
+  /** That operator. */
+  endedBy: ForcedBy | undefined;
+  /** Called when the last lingering lock is released. */
   onVacated: (() => void) | undefined;
   renewer: LeaseRenewer | undefined;
   /** Acquires that were answered and are not over: waiters and grants by handle. */
@@ -307,8 +310,8 @@ export class Session {
     this.#acquireOf(handle, this.#answer(handle))?.isWaiting();
   }
 
-  ended(handle: number, reason: EndReason): void {
-    this.#acquireOf(handle, this.#answer(handle))?.ended(reason);
+  ended(handle: number, reason: EndReason, forcedBy?: ForcedBy): void {
+    this.#acquireOf(handle, this.#answer(handle))?.ended(reason, forcedBy);
     this.#endingWithDelay.delete(handle);
   }
 

@@ -151,13 +151,14 @@ export class HotNames {
   }
 
   /** Returns the first `limit` names, and as many prefixes, of those that start with `prefix`. */
-  report(prefix: string, order: TopOrder, limit: number): TopReport {
+  report(prefix: string, order: TopOrder, limit: number, isVisible?: (name: string) => boolean): TopReport {
     const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
     this.advance(nowMs);
     const windowMs = nowMs - this.#startedMs - Math.max(0, this.#current.number - INTERVALS + 1) * INTERVAL_MS;
     const [names, prefixes] = [new Map<string, TopRow>(), new Map<string, TopRow>()];
     const add = (rows: Map<string, TopRow>, name: string | undefined, sums: Sums, waiting = 0): void => {
-      if (name?.startsWith(prefix) !== true) return;
+      // A prefix is visible only if all names under it are.
+      if (name?.startsWith(prefix) !== true || isVisible?.(name) === false) return;
       const row = rows.get(name);
       rows.set(name, {
         name,

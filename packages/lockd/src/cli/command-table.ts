@@ -56,6 +56,7 @@ const CONFIG = flag('--config <FILE>', 'JSON file with settings, named like thes
 });
 /** For values that belong to one invocation. Variables such as LOCKD_KEY may be the user's own. */
 const FLAG_ONLY = { sources: ['flag'] } as const;
+const PREFIXES = { ...FLAG_ONLY, isRepeatable: true } as const;
 const OUTPUT = flag('-o, --output <FORMAT>', 'output format; json prints one object per line', { choices: OUTPUTS });
 const REASON = flag('--reason <TEXT>', 'reason to record in the audit log');
 const LOG_FORMAT = flag('--log-format <FORMAT>', 'log format: human or json', {
@@ -314,6 +315,24 @@ ${EXIT_CODES_HELP}`,
       OUTPUT,
     ],
     load: async () => (await import('./commands/reset.ts')).reset,
+  }),
+  command({
+    name: 'credential',
+    summary: 'generate an auth token, and its entry for the access file',
+    arguments: ['<NAME> name of the credential in refusals and in the audit log'],
+    flags: [
+      flag('--see <PREFIX>', "may read locks with this prefix, or all with ''; may be repeated", PREFIXES),
+      flag('--use <PREFIX>', 'may also acquire them', PREFIXES),
+      flag('--force <PREFIX>', 'may also take them from their holders', PREFIXES),
+      flag('--admin', 'may change the members, take backups and end sessions', FLAG_ONLY),
+      flag('--quota <N>', 'most locks that its clients may hold or wait for', { ...FLAG_ONLY, default: 'no limit' }),
+      OUTPUT,
+    ],
+    details: `
+Examples:
+  lockd credential billing --use billing/ --quota 10000
+  lockd credential oncall --force '' --admin`,
+    load: async () => (await import('./commands/credential.ts')).credential,
   }),
   command({
     name: 'finish-upgrade',

@@ -29,6 +29,11 @@ export interface TokenSettings {
   readonly clientTokens?: readonly string[] | undefined;
   /** Files with additional auth tokens, one per line. The node reloads them once a minute. */
   readonly clientTokenFiles?: readonly string[] | undefined;
+  /**
+   * File with named credentials and their rights by name prefix (docs/security.md). The node reloads it once a second. The other auth tokens keep all rights.
+   * Default: none.
+   */
+  readonly accessFile?: string | undefined;
 }
 
 export const NODE_NAME_RULE = 'up to 64 letters, digits, ".", "_" and "-"';
@@ -56,8 +61,13 @@ export function bareToken(token: string): string {
   return /^(["'])(.+)\1$/s.exec(bare)?.[2] ?? bare;
 }
 
-/** Whether clients must present an auth token. */
-export function asksForToken({ clientToken, clientTokens, clientTokenFiles }: TokenSettings): boolean {
+/** Whether clients must present an auth token, or a certificate that the access file lists. */
+export function asksForToken(settings: TokenSettings): boolean {
+  return hasTokens(settings) || settings.accessFile !== undefined;
+}
+
+/** Whether there are auth tokens outside the access file. */
+export function hasTokens({ clientToken, clientTokens, clientTokenFiles }: TokenSettings): boolean {
   return clientToken !== undefined || clientTokens !== undefined || clientTokenFiles !== undefined;
 }
 

@@ -299,6 +299,18 @@ export const NODE_SETTINGS: NodeSettings = {
     check: ({ clientTokenFiles }) =>
       clientTokenFiles?.length === 0 ? `--client-token-file lists no file${ADMITS_EVERYONE}` : undefined,
   },
+  accessFile: {
+    flags: [flag('--access-file <FILE>', 'file with named credentials and their rights by name prefix')],
+    isClusterFlag: true,
+    type: optional(STRING),
+    read: (flags) => flags.secret('access-file'),
+    check({ accessFile, secret }) {
+      if (accessFile === '') return `--access-file is empty${ADMITS_EVERYONE}`;
+      return accessFile !== undefined && secret !== undefined
+        ? '--access-file cannot restrict clients that have the shared secret, because they can act as nodes: use certificate files instead of --secret'
+        : undefined;
+    },
+  },
   allowOrigins: {
     flags: [
       flag(
@@ -432,7 +444,16 @@ function readName(flags: FlagReader): string {
 function readSecret(flags: FlagReader): string | undefined {
   const { clientToken, clientTokens, clientTokenFiles, clientTls, peerTls, insecureListen, insecurePeerListen } =
     NODE_SETTINGS;
-  const others = [clientToken, clientTokens, clientTokenFiles, clientTls, peerTls, insecureListen, insecurePeerListen];
+  const others = [
+    clientToken,
+    clientTokens,
+    clientTokenFiles,
+    NODE_SETTINGS.accessFile,
+    clientTls,
+    peerTls,
+    insecureListen,
+    insecurePeerListen,
+  ];
   const isOverridden = flags.sourceOf('secret') === 'environment' && others.some((other) => Boolean(other.read(flags)));
   return isOverridden ? undefined : flags.secret('secret');
 }

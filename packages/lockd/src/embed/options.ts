@@ -112,6 +112,10 @@ function checkName(name: string): void {
   const normal = name.toLowerCase().replace(/[-_]/g, '');
   const meant = Object.entries(MEANT).find(([, pattern]) => pattern.test(normal))?.[0];
   if (meant !== undefined) throw new ConfigurationError(`embed has no option \`${name}\`: did you mean \`${meant}\`?`);
+  if (normal === 'accessfile')
+    throw new ConfigurationError(
+      `embed has no option \`${name}\`, because every instance has all rights: use createNode or lockd start`,
+    );
   if (TARGET_OPTIONS.some((each) => each === name))
     throw new ConfigurationError(
       `embed has no option \`${name}\`: use \`peers\` and \`secret\`, or call connect to use a standalone cluster`,

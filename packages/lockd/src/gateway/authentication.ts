@@ -1,12 +1,13 @@
 /**
  * Decides who may use the client port, for WebSocket and HTTP alike. `ClientPolicy` checks the certificate and the
- * origin of a connection. `Authenticator` then checks the auth token, and returns the `Caller` of all requests.
+ * origin of a connection. `Authenticator` then checks the auth token or the access file, and returns the `Caller` of all requests.
  */
 import type { Member } from '@lockd/client/protocol';
+import type { AccessFile, Proven } from '../access/access-file.ts';
 import { asksForToken, siteOf, type TokenSettings } from '../config/config.ts';
 import type { NodeConfiguration } from '../config/settings.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
-import type { Caller } from '../requests/responder.ts';
+import type { Caller, Responder } from '../requests/responder.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
 import { hostProblem, type KnownOrigins, originProblem } from './browser-origin.ts';
@@ -30,7 +31,7 @@ export interface SocketRequest {
 }
 
 /** What the listener knows about a new connection. */
-export interface Arrival extends Pick<Caller, 'address' | 'certificate'> {
+export interface Arrival extends Pick<Caller, 'address' | 'certificate' | 'isForeignPage'> {
   /** Why the connection is refused. It is sent to the client. Undefined if it is not refused. */
   readonly refusal?: string | undefined;
   /**
@@ -70,14 +71,32 @@ export class ClientPolicy {
 
   arrivalOf(sender: SocketRequest): Arrival {
     const { address, certificate, isOverflow } = sender;
-    return { address, certificate, isVisitor: isOverflow, refusal: this.#refusal(sender, false) };
+    return {
+      address,
+      certificate,
+      isVisitor: isOverflow,
+      refusal: this.#refusal(sender, false),
+      isForeignPage: this.#isForeignPage(sender),
+    };
   }
 
   httpArrivalOf(sender: SocketRequest, method: string | undefined): HttpArrival {
     const { address, certificate, isOverflow, origin } = sender;
     const allowedOrigin = origin !== undefined && this.#allowed.includes(origin) ? origin : undefined;
     const refusal = this.#refusal(sender, method === 'GET');
-    return { address, certificate, isVisitor: isOverflow, refusal, allowedOrigin };
+    return {
+      address,
+      certificate,
+      isVisitor: isOverflow,
+      refusal,
+      allowedOrigin,
+      isForeignPage: this.#isForeignPage(sender),
+    };
+  }
+
+  #isForeignPage({ certificate, origin, host }: SocketRequest): boolean {
+    if (certificate === undefined || origin === undefined) return false;
+    return originProblem(origin, { host, members: this.#members(), allowed: this.#allowed }) !== undefined;
   }
 
   /** `mayOmitOrigin` is true if a browser could have sent this request without an origin. */
@@ -93,16 +112,19 @@ export interface AuthenticatorDependencies {
   readonly clock: Clock;
   readonly log: Logger;
   readonly metrics: MetricsRegistry;
-  /** Undefined if clients need no auth token. */
+  /** The auth tokens with all rights. If there are none and no access file, clients need no auth token. */
   readonly clientTokens: ClientTokens | undefined;
+  readonly accessFile?: AccessFile | undefined;
 }
 
 export class Authenticator {
   readonly #tokens: ClientTokens | undefined;
+  readonly #accessFile: AccessFile | undefined;
   readonly #log: RefusalLog;
   readonly #refused: Counter;
 
-  constructor({ clock, log, metrics, clientTokens }: AuthenticatorDependencies) {
+  constructor({ clock, log, metrics, clientTokens, accessFile }: AuthenticatorDependencies) {
+    this.#accessFile = accessFile;
     this.#tokens = clientTokens;
     this.#log = new RefusalLog(log, clock);
     this.#refused = metrics.counter(
@@ -112,13 +134,42 @@ export class Authenticator {
   }
 
   /** Returns the caller, or undefined if the node does not accept `credentials`. They are empty if the client sent none. */
-  authenticate(
-    { address, certificate }: Pick<Caller, 'address' | 'certificate'>,
-    credentials: string,
-    client: string,
-  ): Caller | undefined {
+  authenticate(arrival: Arrival, credentials: string, client: string): Caller | undefined {
+    const { address, certificate } = arrival;
     const token = this.#tokens?.nameOf(credentials);
-    return this.#tokens !== undefined && token === undefined ? undefined : { address, certificate, client, token };
+    const proven = this.#proven(arrival, credentials);
+    if (token === undefined && proven !== undefined) return { address, certificate, client, ...proven };
+    if (token === undefined && (this.#tokens ?? this.#accessFile) !== undefined) return undefined;
+    if (proven !== undefined)
+      this.#accessFile?.warnOnce(
+        `the auth token of "${proven.credential.name}" keeps all rights, because it is also ${token}: remove it there`,
+      );
+    return { address, certificate, client, token };
+  }
+
+  /** An auth token takes precedence over a certificate, even if it is wrong. */
+  #proven({ certificate, isForeignPage }: Arrival, credentials: string): Proven | undefined {
+    if (credentials !== '') return this.#accessFile?.byToken(credentials);
+    return certificate === undefined || isForeignPage === true ? undefined : this.#accessFile?.bySubject(certificate);
+  }
+
+  /** Returns why the certificate of a client without an auth token does not suffice, or undefined if no certificate would. */
+  certificateProblem({ certificate, isForeignPage }: Arrival): string | undefined {
+    if (this.#accessFile === undefined || certificate === undefined) return undefined;
+    return isForeignPage === true
+      ? 'a web page of another origin cannot use a certificate as its credential: send an auth token, or list the origin in --allow-origin'
+      : `the access file does not list the certificate ${JSON.stringify(certificate)}: add it there, or send an auth token`;
+  }
+
+  /** Gives a client with an entry in the access file its current rights. Returns the reason if the entry was removed. */
+  refresh(responder: Responder): string | undefined {
+    const { caller } = responder;
+    if (caller.proof === undefined) return undefined;
+    const credential = this.#accessFile?.credentialOf(caller.proof);
+    if (credential === undefined)
+      return `this auth token or certificate of credential "${caller.credential?.name}" was removed from the access file`;
+    responder.caller = { ...caller, credential };
+    return undefined;
   }
 
   /** Counts and logs a refused client. */

@@ -1,7 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { fileFailure, shortened, type TokenLine, tokenLinesIn } from '@lockd/client/protocol';
-import { asksForToken, bareToken, ConfigurationError, type TokenSettings } from '../config/config.ts';
+import { bareToken, ConfigurationError, hasTokens, type TokenSettings } from '../config/config.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Logger } from '../support/log.ts';
@@ -13,7 +13,7 @@ const MIN_POLL_INTERVAL_MS = 1000;
 const MIN_COMMENTED_LENGTH = 8;
 
 /**
- * The auth tokens that a node accepts from clients. A client needs one of them. Files are read again while the node runs.
+ * The auth tokens that give clients all rights. Files are read again while the node runs.
  */
 export class ClientTokens {
   readonly #given: readonly Token[];
@@ -24,11 +24,11 @@ export class ClientTokens {
   #polledMs: number;
 
   /**
-   * Returns undefined if clients need no auth token. Throws a {@link ConfigurationError} if a file cannot be read or is
+   * Returns undefined if none is set. Throws a {@link ConfigurationError} if a file cannot be read or is
    * empty, or if there is no auth token at all.
    */
   static of(settings: TokenSettings, clock: Clock, log: Logger): ClientTokens | undefined {
-    return asksForToken(settings) ? new ClientTokens(settings, clock, log) : undefined;
+    return hasTokens(settings) ? new ClientTokens(settings, clock, log) : undefined;
   }
 
   private constructor(settings: TokenSettings, clock: Clock, log: Logger) {

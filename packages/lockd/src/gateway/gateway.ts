@@ -14,6 +14,7 @@ import {
 } from '@lockd/client/protocol';
 import type { NodeId, ProposeResult, RaftStatus, Random, ReadRound, Refusal } from '@lockd/raft';
 import type { NodeCondition, Succession, TurnSchedule } from '@lockd/raft/node';
+import type { AccessFile } from '../access/access-file.ts';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
@@ -25,6 +26,7 @@ import { KeyedRequests } from '../requests/keyed-requests.ts';
 import { GATEWAY_LIMITS } from '../requests/limits.ts';
 import { CEILING, MemoryGuard } from '../requests/memory-guard.ts';
 import { type OperatorRequests, Queries, type Reports, type StatusSource } from '../requests/queries.ts';
+import { Quotas } from '../requests/quotas.ts';
 import { Reads } from '../requests/reads.ts';
 import { Renewals } from '../requests/renewals.ts';
 import { entryOf } from '../requests/request-table.ts';
@@ -64,8 +66,9 @@ export interface GatewayDependencies {
   readonly mayGather?: boolean | undefined;
   /** Whether the commands of clients must wait for the level of a new cluster. Default: never. */
   readonly isLevelPending?: (() => boolean) | undefined;
-  /** Tokens that clients must show. Undefined if they need none. */
+  /** The auth tokens with all rights. If there are none and no access file, clients need no auth token. */
   readonly clientTokens: ClientTokens | undefined;
+  readonly accessFile?: AccessFile | undefined;
   readonly table: LockTable;
   /** Returns the bytes that a member, this node included, has for the lock table. Undefined if that is not known now. */
   readonly tableBudgetOf: (member: NodeId) => number | undefined;
@@ -158,7 +161,9 @@ export class Gateway {
       lowestTtlMs: Math.max(LIMITS.minTtlMs, 4 * electionTimeoutMs),
     });
     this.#reads = new Reads({ ...common, table, timeoutMs: electionTimeoutMs * 2 });
+    const quotas = new Quotas(table);
     this.keyed = new KeyedRequests({
+      quotas,
       clock,
       turns,
       table,
@@ -190,6 +195,7 @@ export class Gateway {
     });
     this.#watches = new Watches({ turns, clock, table, reads: this.#reads });
     this.#dispatcher = new Dispatcher({
+      quotas,
       self,
       driver,
       table,
@@ -229,6 +235,7 @@ export class Gateway {
       onOutgoing: (connection) => this.#onOutgoing(connection),
       onClosed: (connection) => this.#onClosed(connection),
     };
+    if (dependencies.accessFile !== undefined) dependencies.accessFile.onChange = () => this.#reauthenticate();
   }
 
   get reads(): Pick<Reads, 'add'> {
@@ -296,6 +303,18 @@ export class Gateway {
     connection.fail('LOCKD_UNAUTHORIZED', reason);
   }
 
+  /** Applies a new version of the access file to the open connections. */
+  #reauthenticate(): void {
+    this.http.reauthenticate();
+    for (const connection of [...this.#connections]) {
+      const removal = this.#authenticator.refresh(connection);
+      const { credential } = connection.caller;
+      if (removal !== undefined) connection.fail('LOCKD_UNAUTHORIZED', removal);
+      else if (credential !== undefined) this.#dispatcher.reauthorize(connection, credential);
+    }
+    this.sessions.updateIdentities();
+  }
+
   onStatus(status: RaftStatus): void {
     this.route.onStatus(status);
     this.memory.update(status);
@@ -339,7 +358,7 @@ export class Gateway {
     const { level } = this.#dependencies.table;
     if (level === this.#announcedLevel) return;
     this.#announcedLevel = level;
-    this.sessions.levelRaised();
+    this.sessions.updateIdentities();
     this.#broadcast(['level', level]);
   }
 
@@ -472,7 +491,8 @@ export class Gateway {
       // The page connects without an auth token to learn whether it must show its login form. That is no reason for an alert.
       if (credentials === '' && hello.client === PAGE_CLIENT)
         connection.fail('LOCKD_UNAUTHORIZED', 'Enter an auth token.');
-      else this.#refuse(connection, credentials === '' ? NO_CREDENTIALS : WRONG_CREDENTIALS);
+      else if (credentials !== '') this.#refuse(connection, WRONG_CREDENTIALS);
+      else this.#refuse(connection, this.#authenticator.certificateProblem(connection.caller) ?? NO_CREDENTIALS);
       return;
     }
     connection.caller = { ...caller, identity: hello.identity };

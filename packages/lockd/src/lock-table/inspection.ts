@@ -129,6 +129,7 @@ export function* listNames(
   limit: number,
   after: string | undefined,
   wallMs?: number,
+  isVisible?: (name: string) => boolean,
 ): Generator<void, NameInfo[], void> {
   if (limit <= 0) return [];
   const { names } = state;
@@ -137,6 +138,7 @@ export function* listNames(
   const visit = (name: string): void => {
     if (!name.startsWith(prefix) || (after !== undefined && name <= after)) return;
     if ((worst !== undefined && name > worst) || name.startsWith(LATCH_QUEUE_PREFIX)) return;
+    if (isVisible?.(name) === false) return;
     found.add(name);
     if (found.size < 4 * limit) return;
     // Sort and cut only now and then: that is a comparison or two for each name. Keep more than `limit`, because some may go meanwhile.
@@ -157,7 +159,8 @@ export function* listNames(
   names.observers.delete(visit);
   const standing = [...found].filter((name) => names.get(name) !== undefined).sort(byCodeUnits);
   // So many names have gone that some of those cut off belong in the list. Search again, this time without a pause.
-  if (standing.length < limit && worst !== undefined) return atOnce(listNames(state, prefix, limit, after, wallMs));
+  if (standing.length < limit && worst !== undefined)
+    return atOnce(listNames(state, prefix, limit, after, wallMs, isVisible));
   const room: Room = { ...WHOLE_ROOM, waits: 0, isList: true, wallMs };
   return standing
     .slice(0, limit)

@@ -1,5 +1,6 @@
 import type {
   ErrorDetail,
+  ForcedBy,
   HolderInfo,
   NameInfo,
   RedisEntry,
@@ -65,12 +66,13 @@ import { breakDeadlock } from './deadlocks/check.ts';
 import { type Deadlock, searchDeadlocks } from './deadlocks/search.ts';
 import { firstHolderOf, holdsOf, inspectJobs, inspectName, listNames, requestState } from './inspection.ts';
 import { oldestWaitIndex } from './oldest-wait.ts';
-import { listSessions, sessionInfo } from './session-list.ts';
+import { listSessions, type SessionView, sessionInfo } from './session-list.ts';
 import { TableSnapshotReader } from './snapshot/reader.ts';
 import { Restoration } from './snapshot/restoration.ts';
 import { hashOf, quickHashOf, StateSum, stateLines } from './snapshot/state-hash.ts';
 import { TableSnapshotWriter } from './snapshot/writer.ts';
 import { completionKey } from './state/completions.ts';
+import { forcedBy } from './state/identity.ts';
 import { latchKey } from './state/latches.ts';
 import { MAX_OVERTAKING_STEPS, TABLE_LIMITS, type TableLimits } from './state/limits.ts';
 import { type LockRequest, NO_EXPIRY_MS } from './state/lock-request.ts';
@@ -424,8 +426,14 @@ export class LockTable {
   }
 
   /** Names with this prefix that follow `after`, ordered by UTF-16 code units. Run the generator to its end, a step at a time. */
-  list(prefix: string, limit: number, after: string | undefined, wallMs?: number): Generator<void, NameInfo[], void> {
-    return listNames(this.#state, prefix, limit, after, wallMs);
+  list(
+    prefix: string,
+    limit: number,
+    after: string | undefined,
+    wallMs?: number,
+    isVisible?: (name: string) => boolean,
+  ): Generator<void, NameInfo[], void> {
+    return listNames(this.#state, prefix, limit, after, wallMs, isVisible);
   }
 
   /** Number of holders, reservations included, if several can hold the name at once. Otherwise 0. */
@@ -521,6 +529,11 @@ export class LockTable {
     return this.#state.byKey.has(key);
   }
 
+  /** Whether a keyed lock with this hash is granted. */
+  isKeyHeld(key: string): boolean {
+    return this.#state.byKey.get(key)?.request?.isGranted === true;
+  }
+
   /** Describes what blocks the keyed lock with this id. Null if it does not wait. */
   keyedBlocker(id: number): ErrorDetail | null {
     const request = this.#state.keyedLocks.get(id)?.request;
@@ -581,19 +594,43 @@ export class LockTable {
   }
 
   /** The sessions that hold the most locks. Entries may be applied between the steps. */
-  listSessions(limit: number, wallMs: number): Generator<void, SessionList, void> {
-    return listSessions(this.#state, limit, wallMs);
+  listSessions(limit: number, wallMs: number, view?: SessionView): Generator<void, SessionList, void> {
+    return listSessions(this.#state, limit, wallMs, view);
   }
 
   /** Returns undefined if the session is not alive. */
-  sessionInfo(id: number, wallMs: number): SessionInfo | undefined {
+  sessionInfo(id: number, wallMs: number, isVisible?: (name: string) => boolean): SessionInfo | undefined {
     const session = liveSession(this.#state, id);
-    return session === undefined ? undefined : sessionInfo(this.#state, session, wallMs);
+    return session === undefined ? undefined : sessionInfo(this.#state, session, wallMs, isVisible);
   }
 
   /** Whether the session is alive, and an operator is ending it. */
   isEnding(session: number): boolean {
     return liveSession(this.#state, session)?.ending !== undefined;
+  }
+
+  /** The operator who is ending the session, if known. */
+  endedBy(session: number): ForcedBy | undefined {
+    const ending = liveSession(this.#state, session)?.ending ?? [];
+    return forcedBy(ending, ending);
+  }
+
+  /** Number of names that the sessions and keyed locks of a credential hold or wait for. */
+  namesUsedBy(credential: string): number {
+    return this.#state.usages.get(credential)?.names ?? 0;
+  }
+
+  /** Whether one of these handles holds the name, so that an acquire with them is a re-entry. */
+  holdsWith(session: number, handles: readonly number[], name: string): boolean {
+    const requests = liveSession(this.#state, session)?.requests;
+    const holds = new Set(handles.map((handle) => requests?.get(handle)?.hold.main));
+    const first = this.#state.recordOf(name)?.firstHolding?.main;
+    return [...holds].some((hold) => hold?.isGranted === true && (hold === first || hold.name === name));
+  }
+
+  /** Whether the name has a holder or a reservation. */
+  isTaken(name: string): boolean {
+    return this.#state.recordOf(name)?.holder !== undefined;
   }
 
   /** Index of the entry that queued the oldest waiter, for metrics. The search is bounded. */

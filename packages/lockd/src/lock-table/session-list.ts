@@ -1,16 +1,27 @@
 import type { SessionInfo, SessionList } from '@lockd/client/protocol';
 import { metadataOf } from './apply/acquire.ts';
 import { SHOWN_METADATA_LENGTH, shownSince } from './inspection.ts';
-import { identityFrom } from './state/identity.ts';
+import { identityFrom, valueIn } from './state/identity.ts';
+import { type LockRequest, partsOf } from './state/lock-request.ts';
 import type { Session } from './state/session.ts';
 import type { TableState } from './state/state.ts';
 
-/** Sessions that are ranked, and sessions that are described, in one step. */
+/** Sessions and names that are ranked, and sessions that are described, in one step. */
 const RANKED_PER_STEP = 10_000;
 const DESCRIBED_PER_STEP = 20;
 const LOCKS_SHOWN = 5;
 /** Most requests of a session that are visited to find its oldest locks. */
 const REQUESTS_VISITED = 500;
+
+/** For a caller that may not see every name. */
+export interface SessionView {
+  readonly isVisible: (name: string) => boolean;
+  /**
+   * If set, only visible requests are counted, and only sessions that have such a request, or this credential, are listed. Otherwise only the names are
+   * filtered.
+   */
+  readonly credential: string | undefined;
+}
 
 interface Ranked {
   readonly session: Session;
@@ -23,14 +34,26 @@ function byRank(a: Ranked, b: Ranked): number {
 }
 
 /** Returns the `limit` sessions that hold the most locks. Entries may be applied between the steps. */
-export function* listSessions(state: TableState, limit: number, wallMs: number): Generator<void, SessionList, void> {
+export function* listSessions(
+  state: TableState,
+  limit: number,
+  wallMs: number,
+  view?: SessionView,
+): Generator<void, SessionList, void> {
   let ranked: Ranked[] = [];
   let worst: Ranked | undefined;
-  let visited = 0;
+  let visibleCount = 0;
+  const step = { visited: 0 };
   for (const session of state.sessions.values()) {
-    if (++visited % RANKED_PER_STEP === 0) yield;
-    const next = { session, held: heldBy(session), waiting: session.waitingCount };
-    if (session.isDead || (worst !== undefined && byRank(next, worst) > 0)) continue;
+    if (isStepOver(step, 1)) yield;
+    if (session.isDead) continue;
+    let next = { session, held: heldBy(session), waiting: session.waitingCount };
+    if (view?.credential !== undefined) {
+      next = yield* rankVisible(session, view, step);
+      if (next.held + next.waiting === 0 && valueIn(session.identity, 'credential') !== view.credential) continue;
+    }
+    visibleCount++;
+    if (worst !== undefined && byRank(next, worst) > 0) continue;
     if (ranked.push(next) < 2 * limit) continue;
     ranked = ranked.sort(byRank).slice(0, limit);
     worst = ranked.at(-1);
@@ -38,18 +61,47 @@ export function* listSessions(state: TableState, limit: number, wallMs: number):
   const sessions: SessionInfo[] = [];
   // Names and metadata of all sessions together could outgrow a frame.
   const room = { length: SHOWN_METADATA_LENGTH };
-  for (const session of new Set(ranked.sort(byRank).map((each) => each.session))) {
+  for (const { session, ...counts } of new Map(ranked.sort(byRank).map((each) => [each.session, each])).values()) {
     if (sessions.length === limit) break;
     if (session.isDead) continue;
-    if (sessions.push(sessionInfo(state, session, wallMs, room)) % DESCRIBED_PER_STEP === 0) yield;
+    const info = sessionInfo(state, session, wallMs, view?.isVisible, room);
+    if (sessions.push(view?.credential === undefined ? info : { ...info, ...counts }) % DESCRIBED_PER_STEP === 0) yield;
   }
-  return { sessions, total: state.liveSessionCount };
+  return { sessions, total: view?.credential === undefined ? state.liveSessionCount : visibleCount };
+}
+
+function isStepOver(step: { visited: number }, count: number): boolean {
+  step.visited += count;
+  if (step.visited < RANKED_PER_STEP) return false;
+  step.visited = 0;
+  return true;
+}
+
+function* rankVisible(
+  session: Session,
+  { isVisible }: SessionView,
+  step: { visited: number },
+): Generator<void, Ranked, void> {
+  let [held, waiting] = [0, 0];
+  for (const request of session.requests.values()) {
+    if (visibleName(request, isVisible) !== undefined) {
+      if (request.isGranted) held++;
+      else waiting++;
+    }
+    if (isStepOver(step, partsOf(request).length)) yield;
+  }
+  return { session, held, waiting };
+}
+
+function visibleName(request: LockRequest, isVisible: SessionView['isVisible'] | undefined): string | undefined {
+  return partsOf(request).find(({ name }) => isVisible?.(name) !== false)?.name;
 }
 
 export function sessionInfo(
   state: TableState,
   session: Session,
   wallMs: number,
+  isVisible?: SessionView['isVisible'],
   room: { length: number } = { length: SHOWN_METADATA_LENGTH },
 ): SessionInfo {
   const fits = (texts: readonly string[]): boolean => {
@@ -60,9 +112,11 @@ export function sessionInfo(
   const identity = identityFrom(session.identity);
   const locks = [];
   let visited = 0;
-  for (const { isGranted, name, hold } of room.length < 0 ? [] : session.requests.after(0)) {
+  for (const request of room.length < 0 ? [] : session.requests.after(0)) {
     if (locks.length === LOCKS_SHOWN || ++visited > REQUESTS_VISITED) break;
-    if (isGranted && fits([name])) locks.push({ name, ...shownSince(state, hold.grantIndex, { wallMs }) });
+    const name = request.isGranted ? visibleName(request, isVisible) : undefined;
+    if (name === undefined) visited += partsOf(request).length - 1;
+    else if (fits([name])) locks.push({ name, ...shownSince(state, request.hold.grantIndex, { wallMs }) });
   }
   return {
     ...(identity === undefined ? {} : { identity }),

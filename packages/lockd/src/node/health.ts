@@ -1,7 +1,9 @@
 import type { Member, NodeStatus } from '@lockd/client/protocol';
 import type { NodeId, RaftStatus } from '@lockd/raft';
 import type { NodeCondition, OpenDriver } from '@lockd/raft/node';
+import type { AccessFile } from '../access/access-file.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
+import { IDENTITY_LEVEL } from '../lock-table/state/identity.ts';
 import type { NodeVersion } from '../peers/node-version.ts';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
@@ -34,6 +36,7 @@ export interface HealthDependencies {
   readonly pid: number;
   /** Returns an external problem, such as an expired certificate, or undefined. */
   readonly problem: (() => string | undefined) | undefined;
+  readonly accessFile?: Pick<AccessFile, 'status' | 'hasQuotas'> | undefined;
   /** Whether the node belongs to an embedded instance, which replaces it without an operator. */
   readonly hasSeats: boolean;
   /** Whether this node is the only member for good. */
@@ -44,6 +47,8 @@ export interface HealthDependencies {
 const UNAPPLIED_MAX = 100_000;
 
 const ONE_VOTER = 'the cluster has only one voter, and stops if that instance crashes. Run three or more instances';
+
+const NO_QUOTAS = `the quotas of the access file are not enforced below cluster level ${IDENTITY_LEVEL}: finish the upgrade`;
 
 /** Reports the health of this node, for `lockd status`, the probes and the log. */
 export class Health implements StatusSource {
@@ -56,7 +61,7 @@ export class Health implements StatusSource {
   }
 
   status(members: readonly Member[]): NodeStatus {
-    const { configuration, driver, table, transport, software, vitals, pid, hasSeats } = this.#dependencies;
+    const { configuration, driver, table, transport, software, vitals, pid, hasSeats, accessFile } = this.#dependencies;
     const { role, term, leader, commitIndex, appliedIndex, lastIndex } = driver.status();
     const { sessions, held, waiting } = table.counters();
     const succession = driver.succession();
@@ -84,6 +89,7 @@ export class Health implements StatusSource {
       ...vitals.status(members),
       ...(succession === undefined ? undefined : { succession }),
       ...(hasSeats ? { isInstance: true } : undefined),
+      ...(accessFile && { accessFile: accessFile.status }),
     };
   }
 
@@ -138,12 +144,17 @@ export class Health implements StatusSource {
   }
 
   #warnings(): string[] {
-    const { driver, guard, hasSeats } = this.#dependencies;
+    const { driver, guard, hasSeats, table, accessFile } = this.#dependencies;
     if (driver.condition() === 'quarantined') return [];
     const isSingle = hasSeats && driver.status().configuration.voters.length === 1;
-    return [...guard.alarms(), guard.bootstrapWarning(), isSingle ? ONE_VOTER : undefined].filter(
-      (text) => text !== undefined,
-    );
+    const ignoresQuotas =
+      accessFile?.hasQuotas === true && table.level < IDENTITY_LEVEL && driver.status().leader !== undefined;
+    return [
+      ...guard.alarms(),
+      guard.bootstrapWarning(),
+      isSingle ? ONE_VOTER : undefined,
+      ignoresQuotas ? NO_QUOTAS : undefined,
+    ].filter((text) => text !== undefined);
   }
 
   /** Returns what is wrong with this node, and what to do about it. */

@@ -3,6 +3,7 @@ import { readSecrets, type SecretTls, secretTls } from '@lockd/client/node';
 import { type NodeStatus, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import type { Random } from '@lockd/raft';
 import { levelStorage, StorageError } from '@lockd/raft/node';
+import { AccessFile } from '../access/access-file.ts';
 import { HistoryFiles } from '../activity/history-files.ts';
 import { firstIndexAt } from '../backup/first-index.ts';
 import { clientUrlProblem, formatHostPort, isLoopback } from '../config/addresses.ts';
@@ -101,6 +102,9 @@ export class LockNode {
     const clientPem = clientTls?.current ?? secret;
     const peerPem = peerTls?.current ?? secret;
     const clientTokens = ClientTokens.of(configuration, clock, log);
+    const { accessFile: path } = configuration;
+    const hasClientCa = configuration.clientTls?.ca !== undefined;
+    const accessFile = path === undefined ? undefined : new AccessFile({ path, clock, log, hasClientCa });
     warnOfPublicSecrets(configuration, log);
     await makeDataDirectory(configuration.dataDir);
     await warnOfPermissions(configuration.dataDir, log);
@@ -115,6 +119,7 @@ export class LockNode {
       tuning: { firstIndex: () => bootstrapIndex(clock, log) },
       firstIndexMin: FIRST_INDEX_MIN,
       clientTokens,
+      accessFile,
       problem: () => peerTls?.problem(clock.wallMs()) ?? clientTls?.problem(clock.wallMs()),
       pid: process.pid,
       tableBudgetBytes: tableBudgetBytes(),
@@ -149,6 +154,7 @@ export class LockNode {
         clientTls?.keepFresh(clock, log, (pem) => listeners.client.renew(pem)),
         peerTls?.keepFresh(clock, log, (pem) => listeners.peer?.renew(pem)),
         clientTokens?.keepFresh(),
+        accessFile?.keepFresh(),
       ];
       const node = new LockNode(configuration, log, service, listeners, () => {
         for (const stop of renewals) stop?.();

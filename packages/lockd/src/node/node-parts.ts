@@ -9,6 +9,7 @@ import {
   type StateMachine,
   TurnSchedule,
 } from '@lockd/raft/node';
+import type { AccessFile } from '../access/access-file.ts';
 import { Activity } from '../activity/activity.ts';
 import { ClusterHistory } from '../activity/cluster-history.ts';
 import type { HistoryStore } from '../activity/history-files.ts';
@@ -108,6 +109,8 @@ export interface ServiceEnvironment {
   readonly problem?: () => string | undefined;
   /** The accepted auth tokens, if some come from files. Default: those in the configuration. */
   readonly clientTokens?: ClientTokens | undefined;
+  /** Default: none. */
+  readonly accessFile?: AccessFile | undefined;
   /** Options of the Raft driver that differ from its defaults. */
   readonly tuning?: Omit<Partial<DriverOptions>, 'id' | 'initialCluster' | 'seeds' | 'newClusterId'>;
   /** Set to false to disable group commit, so that commands are never delayed for batching. Default true. */
@@ -162,7 +165,7 @@ export async function openParts(
   configuration: ServiceConfiguration,
   environment: ServiceEnvironment,
 ): Promise<NodeParts> {
-  const { clock, log, random, storage, observe, hasSeats = false } = environment;
+  const { clock, log, random, storage, observe, accessFile, hasSeats = false } = environment;
   const self = nodeId(configuration.name);
   const electionTimeoutMs = configuration.electionTimeoutMs ?? DEFAULTS.electionTimeoutMs;
   const initialCluster = [...configuration.initialCluster.keys()].map(nodeId);
@@ -210,6 +213,14 @@ export async function openParts(
     'Other clusters that this node had contact with in the last 30 seconds.',
     () => guard.alarms().length,
   );
+  metrics.gauge('lockd_access_file_info', 'Always 1. The label gives the hash of the access file in force.', () =>
+    accessFile === undefined ? undefined : [{ labels: { hash: accessFile.status.hash }, value: 1 }],
+  );
+  metrics.gauge(
+    'lockd_access_file_stale',
+    '1 if the access file is invalid, so that its last valid version is in force.',
+    () => (accessFile === undefined ? undefined : Number(accessFile.status.isStale)),
+  );
   const { firstIndexMin } = environment;
   const levels = new LevelKeeper({ self, clock, log, driver, table, firstIndexMin, transport, own: software });
   const { pid, problem } = environment;
@@ -225,6 +236,7 @@ export async function openParts(
     vitals: new Vitals({ self, version, electionTimeoutMs, clock, metrics, driver, transport, timings }),
     pid,
     problem,
+    accessFile,
     hasSeats,
     isSingleNode: environment.isSingleNode,
   });
@@ -264,13 +276,14 @@ export async function openParts(
     operations,
     isLevelPending: () => levels.isAboutToRaise(),
     reports: {
-      top: (prefix, order, limit) => activity.hotNames.report(prefix, order, limit),
+      top: (prefix, order, limit, isVisible) => activity.hotNames.report(prefix, order, limit, isVisible),
       history: (members, query) => histories.collect(members, query),
     },
     peers: transport,
     tableBudgetOf: (member) => (member === self ? software : transport.versionOf(member))?.tableBudgetBytes,
     mayGather: environment.mayGather,
     clientTokens: environment.clientTokens ?? ClientTokens.of(configuration, clock, log),
+    accessFile,
   });
   // Set only now, because no client needs the events from replaying the log.
   sink.sessions = gateway.sessions;

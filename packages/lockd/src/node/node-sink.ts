@@ -1,4 +1,4 @@
-import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
+import type { EndReason, ErrorCode, ErrorDetail, ForcedBy, GrantDetail } from '@lockd/client/protocol';
 import type { Activity } from '../activity/activity.ts';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import { KEYED_HANDLE } from '../lock-table/state/keyed-lock.ts';
@@ -114,8 +114,8 @@ export class NodeSink implements TableSink, StateMachineEvents {
     this.sessions?.waiting(session, handle, position);
   }
 
-  ended(session: number, handle: number, reason: EndReason): void {
-    this.sessions?.ended(session, handle, reason);
+  ended(session: number, handle: number, reason: EndReason, forcedBy?: ForcedBy): void {
+    this.sessions?.ended(session, handle, reason, forcedBy);
   }
 
   wanted(session: number, handle: number): void {

@@ -7,8 +7,11 @@ import type { Caller } from './responder.ts';
 /** Name that the `lockd` command gives in its hello. `lockd run` has another name. */
 export const COMMAND_CLIENT = 'lockd-cli';
 
-/** Further events of one kind in a minute are only counted, because an application may take locks by force all day. */
-const LINES_A_MINUTE = 100;
+/**
+ * Lines for each kind of event and each credential. Further events are only counted, because an application may take locks by force all day. The limits
+ * for operators only protect the disk.
+ */
+const LINES_A_MINUTE = { application: 100, operator: 10_000, cluster: 10_000, denied: 10 } as const;
 const MINUTE_MS = 60_000;
 const MAX_TEXT_LENGTH = 200;
 
@@ -19,6 +22,7 @@ const CHANGES: ReadonlyMap<string, string> = new Map([
   ['member-remove', 'an operator removed a member'],
   ['transfer-leader', 'an operator transferred leadership'],
   ['finish-upgrade', 'an operator finished the upgrade'],
+  ['make-snapshot', 'an operator started a snapshot'],
   ['backup-open', 'an operator started a backup'],
 ]);
 /** After one of these refusals the change may still happen. */
@@ -37,25 +41,27 @@ interface Victim {
   readonly identity?: Identity | undefined;
 }
 
-type Kind = 'application' | 'operator' | 'cluster';
+type Kind = keyof typeof LINES_A_MINUTE;
 
 /** Logs when a client takes a lock by force, and when an operator changes the members or the leader. */
 export class Audit {
   readonly #log: Logger;
   readonly #clock: Clock;
-  /** Each kind has its own budget, so that a flood of one cannot hide the others. */
-  readonly #budgets = new Map<Kind, { readonly sinceMs: number; lines: number }>();
+  /** By kind and credential, so that a flood of one cannot hide the others. */
+  readonly #budgets = new Map<string, { readonly sinceMs: number; lines: number }>();
 
   constructor(log: Logger, clock: Clock) {
     this.#log = log;
     this.#clock = clock;
   }
 
-  /** Logs that a client takes a lock by force. `holder` had the lock when the request arrived. */
-  tookByForce(lock: string, holder: Victim, caller: Caller, statement: Statement): void {
+  /** Logs that a client takes a lock by force. `holder` had the lock when the request arrived, as far as this node knew. */
+  tookByForce(lock: string, holder: Victim | undefined, caller: Caller, statement: Statement): void {
     this.#record(
       forcedBy(caller),
-      'a client steals a lock from its holder',
+      holder === undefined
+        ? 'a client steals a lock that is free or reserved'
+        : 'a client steals a lock from its holder',
       caller,
       statement,
       { lock: originalName(lock) },
@@ -64,14 +70,10 @@ export class Audit {
   }
 
   /** Logs that a client ends a reservation. A former holder of the lock may still be at work. */
-  unreserved(lock: string, caller: Caller): void {
-    this.#record(
-      forcedBy(caller),
-      'a client ends the reservations of a lock',
-      caller,
-      {},
-      { lock: originalName(lock) },
-    );
+  unreserved(lock: string, caller: Caller, statement: Statement): void {
+    this.#record(forcedBy(caller), 'a client ends the reservations of a lock', caller, statement, {
+      lock: originalName(lock),
+    });
   }
 
   /** Logs that a client removes the completion of `key`. Without a key, it resets the latch. */
@@ -96,6 +98,11 @@ export class Audit {
     this.#record('operator', 'an operator ends a session', caller, statement, {}, session);
   }
 
+  /** Logs that a request was refused for a missing right or the quota. */
+  denied(caller: Caller, reason: string): void {
+    this.#record('denied', 'the access file denies a request', caller, {}, { denial: reason });
+  }
+
   /** Logs what an operator has changed. Does nothing if `op` changes nothing, or was refused. */
   operated(op: string, args: Statement & { readonly name?: unknown }, answer: AdminAnswer, caller: Caller): void {
     const change = CHANGES.get(op);
@@ -114,19 +121,26 @@ export class Audit {
     victim?: Victim,
   ): void {
     const nowMs = this.#clock.nowMs();
-    let budget = this.#budgets.get(kind);
-    if (budget === undefined || nowMs - budget.sinceMs >= MINUTE_MS) {
-      const notLogged = (budget?.lines ?? 0) - LINES_A_MINUTE;
-      if (notLogged > 0)
-        this.#log.info('audit log rate limit reached: further forced operations are not logged', { notLogged, kind });
-      budget = { sinceMs: nowMs, lines: 0 };
-      this.#budgets.set(kind, budget);
-    }
-    if (++budget.lines > LINES_A_MINUTE) return;
     const { address = 'this process', certificate, client, token, identity } = caller;
-    this.#log.info(message, {
+    const credential = caller.credential?.name;
+    const key = JSON.stringify([kind, credential, token]);
+    let budget = this.#budgets.get(key);
+    if (budget === undefined || nowMs - budget.sinceMs >= MINUTE_MS) {
+      const notLogged = (budget?.lines ?? 0) - LINES_A_MINUTE[kind];
+      if (notLogged > 0 && kind !== 'denied')
+        this.#log.info('audit log rate limit reached: further forced operations are not logged', {
+          notLogged,
+          kind,
+          credential,
+        });
+      budget = { sinceMs: nowMs, lines: 0 };
+      this.#budgets.set(key, budget);
+    }
+    if (++budget.lines > LINES_A_MINUTE[kind]) return;
+    this.#log[kind === 'denied' ? 'warn' : 'info'](message, {
       ...fields,
       from: processText(victim?.identity),
+      credential,
       by: text(by),
       process: processText(identity),
       address,
@@ -144,8 +158,8 @@ function processText(identity: Identity | undefined): string | undefined {
   return identityWords(identity ?? {}).join(', ') || undefined;
 }
 
-function forcedBy({ client }: Caller): Kind {
-  return client === COMMAND_CLIENT ? 'operator' : 'application';
+function forcedBy({ client, credential }: Caller): Kind {
+  return client === COMMAND_CLIENT || credential?.isAdmin === true ? 'operator' : 'application';
 }
 
 /** Shortens a text that the caller wrote. Returns undefined if it is empty or no string. */

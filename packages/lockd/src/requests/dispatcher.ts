@@ -1,6 +1,7 @@
-import { type ClientMessage, LIMITS, OPERATION } from '@lockd/client/protocol';
+import { type ClientMessage, LIMITS, OPERATION, originalName, REQUEST, shortened } from '@lockd/client/protocol';
 import type { NodeId, RaftStatus } from '@lockd/raft';
 import type { NodeCondition } from '@lockd/raft/node';
+import type { Credential, PrefixRight } from '../access/credential.ts';
 import {
   COMMAND,
   type Command,
@@ -19,7 +20,15 @@ import type { CommandRoute } from './command-route.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import type { LocalSession } from './local-session.ts';
 import { CEILING, type MemoryGuard } from './memory-guard.ts';
-import { entryOf, type OperationEntry, type OperationMessage, type Services, toCommand } from './request-table.ts';
+import type { Quotas } from './quotas.ts';
+import {
+  type Entry,
+  entryOf,
+  type OperationEntry,
+  type OperationMessage,
+  type Services,
+  toCommand,
+} from './request-table.ts';
 import type { Responder } from './responder.ts';
 import { isProblem } from './validation.ts';
 
@@ -38,18 +47,47 @@ function answerBytesOf(command: Command, unacknowledged: number, skipped: number
   return BYTES.refusal + 2 * BYTES.pointer * Math.min(Math.max(skipped, 0), LIMITS.window);
 }
 
+/** Returns the number of names that a command may add to those that its session or key holds or waits for. */
+function namesAddedBy(command: Command, table: Services['table']): number {
+  switch (command[OPCODE]) {
+    case OP.acquire: {
+      const handles = command[COMMAND.acquire.options]?.[OPTION.reenter] ?? [];
+      const [session, name] = [command[SESSION_COMMAND.session], command[COMMAND.acquire.name]];
+      return handles.length > 0 && table.holdsWith(session, handles, name) ? 0 : 1;
+    }
+    case OP.acquireAll:
+      return command[COMMAND.acquireAll.names].length;
+    case OP.redisAcquire:
+      return command[COMMAND.redisAcquire.names].length;
+    case OP.keyedAcquire:
+      return command[COMMAND.keyedAcquire.names].length;
+    default:
+      return 0;
+  }
+}
+
+function lacks({ name }: Credential, right: PrefixRight, lock: string): string {
+  const shown = JSON.stringify(originalName(shortened(lock, LIMITS.maxNameBytes)));
+  return `credential "${name}" lacks the right "${right}" for lock ${shown}: add a prefix of that name to "${right}" in the access file`;
+}
+
 export interface DispatcherDependencies extends Services {
   readonly self: NodeId;
   readonly driver: { status(): RaftStatus; condition(): NodeCondition };
   readonly route: CommandRoute;
   readonly memory: MemoryGuard;
+  readonly quotas: Quotas;
   readonly metrics: MetricsRegistry;
 }
 
-/** Runs the entries of the request table for every transport. An operation is validated, admitted, audited and proposed, in this order. */
+/**
+ * Runs the entries of the request table for every transport, and is the only place that checks rights. An operation is validated, authorized, admitted, audited
+ * and proposed, in this order.
+ */
 export class Dispatcher {
   readonly #dependencies: DispatcherDependencies;
   readonly #overloaded: Counter;
+  readonly #denied: Counter;
   /** Why requests for more locks are refused now, or undefined. */
   #overload: string | undefined;
 
@@ -57,7 +95,11 @@ export class Dispatcher {
     this.#dependencies = dependencies;
     this.#overloaded = dependencies.metrics.counter(
       'lockd_refused_overloaded_total',
-      'Requests refused because of load or the memory limit.',
+      'Requests refused because of load, the memory limit or a quota.',
+    );
+    this.#denied = dependencies.metrics.counter(
+      'lockd_refused_forbidden_total',
+      'Requests refused because their credential lacks a right.',
     );
   }
 
@@ -65,12 +107,68 @@ export class Dispatcher {
   dispatch(responder: Responder, message: ClientMessage): void {
     const entry = entryOf(message);
     if (entry.kind === 'operation') this.#operate(responder, entry, message as OperationMessage);
-    else entry.handle(this.#dependencies, responder, message);
+    else if (this.#authorize(responder, entry, message)) entry.handle(this.#dependencies, responder, message);
+  }
+
+  /** Call this when the client's rights have changed. Only its watches end: it keeps its locks and its places in queues. */
+  reauthorize(responder: Responder, credential: Credential): void {
+    const { watches, table } = this.#dependencies;
+    watches.recheck(responder, (name) =>
+      credential.may('see', name, table.level) ? undefined : lacks(credential, 'see', name),
+    );
+  }
+
+  /** Returns which right the credential lacks for this request, or undefined. */
+  #denial(credential: Credential, entry: Entry<ClientMessage>, message: ClientMessage): string | undefined {
+    const right = entry.access(message);
+    if (right === 'own') return undefined;
+    if (right === 'admin')
+      return credential.isAdmin
+        ? undefined
+        : `credential "${credential.name}" lacks the right "admin": use a credential that has "admin": true in the access file`;
+    const { level } = this.#dependencies.table;
+    for (const name of entry.names(message)) {
+      if (credential.may(right, name, level)) continue;
+      return entry.isOwn?.(this.#dependencies, credential, message) === true
+        ? undefined
+        : lacks(credential, right, name);
+    }
+    return undefined;
+  }
+
+  #deny(responder: Responder, session: number, number: number, denial: string): void {
+    this.#denied.add();
+    this.#dependencies.audit.denied(responder.caller, denial);
+    responder.sendError(session, number, 'LOCKD_UNAUTHORIZED', denial, 'not-applied', false);
+  }
+
+  /** Checks a request that is no operation. Returns false if it has refused the request. */
+  #authorize(responder: Responder, entry: Entry<ClientMessage>, message: ClientMessage): boolean {
+    const { credential } = responder.caller;
+    const denial = credential && this.#denial(credential, entry, message);
+    if (denial === undefined) return true;
+    // All requests that need a right have their id at this position.
+    this.#deny(responder, 0, message[REQUEST.status.id] as number, denial);
+    return false;
+  }
+
+  /** Checks an operation. Returns false if it has refused it. A final refusal of an acquire that is granted would leak the lock. */
+  #authorizeOperation(session: LocalSession, seq: number, denial: string | undefined): boolean {
+    // The table only repeats the answer to an operation that it has applied, whatever the command is now.
+    if (denial === undefined || !session.mayRefuse(seq)) return true;
+    if (session.mayBeInFlight(seq)) {
+      const text = 'an earlier copy of this operation may be in flight: send it again';
+      session.responder.sendError(session.session, seq, 'LOCKD_OVERLOADED', text, 'unknown', true);
+    } else {
+      this.#deny(session.responder, session.session, seq, denial);
+    }
+    return false;
   }
 
   /** Call this in each turn, after its entries are applied. */
   updateOverload(): void {
-    const { driver, route, self } = this.#dependencies;
+    const { driver, route, self, quotas } = this.#dependencies;
+    quotas.onApplied();
     // Keep the rest of the disk for commands that give locks back.
     if (driver.condition() === 'disk-full') {
       this.#overload = `${self} has too little space on its disk: see lockd status`;
@@ -96,7 +194,8 @@ export class Dispatcher {
 
   /** Returns why a new keyed lock, which adds `bytes` to the table, cannot be acquired now, or undefined. */
   keyedRefusal(responder: Responder, command: Command, bytes: number): string | undefined {
-    const problem = this.#overload ?? this.#memoryRefusal(responder, command, bytes);
+    const problem =
+      this.#overload ?? this.#quotaRefusal(responder, command) ?? this.#memoryRefusal(responder, command, bytes);
     if (problem !== undefined) this.#overloaded.add();
     return problem;
   }
@@ -123,15 +222,35 @@ export class Dispatcher {
       responder.sendError(id, seq, command.code, command.message, 'not-applied', false);
       return;
     }
-    const isNew = seq > session.sentSeq;
+    const { credential } = responder.caller;
+    if (credential !== undefined && !this.#authorizeOperation(session, seq, this.#denial(credential, entry, message)))
+      return;
     if (!this.#admit(session, seq, message[OPERATION.acked], command)) return;
-    if (entry.audit !== undefined && entry.access(message) === 'force' && (isNew || session.mayRefuse(seq)))
+    if (entry.audit !== undefined && entry.access(message) === 'force' && session.mayRefuse(seq))
       entry.audit(this.#dependencies, responder.caller, message);
     session.noteSent(seq);
+    if (credential?.quota !== undefined) this.#countInFlight(credential, session, seq, command);
     route.add(command, session, seq);
   }
 
-  /** Applies the load and memory limits. Returns false if it has refused the operation. */
+  #countInFlight(credential: Credential, session: LocalSession, seq: number, command: Command): void {
+    const { quotas, table } = this.#dependencies;
+    const names = namesAddedBy(command, table);
+    if (names > 0 && session.mayRefuse(seq))
+      quotas.notePending(credential, names, () => session.mayBeInFlight(seq) && !session.isGone);
+  }
+
+  /** Returns why the command would exceed the caller's quota, or undefined. */
+  #quotaRefusal({ caller }: Responder, command: Command): string | undefined {
+    if (caller.credential?.quota === undefined) return undefined;
+    const { quotas, table, audit } = this.#dependencies;
+    const names = namesAddedBy(command, table);
+    const problem = names === 0 ? undefined : quotas.refusal(caller.credential, names);
+    if (problem !== undefined) audit.denied(caller, problem);
+    return problem;
+  }
+
+  /** Applies the load and memory limits, and the quota. Returns false if it has refused the operation. */
   #admit(session: LocalSession, seq: number, acked: number, command: Command): boolean {
     const { memory } = this.#dependencies;
     const { responder, sentSeq } = session;
@@ -140,9 +259,11 @@ export class Dispatcher {
     const stateBytes = commandBytes(command);
     const bytes = stateBytes + this.#completionBytes(command);
     const answerBytes = bytes > 0 ? 0 : answerBytesOf(command, seq - acked, seq - Math.max(sentSeq, acked));
+    const isCharged = responder.caller.credential?.quota !== undefined && session.mayRefuse(seq);
     const overload = isNew ? this.#refusal(session, seq, command) : undefined;
     const problem =
       overload ??
+      (isCharged ? this.#quotaRefusal(responder, command) : undefined) ??
       this.#memoryRefusal(responder, command, bytes, isNew && stateBytes > 0 ? CEILING.normal : CEILING.lenient) ??
       (answerBytes === 0 || memory.hasRoomForAnswers() ? undefined : TOO_MANY_ANSWERS);
     if (problem !== undefined && session.mayRefuse(seq)) {

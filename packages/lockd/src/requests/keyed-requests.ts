@@ -15,14 +15,16 @@ import { type Command, MODE, OP, OPTION } from '../lock-table/commands/definitio
 import { FIRST_INDEX_MIN, FIRST_LEVEL } from '../lock-table/commands/levels.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { commandBytes } from '../lock-table/state/footprint.ts';
+import { flatIdentity } from '../lock-table/state/identity.ts';
 import type { KeyedAnswer } from '../lock-table/state/sink.ts';
 import type { Clock } from '../support/clock.ts';
 import type { CommandOwner } from './command-batch.ts';
 import type { CommandRoute } from './command-route.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import type { MemoryGuard } from './memory-guard.ts';
+import type { Quotas } from './quotas.ts';
 import type { Reads } from './reads.ts';
-import type { Responder } from './responder.ts';
+import type { Caller, Responder } from './responder.ts';
 import { Invalid, keyedLease, keyedNamesOf, keyHashOf, optionsOf, problemOf } from './validation.ts';
 
 export const KEYED_LEVEL = 3;
@@ -37,6 +39,7 @@ export interface KeyedDependencies {
   readonly route: CommandRoute;
   readonly reads: Reads;
   readonly memory: MemoryGuard;
+  readonly quotas: Quotas;
   /** How long a request waits for an answer from the log. */
   readonly timeoutMs: number;
   /** Returns why a new lock cannot be acquired now, or undefined. */
@@ -54,6 +57,8 @@ interface Acquisition {
   readonly mode: number;
   readonly permits: number;
   readonly metadata: readonly string[];
+  /** Only for a client with a credential of the access file, whose quota the lock counts for. */
+  readonly identity: readonly string[] | undefined;
 }
 
 /** A validated request. `leaseMs` is 0 for a release. */
@@ -124,7 +129,7 @@ export class KeyedRequests {
     const id = message[REQUEST['keyed-release'].id];
     let request: Validated;
     try {
-      request = validated(message);
+      request = validated(message, responder.caller);
     } catch (error) {
       const problem = problemOf(error);
       responder.sendError(0, id, problem.code, problem.message, 'not-applied', false);
@@ -133,6 +138,16 @@ export class KeyedRequests {
     const { table, clock, timeoutMs } = this.#dependencies;
     if (table.level >= KEYED_LEVEL) this.#admit(responder, id, request);
     else this.#awaitLevel(responder, id, request, clock.nowMs() + timeoutMs);
+  }
+
+  /** Whether the key of this acquire holds its lock, so that the request only extends it. */
+  isRepeat(message: KeyedMessage): boolean {
+    try {
+      return this.#dependencies.table.isKeyHeld(validated(message, {}).key);
+    } catch (error) {
+      problemOf(error);
+      return false;
+    }
   }
 
   /** This node may only be behind the log. A new cluster also needs a moment to raise its level, so the request waits until `deadlineMs`. */
@@ -161,7 +176,7 @@ export class KeyedRequests {
   }
 
   #admit(responder: Responder, id: number, request: Validated): void {
-    const { clock, table, memory, refusalOf } = this.#dependencies;
+    const { clock, table, memory, quotas, refusalOf } = this.#dependencies;
     const { key, leaseMs, acquisition } = request;
     const own = this.#byResponder.get(responder) ?? new Set();
     const factor = acquisition === undefined ? 2 : 1;
@@ -197,6 +212,9 @@ export class KeyedRequests {
     this.#byResponder.set(responder, own.add(pending));
     this.#count++;
     memory.noteKeyed(bytes);
+    const { credential } = responder.caller;
+    if (bytes > 0 && credential?.quota !== undefined)
+      quotas.notePending(credential, acquisition?.names.length ?? 0, () => pending.bytes > 0);
     this.#setTimeout(pending);
     this.#propose(pending, 0);
   }
@@ -404,14 +422,15 @@ function commandOf({ key, leaseMs, acquisition }: Validated, attempt: number, wa
   if (leaseMs === 0) return [OP.keyedRelease, key, attempt];
   const lengthMs = leaseMs + Math.ceil(waitedMs / 6);
   if (acquisition === undefined) return [OP.keyedExtend, key, attempt, lengthMs];
-  const { names, waitMs, mode, permits, metadata } = acquisition;
+  const { names, waitMs, mode, permits, metadata, identity } = acquisition;
   // With 0 the attempt would not end an earlier attempt's wait.
   const restMs = waitMs === 0 ? 0 : Math.max(1, waitMs - waitedMs);
-  return [OP.keyedAcquire, key, attempt, names, restMs, lengthMs, mode, permits, metadata];
+  const command = [OP.keyedAcquire, key, attempt, names, restMs, lengthMs, mode, permits, metadata] as const;
+  return identity === undefined ? command : [...command, identity];
 }
 
 /** Throws `Invalid`. */
-function validated(message: KeyedMessage): Validated {
+function validated(message: KeyedMessage, { credential, address }: Caller): Validated {
   const names = keyedNamesOf(message[REQUEST['keyed-release'].names]);
   const key = keyHashOf(names, message[REQUEST['keyed-release'].key]);
   if (message[TYPE] === 'keyed-release') return { key, leaseMs: 0, acquisition: undefined };
@@ -428,6 +447,14 @@ function validated(message: KeyedMessage): Validated {
   const mode = options[OPTION.mode];
   if (names.length > 1 && mode !== MODE.exclusive)
     throw new Invalid('a keyed lock with several names supports only the exclusive mode');
-  const acquisition = { names, waitMs, mode, permits: options[OPTION.permits], metadata: options[OPTION.metadata] };
+  const identity = credential && flatIdentity({ address, credential: credential.name });
+  const acquisition = {
+    names,
+    waitMs,
+    mode,
+    permits: options[OPTION.permits],
+    metadata: options[OPTION.metadata],
+    identity,
+  };
   return { key, leaseMs: keyedLease(message[at.leaseMs]), acquisition };
 }

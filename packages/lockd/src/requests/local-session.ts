@@ -77,6 +77,16 @@ export class LocalSession implements CommandOwner {
     else if (seq <= this.answeredSeq && seq > this.#repeatedSeq) this.#repeatedSeq = seq;
   }
 
+  /** Whether an operation with this number may be on its way to the log from this attachment. */
+  mayBeInFlight(seq: number): boolean {
+    return seq <= this.sentSeq && (seq > this.answeredSeq || seq <= this.#repeatedSeq);
+  }
+
+  /** Whether this attachment gets no more answers. */
+  get isGone(): boolean {
+    return this.isStale || this.responder.isClosed || this.responder.sessions.get(this.session) !== this;
+  }
+
   noteRefused(seq: number): void {
     this.#refusedSeq = Math.max(this.#refusedSeq, seq);
   }

@@ -151,10 +151,7 @@ export class MemoryGuard {
 
   #settle(): void {
     for (const [session, pending] of this.#pending) {
-      const { responder } = session;
-      // These get no more answers.
-      const isGone = session.isStale || responder.isClosed || responder.sessions.get(session.session) !== session;
-      this.#dropAnswered(pending, isGone ? Number.POSITIVE_INFINITY : session.answeredSeq);
+      this.#dropAnswered(pending, session.isGone ? Number.POSITIVE_INFINITY : session.answeredSeq);
       if (pending.bytes + pending.laterBytes === 0) this.#pending.delete(session);
     }
     this.#settleAtSize = Math.max(FEW_SESSIONS, 2 * this.#pending.size);

@@ -13,6 +13,7 @@ import {
   type WatchScope,
 } from '@lockd/client/protocol';
 import type { TurnSchedule } from '@lockd/raft/node';
+import { type NameFilter, redacted, visibleTo } from '../access/credential.ts';
 import type { HistoryQuery } from '../activity/history-lines.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
@@ -41,7 +42,7 @@ export interface QueryDependencies {
 }
 
 export interface Reports {
-  top(prefix: string, order: TopOrder, limit: number): TopReport;
+  top(prefix: string, order: TopOrder, limit: number, isVisible?: NameFilter): TopReport;
   /** Resolves to undefined if too many such requests are in progress. Never rejects. */
   history(members: readonly string[], query: HistoryQuery): Promise<LockHistory | undefined>;
 }
@@ -112,6 +113,10 @@ export class Queries {
     });
   }
 
+  #visibleTo({ caller }: Responder): NameFilter | undefined {
+    return visibleTo(caller, this.#dependencies.table.level);
+  }
+
   #answerSoon(responder: Responder, answering: Answering): void {
     this.#confirmed.push({ responder, answering, isBegun: false });
     this.#dependencies.turns.wake();
@@ -174,7 +179,7 @@ export class Queries {
   *#inspect(responder: Responder, id: number, name: string): Answering {
     const { table, clock } = this.#dependencies;
     const info = inspection(table, storedName(name), clock.wallMs(), 'all');
-    responder.send(['result', id, info]);
+    responder.send(['result', id, redacted(info, this.#visibleTo(responder))]);
     return rowsOf(info);
   }
 
@@ -187,7 +192,10 @@ export class Queries {
   *#sessions(responder: Responder, message: RequestOf<'sessions'>): Answering {
     const { table, clock } = this.#dependencies;
     const limit = Math.min(message[REQUEST.sessions.limit], LIMITS.maxRowsPerList);
-    const listing = table.listSessions(limit, clock.wallMs());
+    const [isVisible, { credential }] = [this.#visibleTo(responder), responder.caller];
+    // An administrator may end any session, and so must be able to find it.
+    const view = isVisible && { isVisible, credential: credential?.isAdmin === true ? undefined : credential?.name };
+    const listing = table.listSessions(limit, clock.wallMs(), view);
     let step = listing.next();
     for (; step.done !== true; step = listing.next()) yield GATEWAY_LIMITS.maxRowsPerTurn;
     responder.send(['result', message[REQUEST.sessions.id], step.value]);
@@ -198,7 +206,12 @@ export class Queries {
   *#top(responder: Responder, message: RequestOf<'top'>): Answering {
     const at = REQUEST.top;
     const limit = Math.min(message[at.limit], LIMITS.maxRowsPerReport);
-    const report = this.#dependencies.reports.top(storedName(message[at.prefix]), message[at.order], limit);
+    const report = this.#dependencies.reports.top(
+      storedName(message[at.prefix]),
+      message[at.order],
+      limit,
+      this.#visibleTo(responder),
+    );
     responder.send(['result', message[at.id], report]);
     return GATEWAY_LIMITS.maxRowsPerTurn;
   }
@@ -212,6 +225,7 @@ export class Queries {
       Math.min(message[REQUEST.list.limit], LIMITS.maxRowsPerList),
       after === null ? undefined : storedName(after),
       clock.wallMs(),
+      this.#visibleTo(responder),
     );
     let step = listing.next();
     for (; step.done !== true; step = listing.next()) yield GATEWAY_LIMITS.maxRowsPerTurn;

@@ -1,12 +1,13 @@
 /** Every request that a client can send, declared once. The dispatcher runs the entries; a message without an entry is a compile error. */
 import { type ClientMessage, OPERATION, ProtocolError, REQUEST, type RequestOf, TYPE } from '@lockd/client/protocol';
+import type { Credential, PrefixRight } from '../access/credential.ts';
 import { type Command, MODE, OP, OPTION } from '../lock-table/commands/definitions.ts';
 import { isCount } from '../lock-table/commands/shape.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { identityFrom } from '../lock-table/state/identity.ts';
 import type { Audit } from './audit.ts';
 import { KEYED_LEVEL, type KeyedMessage, type KeyedRequests } from './keyed-requests.ts';
-import type { Queries } from './queries.ts';
+import { type Queries, storedName } from './queries.ts';
 import type { Renewals } from './renewals.ts';
 import type { Caller, Responder } from './responder.ts';
 import { ENDING_LEVEL, type SessionEndings } from './session-endings.ts';
@@ -35,11 +36,11 @@ import {
 import type { Watches } from './watches.ts';
 
 /**
- * What a request does to the locks that it names.
+ * The right that a request needs, for each lock that it names. A request that names none must filter its answer with `visibleTo`.
  * - `own`: it touches only the caller's own session and grants, or nothing.
  * - `see`: it reads. `use`: it acquires or changes. `force`: it takes from others. `admin`: it changes or copies the cluster.
  */
-export type Access = 'own' | 'see' | 'use' | 'force' | 'admin';
+export type Access = 'own' | PrefixRight | 'admin';
 
 /** The parts of a node that handle requests. */
 export interface Services {
@@ -59,6 +60,8 @@ interface Rule<Message> {
   access(message: Message): Access;
   /** The lock names in the request, as the client sent them. */
   names(message: Message): readonly string[];
+  /** Whether this request only extends or releases the caller's own lock. It then needs no right. */
+  isOwn?(services: Services, credential: Credential, message: Message): boolean;
 }
 
 /** An operation of a session. It goes into the log, and the lock table answers it. */
@@ -117,6 +120,15 @@ const REDIS = {
   names: (message: RequestOf<'redis-acquire' | 'redis-extend' | 'redis-release' | 'redis-delete'>) =>
     message[REQUEST['redis-delete'].names],
 } as const;
+
+function isOwnRedisLock(
+  { table }: Services,
+  credential: Credential,
+  message: RequestOf<'redis-extend' | 'redis-release'>,
+): boolean {
+  const ownerOf = (name: string): string | undefined => table.firstHolder(storedName(name))?.identity?.credential;
+  return message[REQUEST['redis-release'].names].every((name) => ownerOf(name) === credential.name);
+}
 
 export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Type>> } = {
   hello: {
@@ -184,7 +196,9 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     audit({ table, audit }, caller, message) {
       const name = nameOf(message[REQUEST.acquire.name]);
       const holder = table.firstHolder(name);
-      if (holder === undefined || holder.session === message[OPERATION.session]) return;
+      if (holder?.session === message[OPERATION.session]) return;
+      // This node may be behind the log, so with an access file even the steal of a free name is logged.
+      if (!table.isTaken(name) && caller.credential === undefined) return;
       audit.tookByForce(name, holder, caller, message[REQUEST.acquire.options]?.metadata ?? {});
     },
   },
@@ -337,10 +351,11 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     command(message, session, epoch, seq, acked) {
       return [OP.unreserve, session, epoch, seq, acked, nameOf(message[REQUEST.unreserve.name])];
     },
-    audit: ({ audit }, caller, message) => audit.unreserved(message[REQUEST.unreserve.name], caller),
+    audit: ({ audit }, caller, message) =>
+      audit.unreserved(message[REQUEST.unreserve.name], caller, message[REQUEST.unreserve.metadata] ?? {}),
   },
 
-  'keyed-acquire': keyedEntry('use'),
+  'keyed-acquire': { ...keyedEntry('use'), isOwn: ({ keyed }, _, message) => keyed.isRepeat(message) },
   'keyed-extend': keyedEntry('own'),
   'keyed-release': keyedEntry('own'),
 
@@ -356,6 +371,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
   },
   'redis-extend': {
     ...REDIS,
+    isOwn: isOwnRedisLock,
     command(message, session, epoch, seq, acked) {
       const at = REQUEST['redis-extend'];
       const names = keyedNamesOf(message[at.names]);
@@ -366,6 +382,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
   },
   'redis-release': {
     ...REDIS,
+    isOwn: isOwnRedisLock,
     command(message, session, epoch, seq, acked) {
       const at = REQUEST['redis-release'];
       const names = keyedNamesOf(message[at.names]);

@@ -1,4 +1,5 @@
 import type { ErrorCode, ErrorDetail, Hello, Outcome, ServerMessage } from '@lockd/client/protocol';
+import type { Credential } from '../access/credential.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import type { LocalSession, PendingOpen } from './local-session.ts';
 
@@ -16,6 +17,12 @@ export interface Caller {
   readonly identity?: Hello['identity'];
   /** Name of the client's auth token: the setting or the file that contains it. */
   readonly token?: string | undefined;
+  /** The client's entry in the access file. Without one, an authenticated client has all rights. */
+  readonly credential?: Credential | undefined;
+  /** The hash or subject under which the access file lists `credential`. */
+  readonly proof?: string | undefined;
+  /** Whether a web page of another site has opened the connection. A browser sends its certificate for any page. */
+  readonly isForeignPage?: boolean | undefined;
 }
 
 /** Where the answers to a client's requests go, and what the node keeps for that client. Each transport has a subclass. */

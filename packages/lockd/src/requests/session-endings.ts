@@ -1,4 +1,5 @@
 import { escapeLoneSurrogates, REQUEST, type RequestOf, type SessionInfo, shortened } from '@lockd/client/protocol';
+import { visibleTo } from '../access/credential.ts';
 import { OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
@@ -41,6 +42,8 @@ export class SessionEndings {
       const text = given[key];
       return text === undefined ? [] : [key, escapeLoneSurrogates(shortened(text, MAX_STATEMENT_LENGTH))];
     });
+    const { credential } = responder.caller;
+    if (credential !== undefined) statement.push('credential', credential.name);
     const deadlineMs = clock.nowMs() + timeoutMs;
     /** The session as it was before the first proposal. */
     let found: SessionInfo | undefined;
@@ -51,7 +54,7 @@ export class SessionEndings {
       else responder.sendError(0, id, 'LOCKD_NO_QUORUM', text, 'unknown', true);
     };
     const check = (): void => {
-      const info = table.sessionInfo(session, clock.wallMs());
+      const info = table.sessionInfo(session, clock.wallMs(), visibleTo(responder.caller, table.level));
       if (table.level < ENDING_LEVEL) {
         responder.requestCount--;
         const text = `ending a session needs cluster level ${ENDING_LEVEL}: upgrade all nodes, then run lockd finish-upgrade`;

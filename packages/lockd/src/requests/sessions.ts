@@ -1,5 +1,6 @@
-import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
+import type { EndReason, ErrorCode, ErrorDetail, ForcedBy, GrantDetail } from '@lockd/client/protocol';
 import { LIMITS, REQUEST, type RequestOf, SESSION_ENDING } from '@lockd/client/protocol';
+import { visibleTo } from '../access/credential.ts';
 import { COMMAND, type CommandOf, OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { commandBytes, identityBytes } from '../lock-table/state/footprint.ts';
@@ -190,8 +191,8 @@ export class Sessions {
     }
   }
 
-  /** Sessions that were opened at a lower cluster level get their identities now. */
-  levelRaised(): void {
+  /** Call when the cluster level has risen, or credentials have changed. */
+  updateIdentities(): void {
     for (const local of this.#attached.values()) this.#identify(local);
   }
 
@@ -294,7 +295,11 @@ export class Sessions {
 
   /** Clients of every version stop relying on their locks after this message. The session stays attached, so that it can be closed. */
   sessionEnding(session: number): void {
-    this.#attached.get(session)?.responder.send(['session-ended', session, SESSION_ENDING]);
+    const responder = this.#attached.get(session)?.responder;
+    const by = this.#dependencies.table.endedBy(session);
+    responder?.send(
+      by === undefined ? ['session-ended', session, SESSION_ENDING] : ['session-ended', session, SESSION_ENDING, by],
+    );
   }
 
   sessionEnded(session: number, reason: string): void {
@@ -316,7 +321,9 @@ export class Sessions {
     const local = this.#attached.get(session);
     if (local === undefined) return;
     local.noteAnswered(seq);
-    local.responder.send(['error', session, seq, code, message, 'not-applied', false, detail]);
+    const isVisible = visibleTo(local.responder.caller, this.#dependencies.table.level);
+    const shown = isVisible && detail?.cycle ? { ...detail, cycle: detail.cycle.filter(isVisible) } : detail;
+    local.responder.send(['error', session, seq, code, message, 'not-applied', false, shown]);
   }
 
   granted(session: number, handle: number, token: number, detail: GrantDetail | null): void {
@@ -337,18 +344,20 @@ export class Sessions {
     this.#attached.get(session)?.responder.send(['wanted', session, handle]);
   }
 
-  ended(session: number, handle: number, reason: EndReason): void {
+  ended(session: number, handle: number, reason: EndReason, by?: ForcedBy): void {
     const local = this.#attached.get(session);
     if (local === undefined) return;
     local.noteAnswered(handle);
-    local.responder.send(['ended', session, handle, reason]);
+    local.responder.send(
+      by === undefined ? ['ended', session, handle, reason] : ['ended', session, handle, reason, by],
+    );
   }
 
   // --------------------------------------------------------------------------------------------------------------------
 
   #identityOf({ caller }: Responder): readonly string[] {
     if (this.#dependencies.table.level < IDENTITY_LEVEL) return [];
-    return flatIdentity({ ...caller.identity, address: caller.address });
+    return flatIdentity({ ...caller.identity, address: caller.address, credential: caller.credential?.name });
   }
 
   /** Proposes the identity of the session's connection, if the table has another. If that is lost, the next attach repeats it. */

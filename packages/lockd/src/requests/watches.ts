@@ -8,6 +8,7 @@ import {
   type WatchScope,
 } from '@lockd/client/protocol';
 import type { TurnSchedule } from '@lockd/raft/node';
+import { redacted, visibleTo } from '../access/credential.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { ChangeListener } from '../lock-table/state/sink.ts';
 import type { Clock } from '../support/clock.ts';
@@ -98,6 +99,16 @@ export class Watches implements ChangeListener {
     for (const watch of this.#byResponder.get(responder)?.values() ?? []) this.#remove(watch);
   }
 
+  /** Refuses the watches of a client for which `denialOf` returns a reason. Call this when its rights have changed. */
+  recheck(responder: Responder, denialOf: (name: string) => string | undefined): void {
+    for (const watch of this.#byResponder.get(responder)?.values() ?? []) {
+      const denial = denialOf(watch.name);
+      if (denial === undefined) continue;
+      this.#remove(watch);
+      responder.sendError(0, watch.id, 'LOCKD_UNAUTHORIZED', denial, 'not-applied', false);
+    }
+  }
+
   changed(name: string): void {
     if (this.#byName.has(name)) this.#due.add(name);
   }
@@ -139,7 +150,8 @@ export class Watches implements ChangeListener {
         break;
       }
       this.#remove(watch);
-      watch.responder.send(['result', watch.id, result]);
+      const state = redacted(result.state, visibleTo(watch.responder.caller, this.#dependencies.table.level));
+      watch.responder.send(['result', watch.id, { ...result, state }]);
       sentRows += rowsOf(result.state);
     }
     return Math.max(readRows, sentRows);

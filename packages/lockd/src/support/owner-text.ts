@@ -24,9 +24,14 @@ export function ownerWords({ metadata = {}, identity = {} }: Owner): readonly st
   return [...identityWords(identity), ...metadataWords(Object.fromEntries(own))];
 }
 
-/** Returns the known ones of `PROGRAM on HOST`, `pid PID` and the address. */
-export function identityWords({ program, host, pid, address }: Identity): readonly string[] {
+/** Returns the known ones of `PROGRAM on HOST`, `pid PID`, the address and `credential NAME`. */
+export function identityWords({ program, host, pid, address, credential }: Identity): readonly string[] {
   const word = (text: string | undefined): string[] => (text === undefined ? [] : [printable(text, 'word')]);
   const process = [...word(program), ...word(host)].join(' on ');
-  return [...(process === '' ? [] : [process]), ...(pid === undefined ? [] : [`pid ${pid}`]), ...word(address)];
+  return [
+    ...(process === '' ? [] : [process]),
+    ...(pid === undefined ? [] : [`pid ${pid}`]),
+    ...word(address),
+    ...word(credential).map((name) => `credential ${name}`),
+  ];
 }

@@ -33,7 +33,7 @@ export function recordingSink(): RecordingSink {
   const record =
     (name: keyof TableSink) =>
     (...args: unknown[]) => {
-      calls.push([name, ...args]);
+      calls.push([name, ...(name === 'ended' && args[3] === undefined ? args.slice(0, 3) : args)]);
     };
   const methods = Object.fromEntries(METHODS.map((name) => [name, record(name)])) as unknown as TableSink;
   return {

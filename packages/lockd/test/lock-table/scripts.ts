@@ -180,6 +180,13 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ do: fc.constant('revoke' as const), by, name: fc.nat(3), of: by, back }),
 );
 
+export const CREDENTIALS: readonly string[] = ['billing', 'mail'];
+
+function credentialOf(number: number): readonly string[] {
+  const name = CREDENTIALS[number % 3];
+  return name === undefined ? [] : ['credential', name];
+}
+
 export const script = (maxLength: number): fc.Arbitrary<Step[]> => fc.array(step, { maxLength, size: 'max' });
 
 const keyedStep: fc.Arbitrary<Step> = fc.record({
@@ -392,7 +399,18 @@ export class ScriptWriter {
     const [key, value, attempt] = [`secret-key-${secret}`, `secret-value-${secret % 2}`, by % 2];
     if (op === OP.keyedAcquire) {
       const ownMode = names.length > 1 ? MODE.exclusive : mode;
-      return [op, key, attempt, names, waits ? 1000 : 0, leaseMs, ownMode, ownMode === MODE.permit ? 2 : 0, []];
+      const command = [
+        op,
+        key,
+        attempt,
+        names,
+        waits ? 1000 : 0,
+        leaseMs,
+        ownMode,
+        ownMode === MODE.permit ? 2 : 0,
+        [],
+      ] as const;
+      return by % 2 === 0 ? command : [...command, credentialOf(secret)];
     }
     if (op === OP.keyedExtend) return [op, key, attempt, leaseMs];
     if (op === OP.keyedRelease || op === OP.keyedDetach) return [op, key, attempt];
@@ -443,7 +461,12 @@ export class ScriptWriter {
       case 'begin-ending':
         return [OP.beginEnding, id, step.isLate ? [] : ['by', 'ops']];
       case 'identify':
-        return [OP.identify, id, step.isLate ? epoch - 1 : epoch, ['address', `10.0.0.${this.index % 200}`]];
+        return [
+          OP.identify,
+          id,
+          step.isLate ? epoch - 1 : epoch,
+          ['address', `10.0.0.${this.index % 200}`, ...credentialOf(this.index)],
+        ];
       case 'expire':
         return [OP.endSession, id, step.isLate ? this.term - 1 : this.term, this.#view.attachmentOf(id) ?? id];
       case 'end': {

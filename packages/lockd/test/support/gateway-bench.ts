@@ -9,7 +9,9 @@ import {
 } from '@lockd/client/protocol';
 import type { NodeId, ProposeResult, RaftStatus, ReadRound } from '@lockd/raft';
 import { type NodeCondition, TurnSchedule } from '@lockd/raft/node';
+import { AccessFile } from '../../src/access/access-file.ts';
 import type { Arrival } from '../../src/gateway/authentication.ts';
+import { ClientTokens } from '../../src/gateway/credentials.ts';
 import { Gateway } from '../../src/gateway/gateway.ts';
 import { LeaseDriver } from '../../src/leases/lease-driver.ts';
 import { LeaseManager } from '../../src/leases/lease-manager.ts';
@@ -67,9 +69,11 @@ export class BenchConnection {
 /** A node's gateway with a table and leases of its own; it applies the bench's log when told. */
 export class BenchNode {
   readonly clock = new FakeClock();
-  readonly table = tableAt(LATEST_LEVEL);
+  readonly table: LockTable;
   readonly leases = new LeaseManager();
   readonly gateway: Gateway;
+  /** Its `reload` reads `accessText` of the bench. */
+  readonly accessFile: AccessFile | undefined;
   readonly #bench: GatewayBench;
   readonly #name: NodeId;
   readonly metrics = new MetricsRegistry();
@@ -83,7 +87,12 @@ export class BenchNode {
   constructor(bench: GatewayBench, name: NodeId) {
     this.#bench = bench;
     this.#name = name;
+    this.table = tableAt(bench.level);
     const { clock, table, leases } = this;
+    const log = createLogger({ level: 'info', format: 'human', clock, write: (line) => this.lines.push(line) });
+    const read = (): string | undefined => bench.accessText;
+    if (read() !== undefined)
+      this.accessFile = new AccessFile({ path: 'access.json', clock, log, hasClientCa: true, read });
     const turns = new TurnSchedule(clock);
     const driver = {
       // Nobody else gets an entry committed, whatever it believes.
@@ -101,14 +110,15 @@ export class BenchNode {
         history: async () => undefined,
       },
       ...{ self: name, clock, table, leases, turns, driver },
-      log: createLogger({ level: 'info', format: 'human', clock, write: (line) => this.lines.push(line) }),
+      log,
       // Each node has its own range of attempts.
       random: () => bench.nextRandom++,
       metrics: this.metrics,
       electionTimeoutMs: 500,
       mayGather: false,
       tableBudgetOf: (member) => bench.budgets.get(member),
-      clientTokens: undefined,
+      clientTokens: ClientTokens.of({ clientToken: bench.clientToken }, clock, log),
+      accessFile: this.accessFile,
       peers: {
         sendApp: (to, payload) => {
           const peer = bench.nodes.get(to);
@@ -250,7 +260,18 @@ export class GatewayBench {
   /** Nodes do not know where clients reach the others. Otherwise a node's name is its address. */
   hidesAddresses = false;
 
-  constructor(names: readonly string[] = ['n1', 'n2']) {
+  /** The content of every node's access file. */
+  accessText: string | undefined;
+  readonly clientToken: string | undefined;
+  readonly level: number;
+
+  constructor(
+    names: readonly string[] = ['n1', 'n2'],
+    settings: { readonly accessText?: string; readonly clientToken?: string; readonly level?: number } = {},
+  ) {
+    this.accessText = settings.accessText;
+    this.clientToken = settings.clientToken;
+    this.level = settings.level ?? LATEST_LEVEL;
     this.names = names;
     this.leader = names[0] as NodeId;
     for (const name of names) this.start(name);

@@ -7,8 +7,8 @@ export const THEFT_NOT_TOLD: PlantedBug = {
   edits: [
     {
       module: 'lockd/dist/node/node-sink',
-      find: 'this.sessions?.ended(session, handle, reason);',
-      replace: "if (reason !== 'stolen') this.sessions?.ended(session, handle, reason);",
+      find: 'this.sessions?.ended(session, handle, reason, forcedBy);',
+      replace: "if (reason !== 'stolen') this.sessions?.ended(session, handle, reason, forcedBy);",
     },
   ],
   shownBy: { world: 'service', seed: 82, limits: { untilMs: 15_000 } },

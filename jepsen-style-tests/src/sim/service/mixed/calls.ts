@@ -542,7 +542,7 @@ const OTHERS = {
   unreserve: call({
     weight: 0.5,
     args: NAME,
-    options: OPTIONS.CALL,
+    options: OPTIONS.FORCE,
     run(scope, { name, options = {} }) {
       scope.stage.witness.unreserving?.(clusterName(scope.actor, name));
       return scope.actor.client.unreserve(name, withSignal(scope, options));

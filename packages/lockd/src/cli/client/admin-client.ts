@@ -37,6 +37,7 @@ export async function askCluster(
       connection = await NodeConnection.open(url, access);
       answer = await connection.admin(op, request);
     } catch (error) {
+      throwIfDenied(error);
       reasons.push(`${withoutSecrets(url)}: ${(error as Error).message}`);
       // The request may have been carried out: a leader that is removed can be gone before it has answered.
       if (connection !== undefined) request = { ...stated, repeated: true };
@@ -56,6 +57,12 @@ export async function askCluster(
     `no node responds (${reasons.join('; ')}): check --endpoints and LOCKD_CREDENTIALS`,
     EXIT.unavailable,
   );
+}
+
+/** Throws a {@link CommandFailure} if a node has refused a request for a missing right. Trying other nodes would only hide that. */
+export function throwIfDenied(error: unknown): void {
+  const denial = /^LOCKD_UNAUTHORIZED: (credential .* lacks the right .*)/s.exec((error as Error).message)?.[1];
+  if (denial !== undefined) throw new CommandFailure(`${denial} (LOCKD_UNAUTHORIZED)`, EXIT.unavailable);
 }
 
 /**

@@ -42,6 +42,8 @@ export interface StatusRow {
   readonly roundTrips: Readonly<Record<string, number>> | null;
   /** Set for an embedded instance whose cluster manages its members by itself. */
   readonly instance?: true;
+  /** Set if the node enforces an access file. */
+  readonly accessFile?: NodeStatus['accessFile'];
 }
 
 export interface ClusterStatus {
@@ -215,6 +217,7 @@ function reachableRow(status: NodeStatus, address: string): StatusRow {
     freeBytes: numberOrNull(status.freeBytes),
     ...roundTripsOf(status),
     ...(status.isInstance === true ? { instance: true } : undefined),
+    ...(typeof status.accessFile?.hash === 'string' ? { accessFile: status.accessFile } : undefined),
   };
 }
 

@@ -4,7 +4,7 @@ import { NodeConnection } from '../../support/node-connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { accessOf } from './access.ts';
-import { toOneCluster } from './admin-client.ts';
+import { throwIfDenied, toOneCluster } from './admin-client.ts';
 import { endpointsOf } from './target.ts';
 
 /** Longer than a node waits for its peers or for a leader, with the default election timeout. */
@@ -33,6 +33,7 @@ export async function queryFor(settings: Settings): Promise<Query> {
         urls = [url, ...urls.filter((other) => other !== url)];
         return value;
       } catch (error) {
+        throwIfDenied(error);
         const { message } = error as Error;
         const tooLow = /^LOCKD_PROTOCOL: (.* needs cluster level .*)/.exec(message)?.[1];
         if (tooLow !== undefined) throw new CommandFailure(tooLow, EXIT.failed);

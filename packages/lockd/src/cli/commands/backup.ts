@@ -11,7 +11,7 @@ import { durationText } from '../../support/duration-text.ts';
 import { NodeConnection } from '../../support/node-connection.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { accessOf } from '../client/access.ts';
-import { statementOf, toOneCluster } from '../client/admin-client.ts';
+import { statementOf, throwIfDenied, toOneCluster } from '../client/admin-client.ts';
 import { endpointsOf } from '../client/target.ts';
 import { CommandFailure, EXIT, exitCodeFor } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
@@ -50,6 +50,7 @@ export async function backup(path: string | undefined, settings: Settings): Prom
       return EXIT.ok;
     } catch (error) {
       if (error instanceof CommandFailure) throw error;
+      throwIfDenied(error);
       reasons.push(`${withoutSecrets(url)}: ${(error as Error).message}`);
     } finally {
       connection?.close();

@@ -1,9 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { createServer } from 'node:net';
 import { join, relative, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type NodeStatus, variableName } from '@lockd/client/protocol';
-import { dataDirectory } from '../../config/config.ts';
+import { dataDirectory, hasTokens } from '../../config/config.ts';
 import { CLUSTER_FLAGS, DEFAULTS } from '../../config/settings.ts';
 import { ownCredentials } from '../../gateway/credentials.ts';
 import { makeDataDirectory } from '../../storage/data-directory.ts';
@@ -43,6 +44,8 @@ class ClusterRun {
   readonly #settings: Settings;
   /** Returns an auth token that this cluster accepts. */
   readonly #credentials: () => string | undefined;
+  /** An access file has only hashes, so this process adds an auth token to ask the nodes for their status. */
+  readonly #ownToken: string | undefined;
   readonly #isJson: boolean;
   readonly #restarts: boolean;
   readonly #nodes: ClusterNode[] = [];
@@ -55,7 +58,10 @@ class ClusterRun {
 
   constructor(settings: Settings) {
     this.#settings = settings;
-    this.#credentials = ownCredentials(tokenSettings(settings));
+    const tokens = tokenSettings(settings);
+    const needsOwn = settings.secret('access-file') !== undefined && !hasTokens(tokens);
+    this.#ownToken = needsOwn ? randomUUID() : undefined;
+    this.#credentials = ownCredentials(needsOwn ? { clientToken: this.#ownToken } : tokens);
     this.#isJson = settings.isJson;
     this.#restarts = settings.flag('restart');
     const count = settings.integer('nodes') ?? 3;
@@ -117,7 +123,7 @@ class ClusterRun {
       return value === undefined ? [] : [`--${name}`, value];
     });
     const secrets = CLUSTER_FLAGS.filter(({ isSecret }) => isSecret).flatMap(({ name }) => {
-      const value = settings.secret(name);
+      const value = settings.secret(name) ?? (name === 'client-token' ? this.#ownToken : undefined);
       return value === undefined ? [] : [[variableName(name), value] as const];
     });
     const logFormat = settings.text('log-format');

@@ -48,7 +48,7 @@ export async function release(name: string, settings: Settings): Promise<number>
       return conclude(`taken from ${holderText(holder)}; its permit is free in ${minHold / 1000} s`, [holder], minHold);
     }
     if (holders.length === 0 && reservationCount > 0) {
-      await client.unreserve(name);
+      await client.unreserve(name, { metadata });
       const ended = describeBreak(info);
       const warning = ended === undefined ? '' : `. This ended ${ended}: the former holder may still be working`;
       return conclude(`${printable(name, 'name')} was reserved, and is free now${warning}`);

@@ -17,6 +17,7 @@ import {
 import { endpointsOf, peersOf } from '../client/target.ts';
 import { print, printJson, table } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
+import { accessWarnings } from './status-access.ts';
 import { describeSlowness } from './status-latency.ts';
 
 const HEADER = 'NODE ROLE TERM COMMITTED APPLIED HELD WAITING SESSIONS CLIENTS VERSION LAG DISK RTT NOTE'.split(' ');
@@ -70,7 +71,11 @@ export function describeStatus(status: ClusterStatus): string {
     ...(status.nodes.some(({ instance }) => instance)
       ? [describeInstanceUpgrade(status.nodes)]
       : [describeQuorumLoss(status), describeLearners(status.nodes), describeUpgrade(status.nodes, status.leader)]),
-    ...new Set(status.nodes.flatMap(({ warnings }) => warnings ?? []).map((warning) => `Warning: ${warning}.`)),
+    ...new Set(
+      [...status.nodes.flatMap(({ warnings }) => warnings ?? []), ...accessWarnings(status.nodes)].map(
+        (warning) => `Warning: ${warning}.`,
+      ),
+    ),
   ].filter((sentence) => sentence !== undefined);
   return `${[...table([HEADER, ...lines]), '', ...sentences.map((sentence) => printable(sentence))].join('\n')}\n`;
 }

@@ -143,6 +143,11 @@ export class Settings implements FlagReader {
     return choice;
   }
 
+  /** Returns the values of a repeatable flag, unchanged. */
+  all(name: string): readonly string[] {
+    return [this.#given(name) ?? []].flat().map(String);
+  }
+
   list(name: string): string[] | undefined {
     return this.text(name)
       ?.split(',')

@@ -115,6 +115,16 @@ export class HttpApi {
     for (const open of this.#bySocket.values()) for (const exchange of open) exchange.close(1001, reason);
   }
 
+  /** Call this when the access file has changed. Ends the open requests of removed credentials with status 401. */
+  reauthenticate(): void {
+    for (const open of this.#bySocket.values()) {
+      for (const exchange of open) {
+        const removal = this.#dependencies.authenticator.refresh(exchange);
+        if (removal !== undefined) exchange.revoke(removal);
+      }
+    }
+  }
+
   /** Browsers send a preflight without credentials. */
   #preflight(exchange: Exchange, arrival: HttpArrival): void {
     if (arrival.allowedOrigin === undefined) {
@@ -139,7 +149,11 @@ export class HttpApi {
     authenticator.noteRefused(arrival);
     if (arrival.refusal === undefined) {
       exchange.response.setHeader('www-authenticate', 'Bearer');
-      exchange.refuse(401, 'LOCKD_UNAUTHORIZED', credentials === '' ? NO_TOKEN : WRONG_TOKEN);
+      exchange.refuse(
+        401,
+        'LOCKD_UNAUTHORIZED',
+        credentials === '' ? (authenticator.certificateProblem(arrival) ?? NO_TOKEN) : WRONG_TOKEN,
+      );
     } else {
       exchange.refuse(403, 'LOCKD_UNAUTHORIZED', arrival.refusal);
     }

@@ -94,6 +94,15 @@ export class Exchange extends Responder {
     });
   }
 
+  /** Writes the answer if there is one, and otherwise reports that the client's credential is no longer valid. */
+  revoke(message: string): void {
+    this.flush();
+    if (this.#isClosed) return;
+    this.response.setHeader('www-authenticate', 'Bearer');
+    const outcome = this.isDispatched ? 'unknown' : 'not-applied';
+    this.#fail(401, { code: 'LOCKD_UNAUTHORIZED', message, outcome, retryable: false });
+  }
+
   /** Ends the exchange. Call this also when the client has disconnected. */
   end(): void {
     if (this.#isClosed) return;

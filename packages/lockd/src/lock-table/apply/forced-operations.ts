@@ -2,6 +2,7 @@
 import { COMMAND, type CommandOf, MODE } from '../commands/definitions.ts';
 import { dropCompletion } from '../state/completions.ts';
 import { reservationBytes } from '../state/footprint.ts';
+import { forcedBy } from '../state/identity.ts';
 import type { LockRequest, RequestExtra } from '../state/lock-request.ts';
 import type { Session } from '../state/session.ts';
 import type { TableState } from '../state/state.ts';
@@ -34,7 +35,7 @@ export function revokePermit(
     state.touchRequest(hold);
     const extra = hold.extra as RequestExtra;
     extra.lockDelayMs = Math.max(extra.lockDelayMs, command[at.lockDelayMs]);
-    endHold(state, hold, 'forced', true);
+    endHold(state, hold, 'forced', true, undefined, forcedBy(command[at.metadata], session.identity));
     if (hold.isReservation) {
       state.footprint.bytes -= reservationBytes(hold);
       (hold.extra as RequestExtra).metadata = command[at.metadata];

@@ -1,8 +1,16 @@
-import { type EndReason, type ErrorCode, type ErrorDetail, type GrantDetail, withGrace } from '@lockd/client/protocol';
+import {
+  type EndReason,
+  type ErrorCode,
+  type ErrorDetail,
+  type ForcedBy,
+  type GrantDetail,
+  withGrace,
+} from '@lockd/client/protocol';
 import { MODE } from '../commands/definitions.ts';
 import { endedAnswer } from '../state/answers.ts';
 import { completionKey } from '../state/completions.ts';
 import { requestBytes, reservationBytes, waiterBytes } from '../state/footprint.ts';
+import { forcedBy } from '../state/identity.ts';
 import { KeyedLock } from '../state/keyed-lock.ts';
 import { isOpenFor } from '../state/latches.ts';
 import { LimitTally } from '../state/limit-tally.ts';
@@ -95,7 +103,7 @@ export function pump(state: TableState, record: NameRecord): void {
       return;
     }
     if (victim !== undefined) {
-      revoke(state, victim);
+      revoke(state, victim, waiter);
       continue;
     }
     state.budget -= partsOf(waiter).length;
@@ -183,10 +191,10 @@ export function costOfEnding(request: LockRequest): number {
 }
 
 /** Ends a holder or a reservation because another request steals the name. */
-function revoke(state: TableState, holder: LockRequest): void {
+function revoke(state: TableState, holder: LockRequest, { extra, session }: LockRequest): void {
   state.budget -= costOfEnding(holder.main);
   if (!holder.isReservation) {
-    endHold(state, holder.main, 'stolen', true, holder.name);
+    endHold(state, holder.main, 'stolen', true, holder.name, forcedBy(extra?.metadata ?? [], session.identity));
     return;
   }
   endReservation(state, holder);
@@ -440,6 +448,7 @@ export function addOrphan(state: TableState, request: LockRequest): void {
   state.footprint.bytes += requestBytes(request);
   request.session.orphans ??= new Map();
   request.session.orphans.set(request.handle, request);
+  request.session.requests.countNames(request.nameCount);
 }
 
 /**
@@ -457,6 +466,7 @@ export function endHold(
   reason: EndReason | undefined,
   isUnclean: boolean,
   stolen?: string,
+  by?: ForcedBy,
 ): void {
   state.sink.holdEnded?.(request, reason, isUnclean);
   const { session, handle } = request;
@@ -466,11 +476,12 @@ export function endHold(
     state.heldCount--;
     session.requests.delete(request);
     session.answers.set(handle, endedAnswer(reason ?? 'cancelled'));
-    if (reason !== undefined) state.sink.ended(session.id, handle, reason);
+    if (reason !== undefined) state.sink.ended(session.id, handle, reason, by);
   } else {
     state.orphans.delete(request);
     state.footprint.bytes -= requestBytes(request);
     session.orphans?.delete(handle);
+    session.requests.countNames(-request.nameCount);
   }
   const extra = request.extra;
   if (extra === undefined) {
@@ -482,7 +493,7 @@ export function endHold(
     state.heldCount--;
     session.requests.delete(child);
     session.answers.set(child.handle, endedAnswer(reason ?? 'cancelled'));
-    if (reason !== undefined) state.sink.ended(session.id, child.handle, reason);
+    if (reason !== undefined) state.sink.ended(session.id, child.handle, reason, by);
   }
   const mayBelieve = stolen !== undefined && state.level >= 2 && !session.isDead;
   const believers = mayBelieve && state.level >= 3 ? handlesByName(request) : undefined;

@@ -55,7 +55,11 @@ export function keyedAcquire(state: TableState, command: CommandOf<'keyedAcquire
   } else if (known !== undefined || state.endedKeys.has(key)) {
     state.sink.keyedAnswered(0, attempt, ENDED);
   } else {
-    const result = begin(state, wanted, () => new KeyedLock(state.index, key, '', [], state.footprint));
+    const result = begin(state, wanted, () => {
+      const lock = new KeyedLock(state.index, key, '', [], state.footprint);
+      lock.identity = command[at.identity] ?? lock.identity;
+      return lock;
+    });
     if (!(result instanceof LockRequest)) {
       state.sink.keyedAnswered(0, attempt, result);
       return;

@@ -104,6 +104,7 @@ export function identify(state: TableState, command: CommandOf<'identify'>): voi
   state.touchSession(session);
   state.footprint.bytes += identityBytes(identity) - identityBytes(session.identity);
   session.identity = identity;
+  state.charge(session);
 }
 
 /**

@@ -93,6 +93,7 @@ const DEFINITIONS = {
       'permits: count',
       'metadata: strings',
     ],
+    optional: ['identity: strings'],
   },
   keyedExtend: { op: 51, level: 3, fields: ['key: string', 'attempt: count', 'leaseMs: count'] },
   keyedRelease: { op: 52, level: 3, fields: ['key: string', 'attempt: count'] },

@@ -11,7 +11,7 @@
  * | | | every `steal` notice ends on time; a completion answers the waiters of its key; latch queues have names of their own |
  * | | | a reservation keeps metadata that has the key `by` |
  * | | | resets of completions and latches; revoked permits; `skipIfRunning` |
- * | | | the identity of a session; ending a session |
+ * | | | the identity of a session or keyed lock, with its credential; ending a session |
  * | | | keyed locks, also those of the Redis adapter |
  *
  * The level is also the data format of the log (`ENTRY_KIND.format` in @lockd/raft). A directory is marked with it before the first byte is

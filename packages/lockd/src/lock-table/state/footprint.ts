@@ -181,7 +181,12 @@ export function commandBytes(command: Command): number {
       });
     case OP.keyedAcquire: {
       const at = COMMAND.keyedAcquire;
-      const lock = { key: command[at.key], value: '', metadata: command[at.metadata] };
+      const lock = {
+        key: command[at.key],
+        value: '',
+        metadata: command[at.metadata],
+        identity: command[at.identity] ?? [],
+      };
       return keyedAcquireBytes(lock, command[at.names], command[at.mode]);
     }
     case OP.redisAcquire: {

@@ -1,10 +1,17 @@
 /** Converts between an `Identity` and the form that commands and sessions have: key, value, key, value. */
-import { escapeLoneSurrogates, type Identity } from '@lockd/client/protocol';
+import { escapeLoneSurrogates, type ForcedBy, type Identity, shortened } from '@lockd/client/protocol';
 
 /** The cluster level that introduced identities. */
 export const IDENTITY_LEVEL = 3;
 
-const KEYS = ['program', 'host', 'pid', 'address'] as const;
+const KEYS = ['program', 'host', 'pid', 'address', 'credential'] as const;
+const MAX_STATEMENT_LENGTH = 200;
+
+/** Returns the value of `key` in a list of the form key, value, key, value. */
+export function valueIn(flat: readonly string[], key: string): string | undefined {
+  for (let position = 0; position < flat.length; position += 2) if (flat[position] === key) return flat[position + 1];
+  return undefined;
+}
 
 export function flatIdentity(identity: Identity): string[] {
   return KEYS.flatMap((key) => {
@@ -17,8 +24,19 @@ export function flatIdentity(identity: Identity): string[] {
 export function identityFrom(flat: readonly string[]): Identity | undefined {
   if (flat.length === 0) return undefined;
   const entries = KEYS.flatMap((key) => {
-    const value = flat.find((_, position) => position % 2 === 1 && flat[position - 1] === key);
+    const value = valueIn(flat, key);
     return value === undefined ? [] : [[key, key === 'pid' ? Number(value) : value]];
   });
   return Object.fromEntries(entries) as Identity;
+}
+
+/** Describes the author of a forced operation, from its metadata and the identity of its session. Returns undefined if nothing is known. */
+export function forcedBy(metadata: readonly string[], identity: readonly string[]): ForcedBy | undefined {
+  const process = ['program', 'host'].flatMap((key) => valueIn(identity, key) ?? []).join(' on ');
+  const entries = Object.entries({
+    credential: valueIn(identity, 'credential'),
+    by: valueIn(metadata, 'by') ?? process,
+    reason: valueIn(metadata, 'reason'),
+  }).flatMap(([key, text = '']) => (text === '' ? [] : [[key, shortened(text, MAX_STATEMENT_LENGTH)] as const]));
+  return entries.length === 0 ? undefined : Object.fromEntries(entries);
 }

@@ -175,6 +175,11 @@ export class LockRequest {
     return (this.flags & FLAG.reservation) !== 0;
   }
 
+  /** Number of names that the request holds or waits for. A re-entry adds none. */
+  get nameCount(): number {
+    return (this.flags & FLAG.reentry) === 0 ? (this.extra?.parts?.length ?? 1) : 0;
+  }
+
   /** The request that the session knows by this handle: the first part of an acquire-all, or the request itself. */
   get main(): LockRequest {
     return this.extra?.parts?.[0] ?? this;

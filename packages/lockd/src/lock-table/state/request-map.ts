@@ -8,6 +8,11 @@ const PAGE_HANDLES = 768;
 /** Pages of every session that has none. Never changed. An empty Map takes 184 bytes, and there can be a million sessions. */
 const NO_PAGES: Map<number, HandleTable<LockRequest>> = new Map();
 
+/** The number of names that the sessions and keyed locks of one credential hold or wait for. */
+export interface Usage {
+  names: number;
+}
+
 /**
  * A session's requests by handle. They are in one table while they are few, and in pages when they are many: a table of 130,000 takes milliseconds to grow, in
  * the middle of an acquire or while a snapshot is restored.
@@ -20,6 +25,9 @@ export class RequestMap {
   readonly #footprint: Footprint;
   #size = 0;
   #timedCount = 0;
+  /** Names that the session holds or waits for, minus `#size`. */
+  #moreNames = 0;
+  #usage: Usage | undefined = undefined;
   #highestPage = 0;
   #arePagesOrdered = true;
 
@@ -38,6 +46,20 @@ export class RequestMap {
     return this.#timedCount;
   }
 
+  /** Moves the names of this session to another credential's count, or to none. */
+  chargeTo(usage: Usage | undefined): void {
+    const names = this.#size + this.#moreNames;
+    if (this.#usage !== undefined) this.#usage.names -= names;
+    if (usage !== undefined) usage.names += names;
+    this.#usage = usage;
+  }
+
+  /** Counts names that the session holds without a request for each. A negative number removes them. */
+  countNames(names: number): void {
+    this.#moreNames += names;
+    if (this.#usage !== undefined) this.#usage.names += names;
+  }
+
   get(handle: number): LockRequest | undefined {
     const page = this.#few ?? this.#pages.get(this.#pageOf(handle));
     return page?.get(handle);
@@ -52,8 +74,7 @@ export class RequestMap {
       this.#addToPage(request);
     }
     this.#size++;
-    if (request.extra !== undefined) this.#footprint.bytes += requestBytes(request);
-    if (isTimed(request)) this.#timedCount++;
+    this.#count(request, 1);
   }
 
   /** Does nothing if the map does not have `request`. */
@@ -61,9 +82,16 @@ export class RequestMap {
     const page = this.#few ?? this.#pages.get(this.#pageOf(request.handle));
     if (page?.delete(request) !== true) return;
     this.#size--;
-    if (request.extra !== undefined) this.#footprint.bytes -= requestBytes(request);
-    if (isTimed(request)) this.#timedCount--;
+    this.#count(request, -1);
     if (page !== this.#few && page.size === 0) this.#pages.delete(this.#pageOf(request.handle));
+  }
+
+  #count(request: LockRequest, sign: 1 | -1): void {
+    if (this.#usage !== undefined) this.#usage.names += sign;
+    if (request.extra === undefined) return;
+    this.#footprint.bytes += sign * requestBytes(request);
+    if (isTimed(request)) this.#timedCount += sign;
+    if (request.nameCount !== 1) this.countNames(sign * (request.nameCount - 1));
   }
 
   /** Requests in no particular order. You may add and delete meanwhile: requests that are there all the time are visited, perhaps twice, and others may be. */

@@ -1,4 +1,4 @@
-import type { EndReason, ErrorCode, ErrorDetail, GrantDetail } from '@lockd/client/protocol';
+import type { EndReason, ErrorCode, ErrorDetail, ForcedBy, GrantDetail } from '@lockd/client/protocol';
 import type { LockRequest } from './lock-request.ts';
 
 /**
@@ -51,7 +51,7 @@ export interface TableSink extends Partial<LockObserver> {
   granted(session: number, handle: number, token: number, detail: GrantDetail | null): void;
   waiting(session: number, handle: number, position: number): void;
   /** The request or grant ended, but not because its owner released it. */
-  ended(session: number, handle: number, reason: EndReason): void;
+  ended(session: number, handle: number, reason: EndReason, forcedBy?: ForcedBy): void;
 
   /** Another request asks the holder to release the lock, and will take it away later. */
   wanted(session: number, handle: number): void;

@@ -3,6 +3,7 @@ import { FIRST_LEVEL } from '../commands/levels.ts';
 import { DONE } from './answers.ts';
 import { EndedNonces } from './ended-nonces.ts';
 import { BYTES, type Footprint, keyedLockBytes, sessionBytes } from './footprint.ts';
+import { valueIn } from './identity.ts';
 import { EndedKeys, type KeyedLock } from './keyed-lock.ts';
 import type { TableLimits } from './limits.ts';
 import { LockRequest, partsOf } from './lock-request.ts';
@@ -17,6 +18,7 @@ import {
   type StateRecord,
   sessionRecords,
 } from './records.ts';
+import type { Usage } from './request-map.ts';
 import type { Session } from './session.ts';
 import { ShardedMap } from './sharded-map.ts';
 import type { ChangeListener, TableSink } from './sink.ts';
@@ -134,6 +136,8 @@ export class TableState {
   /** How often a session was added to `returning` on this replica. */
   returnCount = 0;
   readonly footprint: Footprint = { bytes: 0, answerBytes: 0 };
+  /** By the name of the credential. It derives from identities and requests, and never affects `apply`. */
+  readonly usages: Map<string, Usage> = new Map();
   /** Grants made so far. Each grant is numbered with it. */
   grantCount = 0;
   /** Minutes that leaders have counted while there were completions. They give the next leader the minimum age of each completion. */
@@ -209,6 +213,14 @@ export class TableState {
   addSession(session: Session): void {
     this.sessions.set(session.id, session);
     this.footprint.bytes += sessionBytes(session);
+    this.charge(session);
+  }
+
+  /** Counts the names of a session or keyed lock for the credential in its identity. Call this whenever that is set. */
+  charge({ identity, requests }: Session): void {
+    const credential = valueIn(identity, 'credential');
+    if (credential !== undefined && !this.usages.has(credential)) this.usages.set(credential, { names: 0 });
+    requests.chargeTo(credential === undefined ? undefined : this.usages.get(credential));
   }
 
   /** Deletes an ended session that has no requests. Call `touchSession` first. */
@@ -233,6 +245,7 @@ export class TableState {
     this.keyedLocks.set(lock.id, lock);
     if (lock.key !== '') this.byKey.set(lock.key, lock);
     this.footprint.bytes += keyedLockBytes(lock);
+    this.charge(lock);
   }
 
   /** Deletes a keyed lock whose request has ended, unless names are still reserved for it. */

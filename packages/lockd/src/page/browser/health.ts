@@ -16,6 +16,10 @@ export function isReachable({ name: own, peers = [] }: NodeStatus, { name }: Mem
 export function verdictOf(status: NodeStatus): Verdict {
   const { name, role, reason, leader, members, warnings = [] } = status;
   const notes = [...(reason === null ? [] : [`${name}: ${reason}.`]), ...warnings.map((text) => `Warning: ${text}.`)];
+  if (status.accessFile?.isStale === true)
+    notes.push(
+      `Warning: the access file on ${name} is invalid, and its last valid version is in force: see the node's log.`,
+    );
   if (!SERVING.includes(role)) {
     const sentences = [...notes, 'The other nodes may be healthy: run lockd status.'];
     return { tone: 'bad', headline: `${name} is not serving (${role})`, sentences };

@@ -1,0 +1,45 @@
+import { createHash } from 'node:crypto';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createNode } from 'lockd';
+import { expect, onTestFinished, test } from 'vitest';
+import { Release } from '../support/release.ts';
+
+test('a client of 0.2.0 works within its rights, and reports refusals, its quota and a steal', async () => {
+  const release = new Release('2201029');
+  const directory = mkdtempSync(join(tmpdir(), 'lockd-access-'));
+  const accessFile = join(directory, 'access.json');
+  const sha256 = createHash('sha256').update('billing').digest('hex');
+  writeFileSync(accessFile, JSON.stringify({ billing: { sha256, use: 'billing/', quota: 2 } }));
+  const address = { host: '127.0.0.1', port: 0 };
+  const node = await createNode(
+    {
+      ...{ name: 'n1', dataDir: join(directory, 'data'), listenClient: address, listenPeer: address },
+      // The only member never dials its own address.
+      ...{ initialCluster: new Map([['n1', '127.0.0.1:1']]), clientToken: 'root', accessFile },
+    },
+    { thread: 'caller' },
+  );
+  onTestFinished(async () => {
+    await node.stop();
+    release.remove();
+    rmSync(directory, { recursive: true, force: true });
+  });
+  const { connect } = await release.client();
+  const endpoints = [node.clientUrl];
+  await using billing = await connect({ endpoints, credentials: 'billing', onReleaseError: () => {} });
+  await using root = await connect({ endpoints, credentials: 'root' });
+  await expect.poll(async () => (await node.status()).level, { timeout: 10_000 }).toBe(3);
+  await root.acquire('mail/1');
+  const { signal, session } = await billing.acquire('billing/1');
+
+  const denied = { code: 'LOCKD_UNAUTHORIZED', retryable: false, message: expect.stringContaining('"mail/1"') };
+  await expect(billing.acquire('mail/1')).rejects.toMatchObject(denied);
+  await expect(billing.inspect('mail/1')).rejects.toMatchObject(denied);
+  expect(await billing.list('')).toMatchObject([{ name: 'billing/1' }]);
+  expect((await billing.acquire('billing/2')).session).toBe(session);
+  await expect(billing.acquire('billing/3')).rejects.toMatchObject({ code: 'LOCKD_OVERLOADED', retryable: true });
+  await root.acquire('billing/1', { steal: true, metadata: { reason: 'it hangs' } });
+  await expect.poll(() => signal.reason as unknown).toMatchObject({ reason: 'stolen' });
+}, 60_000);

@@ -1,0 +1,159 @@
+import { readFileSync, statSync } from 'node:fs';
+import { type AccessFileStatus, fileFailure } from '@lockd/client/protocol';
+import { bareToken, ConfigurationError } from '../config/config.ts';
+import type { Clock } from '../support/clock.ts';
+import type { Logger } from '../support/log.ts';
+import type { Credential } from './credential.ts';
+import {
+  AccessFileError,
+  hashOf,
+  isSubject,
+  listedHashOf,
+  type Proofs,
+  parseAccessFile,
+  subjectKey,
+} from './parse-access-file.ts';
+
+const POLL_INTERVAL_MS = 1000;
+const MAX_FILE_BYTES = 1024 * 1024;
+const SHOWN_HASH_LENGTH = 12;
+
+export interface AccessFileDependencies {
+  readonly path: string;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Whether the node asks clients for certificates. */
+  readonly hasClientCa: boolean;
+  /** Returns the content of the file, or undefined if it cannot have changed. Default: reads `path`. */
+  readonly read?: (isFirst: boolean) => string | undefined;
+}
+
+/** A credential, and the hash or subject by which a client has proved it. */
+export interface Proven {
+  readonly credential: Credential;
+  readonly proof: string;
+}
+
+/** The credentials of `--access-file`. If the file changes and is invalid, the last valid version stays in force. */
+export class AccessFile {
+  /** Called after the credentials have changed. */
+  onChange: () => void = () => {};
+  readonly #dependencies: AccessFileDependencies;
+  #proofs: Proofs = new Map();
+  #hash = '';
+  #hasQuotas = false;
+  /** The content that was read last, valid or not. */
+  #content: string | undefined;
+  /** Why the file on disk is not in force. */
+  #problem: string | undefined;
+  /** Warnings that were logged for this version of the file. */
+  readonly #warned = new Set<string>();
+
+  /** Throws a {@link ConfigurationError} if the file cannot be read or is invalid. */
+  constructor(dependencies: AccessFileDependencies) {
+    this.#dependencies = dependencies;
+    try {
+      this.#load(true);
+    } catch (error) {
+      throw new ConfigurationError(`--access-file ${fileFailure(dependencies.path, error)}`);
+    }
+  }
+
+  get status(): AccessFileStatus {
+    return { hash: this.#hash, isStale: this.#problem !== undefined };
+  }
+
+  get hasQuotas(): boolean {
+    return this.#hasQuotas;
+  }
+
+  /** Returns the credential that a proof has now, or undefined if it was removed. */
+  credentialOf(proof: string): Credential | undefined {
+    return this.#proofs.get(proof)?.credential;
+  }
+
+  /** Only hashes are compared, so the time of a lookup reveals nothing about an auth token. */
+  byToken(token: string): Proven | undefined {
+    const proven = this.#proven(listedHashOf(this.#proofs, token));
+    // An auth token of 64 hexadecimal digits looks like a hash, so the parser cannot detect this mistake.
+    const listed = proven === undefined ? this.#proofs.get(bareToken(token).toLowerCase()) : undefined;
+    if (listed !== undefined)
+      this.warnOnce(
+        `line ${listed.line}: a client has sent the "sha256" of "${listed.credential.name}" as its auth token. The file needs the hash, and the client the token: lockd credential NAME generates both`,
+      );
+    return proven;
+  }
+
+  /** `subject` is that of a certificate which the node has verified. */
+  bySubject(subject: string): Proven | undefined {
+    return this.#proven(subjectKey(subject));
+  }
+
+  /** Logs a probable mistake, once for each version of the file. `problem` must not depend on what clients send. */
+  warnOnce(problem: string): void {
+    if (this.#warned.has(problem)) return;
+    this.#warned.add(problem);
+    this.#dependencies.log.warn('check the access file', { file: this.#dependencies.path, problem });
+  }
+
+  /** Checks the file for changes once a second. Returns a function that stops this. */
+  keepFresh(): () => void {
+    const { clock } = this.#dependencies;
+    const poll = (): void => {
+      cancel = clock.after(POLL_INTERVAL_MS, poll);
+      this.reload();
+    };
+    let cancel = clock.after(POLL_INTERVAL_MS, poll);
+    return () => cancel();
+  }
+
+  reload(): void {
+    const { path: file, log } = this.#dependencies;
+    const [hash, problem] = [this.#hash, this.#problem];
+    try {
+      if (!this.#load(false)) return;
+    } catch (error) {
+      this.#problem = (error as Error).message;
+      const fields =
+        error instanceof AccessFileError ? { line: error.line, reason: error.problem } : { reason: this.#problem };
+      if (this.#problem !== problem)
+        log.error('cannot reload the access file: keeping its last valid version', { file, ...fields });
+      return;
+    }
+    if (this.#hash !== hash || problem !== undefined) log.info('reloaded the access file', { file, hash: this.#hash });
+    if (this.#hash !== hash) this.onChange();
+  }
+
+  #proven(proof: string | undefined): Proven | undefined {
+    const credential = proof === undefined ? undefined : this.credentialOf(proof);
+    return proof === undefined || credential === undefined ? undefined : { credential, proof };
+  }
+
+  /** Returns false if the content is unchanged. Throws if the file cannot be read or is invalid. */
+  #load(isFirst: boolean): boolean {
+    const { path, read = (first) => readFile(path, first), hasClientCa } = this.#dependencies;
+    const before = this.#content;
+    // After a failed read, the same content counts as new.
+    this.#content = undefined;
+    this.#content = read(isFirst) ?? before;
+    if (this.#content === before || this.#content === undefined) return false;
+    this.#proofs = parseAccessFile(this.#content);
+    const entries = [...this.#proofs].sort(([a], [b]) => (a < b ? -1 : 1));
+    const meaning = entries.map(([proof, { credential }]) => [proof, credential]);
+    this.#hash = hashOf(JSON.stringify(meaning)).slice(0, SHOWN_HASH_LENGTH);
+    this.#hasQuotas = entries.some(([, { credential }]) => credential.quota !== undefined);
+    this.#problem = undefined;
+    this.#warned.clear();
+    const [, certified] = entries.find(([proof]) => isSubject(proof)) ?? [];
+    if (certified !== undefined && !hasClientCa)
+      this.warnOnce(`line ${certified.line}: "certificate" has no effect: set --client-tls-ca`);
+    return true;
+  }
+}
+
+/** A pipe, such as a shell makes for `<(…)`, can be read only once. */
+function readFile(path: string, isFirst: boolean): string | undefined {
+  const stats = statSync(path);
+  if (stats.size > MAX_FILE_BYTES) throw new Error(`the file has more than ${MAX_FILE_BYTES} bytes: remove entries`);
+  return isFirst || stats.isFile() || stats.isDirectory() ? readFileSync(path, 'utf8') : undefined;
+}

@@ -1,0 +1,90 @@
+import type { NameInfo } from '@lockd/client/protocol';
+
+/** The rights that are granted by name prefix. Each implies those before it. */
+export const PREFIX_RIGHTS = ['see', 'use', 'force'] as const;
+export type PrefixRight = (typeof PREFIX_RIGHTS)[number];
+
+/** The rights of an entry in the access file. Prefixes are canonical names. */
+export interface Rights extends Readonly<Record<PrefixRight, readonly string[]>> {
+  readonly admin: boolean;
+  /** Most names that the credential's clients may hold or wait for. Undefined means no limit. */
+  readonly quota: number | undefined;
+}
+
+/** Below cluster level 3, the waiters of a latch are queued under an ordinary name that contains the latch's name. */
+const OLD_LATCH_QUEUE = /^latch:\d+:/;
+
+/** A named credential of the access file. Its checks do not depend on other credentials. */
+export class Credential {
+  readonly name: string;
+  readonly isAdmin: boolean;
+  readonly quota: number | undefined;
+  /** Sorted, with implied rights. No prefix begins with another one. */
+  readonly #prefixes: Readonly<Record<PrefixRight, readonly string[]>>;
+
+  constructor(name: string, { see, use, force, admin, quota }: Rights) {
+    this.name = name;
+    this.isAdmin = admin;
+    this.quota = quota;
+    this.#prefixes = {
+      see: shortest([...see, ...use, ...force]),
+      use: shortest([...use, ...force]),
+      force: shortest(force),
+    };
+  }
+
+  /** Whether the credential has the right for a lock, at this cluster level. */
+  may(right: PrefixRight, name: string, level: number): boolean {
+    const prefixes = this.#prefixes[right];
+    return covers(prefixes, name) && (level >= 3 || covers(prefixes, name.replace(OLD_LATCH_QUEUE, '')));
+  }
+
+  get seesAll(): boolean {
+    return this.#prefixes.see[0] === '';
+  }
+
+  /** Equal for entries that grant the same. */
+  toJSON(): unknown {
+    return [this.name, this.#prefixes, this.isAdmin, this.quota];
+  }
+}
+
+function shortest(prefixes: readonly string[]): readonly string[] {
+  const kept: string[] = [];
+  for (const prefix of prefixes.toSorted()) {
+    const last = kept.at(-1);
+    if (last === undefined || !prefix.startsWith(last)) kept.push(prefix);
+  }
+  return kept;
+}
+
+/** Only the last prefix that sorts before the name can begin it. */
+function covers(prefixes: readonly string[], name: string): boolean {
+  let [low, high] = [0, prefixes.length];
+  while (high - low > 1) {
+    const middle = (low + high) >> 1;
+    if ((prefixes[middle] as string) <= name) low = middle;
+    else high = middle;
+  }
+  return high > 0 && name.startsWith(prefixes[low] as string);
+}
+
+export type NameFilter = (name: string) => boolean;
+
+/** Returns a filter for the names that a caller may see, or undefined if it may see all. */
+export function visibleTo(
+  { credential }: { readonly credential?: Credential | undefined },
+  level: number,
+): NameFilter | undefined {
+  return credential === undefined || credential.seesAll ? undefined : (name) => credential.may('see', name, level);
+}
+
+/** Returns the state of a visible lock, without the invisible locks that its holders wait for. */
+export function redacted(info: NameInfo, isVisible: NameFilter | undefined): NameInfo {
+  if (isVisible === undefined) return info;
+  const holders = info.holders.map(({ waitsFor = [], ...holder }) => {
+    const visible = waitsFor.filter(({ name }) => isVisible(name));
+    return visible.length === 0 ? holder : { ...holder, waitsFor: visible };
+  });
+  return { ...info, holders };
+}

@@ -1,0 +1,271 @@
+/** Parses the access file (docs/security.md). Errors never quote a value that may be an auth token. */
+import { createHash } from 'node:crypto';
+import { canonicalName, endOfJson, nameProblem, printable, withoutComments } from '@lockd/client/protocol';
+import { bareToken } from '../config/config.ts';
+import { Credential, PREFIX_RIGHTS, type PrefixRight } from './credential.ts';
+
+export class AccessFileError extends Error {
+  override readonly name = 'AccessFileError';
+  /** Counted from 1. */
+  readonly line: number;
+  /** The cause and the remedy. */
+  readonly problem: string;
+
+  constructor(line: number, problem: string) {
+    super(`line ${line}: ${problem}`);
+    this.line = line;
+    this.problem = problem;
+  }
+}
+
+/** A credential, and the line of the hash or subject that proves it. */
+export interface Listed {
+  readonly credential: Credential;
+  readonly line: number;
+}
+
+/** The credentials by their proofs: results of `hashOf` and `subjectKey`. Only the latter begin with `[`. */
+export type Proofs = ReadonlyMap<string, Listed>;
+
+/** A JSON value with its source text. Unlike the result of `JSON.parse`, it keeps lines and duplicate keys. */
+interface Value {
+  readonly line: number;
+  /** A scalar as it was written, or the opening bracket. */
+  readonly text: string;
+  /** The elements of an array, or the keys and values of an object in turns. */
+  readonly items: Value[];
+}
+
+const FIELDS: readonly string[] = ['sha256', 'certificate', ...PREFIX_RIGHTS, 'admin', 'quota'];
+const CREDENTIAL_NAME = /^[A-Za-z0-9._@-]{1,64}$/;
+const EXAMPLE = '{ "billing": { "sha256": ["…"], "use": ["billing/"] } }';
+const GENERATE = 'lockd credential NAME generates an auth token and its entry';
+const NO_UTF8 = 'the file is not UTF-8 text: save it with that encoding';
+
+/** Returns the SHA-256 hash of a text, in lowercase hexadecimal. */
+export function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex');
+}
+
+/** Throws {@link AccessFileError} for the first mistake. */
+export function parseAccessFile(content: string): Proofs {
+  const proofs = new Map<string, Listed>();
+  const root = treeOf(content);
+  if (root.text !== '{') fail(root, `the file must be a JSON object with one entry for each credential: ${EXAMPLE}`);
+  for (const [name, { key, value }] of membersOf(root)) {
+    if (!CREDENTIAL_NAME.test(name))
+      fail(key, 'the name of a credential must have 1 to 64 letters, digits, ".", "_", "@" and "-"');
+    if (value.text !== '{') fail(value, `each credential must be an object, as in ${EXAMPLE}`);
+    const fields = membersOf(value);
+    for (const [field, member] of fields) if (!FIELDS.includes(field)) fail(member.key, unknownField(field));
+    const valueOf = (field: string): Value | undefined => fields.get(field)?.value;
+    const prefixes = (right: PrefixRight): string[] => stringsOf(valueOf(right), right).map(prefixOf);
+    const credential = new Credential(name, {
+      see: prefixes('see'),
+      use: prefixes('use'),
+      force: prefixes('force'),
+      admin: adminOf(valueOf('admin')),
+      quota: quotaOf(valueOf('quota')),
+    });
+    const own = [
+      ...stringsOf(valueOf('sha256'), 'sha256').map((each) => [listedHash(each), each] as const),
+      ...stringsOf(valueOf('certificate'), 'certificate').map((each) => [listedSubject(each), each] as const),
+    ];
+    if (own.length === 0) fail(key, `"${name}" has no "sha256" and no "certificate": ${GENERATE}`);
+    for (const [proof, source] of own) {
+      const other = proofs.get(proof);
+      if (other !== undefined && other.credential !== credential)
+        fail(
+          source,
+          `"${other.credential.name}" has the same ${isSubject(proof) ? 'certificate' : 'hash'} in line ${other.line}: give each credential its own, or merge the entries`,
+        );
+      proofs.set(proof, { credential, line: source.line });
+    }
+  }
+  return proofs;
+}
+
+function fail({ line }: Pick<Value, 'line'>, problem: string): never {
+  throw new AccessFileError(line, problem);
+}
+
+const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|[{}[\]\n]|[^\s,:{}[\]]+/g;
+
+function treeOf(content: string): Value {
+  // PowerShell writes UTF-16, of which every second byte is 0 here.
+  if (content.includes('\0')) fail({ line: 1 }, NO_UTF8);
+  const json = withoutComments(content.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n'));
+  if (json.trim() === '') fail({ line: 1 }, 'the file is empty: write {} for a file without credentials');
+  try {
+    JSON.parse(json);
+  } catch {
+    const end = endOfJson(json);
+    fail({ line: json.slice(0, end).trimStart() === '' ? 1 : lineAt(json, end) }, syntaxProblem(json.slice(end)));
+  }
+  const open: Value[] = [{ line: 0, text: '', items: [] }];
+  let line = 1;
+  for (const [text] of json.matchAll(JSON_TOKEN)) {
+    if (text === '\n') line++;
+    else if (text === '}' || text === ']') open.pop();
+    else {
+      const value = { line, text, items: [] };
+      open.at(-1)?.items.push(value);
+      if (text === '{' || text === '[') open.push(value);
+    }
+  }
+  return open[0]?.items[0] as Value;
+}
+
+function lineAt(text: string, offset: number): number {
+  return text.slice(0, Math.min(offset, text.trimEnd().length)).split('\n').length;
+}
+
+/** `rest` is the text from the mistake on. */
+function syntaxProblem(rest: string): string {
+  if (!rest.includes('}') && !rest.startsWith('#'))
+    return 'the file ends too early: it is still being written, or a closing quote or bracket is missing';
+  if (rest.startsWith('#')) return 'a comment must begin with //, not with #';
+  if (/^[\u2018-\u201f\u00ab\u00bb'`]/.test(rest)) return 'not JSON: write straight double quotes (")';
+  return 'not JSON: check for a missing comma, quote or brace here or in the line before, and write \\ as \\\\';
+}
+
+function membersOf({ items }: Value): ReadonlyMap<string, { readonly key: Value; readonly value: Value }> {
+  const members = new Map<string, { readonly key: Value; readonly value: Value }>();
+  for (let position = 0; position < items.length; position += 2) {
+    const [key, value] = items.slice(position, position + 2) as [Value, Value];
+    const first = members.get(textOf(key));
+    if (first !== undefined)
+      fail(key, `${shownKey(textOf(key))} is already in line ${first.key.line}: merge the two, or remove one`);
+    members.set(textOf(key), { key, value });
+  }
+  return members;
+}
+
+function textOf({ text }: Value): string {
+  return JSON.parse(text) as string;
+}
+
+/** A longer key may be an auth token in the wrong place. */
+function shownKey(key: string): string {
+  return /^[\w .@-]{1,24}$/.test(key) ? `"${key}"` : 'this key';
+}
+
+function unknownField(field: string): string {
+  if (/token|secret|password|hash/i.test(field))
+    return `${shownKey(field)} is not a field: put the hash of the auth token into "sha256". ${GENERATE}`;
+  return `${shownKey(field)} is not a field: a credential has ${FIELDS.map((each) => `"${each}"`).join(', ')}`;
+}
+
+/** Accepts one string or an array of them. */
+function stringsOf(value: Value | undefined, field: string): readonly Value[] {
+  if (value === undefined) return [];
+  const items = value.text === '[' ? value.items : [value];
+  const other = items.find(({ text }) => !text.startsWith('"'));
+  const isRight = PREFIX_RIGHTS.some((right) => right === field);
+  const expected = isRight ? 'name prefixes, such as ["billing/"], or [""] for all locks' : 'strings';
+  if (other !== undefined) fail(other, `"${field}" must be an array of ${expected}`);
+  return items;
+}
+
+/** What people write into a prefix with another meaning in mind. A character that is written as `\uXXXX` passes. */
+const PREFIX_MISTAKES: readonly (readonly [RegExp, string])[] = [
+  [
+    /\*|^\^|[$%]$/,
+    'a prefix is plain text, not a pattern: write "billing/" for all names that begin with it, and "" for all locks',
+  ],
+  [/,/, 'a prefix contains a comma: give each prefix its own quotes, as in ["billing/", "mail/"]'],
+  [/^ | $/, 'a prefix begins or ends with a space: remove it'],
+  [/\$\{|\{\{/, 'a prefix contains a template variable, which lockd does not replace: write its value'],
+];
+const ESCAPE_HINT = 'If your names do contain this character, write it as a \\uXXXX escape';
+
+function prefixOf(value: Value): string {
+  const [written, prefix] = [value.text.slice(1, -1), textOf(value)];
+  if (written.includes('\uFFFD')) fail(value, NO_UTF8);
+  for (const [mistake, problem] of PREFIX_MISTAKES)
+    if (mistake.test(written)) fail(value, `${problem}. ${ESCAPE_HINT}`);
+  if (/[\ud800-\udfff]/u.test(prefix))
+    fail(value, 'a prefix contains half of a surrogate pair: write the whole character');
+  // Names are compared exactly, so this would look like a prefix of names that it does not match.
+  if (printable(written) !== written)
+    fail(
+      value,
+      `the prefix "${printable(written)}" has an invisible character, or is not in Unicode form NFC: type it again. If your names are written this way, copy the prefix from this message`,
+    );
+  const canonical = canonicalName(prefix);
+  if (canonical !== '' && nameProblem(canonical) !== undefined)
+    fail(value, 'a prefix is longer than any lock name: shorten it');
+  return canonical;
+}
+
+function adminOf(value: Value | undefined): boolean {
+  if (value !== undefined && value.text !== 'true' && value.text !== 'false')
+    fail(value, '"admin" must be true or false, without quotes: it applies to the whole cluster');
+  return value?.text === 'true';
+}
+
+function quotaOf(value: Value | undefined): number | undefined {
+  if (value === undefined) return undefined;
+  // `10.000` is ten in JSON, and ten thousand to many people.
+  if (!/^[1-9]\d{0,14}$/.test(value.text))
+    fail(value, '"quota" must be a whole number of at least 1, without quotes or separators. Omit it for no limit');
+  return Number(value.text);
+}
+
+const HASHES_OF_NOTHING: readonly string[] = ['', '\n'].map(hashOf);
+
+/** Also accepts the whole output of `sha256sum` and `openssl dgst`. */
+function listedHash(value: Value): string {
+  const hash = /^(?:sha256:|\S*\(stdin\)= )?([\da-f]{64})(?: +\*?-)?$/.exec(textOf(value).trim().toLowerCase())?.[1];
+  if (hash === undefined)
+    fail(
+      value,
+      `"sha256" must be the hash of an auth token, in 64 hexadecimal digits, not the token itself: ${GENERATE}`,
+    );
+  if (HASHES_OF_NOTHING.includes(hash)) fail(value, `this is the hash of an empty auth token: ${GENERATE}`);
+  return hash;
+}
+
+function listedSubject(value: Value): string {
+  return (
+    subjectKey(textOf(value).replace(/^\s*subject\s*[=:]/i, '')) ??
+    fail(
+      value,
+      '"certificate" must be a whole subject, such as "CN=oncall, O=Example": openssl x509 -noout -subject -in FILE prints it',
+    )
+  );
+}
+
+const ATTRIBUTE = /\s*([\w.]+)\s*=\s*("(?:[^"\\]|\\.)*"\s*|(?:[^,\\]|\\.)+)(?:,|$)/gy;
+
+/**
+ * Returns one text for all spellings of a certificate's subject, or undefined if `subject` is none. Tools differ in the order of the attributes, in spaces and
+ * in quoting.
+ */
+export function subjectKey(subject: string): string | undefined {
+  const matches = [...subject.matchAll(ATTRIBUTE)];
+  if (matches.length === 0 || matches.map(([whole]) => whole).join('') !== subject) return undefined;
+  const attributes = matches.map(([, type = '', written = '']) => {
+    const value = written
+      .replace(/(?<!\\)\s+$/, '')
+      .replace(/^"(.*)"$/, '$1')
+      // OpenSSL writes the bytes of other characters than ASCII in hexadecimal.
+      .replace(/((?:\\[\dA-F]{2})+)|\\(.)/gi, (_, bytes: string | undefined, character: string) =>
+        bytes === undefined ? character : Buffer.from(bytes.replaceAll('\\', ''), 'hex').toString(),
+      );
+    return `${type.toUpperCase()}=${value}`;
+  });
+  return JSON.stringify(attributes.sort());
+}
+
+export function isSubject(proof: string): boolean {
+  return proof.startsWith('[');
+}
+
+/** Returns the hash under which an auth token is listed, or undefined. `echo TOKEN | sha256sum` includes a line feed. */
+export function listedHashOf(proofs: Proofs, given: string): string | undefined {
+  const token = bareToken(given);
+  const exact = hashOf(token);
+  const hash = proofs.has(exact) ? exact : hashOf(`${token}\n`);
+  return proofs.has(hash) ? hash : undefined;
+}

@@ -1,0 +1,42 @@
+import { randomBytes } from 'node:crypto';
+import { printableJson } from '@lockd/client/protocol';
+import { PREFIX_RIGHTS } from '../../access/credential.ts';
+import { AccessFileError, hashOf, parseAccessFile } from '../../access/parse-access-file.ts';
+import { EXIT } from '../common/exit-codes.ts';
+import { print, printError, printJson } from '../common/output.ts';
+import { type Settings, usage } from '../common/settings.ts';
+
+/** With it, an auth token cannot be mistaken for its hash, and secret scanners can find it. */
+const TOKEN_PREFIX = 'lockd_';
+
+/** `lockd credential NAME`: generates an auth token, and prints it with its entry for the access file. */
+export function credential(name: string, settings: Settings): Promise<number> {
+  const token = `${TOKEN_PREFIX}${randomBytes(32).toString('base64url')}`;
+  const rights = PREFIX_RIGHTS.map((right) => [right, settings.all(right)] as const).filter(
+    ([, prefixes]) => prefixes.length > 0,
+  );
+  const admin = settings.flag('admin') || undefined;
+  if (rights.length === 0 && admin === undefined)
+    throw usage('give the credential a right: --see, --use or --force with a prefix, or --admin');
+  const entry = { sha256: [hashOf(token)], ...Object.fromEntries(rights), admin, quota: settings.integer('quota') };
+  try {
+    parseAccessFile(JSON.stringify({ [name]: entry }));
+  } catch (error) {
+    throw error instanceof AccessFileError ? usage(error.problem) : error;
+  }
+  // An unset shell variable gives the empty prefix too.
+  for (const [right, prefixes] of rights)
+    if (prefixes.includes('')) printError(`lockd: the prefix of --${right} is empty, so it matches every lock`);
+  if (settings.isJson) printJson({ name, token, entry });
+  else
+    print(
+      'Give this auth token to the clients, as LOCKD_CREDENTIALS. It is not stored anywhere:',
+      '',
+      `  ${token}`,
+      '',
+      'Add this entry between the outer braces of the access file, on every node:',
+      '',
+      `  ${printableJson(name)}: ${printableJson(entry)},`,
+    );
+  return Promise.resolve(EXIT.ok);
+}

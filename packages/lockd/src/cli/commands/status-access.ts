@@ -1,0 +1,26 @@
+import type { StatusRow } from '../client/cluster-status.ts';
+
+/** Returns warnings about the nodes that do not enforce the same access file. Returns none if no node has one. */
+export function accessWarnings(nodes: readonly StatusRow[]): string[] {
+  const names = (select: (node: StatusRow) => boolean): string =>
+    nodes
+      .filter(select)
+      .map(({ name }) => name)
+      .join(', ');
+  const hashes = new Set(nodes.flatMap(({ accessFile }) => accessFile?.hash ?? []));
+  if (hashes.size === 0) return [];
+  const groups = [...hashes].map((hash) => `${hash} on ${names(({ accessFile }) => accessFile?.hash === hash)}`);
+  const isOpen = ({ reachable, accessFile }: StatusRow): boolean => reachable && accessFile === undefined;
+  // Only nodes before 0.3.0 omit `ready`.
+  const old = names((node) => isOpen(node) && node.ready === null);
+  const open = names((node) => isOpen(node) && node.ready !== null);
+  const stale = names(({ accessFile }) => accessFile?.isStale === true);
+  const refusing = names(({ reachable, reason }) => !reachable && reason?.includes('LOCKD_UNAUTHORIZED') === true);
+  return [
+    hashes.size > 1 && `the access files differ (${groups.join('; ')}): deploy the same file to all nodes`,
+    old && `the version of lockd on ${old} cannot enforce an access file, so clients have all rights there: upgrade it`,
+    open && `there is no access file on ${open}, so clients have all rights there: set --access-file`,
+    stale && `the access file on ${stale} is invalid, and its last valid version is in force: see the node's log`,
+    refusing && `this credential is refused by ${refusing}, where the access file differs or is not in force`,
+  ].filter((warning): warning is string => typeof warning === 'string' && warning !== '');
+}

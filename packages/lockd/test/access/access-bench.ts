@@ -1,0 +1,97 @@
+import { type ClientMessage, REPLY, type ServerMessage, TYPE } from '@lockd/client/protocol';
+import { hashOf } from '../../src/access/parse-access-file.ts';
+import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts';
+
+export type Entries = Readonly<Record<string, object>>;
+
+/** The auth token outside the access file. */
+export const ROOT = 'root';
+
+export const tokenOf = (name: string): string => `token of ${name}`;
+
+/** Returns an access file in which each credential has the auth token `tokenOf(name)`. */
+export function accessText(entries: Entries): string {
+  const listed = Object.entries(entries).map(([name, rights]) => [name, { sha256: hashOf(tokenOf(name)), ...rights }]);
+  return JSON.stringify(Object.fromEntries(listed), null, 2);
+}
+
+/** Two gateways in virtual time, of which n1 leads. */
+export class AccessBench extends GatewayBench {
+  #clients = 0;
+
+  constructor(entries: Entries, level?: number) {
+    super(undefined, { accessText: accessText(entries), clientToken: tokenOf(ROOT), ...(level && { level }) });
+  }
+
+  client(name: string, node = 'n1', metadata?: Record<string, string>): Client {
+    return new Client(this, name, node, `nonce ${++this.#clients}`, metadata);
+  }
+
+  reload(entries: Entries): void {
+    this.accessText = accessText(entries);
+    for (const node of this.nodes.values()) node.accessFile?.reload();
+    this.turn();
+  }
+}
+
+/** A connection with one session. */
+export class Client {
+  connection: BenchConnection;
+  readonly session: number;
+  seq = 0;
+  readonly #bench: AccessBench;
+  readonly #nonce: string;
+  #epoch = 1;
+  #id = 1;
+
+  constructor(bench: AccessBench, name: string, node: string, nonce: string, metadata?: Record<string, string>) {
+    this.#bench = bench;
+    this.#nonce = nonce;
+    this.connection = bench.connect(node, { address: '10.0.0.9' }, { credentials: tokenOf(name) });
+    this.send(['open', 1, nonce, 600_000, 0, metadata === undefined ? null : { metadata }]);
+    this.session = this.connection.all('opened')[0]?.[REPLY.opened.session] as number;
+  }
+
+  /** Sends one frame, and returns the messages that it causes. */
+  send(...messages: (ClientMessage | readonly unknown[])[]): ServerMessage[] {
+    const before = this.connection.received.length;
+    this.connection.say(...messages);
+    this.#bench.turn();
+    return this.connection.received.slice(before);
+  }
+
+  operation(type: string, ...fields: unknown[]): readonly unknown[] {
+    return [type, this.session, ++this.seq, 0, ...fields];
+  }
+
+  operate(type: string, ...fields: unknown[]): ServerMessage | undefined {
+    return this.send(this.operation(type, ...fields))[0];
+  }
+
+  request(type: string, ...fields: unknown[]): ServerMessage | undefined {
+    return this.send([type, ++this.#id, ...fields])[0];
+  }
+
+  /** Returns the value of a request. Throws if it is refused. */
+  result<Value>(type: string, ...fields: unknown[]): Value {
+    const reply = this.request(type, ...fields);
+    if (reply?.[TYPE] !== 'result') throw new Error(`${type} has no result: ${JSON.stringify(reply)}`);
+    return reply[REPLY.result.value] as Value;
+  }
+
+  reattach(name: string, node: string): void {
+    this.connection.break();
+    const sessions = [[this.session, this.#nonce, ++this.#epoch] as const];
+    this.connection = this.#bench.connect(node, { address: '10.0.0.9' }, { credentials: tokenOf(name), sessions });
+    this.#bench.turn();
+  }
+}
+
+/** Returns the type of a reply, or the code of an error. */
+export function kindOf(reply: ServerMessage | undefined): string | undefined {
+  return reply?.[TYPE] === 'error' ? reply[REPLY.error.code] : reply?.[TYPE];
+}
+
+export function messageOf(reply: ServerMessage | undefined): string | undefined {
+  return reply?.[TYPE] === 'error' ? reply[REPLY.error.message] : undefined;
+}

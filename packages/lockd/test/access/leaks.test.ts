@@ -1,0 +1,139 @@
+/** A client of one team never receives a name, metadata or identity that belongs only to the other. nodes.test.ts covers `top` and `history`. */
+import { type NameInfo, REPLY, type SessionList, type WatchResult } from '@lockd/client/protocol';
+import { describe, expect, test } from 'vitest';
+import { encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
+import { keyOf } from '../support/http-client.ts';
+import { AccessBench, type Client, kindOf, ROOT } from './access-bench.ts';
+
+const ENTRIES = {
+  team: { use: ['m/', 'latch:'] },
+  secret: { use: ['a-secret/', 'z-secret/'] },
+  admin: { admin: true },
+};
+
+/** The client `both` holds and waits for locks of both teams. */
+function setUp(level?: number) {
+  const bench = new AccessBench(ENTRIES, level);
+  const [team, both] = [bench.client('team', 'n2'), bench.client(ROOT)];
+  const other = bench.client('secret', 'n1', { app: 'secret' });
+  for (const name of ['a-secret/1', 'a-secret/2', 'a-secret/3', 'z-secret/1']) other.operate('acquire', name, 0);
+  other.operate('acquire', 'a-secret/latch', 60_000, null, { latch: 2 });
+  team.operate('acquire', 'm/1', 0);
+  both.operate('acquire-all', ['a-secret/4', 'm/2'], 0);
+  both.operate('acquire', 'a-secret/5', 0);
+  both.operate('acquire', 'a-secret/1', 60_000);
+  both.operate('acquire', 'a-secret/latch', 60_000, null, { latch: 2 });
+  both.operate('acquire', 'm/1', 60_000);
+  return { bench, team, both, other };
+}
+
+function expectNoSecret({ connection }: Client): void {
+  expect(JSON.stringify(connection.received)).not.toContain('secret');
+}
+
+describe.each([3, 2])('at cluster level %i', (level) => {
+  test('list filters before its limit', () => {
+    const { team } = setUp(level);
+    const page = (prefix: string, after?: string): string[] =>
+      team.result<NameInfo[]>('list', prefix, 1, after).map(({ name }) => name);
+    expect([page(''), page('', 'm/1'), page('', 'm/2'), page('a-'), page('latch:')]).toEqual([
+      ['m/1'],
+      ['m/2'],
+      [],
+      [],
+      [],
+    ]);
+    expectNoSecret(team);
+  });
+
+  test('inspect and watch omit the hidden locks that a holder waits for', () => {
+    const { team, both } = setUp(level);
+    const waits = ({ holders }: NameInfo) => holders[0]?.waitsFor?.map(({ name }) => name);
+    expect(waits(both.result('inspect', 'm/2'))).toHaveLength(3);
+    expect(waits(team.result('inspect', 'm/2'))).toEqual(['m/1']);
+    for (const scope of ['all', 'holder'])
+      expect(waits(team.result<WatchResult>('watch', 'm/2', null, scope).state)).toEqual(['m/1']);
+    expect(kindOf(team.operate('acquire', 'm/2', 0))).toBe('LOCKD_BUSY');
+    expectNoSecret(team);
+  });
+
+  test('sessions lists and counts only what concerns visible locks', () => {
+    const { team, both } = setUp(level);
+    expect(team.result<SessionList>('sessions', 10)).toMatchObject({
+      total: 2,
+      sessions: [
+        { session: both.session, held: 1, waiting: 1, locks: [{ name: 'm/2' }] },
+        { session: team.session, held: 1, waiting: 0, locks: [{ name: 'm/1' }] },
+      ],
+    });
+    expect(team.result<SessionList>('sessions', 1).sessions).toMatchObject([{ session: both.session }]);
+    expectNoSecret(team);
+  });
+
+  test('a deadlock error omits the hidden locks of its cycle', () => {
+    const bench = new AccessBench(ENTRIES, level);
+    const clients = [bench.client(ROOT), bench.client(ROOT), bench.client('team', 'n2')] as const;
+    const held = ['m/2', 'a-secret/1', 'm/1'];
+    clients.forEach((client, at) => client.operate('acquire', held[at], 0));
+    clients.forEach((client, at) => client.operate('acquire', held[(at + 1) % 3], 60_000, null, { holding: [1] }));
+    const waits = clients.toReversed().flatMap(({ session }) => [session, 2]);
+    bench.add(encodeCommand([OP.breakDeadlock, bench.term, waits]));
+    bench.turn();
+    const [error] = clients[2].connection.all('error');
+    expect([kindOf(error), error?.[REPLY.error.detail]]).toEqual(['LOCKD_DEADLOCK', { cycle: ['m/2', 'm/1'] }]);
+    expectNoSecret(clients[2]);
+  });
+});
+
+test("below level 3, the queue of a latch needs the right for the latch's name", () => {
+  const [old, current] = [setUp(2).team, setUp(3).team];
+  expect(kindOf(old.request('inspect', 'latch:2:a-secret/latch'))).toBe('LOCKD_UNAUTHORIZED');
+  expect(kindOf(old.operate('acquire', 'latch:2:a-secret/latch', 0))).toBe('LOCKD_UNAUTHORIZED');
+  expect(kindOf(current.operate('acquire', 'latch:2:a-secret/latch', 0))).toBe('granted');
+});
+
+test('one change answers watchers with different rights differently', () => {
+  const { bench, team, other } = setUp();
+  const root = bench.client(ROOT, 'n2');
+  for (const client of [team, root]) client.request('watch', 'm/2', client.result<WatchResult>('watch', 'm/2').version);
+  bench.client('team').operate('acquire', 'm/2', 60_000);
+  expect([team, root].map(({ connection }) => connection.all('result').length)).toEqual([2, 2]);
+  expect(JSON.stringify(root.connection.received.at(-1))).toContain('a-secret/1');
+  expect(other.connection.isCut).toBe(false);
+  expectNoSecret(team);
+});
+
+test('a refusal is the same whether the lock is in use or not', () => {
+  const { team } = setUp();
+  const refusals = (name: string): string =>
+    JSON.stringify(
+      [
+        team.operate('acquire', name, 0),
+        team.request('inspect', name),
+        team.request('keyed-acquire', [name], keyOf('key'), 0, 1000),
+        team.request('keyed-extend', [name], keyOf('key'), 1000),
+        team.request('redis-get', name),
+      ].map((reply) => reply?.slice(REPLY.error.code)),
+    ).replaceAll(name, 'NAME');
+  expect(refusals('a-secret/1')).toBe(refusals('a-secret/free'));
+});
+
+test('an administrator finds and ends every session, but sees no lock names without that right', () => {
+  const { bench, both } = setUp();
+  const admin = bench.client('admin');
+  expect(admin.result<SessionList>('sessions', 10).total).toBe(4);
+  admin.request('end-session', both.session);
+  bench.advance(100);
+  expect(admin.connection.all('result').at(-1)?.[REPLY.result.value]).toMatchObject({ held: 2, locks: [] });
+  expect(JSON.stringify(admin.connection.received)).not.toMatch(/secret\/|m\//);
+});
+
+test('a client sees the idle sessions of its own credential only', () => {
+  const bench = new AccessBench(ENTRIES);
+  const [team, second] = [bench.client('team'), bench.client('team', 'n2'), bench.client('secret')];
+  expect(team.result<SessionList>('sessions', 10).sessions.map(({ session }) => session)).toEqual([
+    team.session,
+    second.session,
+  ]);
+});

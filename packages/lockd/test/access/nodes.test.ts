@@ -1,0 +1,208 @@
+/** Access control with the SDK and the command, on real nodes. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
+import type { ClientMessage, TopReport } from '@lockd/client/protocol';
+import { expect, onTestFinished, test } from 'vitest';
+import type { NodeConfiguration } from '../../src/index.ts';
+import { NodeConnection } from '../../src/support/node-connection.ts';
+import { canSign, pemIn, TestAuthority } from '../support/certificates.ts';
+import { HttpClient } from '../support/http-client.ts';
+import { TestNodes } from '../support/nodes.ts';
+import { freePorts } from '../support/ports.ts';
+import { lockd, Process } from '../support/processes.ts';
+import { until } from '../support/until.ts';
+import { accessText, type Entries, tokenOf } from './access-bench.ts';
+
+const ENTRIES = {
+  billing: { use: 'app:billing:', quota: 4 },
+  secret: { use: 'app:secret:' },
+  viewer: { see: 'app:billing:' },
+  oncall: { force: '', admin: true },
+};
+
+function fileWith(text: string): string {
+  const directory = mkdtempSync(join(tmpdir(), 'lockd-access-'));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  writeFileSync(join(directory, 'access.json'), text);
+  return join(directory, 'access.json');
+}
+
+async function setUp(count: number, more: Partial<NodeConfiguration> = {}, entries: Entries = ENTRIES) {
+  const cluster = await TestNodes.start(count, { accessFile: fileWith(accessText(entries)), ...more });
+  const clients: LockClient[] = [];
+  onTestFinished(async () => {
+    await Promise.all(clients.map((client) => client.close()));
+    await cluster.stop();
+  });
+  await until('the level', () =>
+    [...cluster.nodes.values()].every((node) => node.status().level === (more.clusterLevel ?? 3)),
+  );
+  const endpoints = [...cluster.nodes.values()].map((node) => node.clientUrl);
+  const client = async (name: string, options: ConnectOptions = {}): Promise<LockClient> => {
+    clients.push(await connect({ endpoints, credentials: tokenOf(name), onReleaseError: () => {}, ...options }));
+    return clients.at(-1) as LockClient;
+  };
+  const query = async (name: string, build: (id: number) => ClientMessage): Promise<unknown> => {
+    const connection = await NodeConnection.open((await cluster.leader()).clientUrl, {
+      credentials: tokenOf(name),
+      tls: undefined,
+    });
+    return connection.query(build, 10_000).finally(() => connection.close());
+  };
+  return { cluster, client, query };
+}
+
+test('LockLost names who took a lock, a re-entry, a permit or the session, and why', async () => {
+  const { client, query } = await setUp(1);
+  const [victim, oncall] = [await client('billing'), await client('oncall')];
+  const metadata = { by: 'ops@bastion', reason: 'it hangs' };
+  const forcedBy = { credential: 'oncall', ...metadata };
+  const lossOf = ({ signal }: { signal: AbortSignal }): Promise<unknown> =>
+    until('the loss', () => signal.reason as unknown);
+
+  let loss: unknown;
+  const inner = async (lock: { signal: AbortSignal }): Promise<void> => {
+    await oncall.acquire('app:billing:a', { steal: true, metadata });
+    loss = await lossOf(lock);
+  };
+  await expect(
+    victim.withLock('app:billing:a', () => victim.withLock('app:billing:a', { reentrant: true }, inner)),
+  ).rejects.toMatchObject({ forcedBy });
+  expect(loss).toMatchObject({
+    reason: 'stolen',
+    forcedBy,
+    message: expect.stringContaining('(credential=oncall, by=ops@bastion, reason="it hangs")'),
+  });
+
+  const permit = await victim.semaphore('app:billing:pool', { limit: 2 }).acquire();
+  const [holder] = (await oncall.inspect('app:billing:pool')).holders;
+  await oncall.revokePermit('app:billing:pool', holder as NonNullable<typeof holder>, { metadata });
+  expect(await lossOf(permit)).toMatchObject({ reason: 'forced', forcedBy });
+
+  const lock = await victim.acquire('app:billing:b');
+  await query('oncall', (id) => ['end-session', id, victim.session ?? 0, metadata]);
+  expect(await lossOf(lock)).toMatchObject({ reason: 'session-ended', forcedBy });
+});
+
+test("the dashboard's requests, /metrics and status show a viewer nothing of other prefixes", async () => {
+  const { cluster, client, query } = await setUp(1);
+  const [billing, secret] = [await client('billing'), await client('secret')];
+  await billing.acquire('app:billing:1');
+  for (const name of ['app:secret:1', 'app:secret:1', 'app:top-secret'])
+    await secret.withLock(name, () => {}).catch(() => {});
+  await secret.acquire('app:secret:2');
+  await (await client('oncall')).withLock('app:1', () => {});
+  const top = (await query('viewer', (id) => ['top', id, '', 'grants', 1])) as TopReport;
+  expect(top).toMatchObject({ names: [{ name: 'app:billing:1' }], prefixes: [{ name: 'app:billing:', grants: 1 }] });
+  const { clientUrl } = await cluster.leader();
+  const shown = [
+    await query('viewer', (id) => ['top', id, '', 'wait', 100]),
+    await query('viewer', (id) => ['list', id, '', 100, null]),
+    await query('viewer', (id) => ['sessions', id, 100]),
+    await query('viewer', (id) => ['history', id, 'app:billing:1', null, null, 100]),
+    await query('viewer', (id) => ['status', id]),
+  ];
+  expect(JSON.stringify(shown)).not.toMatch(/secret|oncall|"app:1?"/);
+  const metrics = await (await fetch(`${clientUrl.replace('ws', 'http')}/metrics`)).text();
+  expect(metrics).toMatch(/^lockd_refused_forbidden_total 1$/m);
+  expect(metrics).toMatch(/^lockd_access_file_info\{hash="[\da-f]{12}"\} 1$/m);
+  expect(metrics).not.toMatch(/app:|billing/);
+});
+
+test('rights and the quota hold after a failover', async () => {
+  const { cluster, client } = await setUp(3);
+  const billing = await client('billing');
+  const lock = await billing.acquireAll(['app:billing:1', 'app:billing:2', 'app:billing:3']);
+  await billing.keyed.acquire('app:billing:4', { lease: '1m' });
+  await cluster.stopNode((await cluster.leader()).name);
+  const second = await client('billing');
+  await expect(second.acquire('app:billing:5')).rejects.toMatchObject({ code: 'LOCKD_OVERLOADED', retryable: true });
+  await expect(second.election('app:secret:leader').run(() => {})).rejects.toMatchObject({
+    code: 'LOCKD_UNAUTHORIZED',
+  });
+  await lock.release();
+  await second.acquire('app:billing:5');
+});
+
+test('at level 2, rights hold, LockLost has the stated reason, and status warns that quotas do not', async () => {
+  const { cluster, client } = await setUp(1, { clusterLevel: 2 });
+  const billing = await client('billing');
+  await expect(billing.acquire('app:secret:1')).rejects.toMatchObject({ code: 'LOCKD_UNAUTHORIZED', retryable: false });
+  const { signal } = await billing.acquire('app:billing:1');
+  await (await client('oncall')).acquire('app:billing:1', { steal: true, metadata: { reason: 'why' } });
+  expect(await until('the loss', () => signal.reason as unknown)).toMatchObject({ forcedBy: { reason: 'why' } });
+  expect((await cluster.leader()).status().warnings).toEqual([expect.stringContaining('quotas')]);
+});
+
+test.skipIf(!canSign)('a listed certificate is a credential, except for pages of other sites', async () => {
+  const authority = new TestAuthority();
+  onTestFinished(() => authority.remove());
+  const { cluster, client } = await setUp(
+    1,
+    { clientTls: authority.sign('node') },
+    { ops: { certificate: 'CN = ops', use: 'a/' } },
+  );
+  const tls = pemIn(authority.sign('ops'));
+  const ops = await client('', { credentials: undefined, tls });
+  await ops.acquire('a/1');
+  await expect(ops.acquire('b/1')).rejects.toThrow('credential "ops" lacks');
+  await expect(client('', { credentials: undefined, tls: pemIn(authority.sign('other')) })).rejects.toThrow(
+    'does not list the certificate "CN=other"',
+  );
+  const http = new HttpClient((await cluster.leader()).clientUrl, tls);
+  expect((await http.inspect('a/1')).status).toBe(200);
+  expect((await http.with({ headers: { origin: 'https://elsewhere.example' } }).inspect('a/1')).status).toBe(401);
+});
+
+test('a node does not start with a broken or missing file, or with the shared secret', async () => {
+  await expect(TestNodes.start(1, { accessFile: fileWith('{\n"a": {') })).rejects.toThrow(/access.json: line 2: /);
+  await expect(TestNodes.start(1, { accessFile: `${fileWith('{}')}.missing` })).rejects.toThrow(/ENOENT/);
+  await expect(
+    TestNodes.start(1, { accessFile: fileWith('{}'), secret: '0123456789abcdef'.repeat(4) }),
+  ).rejects.toThrow(/secret/);
+});
+
+test('a running node takes a generated credential, survives a broken file, and drops a removed credential', async () => {
+  const generated = await lockd('credential', 'billing', '--use', 'billing/', '--use', 'mail/', '--quota', '10');
+  const [credentials = '', entry = ''] = generated.stdout.match(/(?<=^ {2}).+/gm) ?? [];
+  const file = fileWith('{}');
+  const [client = 0, peer = 0] = await freePorts(2);
+  const endpoint = `ws://127.0.0.1:${client}`;
+  const node = new Process(
+    ['start', '--name', 'n1', '--data-dir', `${file}.data`, '-o', 'json', '--access-file', file]
+      .concat('--listen-client', `127.0.0.1:${client}`, '--listen-peer', `127.0.0.1:${peer}`)
+      .concat('--initial-cluster', `n1=127.0.0.1:${peer}`),
+  );
+  onTestFinished(async () => {
+    node.child.kill();
+    await node.ended();
+  });
+  await node.event('ready');
+  const write = async (text: string, logged: string): Promise<void> => {
+    node.stderr = '';
+    writeFileSync(file, text);
+    await node.until(logged, () => node.stderr.includes(logged) || undefined);
+  };
+  const command = (...args: string[]) => lockd(...args, '--endpoints', endpoint, '--credentials', credentials);
+
+  await write(`{\n${entry}\n}`, 'reloaded the access file');
+  await using billing = await connect({
+    endpoints: [endpoint],
+    credentials,
+    onReleaseError: () => {},
+    sessionTtl: '3s',
+  });
+  const { signal } = await billing.acquire('mail/1');
+  await write(`{\n${entry.replace('"use"', '"usee"')}\n}`, '"line":2');
+  expect((await command('status')).stdout).toContain('Warning: the access file on n1 is invalid');
+  expect(await command('member', 'remove', 'n1')).toMatchObject({
+    code: 69,
+    stderr: expect.stringMatching(/^lockd: credential "billing" lacks the right "admin"/),
+  });
+  expect(signal.aborted).toBe(false);
+  await write('{}', 'reloaded the access file');
+  expect(await until('the loss', () => signal.reason as unknown)).toMatchObject({ reason: 'session-expired' });
+  expect(await lockd('credential', 'a', '--see', 'a/*')).toMatchObject({ code: 64, stdout: '' });
+}, 60_000);

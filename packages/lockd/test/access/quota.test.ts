@@ -1,0 +1,126 @@
+import { REPLY } from '@lockd/client/protocol';
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { recoveredState, rehearseRecovery } from '../../src/backup/recovered-state.ts';
+import { encodeCommand } from '../../src/lock-table/commands/command.ts';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
+import { chunksOf, restored, tableAt } from '../lock-table/bench-client.ts';
+import { LeaderBooks } from '../lock-table/leader-books.ts';
+import { CREDENTIALS, keyedScript, script, story } from '../lock-table/scripts.ts';
+import { keyOf } from '../support/http-client.ts';
+import { AccessBench, kindOf, messageOf } from './access-bench.ts';
+
+const ENTRIES = { a: { use: '', quota: 5 }, b: { use: '', quota: 5 } };
+
+test('holds, waits, keyed locks and Redis locks of all sessions and nodes count, also after a failover and a restart', () => {
+  const bench = new AccessBench(ENTRIES);
+  const [first, second, other] = [bench.client('a'), bench.client('a', 'n2'), bench.client('b')];
+  other.operate('acquire', 'taken', 0);
+  first.operate('acquire-all', ['1', '2'], 0);
+  second.operate('acquire', 'taken', 60_000);
+  second.result('keyed-acquire', ['3'], keyOf('3'), 0, 60_000);
+  first.operate('redis-acquire', ['4'], 'value', 60_000);
+  const refusal = second.operate('acquire', '6', 0);
+  expect(refusal?.slice(REPLY.error.code)).toEqual(['LOCKD_OVERLOADED', expect.any(String), 'not-applied', true, null]);
+  expect(messageOf(refusal)).toContain(
+    'credential "a" holds or waits for 5 locks, and 1 more would exceed its quota of 5',
+  );
+  expect(kindOf(other.operate('acquire', '7', 0))).toBe('granted');
+
+  bench.elect('n2');
+  bench.start('n1');
+  const third = bench.client('a');
+  const refused = [
+    third.operate('acquire-all', ['6'], 0),
+    third.operate('acquire', '6', 1000, null, { latch: 2 }),
+    third.operate('redis-acquire', ['6'], 'value', 1000),
+    third.request('keyed-acquire', ['6'], keyOf('6'), 0, 1000),
+  ];
+  expect(refused.map(kindOf)).toEqual(Array(4).fill('LOCKD_OVERLOADED'));
+  expect(kindOf(third.request('keyed-acquire', ['3'], keyOf('3'), 0, 60_000))).toBe('result');
+  third.result('keyed-release', ['3'], keyOf('3'));
+  expect(kindOf(third.operate('acquire-all', ['6', '8'], 0))).toBe('LOCKD_OVERLOADED');
+  expect(kindOf(third.operate('acquire', '6', 0))).toBe('granted');
+
+  const { table } = bench.node('n1');
+  expect(restored(chunksOf(table.beginSnapshot())).namesUsedBy('a')).toBe(5);
+  // A recovered cluster has no holders, and reservations belong to nobody.
+  expect(rehearseRecovery(table).reservations).toBe(1);
+  expect(recoveredState(table, table.index + 1, 1).namesUsedBy('a')).toBe(0);
+});
+
+test.each(['n1', 'n2'])('a burst at %s gets exactly the quota, and refused or busy acquires use none of it', (node) => {
+  const bench = new AccessBench(ENTRIES);
+  const client = bench.client('a', node);
+  bench.client('b').operate('acquire', 'taken', 0);
+  for (let round = 0; round < 10; round++) expect(kindOf(client.operate('acquire', 'taken', 0))).toBe('LOCKD_BUSY');
+  const burst = Array.from({ length: 100 }, (_, at) =>
+    at % 2 === 0 ? client.operation('acquire', `${at}`, 0) : ['keyed-acquire', at, [`${at}`], keyOf('key'), 0, 60_000],
+  );
+  expect(client.send(...burst).filter((reply) => kindOf(reply) === 'LOCKD_OVERLOADED')).toHaveLength(95);
+  client.operate('release', 11);
+  expect(kindOf(client.operate('acquire', 'next', 0))).toBe('granted');
+});
+
+test('at the quota, a re-entry and a repeated acquire succeed, and a lock that only a re-entry keeps still counts', () => {
+  const bench = new AccessBench({ a: { use: '', quota: 1 } });
+  const client = bench.client('a');
+  const acquire = client.operation('acquire', 'x', 0);
+  client.send(acquire);
+  client.reattach('a', 'n2');
+  expect(client.send(acquire).map(kindOf)).toEqual(['granted']);
+  expect(kindOf(client.operate('acquire', 'x', 0, null, { reenter: [1] }))).toBe('granted');
+  client.operate('release', 1);
+  expect(kindOf(client.operate('acquire', 'y', 0, null, { reenter: [2] }))).toBe('LOCKD_OVERLOADED');
+  client.operate('release', 2);
+  expect(kindOf(client.operate('acquire', 'y', 0))).toBe('granted');
+});
+
+test('a reload changes the quota, and the locks of a session follow its credential', () => {
+  const bench = new AccessBench(ENTRIES);
+  const client = bench.client('a');
+  const { table } = bench.node('n2');
+  client.operate('acquire-all', ['1', '2'], 0);
+  bench.reload({ ...ENTRIES, a: { use: '', quota: 2 } });
+  expect(kindOf(client.operate('acquire', '3', 0))).toBe('LOCKD_OVERLOADED');
+  client.reattach('b', 'n2');
+  expect(['a', 'b'].map((name) => table.namesUsedBy(name))).toEqual([0, 2]);
+  client.operate('close');
+  expect(table.namesUsedBy('b')).toBe(0);
+});
+
+test('at level 2 the log has no credentials, and the quota applies once the level has risen', () => {
+  const bench = new AccessBench({ a: { use: '', quota: 1 } }, 2);
+  const client = bench.client('a');
+  expect(['1', '2'].map((name) => kindOf(client.operate('acquire', name, 0)))).toEqual(['granted', 'granted']);
+  expect(bench.log.map(({ bytes }) => bytes[0])).toEqual([1, 1, 1]);
+  for (const { table } of bench.nodes.values()) table.raiseLevel(3, table.index, bench.term);
+  bench.turn();
+  expect(messageOf(client.operate('acquire', '3', 0))).toContain('holds or waits for 2 locks');
+});
+
+test('after each entry, the counts equal those of a restored table', () => {
+  let counted = 0;
+  fc.assert(
+    fc.property(fc.oneof(script(60), keyedScript(60), story), (steps) => {
+      const books = new LeaderBooks(tableAt(3));
+      const { table } = books;
+      const writer = books.writer();
+      for (const step of steps) {
+        const next = writer.next(step);
+        if (next === undefined) continue;
+        const identity = ['credential', CREDENTIALS[writer.index % 2] as string];
+        const command = next[0] === OP.open && next.length === 6 ? ([...next, identity] as const) : next;
+        table.applyEntry(encodeCommand(command), writer.index, writer.term, books.sink);
+        books.note(books.sink.take());
+        const copy = restored(chunksOf(table.beginSnapshot()));
+        for (const name of CREDENTIALS) {
+          expect(table.namesUsedBy(name)).toBe(copy.namesUsedBy(name));
+          counted += table.namesUsedBy(name);
+        }
+      }
+    }),
+    { numRuns: 60 },
+  );
+  expect(counted).toBeGreaterThan(100);
+});

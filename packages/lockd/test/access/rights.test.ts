@@ -1,0 +1,345 @@
+/** Every request of the request table with every right, on both transports, at the leader and at a follower. */
+import { type ClientMessage, parseClientMessage, type RawMessage } from '@lockd/client/protocol';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { CALLS } from '../../src/gateway/http/calls.ts';
+import { Listener } from '../../src/gateway/listener.ts';
+import { type Access, REQUESTS } from '../../src/requests/request-table.ts';
+import { HttpClient, keyOf } from '../support/http-client.ts';
+import { until } from '../support/until.ts';
+import { AccessBench, accessText, kindOf, messageOf, ROOT, tokenOf } from './access-bench.ts';
+
+const NAME = 'a/lock';
+/** Every credential has all prefix rights for this name. */
+const FREE = 'free/lock';
+const KEY = keyOf('key');
+
+const ENTRIES = {
+  nothing: { force: 'free/' },
+  see: { see: 'a/', force: 'free/' },
+  use: { use: 'a/', force: 'free/' },
+  force: { force: ['a/', 'free/'] },
+  admin: { admin: true, force: 'free/' },
+  neighbor: { force: ['a/lock/', 'A/', 'a.', 'b/', 'free/'] },
+};
+type Who = keyof typeof ENTRIES | typeof ROOT;
+const EVERYONE = [...Object.keys(ENTRIES), ROOT] as Who[];
+
+const ALLOWED: Readonly<Record<Access | 'filtered', readonly Who[]>> = {
+  own: EVERYONE,
+  filtered: EVERYONE,
+  see: ['see', 'use', 'force', ROOT],
+  use: ['use', 'force', ROOT],
+  force: ['force', ROOT],
+  admin: ['admin', ROOT],
+};
+
+/** The right that a request needs, and its fields after the session and seq, or after the id. leaks.test.ts covers `filtered`. */
+type Case = readonly [right: keyof typeof ALLOWED, ...fields: unknown[]];
+
+const CASES: Readonly<Record<ClientMessage[0], readonly Case[]>> = {
+  hello: [['own']],
+  goodbye: [['own']],
+  open: [['own', 'another nonce', 5000, 0]],
+  attach: [['own', 999_999, 'nonce', 2]],
+  renew: [['own', 1]],
+  ask: [['own', [1]]],
+  acquire: [
+    ['use', NAME, 0],
+    ['use', NAME, 0, null, { mode: 'shared' }],
+    ['use', NAME, 0, null, { permits: 2 }],
+    ['use', NAME, 0, null, { latch: 2 }],
+    ['use', NAME, 0, null, { onceKey: 'k', steal: false }],
+    ['force', NAME, 0, null, { steal: true }],
+    ['force', NAME, 1000, null, { steal: true, stealAfterMs: 100 }],
+  ],
+  'acquire-all': [
+    ['use', [NAME, FREE], 0],
+    ['use', [FREE, NAME], 0],
+  ],
+  release: [['own', 1]],
+  cancel: [['own', 1]],
+  confirm: [['own', 1]],
+  downgrade: [['own', 1]],
+  upgrade: [['own', 1]],
+  extend: [['own', 1, 1000]],
+  complete: [['own', 1, 'k', 1000]],
+  close: [['own']],
+  'set-limit': [['use', NAME, 2]],
+  'count-down': [['use', NAME, 'k', 1000]],
+  'reset-completion': [['force', NAME, 'k']],
+  'reset-latch': [['force', NAME]],
+  'revoke-permit': [['force', NAME, 1, 1, 0]],
+  unreserve: [['force', NAME]],
+  'keyed-acquire': [['use', [FREE, NAME], KEY, 0, 1000]],
+  'keyed-extend': [['own', [NAME], KEY, 1000]],
+  'keyed-release': [['own', [NAME], KEY]],
+  'redis-acquire': [['use', [FREE, NAME], 'value', 1000]],
+  'redis-extend': [['use', [FREE, NAME], 'value', null, 1000]],
+  'redis-release': [['use', [FREE, NAME], 'value']],
+  'redis-delete': [['use', [FREE, NAME]]],
+  'redis-get': [['use', NAME]],
+  inspect: [['see', NAME]],
+  watch: [['see', NAME]],
+  unwatch: [['own']],
+  history: [['see', NAME, null, null, 10]],
+  list: [['filtered', '', 10]],
+  sessions: [['filtered', 10]],
+  top: [['filtered', '', 'wait', 10]],
+  'end-session': [['admin', 999_999]],
+  status: [['own']],
+  admin: [
+    ['admin', 'member-remove', { name: 'n2' }],
+    ['admin', 'backup-open'],
+    ['admin', 'an unknown operation'],
+  ],
+};
+
+test('every request has a case', () => {
+  expect(Object.keys(CASES).sort()).toEqual(Object.keys(REQUESTS).sort());
+  expect(Object.values(CASES)).not.toContainEqual([]);
+});
+
+const ROWS = Object.entries(CASES).flatMap(([type, cases]) =>
+  cases.map(([right, ...fields]) => [type as ClientMessage[0], right, fields] as const),
+);
+
+describe.each(['n1', 'n2'])('at %s', (node) => {
+  test.each(ROWS)('WebSocket: %s needs %s, with %j', async (type, right, fields) => {
+    for (const who of EVERYONE) {
+      const bench = new AccessBench(ENTRIES);
+      const client = bench.client(who, node);
+      expect(kindOf(client.operate('acquire', 'free/held', 0, 1000))).toBe('granted');
+      const message =
+        REQUESTS[type].kind === 'operation'
+          ? client.operation(type, ...fields)
+          : [type, type === 'hello' ? { version: 1 } : client.session, ...fields];
+      expect(parseClientMessage(structuredClone(message) as RawMessage)).toBeDefined();
+      const [entries, before] = [bench.log.length, client.connection.received.length];
+      client.send(message);
+      await Promise.resolve();
+      bench.turn();
+      const replies = client.connection.received.slice(before);
+      const refusals = replies.map(kindOf).filter((kind) => kind === 'LOCKD_UNAUTHORIZED' || kind === 'LOCKD_INVALID');
+      if (ALLOWED[right].includes(who)) {
+        expect([who, refusals, replies.length > 0]).toEqual([who, [], type !== 'goodbye' && type !== 'unwatch']);
+        continue;
+      }
+      expect([who, ...replies.map(kindOf)]).toEqual([who, 'LOCKD_UNAUTHORIZED']);
+      const lock = right === 'admin' ? '' : ` for lock "${NAME}"`;
+      expect(messageOf(replies[0])).toContain(`credential "${who}" lacks the right "${right}"${lock}`);
+      expect(bench.log).toHaveLength(entries);
+      expect(kindOf(client.operate('release', 1))).toBe('ok');
+    }
+  });
+
+  const HTTP_CASES: Readonly<
+    Record<string, readonly [Access, number, (http: HttpClient, key: string) => ReturnType<HttpClient['send']>]>
+  > = {
+    '/v1/acquire': ['use', 200, (http, key) => http.acquire(NAME, key, { mode: 'shared' })],
+    '/v1/extend': ['own', 410, (http, key) => http.extend(NAME, key)],
+    '/v1/release': ['own', 200, (http, key) => http.release(NAME, key)],
+    '/v1/lock': ['see', 200, (http) => http.inspect(NAME)],
+  };
+
+  test.each([...CALLS.keys()])('HTTP: %s', async (path) => {
+    const [right, status, call] = HTTP_CASES[path] ?? expect.unreachable(`${path} has no case`);
+    const http = await serve(new AccessBench(ENTRIES), node);
+    expect((await call(http(undefined), 'anonymous')).status).toBe(401);
+    expect((await call(http('unlisted'), 'unlisted')).status).toBe(401);
+    for (const who of EVERYONE) {
+      const denial = {
+        code: 'LOCKD_UNAUTHORIZED',
+        message: expect.stringContaining(`"${who}" lacks the right "${right}" for lock "${NAME}"`),
+      };
+      expect({ who, ...(await call(http(who), who)) }).toMatchObject(
+        ALLOWED[right].includes(who) ? { status } : { status: 403, body: denial },
+      );
+    }
+  });
+});
+
+async function serve(bench: AccessBench, node: string): Promise<(who: string | undefined) => HttpClient> {
+  const turning = setInterval(() => bench.turn(), 1);
+  const listener = await Listener.open({
+    address: { host: '127.0.0.1', port: 0 },
+    what: 'clients',
+    maxPayloadBytes: 1024,
+    onSocket: (socket) => socket.close(),
+    onRequest: (request, response) => bench.node(node).gateway.http.accept(request, response, {}),
+  });
+  onTestFinished(() => {
+    clearInterval(turning);
+    return listener.close();
+  });
+  const url = `http://127.0.0.1:${listener.address.port}`;
+  return (who) =>
+    new HttpClient(url, who === undefined ? {} : { headers: { authorization: `Bearer ${tokenOf(who)}` } });
+}
+
+describe('after a reload', () => {
+  const TEAMS = { a: { use: 'a/' }, b: { use: 'b/' } };
+
+  test('a holder without rights renews, extends, completes and releases, and its watch ends', () => {
+    const bench = new AccessBench(TEAMS);
+    const client = bench.client('a', 'n2');
+    client.operate('acquire', NAME, 0, 5000, { onceKey: 'k' });
+    client.result('keyed-acquire', ['a/keyed'], KEY, 0, 5000);
+    const { version } = client.result<{ version: string }>('watch', NAME);
+    expect(client.request('watch', NAME, version)).toBeUndefined();
+    bench.reload({ ...TEAMS, a: {} });
+    expect(messageOf(client.connection.received.at(-1))).toContain('lacks the right "see"');
+    expect(bench.node('n2').gateway.underWay()['watches']).toBe(0);
+    const replies = [
+      ...client.send(['renew', client.session, 1]),
+      client.operate('extend', 1, 5000),
+      client.operate('complete', 1, 'k', 5000),
+      client.operate('release', 1),
+      client.request('keyed-acquire', ['a/keyed'], KEY, 0, 5000),
+      client.request('keyed-extend', ['a/keyed'], KEY, 5000),
+      client.request('keyed-release', ['a/keyed'], KEY),
+    ];
+    expect(replies.map(kindOf)).toEqual(['renewed', 'ok', 'ok', 'ok', 'result', 'result', 'result']);
+    expect(kindOf(client.request('keyed-acquire', ['a/keyed'], KEY, 0, 5000))).toBe('LOCKD_UNAUTHORIZED');
+    expect(kindOf(client.operate('acquire', NAME, 0))).toBe('LOCKD_UNAUTHORIZED');
+  });
+
+  test('only its own credential can extend and release a Redis lock without rights, even with the same value', () => {
+    const bench = new AccessBench(TEAMS);
+    const [a, b] = [bench.client('a'), bench.client('b')];
+    a.operate('redis-acquire', [NAME], '1', 5000);
+    bench.reload({ ...TEAMS, a: {} });
+    const replies = [b, a].flatMap((client) => [
+      client.operate('redis-extend', [NAME], '1', null, 5000),
+      client.operate('redis-release', [NAME], '1'),
+    ]);
+    expect(replies.map(kindOf)).toEqual(['LOCKD_UNAUTHORIZED', 'LOCKD_UNAUTHORIZED', 'ok', 'ok']);
+    expect(bench.node('n1').table.inspect(NAME)).toBeUndefined();
+  });
+
+  test('an acquire that is sent again gets its grant, and its number gives no right to another lock', () => {
+    const bench = new AccessBench(TEAMS);
+    const client = bench.client('a');
+    const [granted] = client.send(['acquire', client.session, 1, 0, NAME, 0]);
+    bench.reload({ ...TEAMS, a: {} });
+    client.reattach('a', 'n2');
+    expect(client.send(['acquire', client.session, 1, 0, NAME, 0])).toEqual([granted]);
+    expect(client.send(['acquire', client.session, 1, 0, 'b/lock', 0])).toEqual([granted]);
+    client.send(['release', client.session, 3, 1, 1]);
+    for (const seq of [1, 2])
+      expect(client.send(['acquire', client.session, seq, 0, 'b/lock', 0]).map(kindOf)).toEqual(['LOCKD_UNAUTHORIZED']);
+    expect(bench.node('n1').table.counters().held).toBe(0);
+  });
+
+  test('an acquire whose first copy is in flight is not refused for good', () => {
+    const bench = new AccessBench(TEAMS);
+    const client = bench.client('a');
+    const acquire = client.operation('acquire', NAME, 0);
+    client.connection.say(acquire);
+    bench.accessText = accessText({ a: {} });
+    bench.node('n1').accessFile?.reload();
+    expect(client.send(acquire).map(kindOf)).toEqual(['LOCKD_OVERLOADED', 'granted']);
+  });
+
+  test('only the connections of a removed credential close, and its session reattaches with another one', () => {
+    const bench = new AccessBench(TEAMS);
+    const [a, b, root] = [bench.client('a', 'n2'), bench.client('b', 'n2'), bench.client(ROOT, 'n2')];
+    a.operate('acquire', NAME, 0);
+    bench.reload({ b: TEAMS.b, rotated: TEAMS.a });
+    expect([a, b, root].map(({ connection }) => connection.isCut)).toEqual([true, false, false]);
+    expect(messageOf(a.connection.received.at(-1))).toContain('credential "a" was removed from the access file');
+    expect(bench.node('n1').table.inspect(NAME)?.holders).toMatchObject([{ isDisconnected: true }]);
+    a.reattach('rotated', 'n1');
+    expect(bench.node('n1').table.inspect(NAME)?.holders).toMatchObject([{ identity: { credential: 'rotated' } }]);
+    expect(kindOf(a.operate('release', 1))).toBe('ok');
+  });
+
+  test('the open HTTP wait of a removed credential ends with status 401, and gets no lock', async () => {
+    const bench = new AccessBench(TEAMS);
+    const { table } = bench.node('n1');
+    const holder = bench.client(ROOT);
+    holder.operate('acquire', NAME, 0);
+    const wait = (await serve(bench, 'n2'))('a').acquire(NAME, 'key', { waitMs: 60_000 });
+    await until('the waiter', () => table.inspect(NAME)?.waiterCount === 1);
+    bench.reload({ b: TEAMS.b });
+    expect(await wait).toMatchObject({ status: 401, body: { outcome: 'unknown' } });
+    holder.operate('release', 1);
+    expect(table.inspect(NAME)?.holderCount).toBe(0);
+  });
+});
+
+describe('authentication', () => {
+  const bench = new AccessBench({ a: { use: 'a/' }, oncall: { certificate: 'O = Example, CN = oncall', admin: true } });
+  const ONCALL = { certificate: 'CN=oncall, O=Example' };
+
+  test.each([
+    ['no auth token', {}, null, /requires an auth token/],
+    ['an unlisted certificate', { certificate: 'CN=oncall' }, null, /does not list the certificate "CN=oncall"/],
+    ['a listed certificate and a wrong auth token', ONCALL, 'wrong', /does not accept/],
+    ['a listed certificate from a foreign page', { ...ONCALL, isForeignPage: true }, null, /--allow-origin/],
+  ])('refuses a client with %s', (_, arrival, credentials, message) => {
+    const connection = bench.connect('n1', arrival, { credentials });
+    expect(messageOf(connection.received[0])).toMatch(message);
+    expect(connection.isCut).toBe(true);
+  });
+
+  test.each([
+    [null, 'result'],
+    [` ${tokenOf('a')}\n`, 'LOCKD_UNAUTHORIZED'],
+  ])('with a listed certificate and the auth token %j, an admin request gets %s', (credentials, kind) => {
+    const connection = bench.connect('n1', ONCALL, { credentials });
+    connection.say(['admin', 1, 'member-list', {}]);
+    bench.turn();
+    expect(connection.received.map(kindOf)).toEqual(['welcome', kind]);
+  });
+
+  test('an auth token that is also a setting keeps all rights, with a warning', () => {
+    const both = new AccessBench({ [ROOT]: { see: 'a/' } });
+    expect(kindOf(both.client(ROOT).operate('acquire', 'b', 0))).toBe('granted');
+    expect(both.node('n1').lines).toEqual([
+      expect.stringMatching(/WARN .*keeps all rights, because it is also client-token/),
+    ]);
+  });
+});
+
+describe('the audit log', () => {
+  test('names the credential and the reason of every forced and administrative act, while applications steal without end', () => {
+    const bench = new AccessBench({ app: { force: 'a/' }, other: { force: 'b/' }, oncall: { force: '', admin: true } });
+    const { lines } = bench.node('n1');
+    const [app, other, oncall] = [bench.client('app'), bench.client('other'), bench.client('oncall')];
+    const steals = (client: typeof app, prefix: string, count: number): void =>
+      void client.send(
+        ...Array.from({ length: count }, (_, at) =>
+          client.operation('acquire', `${prefix}${at}`, 0, null, { steal: true }),
+        ),
+      );
+    steals(app, 'a/', 150);
+    steals(app, 'b/', 150);
+    expect(lines.filter((line) => line.includes('steals'))).toHaveLength(100);
+    expect(lines.filter((line) => line.includes('denies'))).toHaveLength(10);
+    lines.length = 0;
+    steals(other, 'b/', 1);
+    steals(oncall, 'a/', 150);
+    expect(lines.splice(0)).toHaveLength(151);
+
+    const metadata = { reason: 'why' };
+    oncall.operate('acquire', 'b/0', 0, null, { steal: true, metadata });
+    oncall.operate('unreserve', NAME, metadata);
+    oncall.operate('reset-completion', NAME, 'k', metadata);
+    oncall.operate('reset-latch', NAME, metadata);
+    oncall.operate('revoke-permit', NAME, 1, 1, 0, metadata);
+    oncall.request('end-session', app.session, metadata);
+    const changes = [
+      'member-add',
+      'member-promote',
+      'member-remove',
+      'transfer-leader',
+      'finish-upgrade',
+      'backup-open',
+      'make-snapshot',
+    ];
+    for (const op of changes) oncall.request('admin', op, metadata);
+    expect(lines).toEqual(
+      Array(6 + changes.length).fill(expect.stringMatching(/ credential=oncall .*address=10.0.0.9 .*reason=why/)),
+    );
+  });
+});
