@@ -204,5 +204,6 @@ test('a running node takes a generated credential, survives a broken file, and d
   expect(signal.aborted).toBe(false);
   await write('{}', 'reloaded the access file');
   expect(await until('the loss', () => signal.reason as unknown)).toMatchObject({ reason: 'session-expired' });
-  expect(await lockd('credential', 'a', '--see', 'a/*')).toMatchObject({ code: 64, stdout: '' });
+  for (const prefix of ['a/*', '--admin'])
+    expect(await lockd('credential', 'a', '--force', prefix)).toMatchObject({ code: 64, stdout: '' });
 }, 60_000);

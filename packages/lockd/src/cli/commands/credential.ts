@@ -15,6 +15,10 @@ export function credential(name: string, settings: Settings): Promise<number> {
   const rights = PREFIX_RIGHTS.map((right) => [right, settings.all(right)] as const).filter(
     ([, prefixes]) => prefixes.length > 0,
   );
+  // In `--force --admin`, the parser takes the second flag for the prefix.
+  for (const [right, prefixes] of rights)
+    if (prefixes.some((prefix) => /^-(?:-[a-z]|o$)/.test(prefix)))
+      throw usage(`--${right} needs a prefix, such as billing/, or '' for all locks`);
   const admin = settings.flag('admin') || undefined;
   if (rights.length === 0 && admin === undefined)
     throw usage('give the credential a right: --see, --use or --force with a prefix, or --admin');
