@@ -1,5 +1,12 @@
 /** Explains the state of a lock for people. The CLI and the dashboard share this wording, so it must run in a browser too. */
-import { type HolderInfo, metadataWords, type NameInfo, printable, type ReservationInfo } from '@lockd/client/protocol';
+import {
+  type BlockedBy,
+  type HolderInfo,
+  metadataWords,
+  type NameInfo,
+  printable,
+  type ReservationInfo,
+} from '@lockd/client/protocol';
 import { durationText } from './duration-text.ts';
 import { ownerText } from './owner-text.ts';
 import { shellWord } from './shell-word.ts';
@@ -41,18 +48,34 @@ export async function chainFrom(name: string, inspect: (name: string) => Promise
   let next: string | undefined = name;
   while (next !== undefined && names.length < LINKS_MAX && !isCycle(names)) {
     names.push(await inspect(next));
-    next = waitOf(names.at(-1));
+    next = waitOf(names.at(-1))?.name;
   }
   return names;
 }
 
-function waitOf(info: NameInfo | undefined): string | undefined {
-  return info?.holders.flatMap((holder) => holder.waitsFor ?? [])[0]?.name;
+/** Leaves out a wait for the same name by what may be another task: the tasks of one process often queue for one lock. */
+function waitsOf({ waitsFor = [] }: HolderInfo, held: string): readonly BlockedBy[] {
+  return waitsFor.filter(({ name, isCertain }) => isCertain || name !== held);
+}
+
+function waitOf(info: NameInfo | undefined): BlockedBy | undefined {
+  return info?.holders.flatMap((holder) => waitsOf(holder, info.name))[0];
+}
+
+/** Returns the end of the chain that leads back to itself, or an empty array. */
+function cycleIn(names: readonly NameInfo[]): readonly NameInfo[] {
+  const next = waitOf(names.at(-1))?.name;
+  const start = names.findIndex((info) => info.name === next);
+  return start < 0 ? [] : names.slice(start);
 }
 
 export function isCycle(names: readonly NameInfo[]): boolean {
-  const next = waitOf(names.at(-1));
-  return names.some((info) => info.name === next);
+  return cycleIn(names).length > 0;
+}
+
+/** A cycle may resolve by itself if a wait belongs to another task, or if a name has further holders. */
+export function isDeadlock(names: readonly NameInfo[]): boolean {
+  return isCycle(names) && cycleIn(names).every((info) => info.holderCount === 1 && waitOf(info)?.isCertain === true);
 }
 
 /** Describes who holds each lock of the chain, and what that holder is waiting for. */
@@ -69,17 +92,18 @@ export function explain(names: readonly NameInfo[], nowMs: number): string[] {
       sentences.push(`${they}; the first${waited === '' ? '' : `, for ${waited},`} is ${ownerText(first)}.`);
     }
     for (const holder of info.holders.slice(0, 3)) {
-      const [wait] = holder.waitsFor ?? [];
-      if (wait === undefined) continue;
+      const [wait] = waitsOf(holder, info.name);
       const who = info.holderCount === 1 ? `The holder of ${printable(info.name, 'name')}` : ownerText(holder);
-      const perhaps = wait.isCertain ? '' : ', possibly in an unrelated task';
-      sentences.push(`${who} is itself waiting for ${printable(wait.name, 'name')}${perhaps}.`);
+      const perhaps = wait?.isCertain === true ? '' : ', possibly in an unrelated task';
+      if (wait !== undefined) sentences.push(`${who} is itself waiting for ${printable(wait.name, 'name')}${perhaps}.`);
+      else if (info.holderCount === 1 && holder.waitsFor !== undefined)
+        sentences.push(`${who} also has a request in the queue, which is harmless unless one task made both.`);
     }
   }
   if (names[0] !== undefined) sentences.push(...jobsOf(names[0]));
   if (isCycle(names))
     sentences.push(
-      'This is a deadlock: the sessions are waiting for each other. Acquire these locks in a consistent order, or with acquireAll.',
+      `This ${isDeadlock(names) ? 'is' : 'may be'} a deadlock: the sessions are waiting for each other. Acquire these locks in a consistent order, or with acquireAll.`,
     );
   return sentences;
 }

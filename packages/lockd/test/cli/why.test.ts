@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { inspect, list } from '../../src/cli/commands/inspect.ts';
 import { why } from '../../src/cli/commands/why.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
-import { explain } from '../../src/support/lock-text.ts';
+import { chainFrom, explain } from '../../src/support/lock-text.ts';
 import { TestNodes } from '../support/nodes.ts';
 
 const MINUTE_MS = 60_000;
@@ -17,14 +17,14 @@ const nothing: NameInfo = {
   waiterCount: 0,
   index: 1,
 };
-const held = (name: string, session: number, waitsFor?: string): NameInfo => ({
+const held = (name: string, session: number, waitsFor?: string, isCertain = true): NameInfo => ({
   ...nothing,
   name,
   holderCount: 1,
   holders: [
     {
       ...{ session, handle: 1, token: session, mode: 'exclusive', since: 0, metadata: { host: `web${session}` } },
-      ...(waitsFor === undefined ? {} : { waitsFor: [{ name: waitsFor, isCertain: true }] }),
+      ...(waitsFor === undefined ? {} : { waitsFor: [{ name: waitsFor, isCertain }] }),
     },
   ],
 });
@@ -73,6 +73,17 @@ describe('lockd why', () => {
     const sentences = explain([held('a', 1, 'b'), held('b', 2, 'a')], MINUTE_MS);
     expect(sentences).toContain('The holder of a is itself waiting for b.');
     expect(sentences.at(-1)).toContain('This is a deadlock');
+  });
+
+  test.each<[string, NameInfo[], RegExp]>([
+    ['tasks of one process queue for one lock', [held('a', 1, 'a', false)], /^The holder of a also has a request/],
+    ['a body waits for its own lock', [held('a', 1, 'a')], /^This is a deadlock/],
+    ['a wait may belong to another task', [held('a', 1, 'b'), held('b', 2, 'a', false)], /^This may be a deadlock/],
+    ['a name has other holders', [{ ...held('a', 1, 'b'), holderCount: 2 }, held('b', 2, 'a')], /^This may be/],
+    ['only the way to the cycle is uncertain', [held('a', 1, 'b', false), held('b', 2, 'b')], /^This is a deadlock/],
+  ])('reports a deadlock only if it is certain: %s', async (_case, infos, last) => {
+    const chain = await chainFrom('a', async (name) => infos.find((info) => info.name === name) ?? nothing);
+    expect(explain(chain, MINUTE_MS).at(-1)).toMatch(last);
   });
 });
 

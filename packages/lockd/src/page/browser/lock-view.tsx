@@ -1,7 +1,7 @@
 import { canonicalName, type HolderInfo, type NameInfo, printable } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { chainFrom, explain, isCycle } from '../../support/lock-text.ts';
+import { chainFrom, explain, isDeadlock } from '../../support/lock-text.ts';
 import { connection } from './connection.ts';
 import { History } from './history.tsx';
 import { KindBadge } from './locks-view.tsx';
@@ -52,7 +52,7 @@ export function LockView({ name }: { readonly name: string }): JSX.Element {
             </h1>
             {info && <StateBadge info={info} />}
             {info && <KindBadge info={info} />}
-            {isCycle(chain) && <Badge tone="bad">deadlock</Badge>}
+            {isDeadlock(chain) && <Badge tone="bad">deadlock</Badge>}
           </div>
         </header>
         {info === undefined ? (
