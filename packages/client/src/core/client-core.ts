@@ -606,7 +606,8 @@ export class ClientCore implements RequestHost {
 
   onFrameEnd(): void {
     // Answers make room in the window, and repeats may be due.
-    if (this.#sessionManager.hasWork || this.#queries.hasWork || this.keyed.hasUnsent) this.flushSoon();
+    if (this.#sessionManager.hasWork || this.#queries.hasWork || this.keyed.hasUnsent || this.watches.hasWork)
+      this.flushSoon();
     if (this.#isClosing) this.#sessionManager.checkAllReleased();
     this.onProgress();
   }

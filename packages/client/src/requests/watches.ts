@@ -2,6 +2,7 @@ import { LockdError, type Refusal, refusalError } from '../errors/errors.ts';
 import { type ClientMessage, LIMITS, type WatchResult, type WatchScope } from '../protocol/index.ts';
 import type { Alarm } from '../time/deadline-heap.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
+import type { BackgroundReleases } from './background-releases.ts';
 
 /** Nodes of earlier levels close a connection that sends `watch`. */
 export const WATCH_LEVEL = 3;
@@ -23,6 +24,7 @@ export interface WatchRequest {
 export interface WatchHost {
   readonly timers: TimerQueue;
   readonly connector: { saw(index: number): void };
+  readonly backgroundReleases: BackgroundReleases;
   nextId(): number;
   flushSoon(): void;
 }
@@ -32,6 +34,8 @@ interface Pending {
   /** Whether the current connection's node has the request. */
   isSent: boolean;
   retry: Alarm | undefined;
+  /** While this returns true, the request is not sent. */
+  readonly isHeldBack: (() => boolean) | undefined;
 }
 
 /** The `watch` requests of a client. They have no timeout, and are repeated on each new connection. */
@@ -65,7 +69,8 @@ export class Watches {
       const message = `this client already has ${LIMITS.maxWatches} watches: end some of them, or use another client`;
       request.failed(new LockdError('LOCKD_LIMIT', message, { retryable: false, outcome: 'not-applied' }));
     } else {
-      this.#pending.set(id, { request, isSent: false, retry: undefined });
+      const isHeldBack = this.#host.backgroundReleases.barrier(request.name);
+      this.#pending.set(id, { request, isSent: false, retry: undefined, isHeldBack });
       this.#send(id);
     }
     return () => this.#cancel(id);
@@ -87,11 +92,12 @@ export class Watches {
     for (const id of this.#cancelled.splice(0)) out.push(['unwatch', id]);
     for (const id of this.#unsent) {
       const pending = this.#pending.get(id) as Pending;
+      if (pending.isHeldBack?.() === true) continue;
+      this.#unsent.delete(id);
       const { name, version, scope } = pending.request;
       pending.isSent = true;
       out.push(['watch', id, name, version, scope]);
     }
-    this.#unsent.clear();
   }
 
   /** Returns whether `id` belongs to a watch. Throws if the value is malformed. */

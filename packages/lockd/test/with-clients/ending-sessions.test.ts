@@ -26,11 +26,11 @@ async function setUp(count: number, clusterLevel = 3) {
   return { cluster, client, end, other: await client() };
 }
 
-test.each(['keep', 'release'] as const)(
-  'with onDisconnect %s, re-entered locks and permits are free only when the last body has returned',
-  async (onDisconnect) => {
+test.each<ConnectOptions>([{}, { onDisconnect: 'release' }, { awaitRelease: false }])(
+  'with %j, re-entered locks and permits are free only when the last body has returned',
+  async (options) => {
     const { client, end, other } = await setUp(1);
-    const victim = await client({ onDisconnect });
+    const victim = await client(options);
     const { session } = victim;
     await other.acquire('taken');
     const wait = victim.acquire('taken').catch((error: unknown) => error);

@@ -50,6 +50,12 @@ test('yields the current state and then each change, and nothing while the name 
   expect(disconnects).toBe(0);
 });
 
+test('the first state includes a release that withLock did not wait for', async () => {
+  const hasty = await cluster.connect({ awaitRelease: false });
+  const first = hasty.withLock('job', () => {}).then(() => hasty.watch('job').next());
+  expect((await cluster.advanceUntil(first)).value).toMatchObject({ holderCount: 0 });
+});
+
 test('a slow watcher gets the newest state, and no backlog', async () => {
   const watch = client.watch('job');
   await watch.next();
