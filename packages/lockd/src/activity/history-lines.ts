@@ -24,6 +24,9 @@ export interface Records {
 }
 
 const SPAN_START = '{"span":';
+/** What follows the name if the hold's start is not approximate. */
+const EXACT_START = /^"hold":\{"since":(\d+),"until"/;
+const EXACT_START_BYTES = 48;
 const NEWLINE = 10;
 /** Earlier periods are reported as one gap. */
 const MAX_PERIODS = 1000;
@@ -48,7 +51,10 @@ export async function search(store: HistoryStore, query: HistoryQuery, open: Spa
   // Latest first.
   let spans: Span[] = open === undefined ? [] : [open];
   for await (const { bytes, isCut } of store.chunks()) {
-    const found = linesIn(bytes, `{"name":${JSON.stringify(query.name)},`).flatMap(({ hold }) => hold ?? []);
+    // A search for an early time passes all later holds of the name, and parsing them could take seconds.
+    const isLater = (at: number): boolean =>
+      Number(EXACT_START.exec(bytes.toString('latin1', at, at + EXACT_START_BYTES))?.[1]) > query.until;
+    const found = linesIn(bytes, `{"name":${JSON.stringify(query.name)},`, isLater).flatMap(({ hold }) => hold ?? []);
     for (const hold of found.toReversed())
       if (hold.until >= query.since && beganBy(hold, query.until, hold.until) && holds.length <= query.limit)
         holds.push(hold);
@@ -73,10 +79,16 @@ export function union(periods: readonly Period[]): Period[] {
   return joined;
 }
 
-/** Parses the lines that begin with `start`, and skips torn ones. */
-function linesIn(bytes: Buffer, start: string): { readonly hold?: PastHold; readonly span?: Span }[] {
+/** Parses the lines that begin with `text`, and skips torn ones. `isSkipped` gets the offset after `text`. */
+function linesIn(
+  bytes: Buffer,
+  text: string,
+  isSkipped: (at: number) => boolean = () => false,
+): { readonly hold?: PastHold; readonly span?: Span }[] {
+  const start = Buffer.from(text);
   const lines = [];
   for (let at = bytes.indexOf(start); at >= 0; at = bytes.indexOf(start, at + 1)) {
+    if (isSkipped(at + start.length)) continue;
     const end = bytes.indexOf(NEWLINE, at);
     if (end < 0) break;
     // Metadata may look like the start of a line.

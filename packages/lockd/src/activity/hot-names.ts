@@ -14,7 +14,12 @@ const KEPT_PER_SUM = 64;
 const EXACT_EVENTS = 4096;
 const SAMPLES_PER_RATE = 1024;
 /** Most queues that one report visits, the oldest first. */
-const MAX_QUEUES = 10_000;
+const MAX_QUEUES = 100_000;
+/** Queues that a report counts whatever their length. After that, the minimum length doubles every `QUEUES_PER_LENGTH` queues. */
+const EXACT_QUEUES = 4000;
+const QUEUES_PER_LENGTH = 500;
+/** Of the shorter queues, one in this many counts for its prefix, with this weight. */
+const SHORT_QUEUE_WEIGHT = 61;
 
 interface Sums {
   waitMs: number;
@@ -41,14 +46,15 @@ export function prefixOf(name: string): string | undefined {
 class Tally {
   sums = new Map<string, Sums>();
 
-  add(name: string, sum: keyof Sums, amount: number): void {
+  /** The first sample of a name counts once. Otherwise, names that occur only once would look as hot as the weight. */
+  add(name: string, sum: keyof Sums, amount: number, weight: number): void {
     let sums = this.sums.get(name);
     if (sums === undefined) {
       if (this.sums.size >= 2 * SUMS.length * KEPT_PER_SUM) this.#trim();
       sums = { waitMs: 0, grants: 0, busy: 0 };
       this.sums.set(name, sums);
     }
-    sums[sum] += amount;
+    sums[sum] += sums[sum] > 0 ? weight * amount : amount;
   }
 
   #trim(): void {
@@ -72,15 +78,16 @@ class Sampler {
     this.#state = seed;
   }
 
-  /** Returns the number of events that this one stands for, or 0 to skip it. */
-  next(): number {
+  /** Returns the number of events that this one stands for, or 0 to skip it. An event uses a sample for each of its names. */
+  next(nameCount: number): number {
     const weight = this.#weight;
     if (weight > 1) {
       // A fixed stride would always select the same names of a regular workload.
       this.#state = (Math.imul(this.#state, 1_664_525) + 1_013_904_223) & 0x3fff_ffff;
       if (this.#state * weight > 0x3fff_ffff) return 0;
     }
-    if (--this.#samplesLeft === 0) [this.#weight, this.#samplesLeft] = [2 * weight, SAMPLES_PER_RATE];
+    this.#samplesLeft -= nameCount;
+    if (this.#samplesLeft <= 0) [this.#weight, this.#samplesLeft] = [2 * weight, SAMPLES_PER_RATE];
     return weight;
   }
 }
@@ -100,11 +107,15 @@ class Interval {
     this.busy = new Sampler(number + 2);
   }
 
-  add(name: string, sum: keyof Sums, amount: number): void {
-    this.names.add(name, sum, amount);
+  add(name: string, sum: keyof Sums, amount: number, weight: number): void {
+    this.names.add(name, sum, amount, weight);
     const prefix = prefixOf(name);
-    if (prefix !== undefined) this.prefixes.add(prefix, sum, amount);
+    if (prefix !== undefined) this.prefixes.add(prefix, sum, amount, weight);
   }
+}
+
+function nameCountOf({ extra }: LockRequest): number {
+  return extra?.parts?.length ?? 1;
 }
 
 /** Counts the grants, waits and refusals of the last minute by name and by prefix, in bounded memory. */
@@ -132,22 +143,22 @@ export class HotNames {
   }
 
   granted(request: LockRequest): void {
-    const weight = this.#current.grants.next();
-    if (weight > 0) for (const { name } of partsOf(request)) this.#current.add(name, 'grants', weight);
+    const weight = this.#current.grants.next(nameCountOf(request));
+    if (weight > 0) for (const { name } of partsOf(request)) this.#current.add(name, 'grants', 1, weight);
   }
 
   waited(request: LockRequest): void {
     const index = Math.abs(request.order);
     // One long wait can outweigh thousands of short ones, so it is never skipped.
-    const weight = index <= this.#times.longIndex ? 1 : this.#current.waits.next();
+    const weight = index <= this.#times.longIndex ? 1 : this.#current.waits.next(nameCountOf(request));
     if (weight === 0 || request.mode === MODE.latch) return;
-    const waitMs = weight * Math.min(this.#times.ageOf(index), INTERVALS * INTERVAL_MS);
-    for (const { name } of partsOf(request)) this.#current.add(name, 'waitMs', waitMs);
+    const waitMs = Math.min(this.#times.ageOf(index), INTERVALS * INTERVAL_MS);
+    for (const { name } of partsOf(request)) this.#current.add(name, 'waitMs', waitMs, weight);
   }
 
   foundBusy(name: string): void {
-    const weight = this.#current.busy.next();
-    if (weight > 0) this.#current.add(name, 'busy', weight);
+    const weight = this.#current.busy.next(1);
+    if (weight > 0) this.#current.add(name, 'busy', 1, weight);
   }
 
   /** Returns the first `limit` names, and as many prefixes, of those that start with `prefix`. */
@@ -174,14 +185,19 @@ export class HotNames {
     }
     const waitedMs = (waiter: LockRequest): number =>
       Math.min(this.#times.ageOf(Math.abs(waiter.order), nowMs), windowMs);
-    let visited = 0;
+    let [visited, shortCount, minLength, queuesLeft] = [0, 0, 1, EXACT_QUEUES];
     for (const { name, queue } of this.#table.contended()) {
       if (++visited > MAX_QUEUES) break;
-      if (queue?.head === undefined || queue.tail === undefined || queue.head.mode === MODE.latch) continue;
+      if (queue === undefined || !name.startsWith(prefix)) continue;
+      const isShort = queue.count < minLength;
+      if (isShort && ++shortCount % SHORT_QUEUE_WEIGHT !== 0) continue;
+      if (queue.head === undefined || queue.tail === undefined || queue.head.mode === MODE.latch) continue;
+      if (!isShort && --queuesLeft === 0) [minLength, queuesLeft] = [2 * minLength, QUEUES_PER_LENGTH];
+      const count = isShort ? SHORT_QUEUE_WEIGHT * queue.count : queue.count;
       // Assumes that the waiters arrived evenly, so that a long queue costs no more than a short one.
-      const sums = { waitMs: (queue.count * (waitedMs(queue.head) + waitedMs(queue.tail))) / 2, grants: 0, busy: 0 };
-      add(names, name, sums, queue.count);
-      add(prefixes, prefixOf(name), sums, queue.count);
+      const sums = { waitMs: (count * (waitedMs(queue.head) + waitedMs(queue.tail))) / 2, grants: 0, busy: 0 };
+      if (!isShort) add(names, name, sums, count);
+      add(prefixes, prefixOf(name), sums, count);
     }
     const first = (rows: Map<string, TopRow>): TopRow[] => [...rows.values()].sort(ORDERS[order]).slice(0, limit);
     return {

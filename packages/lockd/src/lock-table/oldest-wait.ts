@@ -1,26 +1,21 @@
 import type { TableState } from './state/state.ts';
 
-/** Sessions and requests that one search visits, which takes a few milliseconds. */
-const STEPS_MAX = 100_000;
+/** Waiters that one search visits, which takes a few milliseconds. */
+const STEPS_MAX = 20_000;
 
 /**
- * Returns the index of the entry that queued the oldest waiter, or undefined if it finds none. In a very large table,
- * this is the oldest waiter in the part that was searched.
+ * Returns the index of the entry that queued the oldest waiter, or undefined if there is none. With very many queues,
+ * this is the oldest waiter in the oldest of them.
  */
 export function oldestWaitIndex(state: TableState): number | undefined {
   let oldest: number | undefined;
-  let unseen = state.waitingCount;
   let steps = 0;
-  for (const owner of state.owners()) {
-    if (unseen <= 0 || ++steps > STEPS_MAX) break;
-    if (owner.waitingCount === 0) continue;
-    unseen -= owner.waitingCount;
-    let left = owner.waitingCount;
-    for (const request of owner.requests.values()) {
-      if (left === 0 || ++steps > STEPS_MAX) break;
-      if (request.isGranted) continue;
-      left--;
-      oldest = Math.min(oldest ?? Number.POSITIVE_INFINITY, Math.abs(request.order));
+  for (const { queue } of state.contended) {
+    for (let waiter = queue?.head; waiter !== undefined; waiter = waiter.next) {
+      if (++steps > STEPS_MAX) return oldest;
+      oldest = Math.min(oldest ?? Number.POSITIVE_INFINITY, Math.abs(waiter.order));
+      // Behind the stealing requests, a queue is in the order of arrival.
+      if (waiter.order > 0) break;
     }
   }
   return oldest;

@@ -7,7 +7,7 @@ import type { Session } from './state/session.ts';
 import type { TableState } from './state/state.ts';
 
 /** Sessions and names that are ranked, and sessions that are described, in one step. */
-const RANKED_PER_STEP = 10_000;
+const RANKED_PER_STEP = 2500;
 const DESCRIBED_PER_STEP = 20;
 const LOCKS_SHOWN = 5;
 /** Most requests of a session that are visited to find its oldest locks. */

@@ -100,8 +100,20 @@ test('top finds one hot name among very many different ones, and forgets it afte
   expect([names[0]?.name, prefixes[0]?.name]).toEqual(['hot', 'order:']);
   expect((names[0]?.grants ?? 0) / 8000).toBeCloseTo(1, 0.5);
   expect((prefixes[0]?.grants ?? 0) / 56_000).toBeCloseTo(1, 0.5);
+  expect(names[1]?.grants).toBe(1);
   await pass(60_000);
   expect(activity.hotNames.report('', 'grants', 10).names).toEqual([]);
+});
+
+test('top finds a long queue, and a prefix, behind very many older queues', async () => {
+  const { activity, acquire, pass } = setUp();
+  for (let count = 0; count < 24_000; count++) acquire(`order:${count >> 1}`);
+  for (let count = 0; count <= 200; count++) acquire('stuck');
+  for (const name of ['late', 'late']) acquire(name);
+  await pass(5000);
+  expect(activity.hotNames.report('', 'wait', 1).names).toMatchObject([{ name: 'stuck', waiting: 200 }]);
+  expect((activity.hotNames.report('', 'wait', 1).prefixes[0]?.waiting ?? 0) / 12_000).toBeCloseTo(1, 1);
+  expect(activity.hotNames.report('la', 'wait', 1).names).toMatchObject([{ name: 'late', waiting: 1 }]);
 });
 
 test('history has long holds and those that end after a long wait, but no other short ones', async () => {
