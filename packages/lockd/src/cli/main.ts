@@ -138,5 +138,7 @@ function reportFailure(error: unknown, words: readonly string[]): number {
 /** Escapes user input, and omits the value of an unknown flag: `--client-tokn=…` may contain an auth token. */
 function printableUsageError(text: string): string {
   const [, problem = '', suggestion = ''] = /^(.*?)(\n\(Did you mean [^\n]*\?\))?\n$/s.exec(text) ?? [];
-  return `${printable(problem.replace(/(unknown option '[^=]*=).*'$/s, "$1…'"))}${suggestion}\n`;
+  // No flag has one dash and several letters.
+  const hint = /unknown option '-[^-][^']/.test(problem) ? '\n(Put -- before a name that starts with a dash.)' : '';
+  return `${printable(problem.replace(/(unknown option '[^=]*=).*'$/s, "$1…'"))}${suggestion || hint}\n`;
 }

@@ -98,6 +98,19 @@ test('top shows the hottest locks and prefixes, including a queue that does not 
   await crowd.close();
 });
 
+test('a pattern, a pasted name or a leading dash gets a hint, and a long cell does not widen other rows', async () => {
+  const odd = await client('odd'.repeat(500));
+  await Promise.all([odd.acquire('odd\tname'), odd.acquire(`odd${'x'.repeat(400)}`)]);
+  expect((await lockd('top', 'odd*'))[1]).toContain('give the part before the *');
+  expect((await lockd('history', 'odd*'))[1]).toContain('not a pattern');
+  expect(await lockd('history', '-dash')).toEqual([64, expect.stringContaining('Put -- before a name')]);
+  await expect.poll(async () => (await lockd('history', String.raw`odd\u0009name`))[1]).toContain("write it as $'odd");
+  const longLines = async (...args: string[]) => (await lockd(...args))[1].match(/^.{200,}$/gm) ?? [];
+  expect(await longLines('top', 'odd')).toEqual([expect.stringContaining('oddxxx')]);
+  expect(await longLines('sessions')).toEqual([]);
+  await odd.close();
+});
+
 test('history shows who held a lock at a time, after a failover and a restart of every node', async () => {
   const [ann, bob] = [await client('ann'), await client('bob')];
   await ann.withLock('report', () => {});

@@ -10,14 +10,19 @@ import { printError } from '../common/output.ts';
 export async function noteCopiedName(client: LockClient, info: NameInfo): Promise<void> {
   const original = unescaped(info.name);
   if (isInUse(info) || original === info.name || !isInUse(await client.inspect(original))) return;
-  printError(`lockd: ${printable(original, 'name')} is in use: write it as ${shellWord(original)} in bash`);
+  noteQuoting(original, 'is in use');
+}
+
+export function noteQuoting(name: string, state: string): void {
+  printError(`lockd: ${printable(name, 'name')} ${state}: write it as ${shellWord(name)} in bash`);
 }
 
 function isInUse({ holderCount, waiterCount, reservationCount = 0 }: NameInfo): boolean {
   return holderCount + waiterCount + reservationCount > 0;
 }
 
-function unescaped(name: string): string {
+/** Returns the name whose escaped form this is, or the name itself. */
+export function unescaped(name: string): string {
   try {
     return JSON.parse(`"${name}"`) as string;
   } catch {

@@ -16,8 +16,9 @@ import { ownerText } from '../../support/owner-text.ts';
 import { limitOf, queryFor } from '../client/query.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { localTime, periodOf, zoneText } from '../common/local-time.ts';
-import { print, printJson } from '../common/output.ts';
+import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, TIME_FORMS, usage } from '../common/settings.ts';
+import { noteQuoting, unescaped } from './copied-name.ts';
 
 const DEFAULT_LIMIT = 20;
 const GAPS_SHOWN = 5;
@@ -41,14 +42,25 @@ export async function history(name: string, settings: Settings): Promise<number>
   const limit = limitOf(settings, DEFAULT_LIMIT, LIMITS.maxRowsPerReport);
   const at = periodIn(settings);
   const query = await queryFor(settings);
-  const found = await query<LockHistory>(
-    (id) => ['history', id, canonicalName(name), at?.since ?? null, at?.until ?? null, limit],
-    // A node that is cut off knows only its own records.
-    ({ nodes, missingNodes }) => nodes.length > missingNodes.length,
-  );
+  const read = (each: string): Promise<LockHistory> =>
+    query<LockHistory>(
+      (id) => ['history', id, canonicalName(each), at?.since ?? null, at?.until ?? null, limit],
+      // A node that is cut off knows only its own records.
+      ({ nodes, missingNodes }) => nodes.length > missingNodes.length,
+    );
+  const found = await read(name);
   if (settings.isJson) printJson({ ...found, name });
   else print(...describeHistory({ ...found, name }, at, realClock.wallMs()));
+  if (hasHolds(found)) return EXIT.ok;
+  const original = unescaped(name);
+  if (original !== name && hasHolds(await read(original))) noteQuoting(original, 'has a history');
+  else if (name.includes('*'))
+    printError('lockd: history takes one name, not a pattern: lockd top and lockd ls list names');
   return EXIT.ok;
+}
+
+function hasHolds({ current, holds }: LockHistory): boolean {
+  return current.length + holds.length > 0;
 }
 
 function periodIn(settings: Settings): Period | undefined {
@@ -72,7 +84,7 @@ function describeHistory(found: LockHistory, at: Period | undefined, wallMs: num
     ...current.map((hold) => holdText(hold, 'now', wallMs)),
     ...holds.flatMap((hold) => [holdText(hold, endText(hold), hold.until), `    ${causeText(hold)}`]),
   ];
-  if (current.length + holds.length === 0) lines.push('  none recorded');
+  if (!hasHolds(found)) lines.push('  none recorded');
   if (found.isMore) lines.push('Earlier holds are not shown: use --limit or --at.');
   lines.push('A hold of up to a second is recorded only if it was lost, or if a request had waited over a second.');
   for (const gap of gaps.slice(0, GAPS_SHOWN))

@@ -5,6 +5,7 @@ import {
   printable,
   type SessionInfo,
   type SessionList,
+  shortened,
   withGrace,
 } from '@lockd/client/protocol';
 import { realClock } from '../../support/clock.ts';
@@ -13,7 +14,7 @@ import { ownerText, ownerWords } from '../../support/owner-text.ts';
 import { statementOf } from '../client/admin-client.ts';
 import { limitOf, queryFor } from '../client/query.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
-import { print, printError, printJson, table } from '../common/output.ts';
+import { MAX_COLUMN_WIDTH, print, printError, printJson, table } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 
 const DEFAULT_LIMIT = 50;
@@ -64,7 +65,7 @@ function cellsOf(info: SessionInfo): readonly (string | number)[] {
   const [first = 'unknown', ...rest] = ownerWords(info);
   const ending = info.ending === undefined ? undefined : ['ending', ...metadataWords(info.ending)].join(' ');
   return [
-    rest.length === 0 ? first : `${first} (${rest.join(', ')})`,
+    shortened(rest.length === 0 ? first : `${first} (${rest.join(', ')})`, MAX_COLUMN_WIDTH),
     ageOf(info.since),
     info.held,
     info.waiting,

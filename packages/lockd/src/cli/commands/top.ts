@@ -12,7 +12,7 @@ import { durationText, preciseDurationText } from '../../support/duration-text.t
 import { ownerText, ownerWords } from '../../support/owner-text.ts';
 import { limitOf, queryFor } from '../client/query.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
-import { print, printJson, table } from '../common/output.ts';
+import { print, printError, printJson, table } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 
 const DEFAULT_LIMIT = 10;
@@ -33,8 +33,10 @@ export async function top(prefix: string | undefined, settings: Settings): Promi
     return { ...report, names: report.names.map(original), prefixes: report.prefixes.map(original) };
   };
   const first = await read();
+  const isPattern = prefix?.includes('*') === true && first.names.length + first.prefixes.length === 0;
+  if (isPattern) printError('lockd: top takes a prefix, not a pattern: give the part before the *');
   if (settings.isJson) printJson(first);
-  else if (!process.stdout.isTTY || settings.flag('once')) print(...describe(first));
+  else if (isPattern || !process.stdout.isTTY || settings.flag('once')) print(...describe(first));
   else
     for (let lines = describe(first); ; lines = await read().then(describe, describeFailure)) {
       process.stdout.write(CLEAR_SCREEN);

@@ -4,6 +4,7 @@ import { withClient } from '../client/connection.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
+import { noteCopiedName } from './copied-name.ts';
 
 const INTERRUPTIONS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
@@ -17,7 +18,10 @@ export async function watch(name: string, settings: Settings): Promise<number> {
     client.on('disconnected', ({ reason }) => printError(`lockd: disconnected (${reason}); reconnecting`));
     client.on('connected', ({ node }) => printError(`lockd: connected to ${node}`));
     try {
+      let isFirst = true;
       for await (const state of client.watch(name, { signal: stopped.signal })) {
+        if (isFirst) await noteCopiedName(client, state);
+        isFirst = false;
         const nowMs = realClock.wallMs();
         if (settings.isJson) printJson(state);
         else print(`${isoTime(nowMs)}  ${explain([state], nowMs).join(' ')}`);

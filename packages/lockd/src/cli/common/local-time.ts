@@ -11,6 +11,10 @@ const TIME =
  * is its latest occurrence up to `wallMs`.
  */
 export function periodOf(text: string, wallMs: number): Period | undefined {
+  // Unix time in seconds, or in milliseconds as in JSON output.
+  const [, seconds, millis] = /^([1-9]\d{9})(\d{3})?$/.exec(text.trim()) ?? [];
+  if (seconds !== undefined)
+    return { since: Number(seconds + (millis ?? '000')), until: Number(seconds + (millis ?? '999')) };
   const ago = /^(\d.*[a-z])\s+ago$/i.exec(text.trim())?.[1];
   if (ago !== undefined) {
     const ms = durationMs(ago, 1000);

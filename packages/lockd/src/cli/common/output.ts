@@ -1,6 +1,8 @@
 /** Output of the commands. All of it is escaped, because names, addresses and reasons are untrusted. */
 import { printable, printableJson } from '@lockd/client/protocol';
 
+export const MAX_COLUMN_WIDTH = 100;
+
 /** Writes each string as one line to stdout. */
 export function print(...lines: readonly string[]): void {
   for (const line of lines) process.stdout.write(`${printable(line)}\n`);
@@ -16,10 +18,11 @@ export function printError(line: string): void {
   process.stderr.write(`${printable(line)}\n`);
 }
 
-/** One line per row, with aligned columns. The first row is the header. */
+/** One line per row, with aligned columns. The first row is the header. A cell above `MAX_COLUMN_WIDTH` shifts only its own row. */
 export function table(rows: readonly (readonly (string | number)[])[]): readonly string[] {
   const shown = rows.map((row) => row.map((cell) => printable(String(cell))));
-  const widths = (shown[0] ?? []).map((_, column) => Math.max(...shown.map((row) => (row[column] ?? '').length)));
+  const widthOf = (cell = ''): number => (cell.length > MAX_COLUMN_WIDTH ? 0 : cell.length);
+  const widths = (shown[0] ?? []).map((_, column) => Math.max(...shown.map((row) => widthOf(row[column]))));
   return shown.map((row) =>
     row
       .map((cell, column) => cell.padEnd(widths[column] ?? 0))
