@@ -94,15 +94,15 @@ function dimensionNamed(name: string): Dimension {
 /** Options of commands that put load on systems. */
 function withLoad(command: Command, workers: string): Command {
   return withTiming(withCommon(command), 5)
-    .option('--workers <list>', 'workers of W1', wholeNumbers, wholeNumbers(workers))
+    .option('--workers <list>', 'concurrent workers of the uncontended load', wholeNumbers, wholeNumbers(workers))
     .option('--connections <n>', 'connections the workers share', wholeNumber, 8)
     .option(
       '--rate <n>',
-      'W1 in an open loop with so many cycles a second (latency from the instant each was due)',
+      'run the uncontended load in an open loop, at this many cycles per second (latency counts from when each was due)',
       positiveNumber,
     )
-    .option('--kills <n>', 'how often W3 kills the leader', count, 5)
-    .option('--waiters <n>', 'waiters of W2', wholeNumber, 64)
+    .option('--kills <n>', 'how often the failover benchmark kills the leader', count, 5)
+    .option('--waiters <n>', 'waiters for the contended lock', wholeNumber, 64)
     .option(
       '--compare',
       'the same for etcd, ZooKeeper, Redlock and Redis where they are installed, and for the bare pipeline',
@@ -162,8 +162,9 @@ async function runWorkloads(
 
 const program = new Command('bench')
   .description(
-    'Benchmarks of lockd, on real processes with fsync on. Without a command: W1 at 1 and 256 workers; with --compare ' +
-      'W1 to W3 for lockd and its peers in one run. Progress goes to stderr, the report to stdout.',
+    'Benchmarks of lockd, on real processes with fsync on. Without a command, it measures uncontended throughput at ' +
+      '1 and 256 workers. --compare adds one contended lock and leader failover, and runs all three for the other ' +
+      'systems too. Progress goes to stderr, the report to stdout.',
   )
   .enablePositionalOptions()
   .showHelpAfterError()
@@ -203,15 +204,15 @@ withLoad(program, '1,256')
 
 withLoad(program.command('w1'), '1,16,64,256')
   .description('uncontended acquire + release: cycles/s, latency, CPU of each process')
-  .action((options: LoadOptions) => runWorkloads(options, 'W1', ['w1']));
+  .action((options: LoadOptions) => runWorkloads(options, 'Uncontended throughput', ['w1']));
 
 withLoad(program.command('w2'), '64')
   .description('one contended name: hand-offs/s, time of a hand-off, fairness')
-  .action((options: LoadOptions) => runWorkloads(options, 'W2', ['w2']));
+  .action((options: LoadOptions) => runWorkloads(options, 'One contended lock', ['w2']));
 
 withLoad(program.command('w3'), '16')
   .description('kill -9 of the leader: longest time without any grant')
-  .action((options: LoadOptions) => runWorkloads(options, 'W3', ['w3']));
+  .action((options: LoadOptions) => runWorkloads(options, 'Leader failover', ['w3']));
 
 withRounds(program.command('with-lock'), '1,16,256')
   .description(
@@ -260,9 +261,9 @@ withTiming(withCommon(program.command('w6')))
   });
 
 withTiming(withCommon(program.command('w7')))
-  .description('W1 on clusters of 3, 5 and 7 nodes')
+  .description('uncontended throughput on clusters of 3, 5 and 7 nodes')
   .option('--sizes <list>', 'sizes of the clusters', wholeNumbers, [3, 5, 7])
-  .option('--workers <list>', 'workers of W1', wholeNumbers, [1, 64, 256])
+  .option('--workers <list>', 'concurrent workers of the uncontended load', wholeNumbers, [1, 64, 256])
   .action(async (options: CommonOptions & TimingOptions & { sizes: readonly number[]; workers: readonly number[] }) => {
     await runReport(options, (context) =>
       runW7(context, { ...timingOf(options), sizes: options.sizes, workers: options.workers }),

@@ -138,7 +138,7 @@ describe('saving', () => {
   });
 });
 
-test('W1 relates every system to lockd at the same number of workers, and counts CPU by process', () => {
+test('the throughput table relates every system to lockd at the same number of workers, and counts CPU by process', () => {
   const acquire = { count: 1, mean: 1000, p50: 1000, p99: 2000, p999: 3000, max: 4000 };
   const sample = (cyclesPerSecond: number) => ({
     cyclesPerSecond,

@@ -24,7 +24,7 @@ export interface W1Cell {
 }
 
 /**
- * W1: acquires and releases names that nobody else wants. The systems take turns within each repeat, so that a short
+ * Acquires and releases names that nobody else wants. The systems take turns within each repeat, so that a short
  * disturbance of the machine affects all of them.
  */
 export async function runW1(
@@ -108,7 +108,7 @@ export function w1Tables(cells: readonly W1Cell[], options: W1Options): readonly
       : `Open loop at ${formatCount(options.ratePerSecond)} cycles/s: acquire counts from the instant the request was due.`;
   return [
     {
-      title: 'W1: acquire + release, uncontended',
+      title: 'Throughput of uncontended acquire + release',
       columns: [
         'system',
         'workers',
@@ -143,7 +143,7 @@ export function w1Tables(cells: readonly W1Cell[], options: W1Options): readonly
       ],
     },
     {
-      title: 'W1: CPU seconds per 1,000 cycles, by process (= ms of CPU a cycle)',
+      title: 'CPU seconds per 1,000 cycles, by process (= ms of CPU a cycle)',
       columns: [
         'system',
         'workers',

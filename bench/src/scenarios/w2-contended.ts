@@ -19,7 +19,7 @@ export interface W2Cell {
 /** The warm-up before a system's first repeat. It is long, because code that is not compiled yet is slower. */
 const FIRST_WARM_UP_MS = 3000;
 
-/** W2: all workers want one name, which passes from one to the next. */
+/** Measures hand-offs while all workers compete for one lock. */
 export async function runW2(
   context: Context,
   systems: readonly RunningSystem[],
@@ -62,7 +62,7 @@ export function w2Table(cells: readonly W2Cell[], options: W2Options): Table {
   const comparing = cells.length > 1 && ours !== undefined;
   const rateOf = (cell: W2Cell): number | undefined => medianOf(cell.samples, (sample) => sample.cyclesPerSecond);
   return {
-    title: `W2: one contended name, ${options.waiters} waiters`,
+    title: `Hand-offs of one contended lock, ${options.waiters} waiters`,
     columns: [
       'system',
       'hand-offs/s',

@@ -22,7 +22,7 @@ export interface W3Cell {
 export const REQUEST_TIMEOUT_MS = 500;
 const RECOVERY_DEADLINE_MS = 60_000;
 
-/** W3: kills the leader under load with kill -9, and measures how long nobody was granted anything. */
+/** Kills the leader under load with kill -9, and measures how long nobody was granted anything. */
 export async function runW3(
   context: Context,
   systems: readonly RunningSystem[],
@@ -108,7 +108,7 @@ export async function gapOf(
 
 export function w3Table(cells: readonly W3Cell[], options: W3Options): Table {
   return {
-    title: 'W3: kill -9 of the leader, longest time without any grant',
+    title: 'Failover after kill -9 of the leader: longest time without a grant',
     columns: ['system', 'kills', 'median ms', 'smallest ms', 'largest ms'],
     rows: cells.map((cell) => [
       cell.system,

@@ -18,7 +18,7 @@ const TTL_MS = 600_000;
 const IN_FLIGHT = 2048;
 
 /**
- * W4: holds many locks at once. It measures how long it takes to get them, how much memory they need, and how a node
+ * Holds many locks at once. It measures how long it takes to get them, how much memory they need, and how a node
  * starts again with them.
  */
 export async function runW4(context: Context, options: W4Options): Promise<Findings> {
@@ -61,7 +61,7 @@ export async function runW4(context: Context, options: W4Options): Promise<Findi
     const stillHeld = (await statusOf(cluster))?.held;
 
     const table: Table = {
-      title: `W4: ${formatCount(options.held)} held locks`,
+      title: `Time and memory for ${formatCount(options.held)} held locks`,
       columns: ['what', 'measured'],
       rows: [
         ['locks acquired a second', formatCount(hold.cyclesPerSecond)],
@@ -86,7 +86,7 @@ export async function runW4(context: Context, options: W4Options): Promise<Findi
       notes: Object.keys(hold.errors).length > 0 ? [`Errors while acquiring: ${JSON.stringify(hold.errors)}.`] : [],
     };
     const memory: Table = {
-      title: 'W4: memory after a full garbage collection, by node',
+      title: 'Memory after a full garbage collection, by node',
       columns: [
         'node',
         'bytes of heap per held lock',
@@ -108,7 +108,7 @@ export async function runW4(context: Context, options: W4Options): Promise<Findi
       ],
     };
     return {
-      title: `W4: ${formatCount(options.held)} held locks`,
+      title: `Time and memory for ${formatCount(options.held)} held locks`,
       systems: [],
       tables: [table, memory],
       charts: [],

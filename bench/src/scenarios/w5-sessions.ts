@@ -14,7 +14,7 @@ export interface W5Options extends Timing {
 const TTL_MS = 3_600_000;
 
 /**
- * W5: opens many sessions, and measures how much memory they need and how many renewals a second the leader confirms.
+ * Opens many sessions, and measures how much memory they need and how many renewals a second the leader confirms.
  */
 export async function runW5(context: Context, options: W5Options): Promise<Findings> {
   const cluster = await startLockd(context.scratch, { nodes: options.nodes, probe: true });
@@ -42,7 +42,7 @@ export async function runW5(context: Context, options: W5Options): Promise<Findi
     samples.sort((a, b) => a.cyclesPerSecond - b.cyclesPerSecond);
     const renewals = samples[samples.length >> 1];
     const table: Table = {
-      title: `W5: ${formatCount(opened.cycles)} sessions`,
+      title: `Memory and renewals of ${formatCount(opened.cycles)} sessions`,
       columns: ['what', 'measured'],
       rows: [
         ['sessions opened a second', formatCount(opened.cyclesPerSecond)],

@@ -26,7 +26,7 @@ const WORKERS = 64;
 const TTL_MS = 3_600_000;
 
 /**
- * W6: runs the same uncontended cycles while something else grows by 10 and by 100. The cost of one operation must not
+ * Runs the same uncontended cycles while something else grows by 10 and by 100. The cost of one operation must not
  * depend on that.
  */
 export async function runW6(context: Context, options: W6Options): Promise<Findings> {
@@ -71,7 +71,7 @@ export async function runW6(context: Context, options: W6Options): Promise<Findi
   const serverCpu = (step: Step): number | undefined =>
     medianOf(step.samples, (sample) => cpuPerThousand(sample, 'leader', 'follower'));
   const table: Table = {
-    title: `W6: cost of a cycle at ${WORKERS} workers while something grows`,
+    title: `Cost of an acquire + release at ${WORKERS} workers as the state grows`,
     columns: [
       'what grows',
       'to',
@@ -99,7 +99,14 @@ export async function runW6(context: Context, options: W6Options): Promise<Findi
     }),
     notes: ['The last column is the servers’ CPU per cycle in relation to the first step: it should stay near 1.'],
   };
-  return { title: 'W6: growth', systems: [], tables: [table], charts: [], notes: [], data: steps };
+  return {
+    title: 'Cost per operation as the state grows',
+    systems: [],
+    tables: [table],
+    charts: [],
+    notes: [],
+    data: steps,
+  };
 }
 
 async function grow(

@@ -7,7 +7,10 @@ export interface W7Options extends W1Options {
   readonly sizes: readonly number[];
 }
 
-/** W7: runs W1 on clusters of several sizes, one after the other, because on one machine they would share its cores. */
+/**
+ * Runs the uncontended load on clusters of several sizes, one after the other, because on one machine they would share
+ * its cores.
+ */
 export async function runW7(context: Context, options: W7Options): Promise<Findings> {
   const cells: W1Cell[] = [];
   for (const nodes of options.sizes) {
@@ -19,11 +22,11 @@ export async function runW7(context: Context, options: W7Options): Promise<Findi
     }
   }
   return {
-    title: `W7: ${options.sizes.join(', ')} nodes`,
+    title: `Throughput with ${options.sizes.join(', ')} nodes`,
     systems: [],
     tables: w1Tables(cells, options).map((table) => ({
       ...table,
-      title: table.title.replace('W1', 'W7, W1 by size of the cluster'),
+      title: `${table.title}, by cluster size`,
     })),
     charts: [w1Chart(cells)],
     notes: ['All nodes share this machine’s cores: more nodes mean less CPU for each.'],

@@ -43,7 +43,7 @@ const CALM_MS = 1500;
 const RECOVERY_DEADLINE_MS = 60_000;
 
 /**
- * W8: servers in three places, and clients beside them. A relay delays everything between two places, so the number of
+ * Runs servers in three places, and clients beside them. A relay delays everything between two places, so the number of
  * round trips decides. One system runs at a time.
  */
 export async function runW8(context: Context, systems: readonly LockSystem[], options: W8Options): Promise<Findings> {
@@ -68,7 +68,7 @@ export async function runW8(context: Context, systems: readonly LockSystem[], op
     }
   }
   return {
-    title: `W8: servers ${options.roundTrips.join(', ')} ms from each other`,
+    title: `Latency with servers ${options.roundTrips.join(', ')} ms from each other`,
     systems: [...shown.values()].map(({ name, version, description }) => ({ name, version, description })),
     tables: [w8Table(cells, options)],
     charts: [],
@@ -251,7 +251,7 @@ function cellText(timesMs: readonly number[] | undefined, roundTripMs: number): 
 export function w8Table(cells: readonly W8Cell[], { operations, faults }: W8Options): Table {
   const needed = STEP_NAMES.map((step) => STEPS[step].needs?.toFixed(1) ?? ABSENT);
   return {
-    title: 'W8: median in milliseconds, and in brackets the fastest in round trips between the servers',
+    title: 'Median latency in milliseconds (in brackets: the fastest, in round trips between the servers)',
     columns: ['system', 'round trip ms', ...STEP_NAMES.map((step) => STEPS[step].column)],
     rows: [
       ...cells.map(({ system, roundTripMs, timesMs }) => [
