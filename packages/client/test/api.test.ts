@@ -707,7 +707,7 @@ describe('wrong options say what would be right', () => {
     const latch = client.latch('import', { count: 2 });
     await expect(client.once('job', { key: '' }, run)).rejects.toThrow('`key` must not be empty');
     await expect(client.cronJob('job', { key: 'x'.repeat(600) }, run)).rejects.toThrow(
-      /^`key` takes at most 512 bytes/,
+      /^`key` must be at most 512 bytes/,
     );
     await expect(latch.countDown(1 as never)).rejects.toThrow('a key must be a string, not number');
     await expect(client.semaphore('api', { limit: 5 }).acquire({ permits: '3' as never })).rejects.toThrow('not "3"');

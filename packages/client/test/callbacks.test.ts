@@ -23,7 +23,7 @@ test('a method that was passed without its object says so, and not that a privat
   const { world, client } = await connected();
   const lock = await soon(world, client.acquire('a'));
   const methodOf = (object: object, name: string): (() => void) => Reflect.get(object, name) as () => void;
-  const unbound = /`\w+` was called without its object: pass `\(\) => lock\./;
+  const unbound = /`\w+` was called without its object as `this`: pass `\(\) => lock\./;
   await expect(Promise.resolve().finally(methodOf(lock, 'release'))).rejects.toThrow(unbound);
   for (const name of ['close', 'semaphore', 'on'])
     expect(() => Reflect.apply(methodOf(client, name), process, [])).toThrow(unbound);

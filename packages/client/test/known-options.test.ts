@@ -89,7 +89,7 @@ test('an event that does not exist causes a warning', async () => {
   client.on('lost', () => {});
   client.on('error' as never, () => {});
   expect(said()).toEqual([
-    'there is no event "error": there are connected, disconnected, suspect, recovered, lost, opened',
+    'there is no event "error": the events are connected, disconnected, suspect, recovered, lost, opened',
   ]);
 });
 

@@ -58,7 +58,7 @@ describe('a call under a lock that asks for the same lock', () => {
     await world.advance(5100);
     expect(all.error).toMatchObject({
       code: 'LOCKD_SELF_DEADLOCK',
-      message: expect.stringMatching(/^"b" is held by .* release it before;/),
+      message: expect.stringMatching(/^"b" is already held by .* release the lock first;/),
     });
     expect(tried.value).toMatchObject({ ok: false });
   });

@@ -72,7 +72,7 @@ describe('where `connect` goes', () => {
 
   test('what cannot be an address is refused at once, or left out with a warning', () => {
     const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    expect(() => targetOf({ endpoints: ['a;b'] })).toThrow(/`endpoints`: "a;b": a host has no ";"/);
+    expect(() => targetOf({ endpoints: ['a;b'] })).toThrow(/`endpoints`: "a;b": a host name cannot contain ";"/);
     expect(() => targetOf({ endpoints: ['a', 'a;b'], strict: true })).toThrow(/no ";"/);
     expect(targetOf({ endpoints: ['a', 'a;b'] }).endpoints).toHaveLength(2);
     expect(warnings.mock.calls).toMatchObject([[expect.stringMatching(/a;b.*ignored/), {}]]);

@@ -184,9 +184,9 @@ describe('options', () => {
   test.each<[string, readonly unknown[], RegExp]>([
     ['a mode that is null', ['a', { mode: null }, () => {}], /'exclusive' or 'shared'/],
     ['a signal that is null', ['a', { signal: null }, () => {}], /an AbortSignal/],
-    ['no callback', ['a'], /a function to call/],
-    ['options instead of a callback', ['a', {}], /a function to call/],
-    ['options that are no object', ['a', 'shared', () => {}], /options in an object/],
+    ['no callback', ['a'], /a function as its callback/],
+    ['options instead of a callback', ['a', {}], /a function as its callback/],
+    ['options that are no object', ['a', 'shared', () => {}], /an object as its options/],
     ['an unknown mode', ['a', { mode: 'open' }, () => {}], /'exclusive' or 'shared'/],
     ['a signal that is none', ['a', { signal: 'stop' }, () => {}], /an AbortSignal/],
     ['a name that is too long for the service', ['a'.repeat(503), () => {}], /at most 512 bytes/],

@@ -15,7 +15,7 @@ const WRONG: readonly (readonly [host: string, named: RegExp])[] = [
   ['1.2.3.4.5', /four numbers/],
   // Would lead to 8.0.0.1.
   ['010.0.0.1', /four numbers/],
-  ['db?1', /no "\?" in its name/],
+  ['db?1', /cannot contain "\?"/],
   ['db#1', /no "#"/],
   ['db/1', /no "\/"/],
   ['db 1', /no " "/],
@@ -28,7 +28,7 @@ const WRONG: readonly (readonly [host: string, named: RegExp])[] = [
   ['.db', /separated by dots/],
   ['db.internal..', /separated by dots/],
   ['a'.repeat(64), /1 to 63 characters/],
-  ['node.1', /no URL can have the host node\.1/],
+  ['node.1', /node\.1 is not a valid host/],
   ['[::g]', /not an IPv6 address/],
   ['[fe80::1%eth0]', /not an IPv6 address|no URL/],
   ['[10.0.0.1]', /not an IPv6 address/],
@@ -43,7 +43,9 @@ describe('an address', () => {
   test.each(WRONG)('of %j is refused, with the reason', (host, named) => {
     expect(hostPortProblem(`${host}:7101`)).toMatch(named);
     // In a URL some of these end the host before the port.
-    expect(clientUrlProblem(`ws://${host}:7101`)).toMatch(/[?#/\\]/.test(host) ? /in its name|give/ : named);
+    expect(clientUrlProblem(`ws://${host}:7101`)).toMatch(
+      /[?#/\\]/.test(host) ? /cannot contain|give|use the address/ : named,
+    );
   });
 
   test.each(RIGHT)('of %s is taken', (host) => {

@@ -97,8 +97,8 @@ export class Election {
   }
 
   /**
-   * Yields the current leader, or undefined if there is none, and then each new one. Other candidates do not cause a
-   * value. Otherwise it behaves like `client.watch`: a slow loop skips to the newest leader.
+   * Yields the current leader, or undefined if there is none, and then each new one. It yields nothing when only the
+   * waiting candidates change. Otherwise it behaves like `client.watch`: a slow loop skips to the newest leader.
    *
    * @example
    * ```ts

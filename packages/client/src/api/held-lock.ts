@@ -11,7 +11,7 @@ import { boundedOrRejected, type CallOptions } from './bounded-call.ts';
 import { checkDuration, shown } from './checks.ts';
 import { lossesFirst } from './public-calls.ts';
 
-/** What a caller of `withLock` runs while it holds the lock. */
+/** The function that `withLock` runs while it holds the lock. */
 export type LockBody<Value> = (lock: HeldLock) => Value | PromiseLike<Value>;
 
 export type LockState = 'held' | 'suspect' | 'lost' | 'released';
@@ -27,6 +27,7 @@ export interface ReleaseOptions extends CallOptions {
   readonly permits?: number | undefined;
 }
 
+/** A lock as plain data: the result of `lock.toJSON()`. */
 export interface HeldLockInfo {
   readonly name: string;
   /** All names, if there are several. */
@@ -40,11 +41,11 @@ export interface HeldLockInfo {
 }
 
 /**
- * A lock that was granted. Owned by whoever has this object: two acquires of one client exclude each other.
+ * A granted lock. It belongs to this object, not to the client: two acquires of one client exclude each other.
  *
- * Everything that says whether it is held is computed when asked, from when the last acknowledged renewal was sent.
- * No lock service can promise that only one process runs the critical section: give `token` to what you write to, and
- * let it refuse smaller ones.
+ * `held`, `remaining` and `state` are computed when they are read, from the send time of the last acknowledged renewal.
+ * A paused process can still write after it has lost the lock. So send the fencing token with every write, and have the
+ * storage reject smaller ones.
  */
 export class HeldLock implements AsyncDisposable {
   readonly #hold: Hold;
@@ -61,7 +62,7 @@ export class HeldLock implements AsyncDisposable {
   }
 
   #disposal: Promise<LockLost | undefined> | undefined;
-  /** Whether the holder has been told of the loss, or will be by the release. */
+  /** Whether the loss has been reported to the holder, or the release will report it. */
   #isLossReported = false;
 
   /** @internal */
@@ -69,7 +70,7 @@ export class HeldLock implements AsyncDisposable {
     this.#hold = hold;
   }
 
-  /** The name that the lock was acquired under; of several, the first. */
+  /** The lock's name. After `acquireAll`, it is the first of `names`. */
   get name(): string {
     return this.#hold.spec.name;
   }
@@ -85,17 +86,17 @@ export class HeldLock implements AsyncDisposable {
     return this.#hold.host.prefix;
   }
 
-  /** Fencing token: for a name, a later grant has a larger one, for ever. Below 2^53. */
+  /** The fencing token, an integer below 2^53. Each later holder of the name gets a larger one. */
   get token(): number {
     return this.#hold.root.token;
   }
 
-  /** A permit's slot, 1 to limit; undefined for a lock. A permit's token orders the grants of its slot. */
+  /** The slot of a permit, from 1 to the limit, or undefined for a lock. Fencing tokens are ordered per slot. */
   get slot(): number | undefined {
     return this.#hold.slot;
   }
 
-  /** All slots, if several permits were asked for in one acquire; empty for a lock. */
+  /** The slots of all permits of this acquire. Empty for a lock. */
   get slots(): readonly number[] {
     return this.#hold.slots;
   }
@@ -105,7 +106,7 @@ export class HeldLock implements AsyncDisposable {
     return this.#hold.handle;
   }
 
-  /** Id of the session that the lock belongs to, as `inspect` shows it. */
+  /** ID of the session that the lock belongs to, as `inspect` shows it. */
   get session(): number {
     return this.#hold.session.id;
   }
@@ -135,7 +136,7 @@ export class HeldLock implements AsyncDisposable {
     return this.#hold.session.state(now) === 'suspect' ? 'suspect' : 'held';
   }
 
-  /** Aborts with a `LockLost` when the lock is lost; not on release. Made on first use. */
+  /** Aborts with a `LockLost` when the lock is lost. A release does not abort it. */
   get signal(): AbortSignal {
     this.#hold.isSignalGiven = true;
     this.#hold.host.onSignalRead(this.#hold);
@@ -143,14 +144,14 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * Aborts when somebody asks for the lock who takes it later (`steal: '30s'`): finish what is under way, and release. Made on
-   * first use.
+   * Aborts when another request announces that it will steal the lock, as with `steal: '30s'`. Finish the current work
+   * and release the lock before that time has passed.
    */
   get wanted(): AbortSignal {
     return this.#hold.wanted;
   }
 
-  /** What logs show of the lock. A fence takes it for the lock itself, also in another thread or process. */
+  /** Returns the lock as plain data, for logs or for `fence.guard` in another thread or process. */
   toJSON(): HeldLockInfo {
     const { name, names, prefix, token, slots, state } = this;
     return {
@@ -232,7 +233,8 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * Restarts the lock's own lease with this length; it counts from now. Rejects with LOCKD_LOST when it was too late.
+   * Restarts the lease of a lock that was acquired with `lease`, so that it expires `lease` from now. Rejects with
+   * LOCKD_LOST if the lock was already lost, and with LOCKD_INVALID if it has no `lease`.
    *
    * @example
    * ```ts
@@ -246,14 +248,14 @@ export class HeldLock implements AsyncDisposable {
     const leaseMs = checkDuration(lease, 'a lease', MIN_LEASE_MS);
     if (this.held && !this.#hold.hasOwnLease)
       throw invalid(
-        `${JSON.stringify(this.name)} was acquired without \`lease\`: its session is renewed by itself, and there is nothing to extend`,
+        `${JSON.stringify(this.name)} was acquired without \`lease\`: it is renewed automatically with its session, and there is nothing to extend`,
       );
     return this.#whileHeld(options, (now) => this.#hold.extend(leaseMs, now));
   }
 
   /**
-   * Changes the lock from shared to exclusive, with a new token. Rejects with LOCKD_CONFLICT while others share it; it
-   * stays shared then.
+   * Changes the lock from shared to exclusive, with a new fencing token. If there are other holders, it rejects with
+   * LOCKD_CONFLICT, and the lock stays shared.
    */
   upgrade(options: CallOptions | undefined): Promise<void>;
   upgrade(): Promise<void>;
@@ -262,8 +264,8 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * Changes the lock from exclusive to shared, with the same token and without a moment in between. Rejects with
-   * LOCKD_CONFLICT while another re-entry shares the hold: that one may rely on being alone.
+   * Changes the lock from exclusive to shared, without releasing it. The fencing token stays the same. Rejects with
+   * LOCKD_CONFLICT while a re-entry shares the lock, because that code may rely on exclusive access.
    */
   downgrade(options: CallOptions | undefined): Promise<void>;
   downgrade(): Promise<void>;
@@ -276,8 +278,9 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * Releases, for `await using`. Never rejects and takes a bounded time, so that it cannot hide an error of the block: what fails
-   * goes to the client's `onReleaseError`, and so does a loss that nothing has told its holder of. Does nothing after a release.
+   * Releases the lock at the end of an `await using` block, unless it is already released. It waits at most
+   * `releaseTimeout` and never rejects, so it cannot hide an error of the block. A failed release or an unreported loss
+   * goes to the client's `onReleaseError`.
    */
   async [Symbol.asyncDispose](): Promise<void> {
     const loss = await HeldLock.dispose(this);

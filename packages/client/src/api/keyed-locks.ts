@@ -33,7 +33,11 @@ export interface KeyedAcquireOptions {
   readonly wait?: Duration | undefined;
   /** Aborts the call, which then releases the key and rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
-  /** @defaultValue 'exclusive' */
+  /**
+   * Several keys can hold a `shared` lock at the same time.
+   *
+   * @defaultValue 'exclusive'
+   */
   readonly mode?: 'exclusive' | 'shared' | undefined;
   /** Takes one permit of a semaphore with this limit. */
   readonly permits?: number | undefined;
@@ -156,7 +160,7 @@ export class KeyedLocks {
 
   /**
    * Releases the lock, or cancels its wait. The key cannot acquire afterwards. Resolves with true if this call ended a
-   * hold. After a reconnect it may resolve with false although its first attempt did.
+   * hold. After a reconnect it may resolve with false even if its first attempt released the lock.
    *
    * @example
    * ```ts

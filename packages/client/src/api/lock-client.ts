@@ -372,8 +372,7 @@ export class LockClient implements AsyncDisposable {
     if (typeof body !== 'function') throw invalid('once(name, { key }, body) needs a function to run');
     if (typeof options?.key !== 'string')
       throw invalid("once(name, { key }, body) needs a `key`, like { key: '2026-01-31' }");
-    if (options.mode === 'shared')
-      throw invalid('once(name, { key }, body) runs one body at a time: it takes no `mode`');
+    if (options.mode === 'shared') throw invalid('once(name, { key }, body) is always exclusive: it takes no `mode`');
     const key = checkName(options.key, '`key`');
     warnOfKey(key, false);
     const keepMs = checkKeep(options.keep);

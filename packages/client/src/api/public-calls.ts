@@ -25,7 +25,7 @@ export function lossesFirst<Instance extends object>(
         // Replace the engine's confusing error about a private member.
         const name = String(key);
         throw invalid(
-          `\`${name}\` was called without its object: pass \`() => lock.${name}()\` and not \`lock.${name}\`, for example`,
+          `\`${name}\` was called without its object as \`this\`: pass \`() => lock.${name}()\` and not \`lock.${name}\`, for example`,
         );
       }
       timers.enforceNow();

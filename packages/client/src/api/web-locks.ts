@@ -131,7 +131,9 @@ export class WebLocks {
     const [given, callback] = rest.length === 1 ? [undefined, rest[0]] : rest;
     const options = converted(given);
     if (typeof callback !== 'function' || options === undefined)
-      throw new TypeError('request(name, options?, callback) takes a function to call, and options in an object');
+      throw new TypeError(
+        'request(name, options?, callback) needs a function as its callback, and an object as its options',
+      );
     const problem = problemOf(clusterName, options);
     if (problem !== undefined) throw new DOMException(problem, 'NotSupportedError');
 
@@ -276,7 +278,7 @@ function converted(given: unknown): Converted | undefined {
 /** Returns why the standard rejects these arguments, or undefined. */
 function problemOf(clusterName: string, { mode, ifAvailable, steal, signal }: Converted): string | undefined {
   if (clusterName.startsWith(`${PREFIX}-`)) return 'names that begin with "-" are reserved';
-  if (steal && ifAvailable) return '`steal` and `ifAvailable` exclude each other';
+  if (steal && ifAvailable) return '`steal` and `ifAvailable` are mutually exclusive';
   if (steal && mode === 'shared') return 'only an exclusive lock can be taken with `steal`';
   if (signal !== undefined && (steal || ifAvailable))
     return '`signal` cannot be combined with `steal` or `ifAvailable`';

@@ -11,7 +11,8 @@ export function openSocket(
 ): Connection {
   let socket: WebSocket;
   try {
-    if (tls !== undefined) throw new TypeError('`tls` is for Node.js: this platform has its own certificates');
+    if (tls !== undefined)
+      throw new TypeError('`tls` is only supported in Node.js: this platform uses its own certificate store');
     if ((headers ?? agent) !== undefined) throw new TypeError('`headers` and `agent` are only supported in Node.js');
     socket = new WebSocket(endpoint, [...subprotocols]);
   } catch (error) {

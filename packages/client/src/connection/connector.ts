@@ -410,7 +410,9 @@ export class Connector implements LinkOwner {
     link.roundTripMs = Math.min(DIAL_TIMEOUT_MS, now.monotonicMs - link.openedMs);
     this.#routing.answered(link.endpoint);
     if (welcome.version !== PROTOCOL_VERSION) {
-      link.fail(`${link.address} speaks version ${welcome.version} of the protocol, this client ${PROTOCOL_VERSION}`);
+      link.fail(
+        `${link.address} uses protocol version ${welcome.version}, but this client uses version ${PROTOCOL_VERSION}`,
+      );
       return;
     }
     // A node that has not read the cluster ID from its log yet sends an empty one.

@@ -121,7 +121,7 @@ export class Link implements ConnectionHandler {
     if (this.isClosed) return;
     const codec = codecFor(subprotocol);
     if (codec === undefined) {
-      this.fail(`${this.address} does not speak lockd (subprotocol ${JSON.stringify(subprotocol)})`);
+      this.fail(`${this.address} is not a lockd node (subprotocol ${JSON.stringify(subprotocol)})`);
       return;
     }
     this.#codec = codec;

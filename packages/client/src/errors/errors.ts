@@ -110,7 +110,7 @@ export interface Interruption {
 }
 
 /**
- * A lock was lost. It is the reason of the lock's `signal`, and the error of `assertHeld`, `release` and `withLock`.
+ * The error for a lost lock. The lock's `signal` aborts with it, and `assertHeld`, `release` and `withLock` throw it.
  */
 export class LockLost extends LockdError {
   readonly reason: LossReason;

@@ -81,7 +81,7 @@ export function sqlFence(dialect: SqlDialect, options: SqlFenceOptions = {}): Sq
     throw invalid(`\`table\` must be a name such as lockd_fences or app.lockd_fences, not ${JSON.stringify(table)}`);
   const { createTable, raise, transactionId } = STATEMENTS[dialect](table);
   const requireTransaction = options.requireTransaction ?? false;
-  if (typeof requireTransaction !== 'boolean') throw invalid('`requireTransaction` is true or false');
+  if (typeof requireTransaction !== 'boolean') throw invalid('`requireTransaction` must be true or false');
   if (requireTransaction && transactionId === undefined)
     throw invalid(`\`requireTransaction\` needs PostgreSQL: with ${dialect}, the guard cannot detect a transaction`);
 
@@ -165,7 +165,7 @@ function* raiseStep(statement: Raise, rows: readonly FenceRow[], token: number):
   // Above 2^53 the number is rounded, but it is still larger than every fencing token.
   const highest = Number(result?.token ?? Number.NaN);
   if (highest > token) throw new StaleToken(lockName, token, highest);
-  if (highest !== token) throw invalid('`query` has to return the rows of its statement, as objects');
+  if (highest !== token) throw invalid('`query` must return the rows of its statement, as objects');
   return result;
 }
 
@@ -200,7 +200,7 @@ function isPromise(value: unknown): value is PromiseLike<unknown> {
 function checkLock(lock: FencedLock): FencedLock {
   if (typeof lock?.name !== 'string' || !Number.isSafeInteger(lock.token) || lock.token < 1)
     throw invalid('guard(lock, query) needs a held lock, or its { name, token } with the fencing token as a number');
-  if (typeof (lock.prefix ?? '') !== 'string') throw invalid("a lock's `prefix` is a string");
+  if (typeof (lock.prefix ?? '') !== 'string') throw invalid("a lock's `prefix` must be a string");
   return lock;
 }
 

@@ -10,7 +10,7 @@ interface Runtime {
 /** The default client port of a node. */
 const DEFAULT_CLIENT_PORT = 7101;
 
-const CLIENT_URL = 'give what clients connect to, such as ws://10.0.0.1:7101';
+const CLIENT_URL = 'use the address that clients connect to, such as ws://10.0.0.1:7101';
 const PORT_ALONE = 'a number alone is not an address: give HOST:PORT, such as 127.0.0.1:7101';
 const IPV4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
 const SCHEMES: Readonly<Record<string, string>> = { http: 'ws', https: 'wss' };
@@ -66,7 +66,7 @@ export function clientUrlProblem(text: string): string | undefined {
   const problem = hostProblem(host) ?? urlProblem(host);
   if (problem !== undefined) return problem;
   // `ws://db?1:7101` leads to port 80 of `db`.
-  if (port === undefined && /:\d+\/?$/.test(path)) return `a host has no "${path[0]}" in its name: leave it out`;
+  if (port === undefined && /:\d+\/?$/.test(path)) return `a host name cannot contain "${path[0]}": remove it`;
   return /[#\s]/.test(path) || printable(path) !== path || parsed(text) === undefined ? CLIENT_URL : undefined;
 }
 
@@ -79,7 +79,7 @@ export function hostProblem(host: string): string | undefined {
   const odd = Array.from(host).find(
     (character) => /[\s/?#@\\<>[\]^|%",;']/.test(character) || printable(character) !== character,
   );
-  if (odd !== undefined) return `a host has no ${printableJson(odd)} in its name: leave it out`;
+  if (odd !== undefined) return `a host name cannot contain ${printableJson(odd)}: remove it`;
   const name = host.replace(/\.$/, '');
   if (name.length > 253 || name.split('.').some((part) => part === '' || part.length > 63))
     return 'a host name must consist of labels of 1 to 63 characters, separated by dots: correct it';
@@ -93,7 +93,7 @@ export function hostProblem(host: string): string | undefined {
 
 /** What is wrong with a host that no URL can have, such as a name that ends in a number. */
 export function urlProblem(host: string): string | undefined {
-  return isUrlHost(host) ? undefined : `no URL can have the host ${host}: give its IP address`;
+  return isUrlHost(host) ? undefined : `${host} is not a valid host for a URL: use its IP address`;
 }
 
 function withoutUser(authority: string): string {

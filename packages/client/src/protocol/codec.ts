@@ -81,10 +81,10 @@ function checkSize(size: number, maxBytes: number): void {
 }
 
 function checkFrame(value: unknown): RawMessage[] {
-  if (!Array.isArray(value)) throw new ProtocolError('a frame is not a list of messages');
+  if (!Array.isArray(value)) throw new ProtocolError('a frame must be an array of messages');
   for (const message of value) {
     if (!Array.isArray(message) || typeof message[0] !== 'string') {
-      throw new ProtocolError('a message is not a list that begins with its name');
+      throw new ProtocolError('a message must be an array that begins with its name');
     }
   }
   return value as RawMessage[];

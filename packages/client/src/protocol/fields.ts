@@ -65,7 +65,7 @@ export function metadata(value: unknown, what: string): Readonly<Record<string, 
   let length = 0;
   for (const key of keys) length += key.length + text(record[key], `${what}.${key}`, LIMITS.maxMetadataLength).length;
   if (length > LIMITS.maxMetadataLength)
-    throw new ProtocolError(`${what} is longer than ${LIMITS.maxMetadataLength} in all`);
+    throw new ProtocolError(`${what} has more than ${LIMITS.maxMetadataLength} characters in total`);
   return record as Readonly<Record<string, string>>;
 }
 

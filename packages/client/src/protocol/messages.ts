@@ -18,14 +18,15 @@ export const SUBPROTOCOL_MSGPACK = 'lockd.v1.msgpack';
 /** The reason in `session-ended` if an operator ends the session. The cluster keeps its locks until it is closed or expires. */
 export const SESSION_ENDING = 'ending';
 
+/** A member of the cluster. */
 export interface Member {
   readonly name: string;
-  /** WebSocket address for clients, or null while it is not known. */
+  /** WebSocket URL for clients, or null if it is not known yet. */
   readonly client: string | null;
   readonly role: 'voter' | 'learner';
 }
 
-/** The process behind a session, for people. The client reports `program`, `host` and `pid`, and nothing verifies them. */
+/** The process that owns a session. The client reports `program`, `host` and `pid`, which are not verified. */
 export interface Identity {
   /** Base name of the script or executable. */
   readonly program?: string | undefined;
@@ -89,9 +90,9 @@ export interface Welcome {
 }
 
 export interface Succession {
-  /** Id of the first cluster of the line. */
+  /** ID of the original cluster, from which all its successors descend. */
   readonly family: string;
-  /** Where the log of this cluster begins, above all that its predecessors have told anybody. */
+  /** First log index of this cluster. It is larger than every fencing token of its predecessors. */
   readonly firstIndex: number;
 }
 
@@ -351,7 +352,7 @@ export type ClientMessage =
   /** Changes who takes part. Answer: `result` with an {@link AdminAnswer}. */
   | readonly ['admin', id: number, op: string, args: Readonly<Record<string, unknown>>];
 
-/** Why a waiting request or a grant is over without its owner's release. */
+/** Why a wait or a hold has ended, other than by a release. */
 export type EndReason =
   | 'wait-timeout'
   | 'cancelled'
@@ -399,17 +400,17 @@ export interface GrantDetail {
   readonly unconfirmed?: boolean;
 }
 
-/** A name for which a holder waits itself. */
+/** Another lock that a holder is waiting for. */
 export interface BlockedBy {
   readonly name: string;
   /**
-   * Whether the waiting request names the holder's grant in `holding`. If not, the two may belong to different work of
-   * one program.
+   * True if the wait began inside the `withLock` that holds this lock. Otherwise it may belong to an unrelated task of
+   * the same client.
    */
   readonly isCertain: boolean;
 }
 
-/** A holder of a lock, as answers describe it for people. */
+/** A holder of a lock, in `inspect`, `list` and errors. */
 export interface HolderInfo {
   readonly session: number;
   readonly handle: number;
@@ -418,16 +419,20 @@ export interface HolderInfo {
   readonly metadata?: Readonly<Record<string, string>>;
   /** Only from `inspect`, and from `list` for a name's first holder. Needs cluster level 3. */
   readonly identity?: Identity;
-  /** Milliseconds since 1970, by the clocks of the nodes; right to some seconds. Only from `inspect` and `list`, as what follows. */
+  /** Time of the grant in Unix milliseconds, accurate to a few seconds. Only in `inspect` and `list`. */
   readonly since?: number;
-  /** Whether no connection speaks for the holder's session now. Only from `inspect`, as `waitsFor`. */
+  /** Whether the holder's client is disconnected. Only in `inspect`. */
   readonly isDisconnected?: boolean;
   /** How many permits the holder has, if several. */
   readonly permits?: number;
+  /** Other locks that the holder is waiting for. Only in `inspect`. */
   readonly waitsFor?: readonly BlockedBy[];
   /** Whether this is a keyed lock. It has no session: `session` is then the lock's own id, and `handle` is 0. */
   readonly isKeyed?: boolean;
-  /** Milliseconds until a keyed lock expires, or some seconds less. Absent if it has no expiry, and in errors. */
+  /**
+   * Milliseconds until a keyed lock expires. It may be a few seconds too short. Absent if it has no expiry, and in
+   * errors.
+   */
   readonly restMs?: number;
 }
 
@@ -493,16 +498,19 @@ export type RequestState =
   | readonly [handle: number, state: 'waiting', position: number]
   | readonly [handle: number, state: 'ended', reason: EndReason];
 
-/** What keeps a name from others although its holder has gone. */
+/** A reservation: a period after a hold in which the name is not granted to others. */
 export interface ReservationInfo {
-  /** `break`: another name of the same lock was stolen, and its holder may not know yet. */
+  /**
+   * The cause: `minHold`, `lockDelay`, or `break` if another name of the same `acquireAll` was stolen and its holder
+   * may still be working.
+   */
   readonly why: 'minHold' | 'delay' | 'break';
   readonly mode: HolderInfo['mode'];
-  /** Token of the grant that left the reservation. */
+  /** Fencing token of the grant that left the reservation. */
   readonly token: number;
-  /** Milliseconds until the reservation is over, or some seconds less. */
+  /** Milliseconds until the reservation ends. It may be a few seconds too short. */
   readonly restMs: number;
-  /** Whether recovery from a backup has made this reservation from a keyed lock. */
+  /** Whether this reservation replaces a keyed lock that was held before a disaster recovery. */
   readonly isRecovered?: boolean;
   /** Whether that lock had no expiry. The reservation then lasts until `unreserve`. */
   readonly isPermanent?: boolean;
@@ -545,8 +553,9 @@ export interface NameInfo {
     readonly identity?: Identity;
     readonly since?: number;
   }[];
-  /** How many holders and waiters there are. The lists above have only the first ones. */
+  /** Total number of holders. `holders` may list only the first ones. */
   readonly holderCount: number;
+  /** Total number of waiters. `waiters` may list only the first ones. */
   readonly waiterCount: number;
   /** Reservations that `minHold` and `lockDelay` have left. Absent if there are none. */
   readonly reservations?: readonly ReservationInfo[];
@@ -571,7 +580,7 @@ export interface WatchResult {
   readonly state: NameInfo;
 }
 
-/** Value of `status`: one node's view of itself and of the members. */
+/** The result of `status`: one node's view of itself and of the members. */
 export interface NodeStatus {
   readonly name: string;
   readonly pid: number;
@@ -598,10 +607,11 @@ export interface NodeStatus {
   readonly sessions: number;
   readonly held: number;
   readonly waiting: number;
-  /** Version of lockd. Absent from the first release, as what follows. */
+  /** The node's version of lockd. Absent in 0.1.0, as are all optional fields. */
   readonly version?: string | undefined;
-  /** The cluster level in force, and the highest that this node understands. */
+  /** The current cluster level. */
   readonly level?: number | undefined;
+  /** The highest cluster level that this node supports. */
   readonly latestLevel?: number | undefined;
   /** Whether the node keeps up with a leader, its disk works, and it is not stopping. Absent before 0.3.0, as is `peers`. */
   readonly isReady?: boolean | undefined;
@@ -620,7 +630,7 @@ export interface NodeStatus {
   readonly freeBytes?: number | null | undefined;
   /** The members as this node sees them, including itself. */
   readonly memberViews?: readonly MemberView[] | undefined;
-  /** As in the welcome. Absent if this cluster succeeds none. */
+  /** Set if this cluster was recovered as the successor of a lost one. */
   readonly succession?: Succession | undefined;
   /** Set by an embedded instance whose cluster manages its members by itself. */
   readonly isInstance?: true | undefined;

@@ -63,6 +63,6 @@ export function nameProblem(canonical: string, what = 'a name'): string | undefi
   if (canonical.length * 3 <= LIMITS.maxNameBytes) return undefined;
   const bytes = canonical.length > LIMITS.maxNameBytes ? canonical.length : utf8ByteLength(canonical);
   return bytes > LIMITS.maxNameBytes
-    ? `${what} takes at most ${LIMITS.maxNameBytes} bytes in UTF-8, this one takes at least ${bytes}: use a shorter one, or a hash of it`
+    ? `${what} must be at most ${LIMITS.maxNameBytes} bytes in UTF-8, but has at least ${bytes}: use a shorter one, or a hash of it`
     : undefined;
 }

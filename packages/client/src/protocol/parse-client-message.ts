@@ -285,8 +285,8 @@ export function parseOpenOptions(value: unknown): OpenOptions {
 /** Checks the first fields of every operation: session, seq, acked. */
 function operation(raw: RawMessage): void {
   uint(raw[1], 'session');
-  if (counter(raw[2], 'seq') === 0) throw new ProtocolError('seq begins with 1');
-  if (uint(raw[3], 'acked') >= (raw[2] as number)) throw new ProtocolError('acked is not below seq');
+  if (counter(raw[2], 'seq') === 0) throw new ProtocolError('seq must be at least 1');
+  if (uint(raw[3], 'acked') >= (raw[2] as number)) throw new ProtocolError('acked must be below seq');
 }
 
 /** Checks the fields that `acquire` and `acquire-all` have in common: wait, lease, options. */

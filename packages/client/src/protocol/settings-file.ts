@@ -21,13 +21,13 @@ export function parseSettings(text: string, known?: ReadonlySet<string>): Readon
     const [start = ''] = /^[\w-]*/.exec(given) ?? [];
     const shown = start === given ? start : `${start}…`;
     if (known?.has(name) === false)
-      throw new SyntaxError(`there is no setting "${shown}". They are named like flags, such as "data-dir"`);
+      throw new SyntaxError(`there is no setting "${shown}". Settings are named like flags, such as "data-dir"`);
     if (Object.hasOwn(settings, name) && JSON.stringify(settings[name]) !== JSON.stringify(setting))
-      throw new SyntaxError(`"${shown}" is there in two spellings, with different values: leave one out`);
+      throw new SyntaxError(`"${shown}" is set twice, with different spellings and values: remove one`);
     // Decoders put U+FFFD in the place of letters in other encodings. A directory may have got such a name.
     if (name !== 'data-dir' && JSON.stringify(setting).includes('\uFFFD')) throw new SyntaxError(NO_UTF8);
     if (typeof setting === 'number' && Math.abs(setting) > Number.MAX_SAFE_INTEGER)
-      throw new SyntaxError(`"${shown}" is a number that JSON rounds: put it in quotes`);
+      throw new SyntaxError(`"${shown}" is a number that would be rounded: put it in quotes`);
     settings[name] = setting;
   }
   return settings;
@@ -67,7 +67,7 @@ function parse(text: string): unknown {
     return JSON.parse(text);
   } catch {
     if (!text.trimStart().startsWith('{'))
-      throw new SyntaxError('not JSON: the file begins with { and the first setting, such as {"name": "n1"}');
+      throw new SyntaxError('not JSON: the file must begin with { and the first setting, such as {"name": "n1"}');
     // The parser's own message quotes the text around the mistake.
     const before = text.slice(0, endOfJson(text)).split('\n');
     const [line, column] = [before.length, (before.at(-1) ?? '').length + 1];

@@ -22,7 +22,12 @@ export class EarlyCalls {
   add(resume: Resume): void {
     if (this.#failure !== undefined) resume(this.#failure);
     else if (this.#waiting.size < this.#maxWaiting) this.#waiting.add(resume);
-    else resume(overloadedError(`${this.#maxWaiting} calls wait for the first connection: wait for earlier ones`));
+    else
+      resume(
+        overloadedError(
+          `${this.#maxWaiting} calls are already waiting for the first connection: try again when the client has connected`,
+        ),
+      );
   }
 
   /** Returns whether the call was still waiting. */

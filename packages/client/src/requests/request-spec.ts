@@ -83,8 +83,8 @@ export function rewordRefusal(
 
 /** The remedies for a self-deadlock. `isShareable` means that the request could re-enter the lock. */
 function waysOut(isShareable: boolean): string {
-  const way = isShareable ? '`reentrant: true` shares its hold' : 'release it before';
-  return `if it waits for this call, ${way}; if it does not, \`background: true\` waits until it has returned`;
+  const way = isShareable ? 'pass `reentrant: true` to share its lock' : 'release the lock first';
+  return `if it awaits this call, ${way}; otherwise pass \`background: true\` to wait for the lock`;
 }
 
 /**
@@ -163,7 +163,7 @@ export function endedEarlyError(spec: RequestSpec): LockdError {
 
 /** The error for a request that has waited long enough for its own caller's lock. */
 export function selfDeadlockError({ name, isShareable }: OwnLock): LockdError {
-  const message = `${JSON.stringify(name)} is held by the body that asks for it, and that has not returned: ${waysOut(isShareable)}`;
+  const message = `${JSON.stringify(name)} is already held by an enclosing call that has not returned: ${waysOut(isShareable)}`;
   return new LockdError('LOCKD_SELF_DEADLOCK', message, { retryable: false, outcome: 'not-applied' });
 }
 

@@ -56,7 +56,7 @@ export class Emitter {
   on<Name extends keyof ClientEvents>(name: Name, listener: Listener<Name>): () => void {
     // Only warn, because existing programs listen for events such as `error`.
     if (!Object.hasOwn(EVENTS, name))
-      warnOnce(`there is no event ${JSON.stringify(name)}: there are ${Object.keys(EVENTS).join(', ')}`);
+      warnOnce(`there is no event ${JSON.stringify(name)}: the events are ${Object.keys(EVENTS).join(', ')}`);
     if (typeof listener !== 'function') warnOnce(`on(${JSON.stringify(name)}, listener) needs a function to call`);
     let listeners = this.#listeners.get(name);
     if (listeners === undefined) {

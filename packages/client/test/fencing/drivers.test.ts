@@ -26,7 +26,7 @@ describe('the guard understands what drivers return', () => {
   test.each([[undefined], [[]], [[['7']]], [{ rowCount: 1 }], [[{ token: null }]], [[{ token: '6' }]]])(
     'without the row, %j, nothing may be written',
     (result) => {
-      expect(() => sqlFence('sqlite').guard(lock, () => result)).toThrow('has to return the rows');
+      expect(() => sqlFence('sqlite').guard(lock, () => result)).toThrow('must return the rows');
     },
   );
 });

@@ -47,7 +47,7 @@ describe('endpoints as people write them', () => {
     expect(readEndpoints('7101').problem).toBe(
       '"7101": a number alone is not an address: give HOST:PORT, such as 127.0.0.1:7101',
     );
-    expect(readEndpoints('"a;b"').problem).toMatch(/^"a;b": a host has no ";"/);
+    expect(readEndpoints('"a;b"').problem).toMatch(/^"a;b": a host name cannot contain ";"/);
   });
 
   test('one that can be an address is enough, and the other is named', () => {

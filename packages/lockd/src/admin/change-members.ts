@@ -147,7 +147,7 @@ export class PromoteMember extends MemberChange {
     if (role === 'voter') return this.done(true);
     const { progress, lag } = replicationOf(cluster, node);
     if (cluster.driver.instanceOf(node) === undefined || !isReachable(cluster, node)) {
-      return refused('not-connected', `${node} is not connected to the leader: start it, and promote it then`, {
+      return refused('not-connected', `${node} is not connected to the leader: start it, and then promote it`, {
         progress,
       });
     }

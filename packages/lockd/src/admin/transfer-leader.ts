@@ -61,7 +61,8 @@ export class TransferLeader implements Operation {
       if (role === 'learner')
         return refused('not-a-voter', `${to} is a learner: promote it first (lockd member promote ${to})`);
       if (!isReachable(cluster, to)) return refused('not-connected', `${to} is not connected to the leader`);
-      if (isStalled(cluster, to)) return refused('not-caught-up', `${to} stores no entries: see lockd status`);
+      if (isStalled(cluster, to))
+        return refused('not-caught-up', `${to} is not storing new log entries: see lockd status`);
     } else if (!status.configuration.voters.some((voter) => voter !== cluster.self && isReachable(cluster, voter))) {
       return refused('nobody-else', 'no other voter is available to lead');
     }

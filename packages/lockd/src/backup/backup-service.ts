@@ -34,8 +34,8 @@ interface OpenBackup {
 }
 
 /**
- * Gives operators the newest snapshot of this node, in pieces. The snapshot is on the disk anyway, has one index, and stays
- * readable when the next one takes its place. `backup-open` waits for a snapshot that has everything up to the entry `atLeast`.
+ * Serves this node's newest snapshot in chunks, as a backup. The snapshot stays readable when a newer one replaces it.
+ * `backup-open` waits for a snapshot that has everything up to the entry `atLeast`.
  */
 export class BackupService {
   readonly #dependencies: BackupServiceDependencies;
@@ -98,7 +98,7 @@ export class BackupService {
         clock.after(POLL_INTERVAL_MS, resolve);
       });
     }
-    return refused('not-yet', `${self} has not finished its snapshot yet: is there room on its disk?`);
+    return refused('not-yet', `${self} has not finished its snapshot yet: check its free disk space, and try again`);
   }
 
   #keep(source: SnapshotSource): AdminAnswer {

@@ -25,17 +25,18 @@ export interface KnownIndexes {
   readonly above: number | undefined;
 }
 
-/** Returns the index at which the log of a new cluster begins that takes nothing over from another one. */
+/** Returns the index at which the log of a newly bootstrapped cluster begins. */
 export function firstIndexAt(wallMs: number): ReturnType<typeof firstIndex> {
   return firstIndex({ wallMs, sourceIndex: 0, writtenMs: undefined, above: undefined });
 }
 
 /**
- * Returns the index at which the log of a recovered cluster begins. It must be above every index, and so every fencing token, of all earlier
- * clusters. The time in microseconds is, because no cluster writes a million entries a second.
+ * Returns the index at which the log of a recovered cluster begins. It must be above every index, and so every fencing
+ * token, of all earlier clusters. The time in microseconds is large enough, because no cluster writes a million entries
+ * a second.
  *
- * A clock that is behind the source is refused. A margin would not help, because the next recovery from the same source would begin
- * at the same index.
+ * A clock that is behind the source is refused. A margin would not help, because the next recovery from the same source
+ * would begin at the same index.
  */
 export function firstIndex(known: KnownIndexes): { readonly index: number } | { readonly problem: string } {
   const { wallMs, sourceIndex, writtenMs, above } = known;
@@ -43,7 +44,7 @@ export function firstIndex(known: KnownIndexes): { readonly index: number } | { 
   if (wallMs < CLOCK_MIN_MS || wallMs > CLOCK_MAX_MS)
     return { problem: `the clock of this machine is in the year ${Math.floor(1970 + wallMs / YEAR_MS)}. ${setClock}` };
   if (writtenMs !== undefined && wallMs < writtenMs - CLOCK_TOLERANCE_MS)
-    return { problem: `by the clock of this machine the backup was made in the future. ${setClock}` };
+    return { problem: `the backup is newer than the current time on this machine. ${setClock}` };
   const index = Math.max(Math.floor(wallMs) * 1000, above === undefined ? 0 : above + ABOVE_MARGIN);
   if (index <= sourceIndex)
     return {

@@ -65,7 +65,7 @@ export async function makeNewCluster(dataDir: string, cluster: NewCluster, clock
   }
 }
 
-/** Writes the founder's log into a storage that was never used, and closes it. Rejects with a `StorageError`. */
+/** Writes the log of a new cluster's first member into empty storage, and closes it. Rejects with a `StorageError`. */
 export function beginCluster(storage: LogStorage, cluster: NewCluster): Promise<void> {
   const { clusterId, family, source, table, index, term, founder, others } = cluster;
   return beginLog(storage, {

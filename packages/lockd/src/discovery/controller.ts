@@ -75,8 +75,8 @@ interface Target {
 }
 
 /**
- * Runs one embedded instance: finds the cluster, asks its leader for a seat, runs a node while it has one, and gives the
- * seat up. It never creates a cluster by itself. Pass connections to `acceptClient` and `acceptPeer`.
+ * Runs one embedded instance: finds the cluster, asks its leader to become a member, runs a node while it is one, and
+ * leaves at shutdown. It never creates a cluster by itself. Pass connections to `acceptClient` and `acceptPeer`.
  */
 export class Controller {
   readonly #environment: ControllerEnvironment;

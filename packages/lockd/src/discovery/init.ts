@@ -41,6 +41,7 @@ export interface InitEnvironment extends Dialer {
   readonly confirm?: ((question: string) => Promise<boolean>) | undefined;
 }
 
+/** The result of `cluster.init()`. */
 export interface InitResult {
   readonly clusterId: string;
   /** Address of the leader's client port. */
@@ -49,9 +50,19 @@ export interface InitResult {
   readonly already: boolean;
 }
 
+/**
+ * Why `cluster.init()` failed:
+ *
+ * - `unreachable`: discovery failed, or an instance does not respond.
+ * - `reserved`: another `init` is in progress.
+ * - `initialized`: an instance already belongs to a cluster.
+ * - `has-leader`: the cluster in `replaces` still has a leader.
+ * - `unconfirmed`: `replaces` needs `force`, to confirm that the missing voters are gone.
+ * - `failed`: any other failure, after which the cluster may exist.
+ */
 export type InitErrorCode = 'unreachable' | 'reserved' | 'initialized' | 'has-leader' | 'unconfirmed' | 'failed';
 
-/** Why `lockd init` or `cluster.init()` has created no cluster. With the code `failed`, it may have. */
+/** The error of `cluster.init()`. No cluster was created, unless `code` is `failed`: then check `lockd status`. */
 export class InitError extends Error {
   override readonly name = 'InitError';
   readonly code: InitErrorCode;

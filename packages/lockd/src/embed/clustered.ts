@@ -246,6 +246,6 @@ export class Clustered implements Instance {
 
 function withRemedy(error: Error): Error {
   if (!(error instanceof NodeStartError) || error.code !== 'listen') return error;
-  const remedy = `An instance needs \`port\`, and \`port\` plus ${PEER_PORT_OFFSET}, at \`host\`: free them, or set other values`;
+  const remedy = `An instance listens on \`port\` and on \`port\` plus ${PEER_PORT_OFFSET}: free both ports, or change \`port\` or \`host\``;
   return new NodeStartError(error.code, `${error.message}. ${remedy}`, error.cause);
 }

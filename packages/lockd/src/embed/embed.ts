@@ -20,7 +20,10 @@ export interface EmbeddedCloseOptions extends CloseOptions {
   readonly handover?: Duration | undefined;
 }
 
-/** The client that `embed` returns. Its `close()` also stops this process's node, unless another client shares that. */
+/**
+ * The client that `embed` returns. Its `close()` also stops this process's node, unless another client still uses the
+ * node.
+ */
 export type EmbeddedClient = LockClient & {
   readonly cluster: EmbeddedCluster;
   close(options: EmbeddedCloseOptions | undefined): Promise<void>;

@@ -3,7 +3,10 @@ import { ConfigurationError } from '../config/config.ts';
 import type { InitRequest, InitResult } from '../discovery/init.ts';
 import type { InstanceSettings } from './options.ts';
 
-/** Why `cluster.settled()` has resolved. */
+/**
+ * The result of `cluster.settled()`: `'ready'` if this process can get locks, `'uninitialized'` if `lockd init` has not
+ * run yet, and `'no-quorum'` if the cluster has had no leader for 30 s.
+ */
 export type SettledState = 'ready' | 'uninitialized' | 'no-quorum';
 
 /** The result of `cluster.status()`. */

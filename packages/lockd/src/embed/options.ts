@@ -54,7 +54,11 @@ export interface EmbedOptions extends SessionOptions {
    * trusted. Required, except with `'this-machine'`, which ignores it.
    */
   readonly secret?: string | readonly string[] | undefined;
-  /** Data directory. A restart must find it again. @default under the user's state directory, named by mode, `port` and `host` */
+  /**
+   * Data directory. It must be the same after a restart.
+   *
+   * @default a directory under `lockd/` in the user's state directory
+   */
   readonly dataDir?: string | undefined;
   /** Address to bind and advertise. `'this-machine'` ignores it. @default the discovered address that is local */
   readonly host?: string | undefined;
@@ -62,6 +66,8 @@ export interface EmbedOptions extends SessionOptions {
   readonly port?: number | string | undefined;
   /** Receives the log of the node, while this process hosts it. @default silent */
   readonly log?: Logger | undefined;
+  /** Resolves without waiting for a session. If false, `embed` waits for one like `connect`. @default true */
+  readonly background?: boolean | undefined;
 }
 
 /** The validated options that select and configure an instance. */

@@ -13,7 +13,7 @@ import {
 import { PortSocket } from './port-socket.ts';
 
 const port = parentPort;
-invariant(port !== null, 'this file is run by embed');
+invariant(port !== null, 'this file must be started by embed, as a worker thread');
 const { configuration, isLogged } = workerData as InstanceThreadData;
 
 const post = (message: MessageFromInstance): void => port.postMessage(message);

@@ -8,7 +8,7 @@ import { type MessageFromNode, type MessageToNode, postingLogger, type ThreadDat
 import { PortSocket } from './port-socket.ts';
 
 const port = parentPort;
-invariant(port !== null, 'this file is run by createNode');
+invariant(port !== null, 'this file must be started by createNode, as a worker thread');
 const { configuration, isLogged, mode } = workerData as ThreadData;
 
 const post = (message: MessageFromNode): void => port.postMessage(message);

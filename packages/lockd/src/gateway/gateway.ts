@@ -483,7 +483,9 @@ export class Gateway {
   #onHello(connection: Connection, hello: Hello): void {
     const { self, driver, table } = this.#dependencies;
     if (hello.version !== PROTOCOL_VERSION) {
-      throw new ProtocolError(`this node speaks protocol version ${PROTOCOL_VERSION}, the client ${hello.version}`);
+      throw new ProtocolError(
+        `this node uses protocol version ${PROTOCOL_VERSION}, but the client uses version ${hello.version}`,
+      );
     }
     const credentials = hello.credentials ?? '';
     const caller = this.#authenticator.authenticate(connection.caller, credentials, hello.client);

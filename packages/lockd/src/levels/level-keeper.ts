@@ -111,8 +111,8 @@ export class LevelKeeper {
         return {
           reason: 'not-upgraded',
           message: isHeld(version)
-            ? `--cluster-level holds ${name} at level ${version.level}: start it without that flag, or without LOCKD_CLUSTER_LEVEL, first`
-            : `${name} runs lockd ${version.software} and understands cluster level ${version.level}: upgrade it first`,
+            ? `--cluster-level pins ${name} at level ${version.level}: first restart it without that flag, or without LOCKD_CLUSTER_LEVEL`
+            : `${name} runs lockd ${version.software} and supports only cluster level ${version.level}: upgrade it first`,
         };
     }
     if (driver.isConfigurationConfirmed()) return undefined;

@@ -232,7 +232,7 @@ export function refusalOf(
   if (theirs.version !== PEER_PROTOCOL_VERSION) {
     return {
       code: 'another-version',
-      reason: `${own.name} speaks peer protocol ${PEER_PROTOCOL_VERSION}, ${theirs.name} speaks ${theirs.version}`,
+      reason: `${own.name} uses peer protocol ${PEER_PROTOCOL_VERSION}, but ${theirs.name} uses ${theirs.version}`,
     };
   }
   const { software, level } = theirs.software;
@@ -243,7 +243,7 @@ export function refusalOf(
         : `start a later version on ${theirs.name}`;
     return {
       code: 'another-version',
-      reason: `the cluster is at level ${own.requiredLevel}, and lockd ${software} understands level ${level}: ${remedy}`,
+      reason: `the cluster is at level ${own.requiredLevel}, and lockd ${software} supports only level ${level}: ${remedy}`,
     };
   }
   // The same start means that this is the same process. A copy of the directory on another machine has another start.

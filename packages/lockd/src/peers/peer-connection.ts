@@ -149,7 +149,7 @@ export class PeerConnection {
   hasOnlyAnswered(ownAddress: string): void {
     this.#answers++;
     this.answered();
-    if (this.dialsWrongAddress) this.#warnUnreachable(`it answers, but does not reach this node at ${ownAddress}`);
+    if (this.dialsWrongAddress) this.#warnUnreachable(`it responds, but cannot reach this node at ${ownAddress}`);
   }
 
   /** One side has refused the other. So the next attempt may take its time. `reason` is given if this node has refused the peer. */

@@ -455,7 +455,7 @@ export class PeerLinks {
       const { name, link } = peer;
       if (link === undefined) peer.askIfMissed();
       else if (nowMs - link.lastReceivedMs > PEER_LIMITS.silentAfterMs) {
-        this.#log.logOnce(name, 'warn', 'cut the link to a silent peer');
+        this.#log.logOnce(name, 'warn', 'closed the link to an unresponsive peer');
         link.cut();
       } else if (nowMs - link.lastSentMs > PEER_LIMITS.pingAfterMs) {
         this.#traffic.onQuiet(name);

@@ -266,7 +266,7 @@ export class PeerTransport implements Transport, AppSender {
     if (link.state !== 'open') return;
     let bufferedBytes = link.bufferedBytes;
     if (bufferedBytes > PEER_LIMITS.maxBufferedBytes) {
-      const message = 'cut the link to a peer whose send buffer is full';
+      const message = 'closed the link to a peer whose send buffer is full';
       this.#log.logOnce(link.peer as string, 'warn', message, { bufferedBytes });
       link.cut();
       return;

@@ -309,7 +309,7 @@ export class Dispatcher {
     }
     const isBeyond = seq - session.answeredSeq > GATEWAY_LIMITS.maxUnansweredPerSession;
     return isBeyond && session.sentSeq - session.answeredSeq > LIMITS.window
-      ? 'too many operations without an answer'
+      ? 'too many operations are pending: wait for earlier ones'
       : undefined;
   }
 
@@ -323,7 +323,7 @@ export class Dispatcher {
     // Refuse this before the work is done. Afterwards the table would refuse to record it, and it would be done again.
     return table.mayRecord(name, options[OPTION.onceKey])
       ? undefined
-      : 'there is no room to record that this work of `once` is done';
+      : 'the cluster has reached its limit of `once` completions: try again later, and use a shorter `keep`';
   }
 
   /** Returns why the table has no room for a command that adds `bytes`, or undefined. */

@@ -183,7 +183,7 @@ export class KeyedRequests {
     const isFull =
       own.size >= factor * GATEWAY_LIMITS.maxKeyedPerConnection ||
       this.#count >= factor * GATEWAY_LIMITS.maxKeyedPerNode;
-    let problem = isFull ? 'too many keyed requests without an answer' : undefined;
+    let problem = isFull ? 'too many keyed requests are pending: wait for earlier ones' : undefined;
     let bytes = 0;
     // A repeat adds nothing to the table, and its lock may depend on it.
     if (acquisition !== undefined && !table.hasKey(key)) {

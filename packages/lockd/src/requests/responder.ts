@@ -3,7 +3,7 @@ import type { Credential } from '../access/credential.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import type { LocalSession, PendingOpen } from './local-session.ts';
 
-const NO_LEADER = 'no leader: the cluster has no majority, or is electing; try again';
+const NO_LEADER = 'no leader: the cluster has no quorum, or is electing a leader; try again';
 
 /** Who sends a request, as far as the node knows. */
 export interface Caller {
@@ -49,7 +49,14 @@ export abstract class Responder {
   /** Adds the request `id` to `requestCount`, or refuses it. Returns whether it was counted. */
   admit(id: number): boolean {
     if (this.requestCount >= GATEWAY_LIMITS.maxRequestsPerConnection) {
-      this.sendError(0, id, 'LOCKD_OVERLOADED', 'too many requests without an answer', 'not-applied', true);
+      this.sendError(
+        0,
+        id,
+        'LOCKD_OVERLOADED',
+        'too many requests are pending: wait for earlier ones',
+        'not-applied',
+        true,
+      );
       return false;
     }
     this.requestCount++;

@@ -93,7 +93,7 @@ export class Sessions {
   open(responder: Responder, message: RequestOf<'open'>): void {
     const id = message[REQUEST.open.id];
     if (responder.sessions.size + responder.requestCount >= LIMITS.maxSessionsPerConnection) {
-      const text = `at most ${LIMITS.maxSessionsPerConnection} sessions on a connection`;
+      const text = `a connection can have at most ${LIMITS.maxSessionsPerConnection} sessions`;
       responder.sendError(0, id, 'LOCKD_LIMIT', text, 'not-applied', false);
       return;
     }
@@ -129,7 +129,7 @@ export class Sessions {
     const refuse = (code: ErrorCode, text: string): void =>
       responder.sendError(id === 0 ? session : 0, id, code, text, 'not-applied', false);
     if (responder.sessions.size >= LIMITS.maxSessionsPerConnection && !responder.sessions.has(session)) {
-      refuse('LOCKD_LIMIT', `at most ${LIMITS.maxSessionsPerConnection} sessions on a connection`);
+      refuse('LOCKD_LIMIT', `a connection can have at most ${LIMITS.maxSessionsPerConnection} sessions`);
       return;
     }
     const command = attachCommand(message);
@@ -145,7 +145,7 @@ export class Sessions {
       return;
     }
     if (responder.attachCount >= GATEWAY_LIMITS.maxRequestsPerConnection) {
-      refuse('LOCKD_LIMIT', 'too many attaches without an answer');
+      refuse('LOCKD_LIMIT', 'too many attaches are pending: wait for earlier ones');
       return;
     }
     responder.attachCount++;

@@ -252,9 +252,9 @@ export function optionsOf(value: unknown, seq: number, level: number): Options {
   const isConfirmed = level >= 2 && flag(options.confirms, 'confirms');
   const count = (options.count ?? null) === null ? 1 : atLeastOne(options.count, 'count');
   if (count > 1) {
-    if (count > limit) throw new Invalid(`${count} permits were asked for, and the semaphore has ${limit}`);
+    if (count > limit) throw new Invalid(`cannot acquire ${count} permits of a semaphore with a limit of ${limit}`);
     if (count > LIMITS.maxPermitsPerAcquire)
-      throw new Invalid(`at most ${LIMITS.maxPermitsPerAcquire} permits at a time`);
+      throw new Invalid(`one acquire can take at most ${LIMITS.maxPermitsPerAcquire} permits`);
     requireLevel(level, 'several permits in one acquire need');
   }
   const latch = (options.latch ?? null) === null ? 0 : atLeastOne(options.latch, 'latch');

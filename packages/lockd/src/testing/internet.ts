@@ -48,9 +48,9 @@ export interface Direction {
 }
 
 /**
- * Streams between hosts, like those of TCP. A cut holds back everything until it is mended, and nobody is told. Only
- * data of connections that have ended is lost. If a process ends, its connections are closed. If a machine goes dark,
- * they are not. A sender whose connection has ended gets a reset.
+ * A simulated network with TCP-like streams between hosts. A partition silently delays all data until it is healed.
+ * Only data of closed connections is lost. The connections of a process that exits are closed, but those of a machine
+ * that loses power are not. Sending on a closed connection causes a reset.
  */
 export class Internet {
   readonly #world: World;

@@ -12,7 +12,7 @@ import { VirtualTime } from './virtual-time.ts';
 
 /** Options of `testCluster`. */
 export interface TestClusterOptions {
-  /** A whole number. Runs with the same seed have the same leaders and the same times of elections. @default 1 */
+  /** An integer. Runs with the same seed elect the same leaders at the same times. @default 1 */
   readonly seed?: number | undefined;
   /**
    * Moves fake timers along with the cluster's time, like `(ms) => vi.advanceTimersByTime(ms)`. Called for each
@@ -46,9 +46,8 @@ const TIMEOUT_MS = 300_000;
 const LONGEST_WAIT = '168h';
 
 /**
- * Three nodes in memory, which run the same code as real ones, with a clock of their own. Time stands still until a
- * method lets it pass. Things that take no time happen by themselves: a client that asks for a free lock gets it at
- * once.
+ * Three real nodes in memory, on a virtual clock. The clock moves only when a method such as `advance` moves it.
+ * Operations that do not wait, such as acquiring a free lock, complete without that.
  */
 export class TestCluster {
   readonly #seed: number;
@@ -106,7 +105,7 @@ export class TestCluster {
     };
   }
 
-  /** Connects a client of the SDK that uses the cluster's time. */
+  /** Connects an SDK client that uses the virtual clock. */
   async connect(options: TestConnectOptions = {}): Promise<LockClient> {
     if (this.#closing !== undefined) throw new Error('the test cluster is closed');
     this.#connects += 1;
@@ -129,18 +128,18 @@ export class TestCluster {
     return client;
   }
 
-  /** Lets time pass, and does everything that becomes due on the way, in order. */
+  /** Advances the virtual clock, and runs all timers that become due, in order. */
   async advance(duration: Duration): Promise<void> {
     await this.#time.pass(millisecondsOf(duration));
   }
 
   /**
-   * Lets time pass until the promise has settled, and returns its result. Rejects after five minutes of the cluster's
-   * time, because the promise may wait for something that this clock does not move.
+   * Advances the virtual clock until the promise has settled, and settles like it. Rejects if the promise is still
+   * pending after five virtual minutes.
    */
   async advanceUntil<Value>(promise: PromiseLike<Value>): Promise<Value> {
     if (typeof (promise as Partial<PromiseLike<Value>> | undefined)?.then !== 'function')
-      throw invalid('advanceUntil(promise) takes the result of a call, and not the function itself');
+      throw invalid('advanceUntil(promise) needs a promise: call the function, and pass its result');
     let isSettled = false;
     const settled = (): void => {
       isSettled = true;
@@ -152,7 +151,8 @@ export class TestCluster {
   }
 
   /**
-   * Resolves when this much of the cluster's time has passed. For code under test that accepts a function to wait with.
+   * Resolves when the virtual clock has been advanced by `duration`. Pass it to code under test that accepts a sleep
+   * function.
    */
   sleep(duration: Duration): Promise<void> {
     const ms = millisecondsOf(duration);
@@ -168,24 +168,24 @@ export class TestCluster {
   }
 
   /**
-   * Takes the lock from its holder, like a client that steals it. When this resolves, the holder's `signal` has
-   * aborted, and the next waiter has the lock. Rejects if nobody holds the lock. All who share it lose it, and so do all who hold
-   * permits of a semaphore.
+   * Takes a lock from all its holders, or all permits of a semaphore, like a steal. When this resolves, their signals
+   * have aborted, and the next waiter has the lock. Rejects if the lock is not held.
    */
   async loseLock(name: string): Promise<void> {
     // First let clients that have asked for the lock get it.
     await this.#time.settle();
     const rival = await this.#connectRival();
     const { holders } = await this.advanceUntil(rival.inspect(name));
-    if (holders.length === 0) throw new Error(`nobody holds ${JSON.stringify(name)} that could lose it`);
+    if (holders.length === 0)
+      throw new Error(`cannot lose ${JSON.stringify(name)}, because nobody holds it: acquire it first`);
     const lock = await this.advanceUntil(rival.acquire(name, { steal: true }));
     await this.advanceUntil(lock.release());
     await this.#time.settle();
   }
 
   /**
-   * Lets another client take the lock first and keep it for `duration`. Clients that ask for it from now on wait that
-   * much longer. Does not work for a semaphore: there, let a second client of the test take the permits.
+   * Makes another client acquire the lock and hold it for `duration`, so that later requests have to wait. Rejects for
+   * a semaphore: acquire its permits with a second client instead.
    */
   async delayGrant(name: string, duration: Duration): Promise<void> {
     const ms = millisecondsOf(duration);
@@ -201,26 +201,27 @@ export class TestCluster {
   }
 
   /**
-   * Kills the node that leads. Lets time pass until another node serves every client. If no majority is left, nothing
+   * Kills the leader, and advances the virtual clock until all clients have failed over. If no quorum is left, no lock
    * is granted or renewed until `restartNodes`.
    */
   async killLeader(): Promise<void> {
     await this.#time.settle();
     const leader = this.#nodes.find((node) => node.isServing);
-    if (leader === undefined) throw new Error('no node leads: call restartNodes() to restart the killed nodes');
+    if (leader === undefined)
+      throw new Error('the test cluster has no leader: call restartNodes() to restart the killed nodes');
     leader.kill();
     const alive = this.#nodes.filter((node) => node.isAlive);
     if (2 * alive.length > NODES.length) await this.#untilServed();
     else await this.#time.settle();
   }
 
-  /** Starts the killed nodes with the data on their disks. Lets time pass until every client is served. */
+  /** Restarts the killed nodes with their data, and advances the virtual clock until all clients have reconnected. */
   async restartNodes(): Promise<void> {
     for (const node of this.#nodes) node.start();
     await this.#untilServed();
   }
 
-  /** Closes all clients, which releases their locks, and ends the nodes. Calling it again returns the same promise. */
+  /** Closes all clients, which releases their locks, and stops the nodes. Repeated calls return the same promise. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -232,7 +233,7 @@ export class TestCluster {
 
   async #findStallCause(): Promise<string | undefined> {
     if (!this.#time.isAtRest) return undefined;
-    if (!this.#nodes.some((node) => node.isServing)) return 'no node leads';
+    if (!this.#nodes.some((node) => node.isServing)) return 'the test cluster has no leader';
     const rows = await (await this.#rival)?.list();
     const name = rows?.find(({ waiterCount }) => waiterCount > 0)?.name;
     if (name !== undefined) return `a client waits for ${JSON.stringify(name)}`;

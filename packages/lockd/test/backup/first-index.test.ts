@@ -21,7 +21,7 @@ test('two recoveries from one source, a millisecond apart, begin at different in
 test.each([
   ['of 1970', { wallMs: 5000 }, 'in the year 1970'],
   ['of 2100', { wallMs: 4_102_444_800_001 }, 'in the year 2100'],
-  ['earlier than the backup', { writtenMs: TODAY_MS + 3_600_000 }, 'made in the future'],
+  ['earlier than the backup', { writtenMs: TODAY_MS + 3_600_000 }, 'newer than the current time'],
   ['behind the tokens of the source', { sourceIndex: TODAY_MS * 1000 }, 'Pass --above N'],
 ] as const)('a clock %s is refused', (_, wrong, problem) => {
   expect(firstIndex({ ...known, ...wrong })).toEqual({ problem: expect.stringContaining(problem) });

@@ -68,7 +68,7 @@ describe('where a setting comes from', () => {
     expect([settings.integer('heartbeat'), settings.flag('restart')]).toEqual([50, true]);
     expect(settings.oneOf('log-format', ['human', 'json'])).toBe('json');
     expect(() => read('{ // a comment\n  "name": "n1", "heartbeat" }')).toThrow(/line 2, column 29/);
-    expect(() => read('{ "name": "n1", "NAME": "n2" }')).toThrow(/"NAME" is there in two spellings/);
+    expect(() => read('{ "name": "n1", "NAME": "n2" }')).toThrow(/"NAME" is set twice/);
     expect(read('{ "name": "n1", "NAME": "n1" }').text('name')).toBe('n1');
     // Released nodes start with such a file.
     expect(read('{ "name": "n1", "name": "n2" }').text('name')).toBe('n2');
@@ -78,13 +78,13 @@ describe('where a setting comes from', () => {
 
   test.each([
     ['{"client-token": hunter2-long-secret}', /not JSON at line 1, column 18/],
-    ['client-token: hunter2', /not JSON: the file begins with \{ and the first setting/],
+    ['client-token: hunter2', /not JSON: the file must begin with \{ and the first setting/],
     ['{\n  "name": "n1"\n  "client-token": "hunter2"\n}', /not JSON at line 3, column 3/],
     ['{"client-token: hunter2": 1}', /no setting "client-token…"/],
     ['["hunter2"]', /not a JSON object/],
     ['{“name”: "hunter2"}', /line 1, column 2: write straight double quotes/],
     ['{"name": \'hunter2\'}', /line 1, column 10: write straight double quotes/],
-    ['{"client-token": 12345678901234567890}', /"client-token" is a number that JSON rounds: put it in quotes/],
+    ['{"client-token": 12345678901234567890}', /"client-token" is a number that would be rounded: put it in quotes/],
     [' \n', /lockd\.json: the file is empty: write a JSON object/],
     ['{"client-token": "hunter2 na\uFFFDve"}', /not UTF-8 text/],
     ['\uFFFD\uFFFD{\0"\0n\0a\0m\0e\0"\0', /not UTF-8 text/],
@@ -283,7 +283,7 @@ describe('node configuration', () => {
     expect(() => parseInitialCluster('n1=a:1,n2=a:1')).toThrow(/same address/);
     expect(() => parseInitialCluster('n1')).toThrow(/NAME=HOST:PORT/);
     expect(() => parseInitialCluster('n1=10.0.0.256:7201')).toThrow(/--initial-cluster n1.*not an IPv4 address/);
-    expect(() => parseInitialCluster('n1=db?1:7201')).toThrow(/--initial-cluster n1.*no "\?" in its name/);
+    expect(() => parseInitialCluster('n1=db?1:7201')).toThrow(/--initial-cluster n1.*cannot contain "\?"/);
     expect(() => parseInitialCluster('n1=ws://user:SEC=RET@a:1')).toThrow(/^--initial-cluster(?!.*(SEC|RET))/);
   });
 });

@@ -31,7 +31,7 @@ describe('the cluster level', () => {
     const client = await RawClient.connect((await nodes.leader()).clientUrl);
     await client.open('used');
     const held = await askAdmin((await nodes.leader()).clientUrl, 'finish-upgrade');
-    expect(held).toMatchObject({ ok: false, message: expect.stringMatching(/^--cluster-level holds n\d at level 1/) });
+    expect(held).toMatchObject({ ok: false, message: expect.stringMatching(/^--cluster-level pins n\d at level 1/) });
     for (const name of ['n1', 'n2']) {
       await nodes.stopNode(name);
       await nodes.startNode(name, { clusterLevel: LATEST_LEVEL });

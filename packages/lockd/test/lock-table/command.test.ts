@@ -137,7 +137,7 @@ describe('requests from the wire', () => {
 
   test.each<[string, readonly unknown[], string]>([
     ['no name', ['acquire', 1, 1, 0, '', 0], 'LOCKD_INVALID: a name must not be empty'],
-    ['a name too long', ['acquire', 1, 1, 0, 'é'.repeat(300), 0], 'LOCKD_INVALID: a name takes at most 512'],
+    ['a name too long', ['acquire', 1, 1, 0, 'é'.repeat(300), 0], 'LOCKD_INVALID: a name must be at most 512'],
     ['a name that is no string', ['acquire', 1, 1, 0, 5, 0], 'LOCKD_INVALID: a name must be a string'],
     ['a negative wait', ['acquire', 1, 1, 0, 'a', -1], 'LOCKD_INVALID: wait'],
     ['a wait too long', ['acquire', 1, 1, 0, 'a', 1e12], 'LOCKD_INVALID: wait must be at most'],
@@ -200,7 +200,7 @@ describe('requests from the wire', () => {
     [
       'more permits than there are',
       ['acquire', 1, 1, 0, 'a', 0, null, { permits: 3, count: 4 }],
-      'LOCKD_INVALID: 4 permits were asked for, and the semaphore has 3',
+      'LOCKD_INVALID: cannot acquire 4 permits of a semaphore with a limit of 3',
     ],
     ['an operation of a later level', ['confirm', 1, 2, 0, 1], 'LOCKD_PROTOCOL: there is no operation'],
   ])('%s is refused in clear words', (_, message, expected) => {

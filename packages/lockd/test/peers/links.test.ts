@@ -282,9 +282,9 @@ describe('a link between two nodes', () => {
     const [a, b] = [new End('a', { b: oldPortB }), new End('b', { a: portA })];
     await a.start(portA);
     await b.start(portB, oldPortB);
-    await until('the warning', () => b.logged.find((line) => line.includes('does not reach this node')), 15_000);
+    await until('the warning', () => b.logged.find((line) => line.includes('cannot reach this node')), 15_000);
     expect(b.logged.at(-1)).toContain(
-      `cannot reach a peer: it answers, but does not reach this node at 127.0.0.1:${oldPortB}`,
+      `cannot reach a peer: it responds, but cannot reach this node at 127.0.0.1:${oldPortB}`,
     );
     expect(b.transport.dialingWrongAddress()).toEqual(['a']);
     expect(a.transport.dialingWrongAddress()).toEqual([]);

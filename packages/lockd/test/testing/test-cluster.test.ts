@@ -212,7 +212,7 @@ describe("the cluster's time", () => {
 
   test('is not asked to wait for a function, or to call a number', async () => {
     const cluster = await start();
-    await expect(cluster.advanceUntil((() => cluster.sleep(1)) as never)).rejects.toThrow('not the function itself');
+    await expect(cluster.advanceUntil((() => cluster.sleep(1)) as never)).rejects.toThrow('needs a promise');
     await expect(start({ advanceTimers: 5 as never })).rejects.toThrow('`advanceTimers` is a function');
   });
 
@@ -283,7 +283,7 @@ describe('a test that forgot to let time pass', () => {
       await cluster.killLeader();
       await cluster.killLeader();
     });
-    expect(await leaderless).toMatch(/no node leads/);
+    expect(await leaderless).toMatch(/the test cluster has no leader/);
   });
 });
 

@@ -61,6 +61,6 @@ test('a lock and a permit of one name, one under the other, are a deadlock that 
   for (const call of calls)
     await expect(cluster.advanceUntil(call())).rejects.toMatchObject({
       code: 'LOCKD_SELF_DEADLOCK',
-      message: expect.stringMatching(/^"jobs" is held by .* release it before;/),
+      message: expect.stringMatching(/^"jobs" is already held by .* release the lock first;/),
     });
 });

@@ -45,7 +45,7 @@ export async function claimDirectory(directory: string): Promise<() => void> {
 function inUse(directory: string): StorageError {
   return new StorageError(
     'STORAGE_LOCKED',
-    `this process itself, and not another process, already uses the data directory ${directory}`,
+    `another node in this process already uses the data directory ${directory}`,
   );
 }
 

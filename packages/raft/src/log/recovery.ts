@@ -153,7 +153,7 @@ function damageReason(error: unknown): string | undefined {
 function refuseCorruption(corruptionLines: readonly string[], isDurable: boolean): void {
   const [first] = corruptionLines;
   if (first !== undefined)
-    throw new Damaged(`the log's database dropped what it could not read: ${first.trim()}`, isDurable);
+    throw new Damaged(`the log's database dropped unreadable records: ${first.trim()}`, isDurable);
 }
 
 /** Reads the identity file. Returns undefined if the directory was never used, or if its creation was interrupted. */
@@ -173,7 +173,7 @@ async function readIdentity(
   }
   // The identity file is written last. Without it nothing was ever promised, unless the file was lost and other traces
   // are left.
-  const missing = 'the identity file is missing beside data';
+  const missing = 'the directory has data, but its identity file is missing';
   if ((await disk.listFiles()).some((name) => name.startsWith(SNAPSHOT_PREFIX) && !name.endsWith('.tmp'))) {
     throw new Damaged(missing, true);
   }
@@ -191,7 +191,7 @@ async function createDirectory(disk: Disk, instanceId: string): Promise<OpenDire
   try {
     await database.scan((key) => {
       // Left from an interrupted creation; anything else means that identity and marker were lost.
-      if (key !== KEYS.instance) throw new Damaged('the identity file is missing beside data', true);
+      if (key !== KEYS.instance) throw new Damaged('the directory has data, but its identity file is missing', true);
     });
     await database.batch([{ type: 'put', key: KEYS.instance, value: encodeText(instanceId) }], { sync: true });
     const marker: Marker = {
@@ -295,7 +295,7 @@ async function verifySnapshot(disk: Disk, snapshot: NamedSnapshot): Promise<void
     const hash = new ContentHash();
     for (let offset = 0; offset < snapshot.byteLength; ) {
       const chunk = await source.read(offset, READ_BYTES);
-      if (chunk.length === 0) throw new Damaged(`the snapshot file ${snapshot.file} is cut short`);
+      if (chunk.length === 0) throw new Damaged(`the snapshot file ${snapshot.file} is truncated`);
       hash.update(chunk);
       offset += chunk.length;
     }

@@ -250,13 +250,13 @@ export class Members {
     if (seen !== undefined && seen.incarnation > incarnation) {
       return refuse(
         'superseded',
-        `${peer} comes with start ${incarnation} of its data directory, after start ${seen.incarnation}`,
+        `${peer} may run on an older copy of its data directory: it reports start ${incarnation}, after start ${seen.incarnation}`,
       );
     }
     if (seen !== undefined && isOfAnotherCopy(seen, identity)) {
       return refuse(
         'superseded',
-        `${peer} comes with start ${incarnation} of its data directory, which had another start ${seen.incarnation}`,
+        `${peer} may run on a copy of its data directory: it reports start ${incarnation}, but a different start ${seen.incarnation} was seen`,
       );
     }
     const known = this.#shown.get(peer)?.instanceId;
@@ -268,7 +268,7 @@ export class Members {
       known !== instanceId &&
       configuration.voters.includes(peer)
     ) {
-      return refuse('another-instance', `${peer} came with data directory ${known}, now with ${instanceId}`);
+      return refuse('another-instance', `${peer} had data directory ${known}, and now has ${instanceId}`);
     }
     // If this node may be behind, the two may need each other.
     const isRemoved = this.registry.hasRemoved(instanceId) && !isMember(configuration, peer);

@@ -419,7 +419,7 @@ export class Lifecycle {
     const { dependencies, condition } = this.#parts;
     const { stateMachine } = dependencies;
     if (stateMachine.reset === undefined) {
-      condition.set('stopped', 'there is room again: start the process again');
+      condition.set('stopped', 'disk space is available again: restart the process');
       return;
     }
     await this.#recoverAgain();

@@ -39,7 +39,7 @@ export async function restoreSnapshot(parts: {
     const writer = stateMachine.beginRestore();
     while (offset < source.byteLength) {
       const chunk = await source.read(offset, SNAPSHOT_CHUNK_BYTES);
-      if (chunk.length === 0) throw new StorageError('STORAGE_DAMAGED', 'the snapshot is cut short');
+      if (chunk.length === 0) throw new StorageError('STORAGE_DAMAGED', 'the snapshot is truncated');
       for (let from = 0; from < chunk.length; from += RESTORE_PIECE_BYTES)
         await inTurn(() => writer.write(chunk.subarray(from, from + RESTORE_PIECE_BYTES)));
       offset += chunk.length;

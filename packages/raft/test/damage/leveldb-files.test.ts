@@ -280,7 +280,11 @@ test('a start that is stopped while another process reads the log first does not
 describe('messages for the operator', () => {
   const cases: readonly [string, (directory: string) => Promise<void>, RegExp][] = [
     ['a deleted marker', (directory) => rm(path.join(directory, 'marker')), /marker file is missing/],
-    ['a deleted identity', (directory) => rm(path.join(directory, 'identity')), /identity file is missing beside data/],
+    [
+      'a deleted identity',
+      (directory) => rm(path.join(directory, 'identity')),
+      /has data, but its identity file is missing/,
+    ],
     ['a deleted database', (directory) => rm(path.join(directory, 'log'), { recursive: true }), /database is missing/],
     [
       'a deleted write-ahead file',

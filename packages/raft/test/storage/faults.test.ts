@@ -339,7 +339,7 @@ describe('damage', () => {
   test('a complaint alone is enough', async () => {
     const made = await filled();
     made.disk.forgetBatches(0, { complains: true });
-    expect(await reasonOf(made)).toMatch(/dropped what it could not read/);
+    expect(await reasonOf(made)).toMatch(/dropped unreadable records/);
   });
 
   test('a complaint that opening brings, and the next opening does not, is remembered', async () => {
@@ -353,7 +353,7 @@ describe('damage', () => {
     const store = new LogStore(mounted, made.clock, { newInstanceId: () => 'i' });
     expect(await store.recover()).toHaveProperty('damage');
     made.disk.kill();
-    expect(await reasonOf(made)).toMatch(/dropped what it could not read/);
+    expect(await reasonOf(made)).toMatch(/dropped unreadable records/);
   });
 
   test('a flipped bit or a lost record anywhere is refused', async () => {
@@ -416,7 +416,7 @@ describe('damage', () => {
     const { keys } = made.disk.names();
     for (const key of keys) made.disk.remove({ key });
     for (const file of ['identity', 'marker']) made.disk.remove({ file });
-    expect(await reasonOf(made)).toMatch(/identity file is missing beside data/);
+    expect(await reasonOf(made)).toMatch(/has data, but its identity file is missing/);
   });
 
   test('a hole in what compaction has deleted is none in the log, and what came back before it goes', async () => {
