@@ -72,7 +72,7 @@ describe('the README and the guides, as written', () => {
     writeFileSync(file, snippet);
     try {
       const { stdout } = await execute(process.execPath, [file]);
-      expect(stdout).toMatch(/^holding report with token \d+$/m);
+      expect(stdout).toMatch(/^holding report with fencing token \d+$/m);
     } finally {
       rmSync(file);
       rmSync(directory, { recursive: true });
