@@ -73,7 +73,7 @@ describe('where `connect` goes', () => {
   test('what cannot be an address is refused at once, or left out with a warning', () => {
     const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     expect(() => targetOf({ endpoints: ['a;b'] })).toThrow(/`endpoints`: "a;b": a host name cannot contain ";"/);
-    expect(() => targetOf({ endpoints: ['a', 'a;b'], strict: true })).toThrow(/no ";"/);
+    expect(() => targetOf({ endpoints: ['a', 'a;b'], strict: true })).toThrow(/cannot contain ";"/);
     expect(targetOf({ endpoints: ['a', 'a;b'] }).endpoints).toHaveLength(2);
     expect(warnings.mock.calls).toMatchObject([[expect.stringMatching(/a;b.*ignored/), {}]]);
     warnings.mockRestore();
@@ -81,7 +81,7 @@ describe('where `connect` goes', () => {
 
   test('may be said without options', async () => {
     const open = connect as unknown as (endpoints: string | readonly string[] | null) => Promise<unknown>;
-    for (const endpoints of ['a;b', ['a;b']]) await expect(open(endpoints)).rejects.toThrow(/no ";"/);
+    for (const endpoints of ['a;b', ['a;b']]) await expect(open(endpoints)).rejects.toThrow(/cannot contain ";"/);
     await expect(open(null)).rejects.toThrow(/connect needs `endpoints`.*LOCKD_ENDPOINTS/);
   });
 

@@ -39,7 +39,10 @@ describe('endpoints as people write them', () => {
   test.each(['7101', ':7101', 'a;b', 'ftp://a', 'ws://', 'ws://[', 'a:99999', '10.0.0.256', '::1', 'ws://a/#b'])(
     '%j cannot be an address',
     (given) => {
-      expect(readEndpoints(given)).toMatchObject({ isUsable: false, problem: expect.stringMatching(/: .*give|leave/) });
+      expect(readEndpoints(given)).toMatchObject({
+        isUsable: false,
+        problem: expect.stringMatching(/: .*(give|use the address|remove it)/),
+      });
     },
   );
 

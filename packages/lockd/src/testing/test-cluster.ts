@@ -83,7 +83,7 @@ export class TestCluster {
   static async start({ seed = 1, advanceTimers }: TestClusterOptions): Promise<TestCluster> {
     if (!Number.isSafeInteger(seed)) throw invalid('`seed` must be an integer');
     if (advanceTimers !== undefined && typeof advanceTimers !== 'function')
-      throw invalid('`advanceTimers` is a function, like (ms) => vi.advanceTimersByTime(ms)');
+      throw invalid('`advanceTimers` must be a function, like (ms) => vi.advanceTimersByTime(ms)');
     const cluster = new TestCluster(seed);
     await cluster.restartNodes();
     // Set this only now: the first election is no part of the test.
@@ -283,7 +283,7 @@ export function testCluster(options: TestClusterOptions = {}): Promise<TestClust
 function millisecondsOf(duration: Duration): number {
   const ms = durationMs(duration);
   if (ms === undefined)
-    throw invalid(`a duration is a number of milliseconds, or a string with units (${DURATION_UNITS})`);
+    throw invalid(`a duration must be a number of milliseconds, or a string with units (${DURATION_UNITS})`);
   return ms;
 }
 

@@ -83,7 +83,7 @@ describe('a node in a worker thread, as built', { timeout: 60_000 }, () => {
     const other = await alone();
     const attempts: readonly (readonly [object, string, RegExp])[] = [
       [{ ...other, listenClient: configuration.listenClient }, 'listen', /in use/],
-      [{ ...other, dataDir: configuration.dataDir }, 'data-directory', /another process/],
+      [{ ...other, dataDir: configuration.dataDir }, 'data-directory', /another node in this process/],
       [{ ...other, name: 'n2' }, 'configuration', /n2 is not one of n1/],
       [{ ...other, onReady: () => undefined }, 'configuration', /could not be cloned/],
     ];

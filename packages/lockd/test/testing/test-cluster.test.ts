@@ -213,7 +213,7 @@ describe("the cluster's time", () => {
   test('is not asked to wait for a function, or to call a number', async () => {
     const cluster = await start();
     await expect(cluster.advanceUntil((() => cluster.sleep(1)) as never)).rejects.toThrow('needs a promise');
-    await expect(start({ advanceTimers: 5 as never })).rejects.toThrow('`advanceTimers` is a function');
+    await expect(start({ advanceTimers: 5 as never })).rejects.toThrow('`advanceTimers` must be a function');
   });
 
   test('does not go on for ever for something that never comes', async () => {
@@ -377,7 +377,7 @@ describe('what cannot be is refused in so many words', () => {
   test('a loss without a holder, permits that are to be late, a leader to be killed where none is', async () => {
     const cluster = await start();
     const client = await cluster.connect();
-    await expect(cluster.loseLock('invoice:7')).rejects.toThrow('nobody holds "invoice:7"');
+    await expect(cluster.loseLock('invoice:7')).rejects.toThrow('cannot lose "invoice:7", because nobody holds it');
     await client.semaphore('api', { limit: 2 }).acquire();
     await expect(cluster.delayGrant('api', '1s')).rejects.toMatchObject({ code: 'LOCKD_KIND_MISMATCH' });
     await cluster.killLeader();
