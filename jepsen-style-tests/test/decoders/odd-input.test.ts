@@ -82,23 +82,27 @@ function hasExtension(bytes: Uint8Array): boolean {
   return bytes.some((byte) => byte === 0xc1 || (byte >= 0xc7 && byte <= 0xc9) || (byte >= 0xd4 && byte <= 0xd8));
 }
 
-/** Items of frames that the release does not know. They are sent only at a cluster level that all members know. */
+/** Items that the release does not know, which are sent only to nodes that do, and pings, whose fields it ignores. */
 function isNewItem(text: string): boolean {
-  return /"type":"state-(sum|differs)"/.test(text);
+  return /"type":"(state-sum|state-differs|history|history-answer)"|"kind":"ping"/.test(text);
 }
 
 const frame = fc.array(message, { minLength: 1, maxLength: 3 });
 
 function parseAll(version: Decoders, bytes: Uint8Array | string): unknown {
-  const { jsonCodec, msgpackCodec, parseClientMessage, parseServerMessage } = version.protocol;
+  const { jsonCodec, msgpackCodec } = version.protocol;
   const codec = typeof bytes === 'string' ? jsonCodec : msgpackCodec;
-  const kinds = [parseClientMessage, parseServerMessage];
   const raw = (): Protocol.RawMessage[] => codec.decode(bytes);
   // Parsers change messages in place.
-  return kinds.map((parse) =>
-    raw()
-      .map((_, place) => outcomeOf(() => parse(raw()[place] as Protocol.RawMessage)))
-      .map(nameOnly),
+  return (['parseClientMessage', 'parseServerMessage'] as const).map((parser) =>
+    raw().map((_, place) => {
+      const parsedBy = ({ protocol }: Decoders): unknown =>
+        nameOnly(outcomeOf(() => protocol[parser](raw()[place] as Protocol.RawMessage)));
+      const parsed = parsedBy(version);
+      // The release ignores messages of later versions. They may be accepted or refused today, but must not crash.
+      const isLater = parsedBy(released) === undefined;
+      return isLater && (typeof parsed !== 'string' || parsed === 'ProtocolError') ? undefined : parsed;
+    }),
   );
 }
 
@@ -136,6 +140,10 @@ describe('odd input', () => {
       }),
       { numRuns: numRuns * 4 },
     );
+  });
+
+  test('the release accepts a ping with a stamp', () => {
+    expect(released.peers.unpackFrame(today.peers.packFrame([[30, 1, 2, 3]]), 'n1', 'n2')).toEqual([{ kind: 'ping' }]);
   });
 
   test('messages in MessagePack, of clients and of servers', () => {
