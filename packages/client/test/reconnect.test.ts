@@ -1,4 +1,5 @@
 import type { Transport } from '@lockd/client';
+import { SESSION_ENDING } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
 import { ScriptedCluster } from './support/scripted-cluster.ts';
 import { connected, connecting, outcome, soon } from './support/setup.ts';
@@ -644,6 +645,20 @@ describe("with onDisconnect: 'release'", () => {
     await world.advance(20_000);
     expect(lock.held).toBe(true);
     await soon(world, lock.release());
+    await world.advance(60_000);
+    expect(cluster.session.connection?.endpoint).toBe('fake://n2');
+  });
+
+  test('while an operator ends its session, it keeps the connection until its locks are released', async () => {
+    const { world, cluster, lock } = await bound();
+    const { connection, id } = cluster.session;
+    connection?.push(['session-ended', id, SESSION_ENDING]);
+    await world.settle();
+    cluster.elect('fake://n2');
+    await world.advance(3000);
+    expect([lock.held, cluster.session.connection?.endpoint]).toEqual([false, 'fake://n1']);
+    expect(cluster.holder('a')?.session).toBe(id);
+    await lock.release().catch(() => {});
     await world.advance(60_000);
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });

@@ -583,7 +583,10 @@ export class ClientCore implements RequestHost {
   }
 
   get mayMove(): boolean {
-    return this.#options.openOptions?.releaseOnDisconnect !== true || !this.hasRequests;
+    return (
+      this.#options.openOptions?.releaseOnDisconnect !== true ||
+      !(this.hasRequests || this.#sessionManager.hasLingering)
+    );
   }
 
   onLink(link: Link, isAttaching: boolean, now: Instant): void {

@@ -80,6 +80,11 @@ export class SessionManager {
     return this.#current.id !== 0 && !this.#current.isOver;
   }
 
+  /** Whether work may still run under the locks of a session that an operator is ending. */
+  get hasLingering(): boolean {
+    return this.#closing.some(({ lingering }) => (lingering?.size ?? 0) > 0);
+  }
+
   get #isLinked(): boolean {
     return this.#host.connector.link !== undefined;
   }
