@@ -85,6 +85,9 @@ interface HandledEntry<Message> extends Rule<Message> {
 export type Entry<Message> = OperationEntry<Message> | HandledEntry<Message>;
 export type OperationMessage = Extract<ClientMessage, readonly [string, number, number, number, ...unknown[]]>;
 
+/** Most holders of a shared lock that are searched for the victim of a steal. */
+const MAX_HOLDS_SEARCHED = 100;
+
 const NO_NAMES: readonly string[] = [];
 const OWN = { access: (): Access => 'own', names: (): readonly string[] => NO_NAMES };
 
@@ -195,11 +198,18 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     },
     audit({ table, audit }, caller, message) {
       const name = nameOf(message[REQUEST.acquire.name]);
-      const holder = table.firstHolder(name);
-      if (holder?.session === message[OPERATION.session]) return;
-      // This node may be behind the log, so with an access file even the steal of a free name is logged.
-      if (!table.isTaken(name) && caller.credential === undefined) return;
-      audit.tookByForce(name, holder, caller, message[REQUEST.acquire.options]?.metadata ?? {});
+      const holds = table.holdsOf(name, MAX_HOLDS_SEARCHED);
+      const other = holds.find(({ session }) => session.id !== message[OPERATION.session]);
+      const isOwn = holds.length > 0 && other === undefined && table.holderCount(name) <= holds.length;
+      // This node may be behind the log, so with an access file every steal is logged.
+      if ((isOwn || !table.isTaken(name)) && caller.credential === undefined) return;
+      const hold = other ?? holds[0];
+      const victim = hold && {
+        session: hold.session.id,
+        token: hold.token,
+        identity: identityFrom(hold.session.identity),
+      };
+      audit.tookByForce(name, victim, caller, message[REQUEST.acquire.options]?.metadata ?? {});
     },
   },
   'acquire-all': {

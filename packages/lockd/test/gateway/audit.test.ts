@@ -55,6 +55,23 @@ describe('who takes a lock from its holder', () => {
       expect(lines[0]).toContain(part);
   });
 
+  test('is in the log if its own session is the first of several readers, but not if it is the only one', () => {
+    const bench = new GatewayBench();
+    const { lines } = bench.node('n1');
+    const [thief, reader] = [bench.connect('n1'), bench.connect('n1')];
+    const [session, victim] = [opened(bench, thief, 'thief'), opened(bench, reader, 'reader')];
+    thief.say(['acquire', session, 1, 0, 'own', 0, null, { mode: 'shared' }]);
+    thief.say(['acquire', session, 2, 0, 'shared', 0, null, { mode: 'shared' }]);
+    bench.turn();
+    reader.say(['acquire', victim, 1, 0, 'shared', 0, null, { mode: 'shared' }]);
+    bench.turn();
+    thief.say(['acquire', session, 3, 0, 'own', 0, null, { steal: true }]);
+    thief.say(['acquire', session, 4, 0, 'shared', 0, null, { steal: true }]);
+    bench.turn();
+    expect(reader.all('ended')).toHaveLength(1);
+    expect(lines).toEqual([expect.stringMatching(`steals a lock from its holder lock=shared .*fromSession=${victim}`)]);
+  });
+
   test('is in the log under the whole name, as commands show it, and a long reason is cut between two characters', () => {
     const bench = new GatewayBench();
     const { lines } = bench.node('n1');
