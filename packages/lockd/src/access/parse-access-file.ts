@@ -122,6 +122,7 @@ function lineAt(text: string, offset: number): number {
 
 /** `rest` is the text from the mistake on. */
 function syntaxProblem(rest: string): string {
+  if (rest.startsWith('```')) return 'not JSON: remove the ``` lines of the Markdown code block';
   if (!rest.includes('}') && !rest.startsWith('#'))
     return 'the file ends too early: it is still being written, or a closing quote or bracket is missing';
   if (rest.startsWith('#')) return 'a comment must begin with //, not with #';
@@ -236,7 +237,8 @@ function listedSubject(value: Value): string {
   );
 }
 
-const ATTRIBUTE = /\s*([\w.]+)\s*=\s*("(?:[^"\\]|\\.)*"\s*|(?:[^,\\]|\\.)+)(?:,|$)/gy;
+/** Only plain spaces around a value are dropped: with another kind of space, it is another subject. */
+const ATTRIBUTE = /\s*([\w.]+)\s*= *("(?:[^"\\]|\\.)*"\s*|(?:[^,\\]|\\.)+)(?:,|$)/gy;
 
 /**
  * Returns one text for all spellings of a certificate's subject, or undefined if `subject` is none. Tools differ in the order of the attributes, in spaces and
@@ -247,7 +249,7 @@ export function subjectKey(subject: string): string | undefined {
   if (matches.length === 0 || matches.map(([whole]) => whole).join('') !== subject) return undefined;
   const attributes = matches.map(([, type = '', written = '']) => {
     const value = written
-      .replace(/(?<!\\)\s+$/, '')
+      .replace(/(?<!\\)[ \t\r\n]+$/, '')
       .replace(/^"(.*)"$/, '$1')
       // OpenSSL writes the bytes of other characters than ASCII in hexadecimal.
       .replace(/((?:\\[\dA-F]{2})+)|\\(.)/gi, (_, bytes: string | undefined, character: string) =>

@@ -95,6 +95,7 @@ test.each([
   [FILE.replace('billing', 'the team'), 2, /name of a credential/],
   [`{\n"billing": "${TOKEN}"}`, 2, /must be an object/],
   [`\n[${FILE}]`, 2, /must be a JSON object/],
+  [['```json', FILE, '```'].join('\n'), 1, /Markdown code block/],
   [`${FILE}{}`, 7, /not JSON/],
   ['// nothing yet\n', 1, /empty: write \{\}/],
   [Buffer.from(FILE, 'utf16le').toString(), 1, /not UTF-8/],
@@ -148,6 +149,12 @@ test.each(['CN=Jörg, O=Acme\\, Inc', 'subject=O = "Acme, Inc", CN = J\\C3\\B6rg
     ]);
   },
 );
+
+test('a certificate whose name has an additional Unicode space is not the listed one', () => {
+  const { file } = open(JSON.stringify({ ops: { certificate: 'CN = ops , O=Acme\n' } }));
+  const subjects = ['CN=ops, O=Acme', 'CN=ops\u00a0, O=Acme', 'CN=\u2003ops, O=Acme', 'CN=ops, O=Acme\ufeff'];
+  expect(subjects.filter((subject) => file.bySubject(subject) !== undefined)).toEqual(['CN=ops, O=Acme']);
+});
 
 test('a hash that was made with echo matches', () => {
   expect(open(FILE.replace(HASH, hashOf(`${TOKEN}\n`))).file.byToken(TOKEN)).toBeDefined();
