@@ -43,6 +43,11 @@ export class Credential {
     return this.#prefixes.see[0] === '';
   }
 
+  /** Whether it can free locks of others or change the cluster. */
+  get mayOperate(): boolean {
+    return this.isAdmin || this.#prefixes.force.length > 0;
+  }
+
   /** Equal for entries that grant the same. */
   toJSON(): unknown {
     return [this.name, this.#prefixes, this.isAdmin, this.quota];

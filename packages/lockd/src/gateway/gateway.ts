@@ -19,7 +19,7 @@ import type { LeaseManager } from '../leases/lease-manager.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { AppSender, GatewayPayload } from '../peers/app-payload.ts';
-import { Audit, COMMAND_CLIENT } from '../requests/audit.ts';
+import { Audit, isOperator } from '../requests/audit.ts';
 import { CommandRoute } from '../requests/command-route.ts';
 import { Dispatcher } from '../requests/dispatcher.ts';
 import { KeyedRequests } from '../requests/keyed-requests.ts';
@@ -500,11 +500,11 @@ export class Gateway {
     connection.caller = { ...caller, identity: hello.identity };
     if (connection.isOverflow) {
       // A client sets `onlyLeader` when it selects a node for its sessions. Operators get in even at the bound.
-      if (hello.onlyLeader === true && hello.client !== COMMAND_CLIENT) {
+      if (hello.onlyLeader === true && !isOperator(caller)) {
         connection.reject(TOO_MANY);
         return;
       }
-      connection.isOverflow = hello.client !== COMMAND_CLIENT;
+      connection.isOverflow = !isOperator(caller);
     }
     if (hello.onlyLeader === true && driver.condition() === 'quarantined') {
       connection.reject(`${self} is quarantined: see lockd status`);

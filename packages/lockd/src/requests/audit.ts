@@ -5,7 +5,12 @@ import { identityWords } from '../support/owner-text.ts';
 import type { Caller } from './responder.ts';
 
 /** Name that the `lockd` command gives in its hello. `lockd run` has another name. */
-export const COMMAND_CLIENT = 'lockd-cli';
+const COMMAND_CLIENT = 'lockd-cli';
+
+/** Whether the caller may use the connections and the memory that are reserved for operators. Any client can send the command's name. */
+export function isOperator({ client, credential }: Caller): boolean {
+  return client === COMMAND_CLIENT && credential?.mayOperate !== false;
+}
 
 /**
  * Lines for each kind of event and each credential. Further events are only counted, because an application may take locks by force all day. The limits

@@ -15,7 +15,7 @@ import {
 } from '../lock-table/commands/definitions.ts';
 import { BYTES, commandBytes, completionBytes } from '../lock-table/state/footprint.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
-import { COMMAND_CLIENT } from './audit.ts';
+import { isOperator } from './audit.ts';
 import type { CommandRoute } from './command-route.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import type { LocalSession } from './local-session.ts';
@@ -339,7 +339,7 @@ export class Dispatcher {
       command[OPCODE] === OP.acquire &&
       command[COMMAND.acquire.options]?.[OPTION.steal] === 1 &&
       table.firstHolder(command[COMMAND.acquire.name]) !== undefined;
-    const mayUseReserve = isForcedRelease || caller.client === COMMAND_CLIENT;
+    const mayUseReserve = isForcedRelease || isOperator(caller);
     return mayUseReserve && memory.hasRoomFor(bytes, CEILING.operator) ? undefined : memory.refusal();
   }
 }

@@ -301,6 +301,35 @@ describe('authentication', () => {
   });
 });
 
+describe.each([
+  ['app', false],
+  ['force', true],
+  ['admin', true],
+  [ROOT, true],
+])('the credential %s with the client name of the command', (who, isOperator) => {
+  const entries = { app: { use: '' }, force: { force: 'a/' }, admin: { admin: true } };
+  const hello = { credentials: tokenOf(who), client: 'lockd-cli', onlyLeader: true };
+  const open = ['open', 1, 'nonce', 15_000, 0, null] as const;
+
+  test(`gets a reserved connection: ${isOperator}`, () => {
+    const connection = new AccessBench(entries).connect('n1', { isVisitor: true }, hello);
+    expect(connection.received.map(kindOf)).toEqual([isOperator ? 'welcome' : 'LOCKD_OVERLOADED']);
+  });
+
+  test(`gets reserved memory: ${isOperator}`, () => {
+    const bench = new AccessBench(entries);
+    bench.budgets.set('n1', 100_000);
+    bench.elect('n1');
+    const greedy = bench.client('app');
+    for (const options of [{ metadata: { note: 'x'.repeat(1000) } }, null])
+      while (greedy.seq < 1000 && kindOf(greedy.operate('acquire', `${greedy.seq}`, 0, null, options)) === 'granted');
+    const connection = bench.connect('n1', {}, hello);
+    connection.say(open);
+    bench.turn();
+    expect(connection.received.map(kindOf)).toEqual(['welcome', isOperator ? 'opened' : 'LOCKD_OVERLOADED']);
+  });
+});
+
 describe('the audit log', () => {
   test('names the credential and the reason of every forced and administrative act, while applications steal without end', () => {
     const bench = new AccessBench({ app: { force: 'a/' }, other: { force: 'b/' }, oncall: { force: '', admin: true } });
