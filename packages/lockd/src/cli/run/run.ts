@@ -66,8 +66,10 @@ export async function run(name: string, command: readonly string[], settings: Se
     try {
       return await acquireAndRun(client, request, interrupted.signal, (lock) => {
         stopPrinting?.();
+        // This adds the handlers that forward signals. In a moment without any handler, a signal would end this process.
+        const guarded = runGuarded(client, lock, command, { close: settings.flag('close') });
         for (const signal of FORWARDED) process.off(signal, onSignal);
-        return runGuarded(client, lock, command, { close: settings.flag('close') });
+        return guarded;
       });
     } finally {
       stopPrinting?.();
