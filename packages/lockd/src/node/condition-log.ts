@@ -8,11 +8,14 @@ import { STALL_REMEDY } from './remedies.ts';
  */
 export class ConditionLog {
   readonly #logger: Logger;
+  readonly #isRemovalRoutine: boolean;
   #condition: NodeCondition | undefined;
   readonly #reasons = new Set<string | undefined>();
 
-  constructor(log: Logger) {
+  /** `isRemovalRoutine` is true for the nodes of `embed`, which every deploy removes. */
+  constructor(log: Logger, isRemovalRoutine = false) {
     this.#logger = log;
+    this.#isRemovalRoutine = isRemovalRoutine;
   }
 
   log(condition: NodeCondition, reason: string | undefined): void {
@@ -24,6 +27,7 @@ export class ConditionLog {
     else if (condition === 'joining') this.#logger.info('waiting to join the cluster', { condition, reason });
     // This node still votes and acknowledges entries.
     else if (condition === 'disk-full') this.#logger.error('refusing new locks', { condition, reason });
+    else if (condition === 'removed' && this.#isRemovalRoutine) this.#logger.info('not serving', { condition, reason });
     else this.#logger.error('not serving', { condition, reason });
   }
 

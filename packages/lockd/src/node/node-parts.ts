@@ -322,7 +322,7 @@ export async function openParts(
     timeKeeper: new TimeKeeper({ clock, driver, table }),
     deadlocks: new DeadlockDetector({ clock, log, driver, table, turns }),
     diskHandover: new DiskHandover({ self, clock, electionTimeoutMs, driver }),
-    conditionLog: new ConditionLog(log),
+    conditionLog: new ConditionLog(log, hasSeats),
     roleLog: new RoleLog(log, () => driver.pendingWriteMs > electionTimeoutMs),
   };
 }

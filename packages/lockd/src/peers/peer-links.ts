@@ -412,7 +412,8 @@ export class PeerLinks {
     const peer = this.#peers.get(link.peer);
     if (peer === undefined) return;
     peer.refused();
-    this.#log.logOnce(peer.name, 'error', 'refused by a peer', { code, reason });
+    // A removal is logged once, as the node's condition.
+    this.#log.logOnce(peer.name, code === 'removed' ? 'info' : 'error', 'refused by a peer', { code, reason });
     this.#dependencies?.handler.onRefused(peer.name, code, reason);
     // The member itself must find its place free, so end all links.
     if (this.#isApart) for (const { link: open } of this.#peers.values()) open?.goodbye('this node may be a copy');

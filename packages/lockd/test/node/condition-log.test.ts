@@ -19,3 +19,14 @@ test('a node with a full disk, which still votes, is not logged as not serving',
   log.log('damaged', 'the log has a gap');
   expect(lines).toEqual(['refusing new locks', 'not serving']);
 });
+
+test('the removal of an embedded node is not an error', () => {
+  const errors: unknown[] = [];
+  const log = new ConditionLog(
+    { ...silentLogger, error: (_message, fields) => errors.push(fields?.['condition']) },
+    true,
+  );
+  log.log('removed', 'a deploy');
+  log.log('damaged', 'the log has a gap');
+  expect(errors).toEqual(['damaged']);
+});
