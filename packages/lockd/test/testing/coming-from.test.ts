@@ -5,10 +5,9 @@ import { type TestCluster, testCluster } from 'lockd/testing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
 const PAGE = readFileSync(new URL('../../../../docs/guides/migrating.md', import.meta.url), 'utf8');
-const LINES = [...PAGE.matchAll(/^\|([^|]*)\| `([^`]*)` \|/gm)].map(([, there = '', here = '']) => [
-  there.trim(),
-  here,
-]);
+const LINES = [...PAGE.slice(PAGE.indexOf('## Moving to the SDK')).matchAll(/^\|([^|]*)\| `([^`]*)` \|/gm)].map(
+  ([, there = '', here = '']) => [there.trim(), here],
+);
 
 let cluster: TestCluster;
 let client: LockClient;
@@ -165,6 +164,12 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     void election.run(() => new Promise(() => {}), { metadata: { host: 'h1' } });
     await cluster.advance(0);
     expect(await run(code)).toMatchObject({ metadata: { host: 'h1' } });
+  },
+  'client.election(name).observe()': async (code) => {
+    const leaders = run<ReturnType<Election['observe']>>(code);
+    expect((await leaders.next()).value).toBeUndefined();
+    void other.election('x').run(() => new Promise(() => {}), { metadata: { host: 'h1' } });
+    expect((await until(leaders.next())).value).toMatchObject({ metadata: { host: 'h1' } });
   },
   "client.acquire(name, { mode: 'shared' })": async (code) => {
     await other.acquire('x', { mode: 'shared' });
