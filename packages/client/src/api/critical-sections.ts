@@ -3,6 +3,7 @@ import { LockLost } from '../errors/errors.ts';
 import type { Hold } from '../requests/hold.ts';
 import type { ReleaseTimeout } from '../requests/release-timeout.ts';
 import type { SignalSource } from '../requests/request-host.ts';
+import { ChurnMap } from '../session/churn-map.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
 
@@ -24,7 +25,7 @@ export class CriticalSections {
   onEnd: () => void = () => {};
   readonly #holding: HoldingContext;
   readonly #releaseTimeout: ReleaseTimeout;
-  readonly #running = new Set<HeldLock>();
+  readonly #running = new ChurnMap<HeldLock, HeldLock>();
   readonly #jobs = new Set<HeldLock>();
   readonly #leading = new Set<HeldLock>();
   #closeWaiters: readonly CloseWaiter[] = [];
@@ -46,7 +47,7 @@ export class CriticalSections {
 
   /** The running bodies that enclose the current call, if the runtime tracks async context. */
   enclosing(): readonly HeldLock[] {
-    return this.#holding.enclosing().filter((lock) => this.#running.has(lock));
+    return this.#holding.enclosing().filter((lock) => this.#running.get(lock) !== undefined);
   }
 
   /**
@@ -110,7 +111,7 @@ export class CriticalSections {
     const loss = hold.loss();
     if (loss !== undefined) throw loss;
     this.addSignalToJobs(hold);
-    this.#running.add(lock);
+    this.#running.set(lock, lock);
     // Query builders do their work in `then`, which must run in the body's async context too.
     return this.#holding.run(lock, () => Promise.resolve(body(lock)), isDeclared);
   }
@@ -142,7 +143,7 @@ export class CriticalSections {
   async job<Value>(lock: HeldLock, body: LockBody<Value>): Promise<Value> {
     const signals = new JobSignals(HeldLock.holdOf(lock));
     // The body may use a signal that an enclosing body has read for it.
-    for (const outer of this.#holding.isKnown ? this.#holding.enclosing() : this.#running)
+    for (const outer of this.#holding.isKnown ? this.#holding.enclosing() : this.#running.values())
       signals.add(HeldLock.holdOf(outer));
     jobs.set(lock, signals);
     this.#jobs.add(lock);
@@ -189,7 +190,7 @@ export class CriticalSections {
   }
 
   get running(): readonly HeldLock[] {
-    return [...this.#running];
+    return [...this.#running.values()];
   }
 
   /**

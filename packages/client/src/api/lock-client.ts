@@ -1,4 +1,5 @@
 import type { ClientCore } from '../core/client-core.ts';
+import { rejection, settledAs } from '../errors/deferred.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
 import {
   type Duration,
@@ -175,13 +176,14 @@ export class LockClient implements AsyncDisposable {
    */
   withLock<Value>(name: string, body: LockBody<Value>): Promise<Value>;
   withLock<Value>(name: string, options: AcquireLockOptions | undefined, body: LockBody<Value>): Promise<Value>;
-  async withLock<Value>(
+  withLock<Value>(
     name: string,
     ...rest: readonly [LockBody<Value>] | readonly [AcquireLockOptions | undefined, LockBody<Value>]
   ): Promise<Value> {
     const [options, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
-    if (typeof body !== 'function') throw invalid('withLock(name, options?, body) needs a function to run');
-    return await this.#sections.run(this.acquire(name, options), body, this.#awaitsRelease);
+    if (typeof body !== 'function') return rejection(invalid('withLock(name, options?, body) needs a function to run'));
+    // An async function would create two more promises.
+    return settledAs(this.#sections.run(this.acquire(name, options), body, this.#awaitsRelease), rest);
   }
 
   /**

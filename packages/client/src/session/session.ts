@@ -12,6 +12,7 @@ import { REQUEST_STATE, STATE } from '../protocol/positions.ts';
 import type { Instant } from '../time/clock.ts';
 import { laterOf } from '../time/lease-clock.ts';
 import { Acquire } from './acquire.ts';
+import { ChurnMap } from './churn-map.ts';
 import { LeaseRenewer, type LeaseState } from './lease-renewer.ts';
 import { isWorthRetrying, type Operation } from './operation.ts';
 import { OperationQueue } from './operation-queue.ts';
@@ -61,7 +62,7 @@ export class Session {
   onVacated: (() => void) | undefined;
   renewer: LeaseRenewer | undefined;
   /** Acquires that were answered and are not over: waiters and grants by handle. */
-  readonly requests: Map<number, Acquire> = new Map<number, Acquire>();
+  readonly requests: ChurnMap<number, Acquire> = new ChurnMap<number, Acquire>();
   /** Lost grants with a `lockDelay`, until the server reports that it has ended them. */
   readonly #endingWithDelay = new Set<number>();
 
