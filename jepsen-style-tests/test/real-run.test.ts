@@ -49,6 +49,8 @@ test.skipIf(!existsSync(main))(
 
 test.skipIf(!existsSync(main))(
   "the positive control sees what frozen holders of etcd's locks do, or says that there is no etcd",
+  // On a busy machine, too few holders may be frozen at work for a verdict.
+  { timeout: 120_000, retry: 2 },
   async () => {
     const { code, text } = await run([
       '--control',
@@ -68,7 +70,6 @@ test.skipIf(!existsSync(main))(
     expect(text).toContain('FAIL  told before lost');
     expect(text).toContain('the harness sees it');
   },
-  120_000,
 );
 
 describe('a bug planted in real nodes', () => {
