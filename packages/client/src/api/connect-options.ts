@@ -10,8 +10,9 @@ export interface ConnectOptions {
    * Addresses of one or more nodes, at most 64. The client discovers the other nodes from them. Each is a WebSocket URL
    * or `HOST:PORT`; a comma-separated string also works.
    *
-   * In Node.js, `dns:NAME[:PORT]` stands for all A and AAAA records of the name. A function may supply the addresses; in
-   * TypeScript, wrap it with `endpointsFrom`. Both are resolved again whenever the client needs another node.
+   * In Node.js, `dns:NAME[:PORT]` stands for all A and AAAA records of the name. A function may supply the addresses;
+   * in TypeScript, wrap it with `endpointsFrom`. DNS names are resolved again, and the function is called again,
+   * whenever the client needs another node.
    *
    * If `endpoints` and `transport` are omitted in Node.js, the endpoints, credentials, cluster ID and TLS settings are
    * read from the same environment variables as the CLI uses.
@@ -32,15 +33,17 @@ export interface ConnectOptions {
    */
   readonly tls?: TlsOptions | undefined;
   /**
-   * The cluster's shared secret, instead of `tls` and `credentials`. Node.js only. During a rotation, pass an array or a
-   * comma-separated string: the first secret signs, and all are trusted.
+   * The cluster's shared secret, instead of `tls` and `credentials`. Node.js only. The client derives its mTLS
+   * certificate from the secret. During a rotation, pass several secrets as an array or a comma-separated string. The
+   * first secret signs the client's certificate, and certificates signed with any of the secrets are trusted.
    *
    * @defaultValue none
    */
   readonly secret?: string | readonly string[] | undefined;
   /**
-   * HTTP headers for each connection, for example for an authenticating proxy. Like the auth token, they also go to the
-   * addresses that nodes advertise, but never without TLS if all endpoints use `wss://`. Node.js only.
+   * HTTP headers for each connection, for example for an authenticating proxy. Like the auth token, the headers are
+   * sent not only to the configured endpoints, but also to the addresses that nodes advertise. If all configured
+   * endpoints use `wss://`, the headers are never sent without TLS. Node.js only.
    *
    * @defaultValue none
    */
@@ -72,8 +75,8 @@ export interface ConnectOptions {
   readonly credentials?: string | undefined;
   /**
    * Path of a file that contains the auth token, instead of `credentials`. Node.js only. The file is read for each
-   * connection, so the auth token can be rotated without a restart. While the file is missing or empty, the last auth
-   * token is used.
+   * connection, so the auth token can be rotated without a restart. While the file is missing or empty, the client
+   * uses the auth token that it read last.
    *
    * @defaultValue none
    */
@@ -85,8 +88,9 @@ export interface ConnectOptions {
    */
   readonly metadata?: Readonly<Record<string, string>> | undefined;
   /**
-   * Whether to send the host name, the process ID and the script's base name, which `inspect` and the CLI show with this
-   * client's locks. Node.js only, and never with a custom `clock`. Nodes record the client's IP address in any case.
+   * Whether to send the host name, the process ID and the script's base name, which `inspect` and the CLI show with
+   * this client's locks. They are sent only in Node.js, and never if the `clock` option is set. Nodes record the
+   * client's IP address in any case.
    *
    * @defaultValue true
    */
@@ -107,8 +111,8 @@ export interface ConnectOptions {
   readonly connectTimeout?: Duration | undefined;
   /**
    * Resolves immediately and connects in the background, so that the application can start while the cluster is down.
-   * Until then, each call waits within its own deadline. The client never gives up: after `connectTimeout` it emits a
-   * process warning.
+   * Until the client is connected, each call waits for the connection, up to the call's own timeout. The client never
+   * gives up: after `connectTimeout` it emits a process warning.
    *
    * @defaultValue false
    */
@@ -127,23 +131,25 @@ export interface ConnectOptions {
    */
   readonly requestTimeout?: Duration | undefined;
   /**
-   * How long disposal and `close` wait for releases to be acknowledged. A timeout is reported to `onReleaseError`.
+   * How long `close` and the end of an `await using` block wait for releases to be acknowledged. A timeout is reported
+   * to `onReleaseError`.
    *
    * @defaultValue `'5s'`
    */
   readonly releaseTimeout?: Duration | undefined;
   /**
-   * Whether `withLock`, `withAll` and `withPermit` wait until their release is acknowledged. If false, they settle when
-   * the body does, which saves one commit. Later calls of this client still observe the release, but another client may
-   * find the lock busy for a moment, and a steal that only the release detects goes to `onReleaseError`. Call `close()`
-   * before the process exits.
+   * Whether `withLock`, `withAll` and `withPermit` wait until their release is acknowledged. If false, they settle as
+   * soon as your callback does, which saves waiting for one Raft commit. Later calls of this client still observe the
+   * release, but another client may find the lock busy for a moment. If the response to the release is the first sign
+   * that the lock was stolen, the error is passed to `onReleaseError`. Call `close()` before the process exits.
    *
    * @defaultValue true
    */
   readonly awaitRelease?: boolean | undefined;
   /**
-   * How long a call waits for a lock that its enclosing `withLock` holds, before it rejects with LOCKD_SELF_DEADLOCK.
-   * The delay allows for calls that the enclosing body does not await. 0 rejects immediately.
+   * Applies when code inside a `withLock` callback requests the lock that this `withLock` already holds. The inner
+   * request waits for this long, and then rejects with LOCKD_SELF_DEADLOCK. The delay lets the inner request succeed
+   * if the callback returns without awaiting it. 0 rejects immediately.
    *
    * @defaultValue `'3s'`
    */
@@ -155,7 +161,8 @@ export interface ConnectOptions {
    */
   readonly maxPending?: number | undefined;
   /**
-   * Whether to track which locks the calling `withLock` bodies hold, for re-entry and deadlock detection. Node.js only.
+   * Whether to track which `withLock` callbacks enclose each call, and so which locks the caller already holds.
+   * `reentrant: true` and deadlock detection use this information. Node.js only.
    *
    * @defaultValue true
    */

@@ -44,8 +44,8 @@ function asLastResort(hook: (error: unknown) => void): (error: unknown) => void 
  * LOCKD_NO_QUORUM (no session within `connectTimeout`), LOCKD_UNAUTHORIZED or LOCKD_PROTOCOL (incompatible server).
  * With `background`, it resolves immediately and rejects only for invalid options.
  *
- * JavaScript callers may omit the options, or pass only the endpoints. The declared type does not allow that, so that
- * existing wrappers and mocks keep compiling.
+ * JavaScript callers may omit the options, or pass only the endpoints. The TypeScript signature allows neither form,
+ * so that existing wrappers and mocks keep compiling.
  *
  * Like any open socket, a connected client keeps the process alive until `close` or `unref`. A disconnected client
  * does so only while a call is pending, or while the `signal` of a held lock is in use.

@@ -7,7 +7,7 @@ export interface CronJobOptions extends AcquireLockOptions {
   /** Identifies this run of the job. It must be the same on every machine, such as `2026-12-24` for a nightly job. */
   readonly key: string;
   /**
-   * How long the completion is remembered, up to 366 days.
+   * How long the cluster keeps the record that the job with this `key` has run, up to 366 days.
    *
    * @defaultValue 366 days, or 7 days if `key` contains a time of day
    */
@@ -19,9 +19,10 @@ export interface CronJobOptions extends AcquireLockOptions {
    */
   readonly wait?: Duration | undefined;
   /**
-   * Skips this run if the job is still running with a different key when the request arrives. The call then resolves with
-   * `{ ran: false, skipped: true }`, and nothing is recorded. Calls with the running key still wait as standbys. Needs
-   * cluster level 3.
+   * Skips this run if another run of the job, with a different `key`, is still in progress when the request arrives.
+   * The call then resolves with `{ ran: false, skipped: true }`, and the skipped run is not recorded as done. Calls
+   * with the same `key` as the run in progress still wait as standbys. Needs cluster level 3 (the feature version that
+   * all members have agreed on).
    *
    * @defaultValue false
    */

@@ -43,13 +43,17 @@ export class Election {
   }
 
   /**
-   * Waits until this client is elected, then runs `lead`. `lead` must return when `term.signal` aborts, because another
-   * client may then lead with a larger fencing token. After such a loss, this client becomes a candidate again. It also
-   * does so if `lead` throws a `LockLost` or a retryable `LockdError`.
+   * Waits until this client is elected, then calls `lead` with the election's lock, called `term` here. `lead` must
+   * return when `term.signal` aborts, because another client may then lead with a larger fencing token. After such a
+   * loss, this client becomes a candidate again. It also does so if `lead` throws a `LockLost` or a retryable
+   * `LockdError`.
    *
-   * If `lead` returns while this client still leads, the term ends and the call resolves with that value. It resolves
-   * with undefined if the client is closed meanwhile. It rejects with other errors of `lead`, with the signal's reason,
-   * with non-retryable errors, and with LOCKD_CLOSED if it is called after `close()`.
+   * If `lead` returns while this client still leads, the term ends and `run` resolves with the result of `lead`. If
+   * the client is closed meanwhile, `run` resolves with undefined.
+   *
+   * `run` rejects if `lead` throws anything but a `LockLost` or a retryable `LockdError`, or if the request for the
+   * lock fails with a non-retryable error. It rejects with the signal's reason if `options.signal` cancels the wait,
+   * and with LOCKD_CLOSED if it is called after `close()`.
    *
    * @example
    * ```ts
@@ -82,7 +86,10 @@ export class Election {
     }
   }
 
-  /** Whether this client currently leads this election. True until `lead` returns or the lock is lost. */
+  /**
+   * Whether this client currently leads this election. True until the function passed to `run` returns or the
+   * election's lock is lost.
+   */
   get isLeader(): boolean {
     return this.#parts.isLeading();
   }

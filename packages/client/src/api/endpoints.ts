@@ -9,8 +9,8 @@ type EndpointList = string | readonly string[];
 export type EndpointsFunction = () => EndpointList | Promise<EndpointList>;
 
 /**
- * Lets TypeScript accept a function as `endpoints`, and returns that same function. The option is declared as an array, so
- * that existing code which reads it keeps compiling.
+ * Lets TypeScript accept a function as `endpoints`, and returns that same function. The `endpoints` option of
+ * `connect` is declared as an array, so that existing code which reads `endpoints` keeps compiling.
  *
  * @example
  * ```ts

@@ -16,8 +16,9 @@ export interface ForceOptions extends CallOptions {
 /** Options of `revokePermit`. */
 export interface RevokeOptions extends ForceOptions {
   /**
-   * How long the slots stay reserved, so that an unreachable holder can detect the loss. Use its `sessionTtl` plus a
-   * sixth, or 0 if it is dead. A longer `lockDelay` of the holder takes precedence.
+   * How long the revoked permits stay unavailable to others, so that an unreachable holder can detect the loss. Use
+   * the holder's `sessionTtl` plus a sixth, or 0 if the holder is dead. If the holder acquired the permits with a
+   * longer `lockDelay`, the longer one applies.
    *
    * @defaultValue `'17.5s'`, which covers the default `sessionTtl`
    */

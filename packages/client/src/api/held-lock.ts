@@ -19,7 +19,7 @@ export type LockState = 'held' | 'suspect' | 'lost' | 'released';
 /** Options of `release`. */
 export interface ReleaseOptions extends CallOptions {
   /**
-   * Permits are always released together. If this is not the number of held permits, the call rejects with
+   * Permits are always released together. If `permits` differs from the number of held permits, the call rejects with
    * LOCKD_INVALID and releases nothing.
    *
    * @defaultValue all held permits
@@ -35,13 +35,14 @@ export interface HeldLockInfo {
   /** The client's `prefix`, if it has one. */
   readonly prefix?: string;
   readonly token: number;
-  /** The slots of permits. */
+  /** For semaphore permits, their slots: numbers from 1 to the semaphore's limit. */
   readonly slots?: readonly number[];
   readonly state: LockState;
 }
 
 /**
- * A granted lock. It belongs to this object, not to the client: two acquires of one client exclude each other.
+ * A granted lock. The lock belongs to this object, not to the whole client: if one client acquires the same name
+ * twice, the two requests exclude each other.
  *
  * `held`, `remaining` and `state` are computed when they are read, from the send time of the last acknowledged renewal.
  * A paused process can still write after it has lost the lock. So send the fencing token with every write, and have the
@@ -91,12 +92,17 @@ export class HeldLock implements AsyncDisposable {
     return this.#hold.root.token;
   }
 
-  /** The slot of a permit, from 1 to the limit, or undefined for a lock. Fencing tokens are ordered per slot. */
+  /**
+   * For a semaphore permit, its slot: a number from 1 to the semaphore's limit. Undefined for a lock. Fencing tokens
+   * are ordered per slot.
+   */
   get slot(): number | undefined {
     return this.#hold.slot;
   }
 
-  /** The slots of all permits of this acquire. Empty for a lock. */
+  /**
+   * The slot numbers, from 1 to the semaphore's limit, of all permits that were acquired together. Empty for a lock.
+   */
   get slots(): readonly number[] {
     return this.#hold.slots;
   }
@@ -145,7 +151,7 @@ export class HeldLock implements AsyncDisposable {
 
   /**
    * Aborts when another request announces that it will steal the lock, as with `steal: '30s'`. Finish the current work
-   * and release the lock before that time has passed.
+   * and release the lock within that notice period.
    */
   get wanted(): AbortSignal {
     return this.#hold.wanted;
@@ -182,9 +188,10 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the release is acknowledged. Rejects with LOCKD_LOST if the lock was already lost, LOCKD_NOT_HELD if it
-   * was already released, and LOCKD_SESSION_EXPIRED (outcome `unknown`) if the session ended first. The lock is free in
-   * each case. If the call is not awaited, a lost lock or session goes to `onReleaseError` instead.
+   * Resolves when the release is acknowledged. Rejects with LOCKD_LOST if the lock was already lost, LOCKD_NOT_HELD if
+   * it was already released, and LOCKD_SESSION_EXPIRED (outcome `unknown`) if the session ended first. The lock is
+   * free in each case. If the call is not awaited, the error for a lost lock or session is passed to the client's
+   * `onReleaseError` callback instead.
    *
    * @example
    * ```ts
@@ -233,8 +240,8 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * Restarts the lease of a lock that was acquired with `lease`, so that it expires `lease` from now. Rejects with
-   * LOCKD_LOST if the lock was already lost, and with LOCKD_INVALID if it has no `lease`.
+   * Restarts the lock's lease, so that the lock expires after the given duration from now. Rejects with LOCKD_LOST if
+   * the lock was already lost, and with LOCKD_INVALID if the lock was acquired without the `lease` option.
    *
    * @example
    * ```ts
@@ -265,7 +272,8 @@ export class HeldLock implements AsyncDisposable {
 
   /**
    * Changes the lock from exclusive to shared, without releasing it. The fencing token stays the same. Rejects with
-   * LOCKD_CONFLICT while a re-entry shares the lock, because that code may rely on exclusive access.
+   * LOCKD_CONFLICT while the lock is also held through an acquire with the `reentrant` option, because the other code
+   * that holds it may rely on exclusive access.
    */
   downgrade(options: CallOptions | undefined): Promise<void>;
   downgrade(): Promise<void>;
@@ -279,8 +287,8 @@ export class HeldLock implements AsyncDisposable {
 
   /**
    * Releases the lock at the end of an `await using` block, unless it is already released. It waits at most
-   * `releaseTimeout` and never rejects, so it cannot hide an error of the block. A failed release or an unreported loss
-   * goes to the client's `onReleaseError`.
+   * `releaseTimeout` and never rejects, so it cannot hide an error of the block. If the release fails, the error is
+   * passed to the client's `onReleaseError` callback. So is a loss of the lock that has not been reported yet.
    */
   async [Symbol.asyncDispose](): Promise<void> {
     const loss = await HeldLock.dispose(this);

@@ -19,8 +19,8 @@ export interface KeyedAcquireOptions {
   /** How long the lock lasts unless it is extended, from 250 ms to 7 days. */
   readonly lease: Duration;
   /**
-   * The lock's secret, with 16 to 256 characters. Use each key for one acquisition. A repeat with the same key returns
-   * the same lock.
+   * The lock's secret, with 16 to 256 characters. Use a new key for each acquisition. Repeating the call with the same
+   * key returns the same lock.
    *
    * @defaultValue a random key
    */
@@ -31,17 +31,19 @@ export interface KeyedAcquireOptions {
    * @defaultValue '30s'
    */
   readonly wait?: Duration | undefined;
-  /** Aborts the call, which then releases the key and rejects with the signal's reason. */
+  /**
+   * Aborts the call, which rejects with the signal's reason. The client then releases the lock, or cancels the wait.
+   */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Several keys can hold a `shared` lock at the same time.
+   * A `shared` lock can have several holders at the same time, each with its own `key`.
    *
    * @defaultValue 'exclusive'
    */
   readonly mode?: 'exclusive' | 'shared' | undefined;
-  /** Takes one permit of a semaphore with this limit. */
+  /** Treats the name as a semaphore that has this many permits in total, and acquires one of them. */
   readonly permits?: number | undefined;
-  /** Strings that `inspect` and busy errors show. Never put the key here. */
+  /** Strings that `inspect` and busy errors show. Never put the lock's secret `key` here. */
   readonly metadata?: Readonly<Record<string, string>> | undefined;
 }
 
@@ -55,7 +57,7 @@ const ACQUIRE_OPTIONS: Kinds<KeyedAcquireOptions> = {
   metadata: 'any',
 };
 
-/** A keyed lock, as plain data. `fence.guard` accepts it. */
+/** A lock that belongs to a secret key and a lease instead of a session, as plain data. `fence.guard` accepts it. */
 export interface KeyedLock {
   readonly name: string;
   /** The client's `prefix`, if it has one. */
@@ -66,7 +68,7 @@ export interface KeyedLock {
   readonly token: number;
   /** How long the lock may be relied on, in milliseconds from the start of the call that returned it. */
   readonly validMs: number;
-  /** The slot of a permit, from 1 to the limit. */
+  /** For a semaphore permit, its slot: a number from 1 to the semaphore's limit. */
   readonly slot?: number;
 }
 
@@ -95,10 +97,14 @@ export class KeyedLocks {
   }
 
   /**
-   * Acquires a keyed lock, in the same queue as all other requests for the name.
+   * Acquires a keyed lock: a lock that belongs to a secret key and a lease instead of this client's session. The
+   * request waits in the same queue as all other requests for the name.
    *
-   * Rejects with LOCKD_WAIT_TIMEOUT after `wait`, with LOCKD_BUSY if that is 0, and with LOCKD_NOT_HELD if the lock of
-   * this key has ended. If you pass your own `key` and the call fails, repeat it or release the key.
+   * Rejects with LOCKD_WAIT_TIMEOUT after `wait`, or with LOCKD_BUSY if `wait` is 0 and the lock is busy. Rejects with
+   * LOCKD_NOT_HELD if the key was already used for a lock that has since ended.
+   *
+   * If you pass your own `key` and the call fails, the lock may still have been granted. Repeat the call with the same
+   * key, or call `keyed.release` with it.
    *
    * @example
    * ```ts
@@ -159,8 +165,9 @@ export class KeyedLocks {
   }
 
   /**
-   * Releases the lock, or cancels its wait. The key cannot acquire afterwards. Resolves with true if this call ended a
-   * hold. After a reconnect it may resolve with false even if its first attempt released the lock.
+   * Releases the lock that was acquired with the secret `key`, or cancels the acquire if it is still waiting. The key
+   * cannot be used to acquire afterwards. Resolves with true if this call released a held lock. If the client had to
+   * reconnect and resend the request, the call may resolve with false even though its first attempt released the lock.
    *
    * @example
    * ```ts

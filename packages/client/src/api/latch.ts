@@ -29,8 +29,9 @@ export interface LatchWaitOptions {
 }
 
 /**
- * A countdown latch. It opens when `count` distinct keys have been counted by any clients, and stays open until they
- * expire.
+ * A countdown latch. Clients call `countDown` with a key: a string that identifies a finished task. The latch opens
+ * when `count` distinct keys have been counted, by any clients. It stays open until the counted keys expire, as set by
+ * the `keep` option of `client.latch`.
  */
 export class Latch {
   readonly name: string;
@@ -49,9 +50,9 @@ export class Latch {
   }
 
   /**
-   * Counts `key`, such as a worker name or a part number, and resolves with the number of keys that are still missing.
-   * Counting a key twice has no effect, and a count outlives its process. Rejects with LOCKD_NO_QUORUM after `timeout`;
-   * it is then safe to call it again.
+   * Counts `key`, such as a worker name or a part number, and resolves with the number of distinct keys that the latch
+   * still needs to open. Counting a key twice has no effect. A key stays counted after the process that counted it has
+   * exited. Rejects with LOCKD_NO_QUORUM after `timeout`; it is then safe to call it again.
    */
   countDown(key: string, options: CallOptions | undefined): Promise<number>;
   countDown(key: string): Promise<number>;
@@ -67,8 +68,9 @@ export class Latch {
   }
 
   /**
-   * Removes all counted keys, so that the latch is closed. Current waiters keep waiting. Resolves with whether it had
-   * counted any. Rejects with LOCKD_UNSUPPORTED below cluster level 3.
+   * Undoes all `countDown` calls, so that the latch is closed. Current waiters keep waiting. Resolves with true if the
+   * latch had counted anything. Rejects with LOCKD_UNSUPPORTED below cluster level 3 (the feature version that all
+   * members have agreed on).
    */
   reset(options?: ForceOptions): Promise<boolean> {
     return this.#parts.reset(options);

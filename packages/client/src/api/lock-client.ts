@@ -34,7 +34,10 @@ import { type CloseOptions, Shutdown } from './shutdown.ts';
 import { WatchIterator, type WatchOptions } from './watch.ts';
 import { WebLocks } from './web-locks.ts';
 
-/** The result of `once` and `cronJob`. If `ran` is false, the key has completed, unless `skipped` is set by `skipIfRunning`. */
+/**
+ * The result of `once` and `cronJob`. If `ran` is false, the job with this `key` had already run, unless `skipped` is
+ * true. `skipped` means that the `skipIfRunning` option dropped this run.
+ */
 export type OnceResult<Value> =
   | { readonly ran: true; readonly value: Value }
   | { readonly ran: false; readonly skipped?: true };
@@ -134,8 +137,8 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Tries to acquire a lock once, or for `wait`. If the lock is busy, resolves with `ok: false` and what blocks it.
-   * Other failures reject as in `acquire`.
+   * Tries to acquire a lock: once by default, or for as long as the `wait` option allows. If the lock is busy,
+   * resolves with `ok: false` and what blocks it. Other failures reject as in `acquire`.
    *
    * @example
    * ```ts
@@ -149,8 +152,8 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Tries to acquire a lock once, or for `wait`. Resolves with undefined if the lock is busy. Unknown options reject
-   * with LOCKD_INVALID, and other failures as in `acquire`.
+   * Tries to acquire a lock: once by default, or for as long as the `wait` option allows. Resolves with undefined if
+   * the lock is busy. Unknown options reject with LOCKD_INVALID, and other failures as in `acquire`.
    *
    * @example
    * ```ts
@@ -166,8 +169,10 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Acquires a lock, runs `body`, releases the lock, and then settles like `body`. If the lock was lost while `body`
-   * ran, it rejects with the `LockLost`, unless `body` threw an error of its own. A release that times out goes to
-   * `onReleaseError`. With the client option `awaitRelease: false`, it does not wait for the release.
+   * ran, the call rejects with a `LockLost`, unless `body` threw an error of its own.
+   *
+   * If the release times out, the error is passed to the client's `onReleaseError` callback. With the client option
+   * `awaitRelease: false`, `withLock` does not wait for the release.
    *
    * @example
    * ```ts
@@ -224,7 +229,8 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Returns a semaphore that grants at most `limit` permits at a time. If clients use different limits, the smallest
-   * applies. A lock of the same name counts as a limit of 1. JavaScript callers may pass the limit as a plain number.
+   * applies. A plain lock of the same name counts as a request with a limit of 1. JavaScript callers may pass the
+   * limit as a plain number.
    *
    * @example
    * ```ts
@@ -255,9 +261,14 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Returns a countdown latch that opens when `count` distinct keys have been counted. The latch resets `keep` (default
-   * 24 hours) after the last new key, whether it is open or not; the `keep` of the client that counted last applies.
-   * Its methods reject with LOCKD_UNSUPPORTED below cluster level 2.
+   * Returns a countdown latch, which lets clients wait until `count` tasks have finished. Each task calls `countDown`
+   * with a key: a string that identifies the task. The latch opens when `count` distinct keys have been counted.
+   *
+   * When no new key has been counted for the duration `keep` (default 24 hours), the latch resets, whether it is open
+   * or not. If clients pass different values of `keep`, the value of the client that counted last applies.
+   *
+   * The latch's methods reject with LOCKD_UNSUPPORTED below cluster level 2 (the feature version that all members have
+   * agreed on).
    *
    * @example
    * ```ts
@@ -347,12 +358,16 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Runs `body` under the lock, unless a run with this key has already completed. If the process crashes before the
-   * completion is recorded, another caller runs the job. Different keys of one name exclude each other; to run them in
+   * Runs the function `body` under the lock `name`, unless the job has already run. `options.key` identifies the job,
+   * for example by a date or an order number. When `body` returns, the cluster records that the job with this key has
+   * run. If the process crashes before that record is written, another caller runs the job.
+   *
+   * Jobs with the same name share one lock, so they run one at a time even if their keys differ. To run them in
    * parallel, put the key in the name.
    *
-   * Nothing is recorded if `body` throws. Nothing is recorded either if `body` uses the `signal` of a lock and
-   * `close()` aborts that signal before `body` returns; the call then rejects with a `LockLost`.
+   * The job is not recorded as done if `body` throws. It is also not recorded if a shutdown interrupts it: `body` uses
+   * the `signal` of a lock, and `close()` aborts that signal before `body` returns. After such an interruption, `once`
+   * rejects with a `LockLost`.
    *
    * @example
    * ```ts
@@ -401,9 +416,9 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Runs a scheduled job that starts on several machines. One machine runs `body` while the others wait as standbys. If
-   * that machine dies or `body` throws, the next one runs it. Resolves like `once`. Unknown options reject with
-   * LOCKD_INVALID.
+   * Runs a scheduled job that starts on several machines. One machine runs `body` while the others wait as standbys.
+   * If that machine dies or `body` throws, the next standby runs the job. Resolves like `once`. Unknown options reject
+   * with LOCKD_INVALID.
    *
    * @example
    * ```ts
@@ -421,8 +436,9 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Removes the completion of one key of `once` or `cronJob`, so that the job can run again. Resolves with whether the
-   * key was recorded. It does not affect a running job. Rejects with LOCKD_UNSUPPORTED below cluster level 3.
+   * Removes the record that the `once` or `cronJob` job with this `key` has run, so that the job can run again.
+   * Resolves with true if there was such a record. A job that is still running is not affected. Rejects with
+   * LOCKD_UNSUPPORTED below cluster level 3 (the feature version that all members have agreed on).
    *
    * @example
    * ```ts
@@ -446,8 +462,9 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Takes the permits of one holder, as `inspect` returns it. The holder's `signal` aborts with the reason `forced`.
-   * Resolves with whether it still held them. Rejects with LOCKD_UNSUPPORTED below cluster level 3.
+   * Takes a semaphore's permits away from one holder. Pass one of the `holders` that `inspect` returns. The holder's
+   * `signal` aborts with the reason `forced`. Resolves with true if the holder still had the permits. Rejects with
+   * LOCKD_UNSUPPORTED below cluster level 3 (the feature version that all members have agreed on).
    *
    * @example
    * ```ts
@@ -481,7 +498,8 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Resolves with the holders and waiters of a name, its latest completions, and its latch. The read is linearizable.
+   * Resolves with the state of a lock name: its holders and waiters, the latest `once` and `cronJob` jobs that have
+   * finished under it, and the countdown latch of the same name. The read is linearizable.
    *
    * @example
    * ```ts
@@ -499,12 +517,14 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Yields the state of a name as `inspect` returns it: first the current one, then a newer one after each change. It
-   * never yields an older state, but it merges changes that happen while the loop's body runs. It waits through
-   * failovers and outages, and ends when the client is closed.
+   * Yields the state of a name as `inspect` returns it: first the current one, then a newer one after each change. The
+   * iterator never yields an older state after a newer one. If several changes happen while your loop is handling a
+   * state, they are merged into one new state. The iterator waits through failovers and outages, and ends when the
+   * client is closed.
    *
-   * The iteration rejects with the signal's reason, with LOCKD_UNSUPPORTED below cluster level 3, with LOCKD_LIMIT
-   * beyond 1,000 watches of this client, and with LOCKD_CLOSED if `watch` is called after `close()`.
+   * If `signal` aborts, the iteration rejects with the signal's reason. It rejects with LOCKD_UNSUPPORTED below
+   * cluster level 3 (the feature version that all members have agreed on). It rejects with LOCKD_LIMIT if this client
+   * already has 1,000 watches, and with LOCKD_CLOSED if `watch` is called after `close()`.
    *
    * @example
    * ```ts
@@ -536,8 +556,8 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Lists the names in use that start with `prefix`, in sorted order. Returns at most `limit` names (default 1,000),
-   * starting after the name `after`. A result shorter than `limit` is the last. Each page of 1,000 names is
-   * linearizable.
+   * starting after the name `after`. If the result has fewer than `limit` names, no more names follow. The names are
+   * read in pages of 1,000, and the read of each page is linearizable.
    *
    * @example
    * ```ts
@@ -575,8 +595,9 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Removes the reservations that `minHold` and `lockDelay` have left on a name, and resolves with their number.
-   * Current holders keep the lock. After a `lockDelay`, the former holder may still be running.
+   * Removes the reservations of a name, and resolves with how many it removed. A reservation keeps a lock unavailable
+   * for a time after its holder has released or lost it, because of the `minHold` or `lockDelay` option. Current
+   * holders keep the lock. If a reservation came from `lockDelay`, the former holder may still be running.
    */
   unreserve(name: string, options: ForceOptions | undefined): Promise<number>;
   unreserve(name: string): Promise<number>;
@@ -627,9 +648,9 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Lets the process exit although this client is open, like `unref` of a socket. Pending calls, running bodies and held
-   * locks whose `signal` is in use still keep it alive. Other locks that are held at exit stay until the session TTL
-   * expires. Returns this client.
+   * Lets the process exit although this client is open, like `unref` of a socket. Three things still keep the process
+   * alive: pending calls, callbacks that are running under a lock (as in `withLock`), and held locks whose `signal` is
+   * in use. Other locks that are held at exit stay held until the session TTL expires. Returns this client.
    *
    * @example
    * ```ts
@@ -642,15 +663,16 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Shuts the client down gracefully. It aborts the signals of all locks, releases each lock when its body has
-   * returned, and releases locks from a plain `acquire` immediately. Then it ends the session and closes the
-   * connection.
+   * Shuts the client down gracefully. It aborts the signals of all locks. A lock that was taken for a callback, as in
+   * `withLock`, is released when that callback has returned. A lock from a plain `acquire` is released immediately.
+   * Then the client ends the session and closes the connection.
    *
-   * It resolves within `drain` plus `releaseTimeout`, and rejects only for invalid options. Bodies that still run by
-   * then keep their locks until the session TTL expires.
+   * The call resolves within `drain` plus the client's `releaseTimeout`, and rejects only for invalid options.
+   * Callbacks that are still running by then keep their locks until the session TTL expires.
    *
-   * Pending waits and new calls reject with LOCKD_CLOSED, except those that running bodies make. A second call can only
-   * shorten the shutdown. A call from inside a body does not wait for that body.
+   * Pending waits and new calls reject with LOCKD_CLOSED, except those made by callbacks that are still running under
+   * a lock. A second `close()` can only shorten the shutdown. If such a callback calls `close()` itself, `close()`
+   * does not wait for that callback.
    *
    * @example
    * ```ts

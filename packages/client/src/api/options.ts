@@ -54,13 +54,14 @@ export interface AcquireLockOptions {
    */
   readonly maxHold?: Duration | undefined;
   /**
-   * The name stays reserved for at least this long after the grant, even if the lock is released sooner.
+   * Keeps the lock unavailable to others for at least this long after it was granted, even if it is released sooner.
    *
    * @defaultValue 0
    */
   readonly minHold?: Duration | undefined;
   /**
-   * If the lock is lost instead of released, the name stays reserved for this long.
+   * If the lock is lost instead of released, for example because its session expired, it stays unavailable to others
+   * for this long.
    *
    * @defaultValue 0
    */
@@ -70,24 +71,28 @@ export interface AcquireLockOptions {
    * for the enclosing `withLock` of the same name. Each acquire is released separately, and the last release frees the
    * name.
    *
-   * `lease` and `maxHold` apply to the inner acquire only. The longer `minHold` and `lockDelay` apply; an inner
-   * `minHold` counts from the inner acquire. A shared acquire can re-enter an exclusive lock. If the exclusive one is
-   * released first, other readers are admitted.
+   * A `lease` or `maxHold` passed to the inner (re-entering) acquire applies to that acquire only. If both acquires
+   * set `minHold` or `lockDelay`, the longer value applies. The `minHold` of the inner acquire counts from the time of
+   * that acquire.
+   *
+   * A shared acquire can re-enter an exclusive lock. If the exclusive acquire is then released first, other shared
+   * requests can be granted.
    *
    * @defaultValue false
    */
   readonly reentrant?: HeldLock | boolean | undefined;
   /**
-   * Declares that the enclosing `withLock` body does not await this call, as with event listeners and timers. The call
-   * may then wait for the enclosing lock. Otherwise it rejects with LOCKD_SELF_DEADLOCK after `deadlockAfter`.
+   * For a call that starts inside a `withLock` callback: declares that the callback does not await this call, as with
+   * event listeners and timers. The call may then wait for the lock that the enclosing `withLock` holds. Without
+   * `background`, such a wait rejects with LOCKD_SELF_DEADLOCK after the client's `deadlockAfter`.
    *
    * @defaultValue false
    */
   readonly background?: boolean | undefined;
   /**
-   * `true` takes the lock from its holder, whose `signal` aborts. A duration gives a grace period: the `wanted` signal
-   * of all current holders aborts, and they lose the lock after that time, unless `wait` times out first. Later holders
-   * are not affected.
+   * `true` takes the lock from its holder, whose `signal` aborts. A duration gives the current holders notice: their
+   * `wanted` signal aborts, and they lose the lock after that duration. They keep the lock if this request's `wait`
+   * times out first. Holders that get the lock later are not affected.
    *
    * @defaultValue false
    */
@@ -99,7 +104,7 @@ export interface OnceOptions extends AcquireLockOptions {
   /** Identifies the job that runs once, such as a date or an order number. */
   readonly key: string;
   /**
-   * How long the completion is remembered, up to 366 days.
+   * How long the cluster keeps the record that the job with this `key` has run, up to 366 days.
    *
    * @defaultValue `'24h'`
    */

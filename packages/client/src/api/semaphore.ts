@@ -32,7 +32,10 @@ export interface SemaphoreParts {
   setLimit(limit: number, options: CallOptions | undefined): Promise<void>;
 }
 
-/** Grants at most `limit` permits at a time. A permit is a lock with a `slot`. Fencing tokens are ordered per slot. */
+/**
+ * Grants at most `limit` permits at a time. A permit is a `HeldLock` that also has a `slot`: a number from 1 to the
+ * limit. Fencing tokens are ordered per slot.
+ */
 export class Semaphore {
   readonly name: string;
   readonly #parts: SemaphoreParts;
@@ -69,7 +72,10 @@ export class Semaphore {
     return this.#parts.acquire(this.#limit, options);
   }
 
-  /** Tries to acquire a permit once, or for `wait`. Resolves like `LockClient.tryAcquire`. */
+  /**
+   * Tries to acquire a permit: once by default, or for as long as the `wait` option allows. Resolves like
+   * `LockClient.tryAcquire`.
+   */
   tryAcquire(options?: PermitOptions): Promise<TryResult> {
     return this.#parts.tryAcquire(this.#limit, options);
   }

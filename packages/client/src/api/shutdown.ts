@@ -10,15 +10,16 @@ import { HeldLock } from './held-lock.ts';
 /** Options of `close`. */
 export interface CloseOptions {
   /**
-   * How long running bodies may continue before their signals abort. Election leaders are asked to stop immediately.
+   * How long callbacks that are running under a lock, as in `withLock`, may continue before the lock's `signal`
+   * aborts. Election leaders are asked to stop immediately.
    *
    * @defaultValue 0
    */
   readonly drain?: Duration | undefined;
   /**
-   * Does not wait for running bodies: marks all locks as lost and releases them, immediately or at the end of `drain`.
-   * Another client may then get a lock while its body still runs here. Has no effect once an earlier `close()` has
-   * resolved.
+   * Does not wait for callbacks that are running under a lock, as in `withLock`. Instead, `close` marks all locks as
+   * lost and releases them, immediately or at the end of `drain`. Another client may then get a lock while this
+   * process is still running the callback. Has no effect once an earlier `close()` has resolved.
    *
    * @defaultValue false
    */

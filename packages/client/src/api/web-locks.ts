@@ -82,8 +82,9 @@ type Callback<Value> = (lock: WebLock) => Value;
  * The Web Locks API (https://w3c.github.io/web-locks/) across all clients of a cluster. As with `navigator.locks`,
  * invalid calls reject with a TypeError or a DOMException. Cluster failures reject with a `LockdError`.
  *
- * A request waits indefinitely, also while the cluster is unreachable. If its session is lost, it moves to the end of
- * the queue. `ifAvailable` requests and `query()` reject with LOCKD_NO_QUORUM if the cluster does not respond.
+ * A request waits indefinitely, also while the cluster is unreachable. If the client's session is lost, the request
+ * moves to the end of the queue. `ifAvailable` requests and `query()` reject with LOCKD_NO_QUORUM if the cluster does
+ * not respond.
  */
 export class WebLocks {
   readonly #parts: WebLockParts;

@@ -13,7 +13,10 @@ export interface Transport {
    * never called synchronously.
    */
   open(endpoint: string, handler: ConnectionHandler): Connection;
-  /** Returns why the cluster is unavailable, if the transport knows. Errors then show this instead of the last connection failure. */
+  /**
+   * Returns why the cluster is unavailable, if the transport knows. Error messages then show the returned text instead
+   * of the last connection failure.
+   */
   diagnose?(): string | undefined;
 }
 

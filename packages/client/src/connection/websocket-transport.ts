@@ -46,8 +46,9 @@ export interface WebSocketTransportOptions {
    */
   readonly secret?: string | readonly string[] | undefined;
   /**
-   * HTTP headers for each connection, for example for an authenticating proxy. Like the auth token, they also go to the
-   * addresses that nodes advertise, but never without TLS if all endpoints use `wss://`. Node.js only.
+   * HTTP headers for each connection, for example for an authenticating proxy. Like the auth token, the headers are
+   * sent not only to the configured endpoints, but also to the addresses that nodes advertise. If all configured
+   * endpoints use `wss://`, the headers are never sent without TLS. Node.js only.
    *
    * @defaultValue none
    */

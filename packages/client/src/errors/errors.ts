@@ -116,7 +116,10 @@ export class LockLost extends LockdError {
   readonly reason: LossReason;
   readonly lockName: string;
   readonly token: number;
-  /** Who took the lock or ended its session, and why. Undefined for other losses, and if the client was disconnected at that time. */
+  /**
+   * Who took the lock by force or ended its session, and why. Undefined if the lock was lost in another way. Also
+   * undefined if this client was disconnected when the lock was taken.
+   */
   readonly forcedBy: ForcedBy | undefined;
 
   /**

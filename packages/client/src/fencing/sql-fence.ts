@@ -10,12 +10,14 @@ export interface FencedLock {
   readonly name: string;
   /** All names of the lock, if it has several. */
   readonly names?: readonly string[] | undefined;
-  /** The `prefix` of the client that holds the lock. Each name is then fenced both with and without it. */
+  /**
+   * The `prefix` of the client that holds the lock. The guard then checks each name both with and without the prefix.
+   */
   readonly prefix?: string | undefined;
   readonly token: number;
-  /** The slot of a permit. Each slot has a fence of its own. */
+  /** For a semaphore permit, its slot: a number from 1 to the limit. Fencing tokens are checked per slot. */
   readonly slot?: number | undefined;
-  /** All slots, if several permits were asked for in one acquire. */
+  /** The slot numbers of all permits, if several semaphore permits were acquired together. */
   readonly slots?: readonly number[] | undefined;
 }
 
@@ -25,7 +27,10 @@ export interface FencedLock {
  */
 export type Query<Result = unknown> = (sql: string, values: string[]) => Result;
 
-/** A promise if the driver returns promises. If the driver's result has no known type, it must be awaited. */
+/**
+ * The result of `guard`: a promise if the database driver returns promises, and otherwise undefined. If the driver's
+ * result has no known type, await the result of `guard`.
+ */
 export type Guarded<Result> = unknown extends Result
   ? Promise<void> | undefined
   : Result extends PromiseLike<unknown>
@@ -46,12 +51,13 @@ export interface SqlFence {
   /** The statement that creates the table if it does not exist, for a migration. */
   readonly createTable: string;
   /**
-   * Checks that the database has seen no larger fencing token of this lock, and blocks other transactions under the lock
-   * until this one ends. Await it first in every transaction under the lock, also in one that only reads. Roll back on
-   * any error.
+   * Checks that the database has seen no larger fencing token of this lock, and blocks other transactions under the
+   * lock until the current transaction ends. Await `guard` as the first step of every transaction under the lock, even
+   * one that only reads. Roll back on any error.
    *
-   * Throws `StaleToken` if the lock was lost, `FenceConflict` if the whole transaction should be retried, LOCKD_INVALID
-   * for a wrong call, and other errors of the database unchanged. Rejects with these if the driver returns promises.
+   * Throws `StaleToken` if the lock was lost, `FenceConflict` if the whole transaction should be retried,
+   * LOCKD_INVALID for a wrong call, and other errors of the database unchanged. If the driver returns promises,
+   * `guard` rejects with these errors instead of throwing them.
    *
    * @example
    * ```ts

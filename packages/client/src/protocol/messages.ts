@@ -32,19 +32,25 @@ export interface Identity {
   readonly program?: string | undefined;
   readonly host?: string | undefined;
   readonly pid?: number | undefined;
-  /** IP address from which the client connected last. Absent if it runs in the node's process. */
+  /** IP address from which the client connected last. Absent if the client runs in the node's process. */
   readonly address?: string | undefined;
-  /** Name of the client's credential in the access file. */
+  /** Name of the client's credential in the node's access file, which lists credentials and their rights. */
   readonly credential?: string | undefined;
 }
 
-/** Who ended a hold by force, and why. A field is absent if it is unknown. */
+/** Who took a lock from its holder by force, and why. A field is absent if it is unknown. */
 export interface ForcedBy {
-  /** Name of the credential in the access file. Needs cluster level 3. */
+  /**
+   * Name of the credential that authorized the request, from the node's access file (its list of credentials and their
+   * rights). Needs cluster level 3 (the feature version that all members have agreed on).
+   */
   readonly credential?: string | undefined;
-  /** The `by` of the request's metadata, or else its program and host. Nothing verifies it. */
+  /**
+   * The `by` label in the metadata of the request that took the lock, or else the program and host that sent the
+   * request. The value is not verified.
+   */
   readonly by?: string | undefined;
-  /** The `reason` of the request's metadata. */
+  /** The `reason` label in the metadata of the request that took the lock. */
   readonly reason?: string | undefined;
 }
 
@@ -90,7 +96,10 @@ export interface Welcome {
 }
 
 export interface Succession {
-  /** ID of the original cluster, from which all its successors descend. */
+  /**
+   * ID of the original cluster. Each cluster that replaces it after a disaster, directly or not, has the same
+   * `family`.
+   */
   readonly family: string;
   /** First log index of this cluster. It is larger than every fencing token of its predecessors. */
   readonly firstIndex: number;
@@ -352,7 +361,7 @@ export type ClientMessage =
   /** Changes who takes part. Answer: `result` with an {@link AdminAnswer}. */
   | readonly ['admin', id: number, op: string, args: Readonly<Record<string, unknown>>];
 
-/** Why a wait or a hold has ended, other than by a release. */
+/** Why a request stopped waiting for a lock, or why a held lock ended without a release. */
 export type EndReason =
   | 'wait-timeout'
   | 'cancelled'
@@ -417,7 +426,10 @@ export interface HolderInfo {
   readonly token: number;
   readonly mode: 'exclusive' | 'shared' | 'permit';
   readonly metadata?: Readonly<Record<string, string>>;
-  /** Only from `inspect`, and from `list` for a name's first holder. Needs cluster level 3. */
+  /**
+   * The process that holds the lock. `inspect` reports it for all holders, and `list` only for the first holder of
+   * each name. Needs cluster level 3 (the feature version that all members have agreed on).
+   */
   readonly identity?: Identity;
   /** Time of the grant in Unix milliseconds, accurate to a few seconds. Only in `inspect` and `list`. */
   readonly since?: number;
@@ -427,11 +439,14 @@ export interface HolderInfo {
   readonly permits?: number;
   /** Other locks that the holder is waiting for. Only in `inspect`. */
   readonly waitsFor?: readonly BlockedBy[];
-  /** Whether this is a keyed lock. It has no session: `session` is then the lock's own id, and `handle` is 0. */
+  /**
+   * Whether this is a keyed lock, which belongs to a secret key and a lease instead of a session. `session` is then
+   * the lock's own id, and `handle` is 0.
+   */
   readonly isKeyed?: boolean;
   /**
-   * Milliseconds until a keyed lock expires. It may be a few seconds too short. Absent if it has no expiry, and in
-   * errors.
+   * For a keyed lock (one that belongs to a secret key and a lease), the milliseconds until it expires. The value may
+   * be a few seconds too low. Absent if the lock has no expiry. Errors never include this field.
    */
   readonly restMs?: number;
 }
@@ -498,42 +513,52 @@ export type RequestState =
   | readonly [handle: number, state: 'waiting', position: number]
   | readonly [handle: number, state: 'ended', reason: EndReason];
 
-/** A reservation: a period after a hold in which the name is not granted to others. */
+/** A reservation: a period in which a lock is not granted to others, although its holder has released or lost it. */
 export interface ReservationInfo {
   /**
-   * The cause: `minHold`, `lockDelay`, or `break` if another name of the same `acquireAll` was stolen and its holder
-   * may still be working.
+   * The cause. `minHold` and `delay` stand for the options `minHold` and `lockDelay`. `break` means that this name was
+   * acquired with `acquireAll`, and another of those names was stolen. The former holder has then lost all the names,
+   * but may still be working.
    */
   readonly why: 'minHold' | 'delay' | 'break';
   readonly mode: HolderInfo['mode'];
   /** Fencing token of the grant that left the reservation. */
   readonly token: number;
-  /** Milliseconds until the reservation ends. It may be a few seconds too short. */
+  /** Milliseconds until the reservation ends. The value may be a few seconds too low. */
   readonly restMs: number;
-  /** Whether this reservation replaces a keyed lock that was held before a disaster recovery. */
+  /**
+   * Whether this reservation replaces a keyed lock (one that belongs to a secret key and a lease) that was held before
+   * a disaster recovery.
+   */
   readonly isRecovered?: boolean;
-  /** Whether that lock had no expiry. The reservation then lasts until `unreserve`. */
+  /**
+   * Whether the lock that this reservation replaces after a disaster recovery had no expiry. The reservation then
+   * lasts until `unreserve` removes it.
+   */
   readonly isPermanent?: boolean;
-  /** Metadata of the request that left the reservation, if it has the key `by`. Absent in `list`, and below level 3. */
+  /**
+   * Metadata of the request that left the reservation, if that metadata has a `by` label. `list` never reports this
+   * field. Needs cluster level 3 (the feature version that all members have agreed on).
+   */
   readonly metadata?: Readonly<Record<string, string>> | undefined;
 }
 
-/** A recorded key of `once` or `cronJob`. */
+/** A completion: the record that the `once` or `cronJob` job with this `key` has run. */
 export interface CompletionInfo {
   readonly key: string;
-  /** Approximate time of the completion, in milliseconds since the Unix epoch. Absent if it is unknown. */
+  /** Approximate time at which the job finished, in milliseconds since the Unix epoch. Absent if it is unknown. */
   readonly completedAt?: number;
-  /** Milliseconds until the record expires. It may be a few minutes too long. */
+  /** Milliseconds until the record expires. The value may be a few minutes too high. */
   readonly restMs: number;
 }
 
 /** The state of a countdown latch. */
 export interface LatchInfo {
-  /** Number of distinct keys that were counted. */
+  /** Number of distinct keys (the strings passed to `countDown`) that were counted. */
   readonly counted: number;
-  /** The last 20 of them, newest first. */
+  /** The last 20 keys that `countDown` counted, newest first. */
   readonly keys: readonly string[];
-  /** Milliseconds until the latch resets itself. It may be a few minutes too long. */
+  /** Milliseconds until the latch resets itself. The value may be a few minutes too high. */
   readonly restMs: number;
 }
 
@@ -557,14 +582,23 @@ export interface NameInfo {
   readonly holderCount: number;
   /** Total number of waiters. `waiters` may list only the first ones. */
   readonly waiterCount: number;
-  /** Reservations that `minHold` and `lockDelay` have left. Absent if there are none. */
+  /**
+   * Periods in which the lock stays unavailable after a holder has released or lost it, because of `minHold` or
+   * `lockDelay`. Absent if there are none.
+   */
   readonly reservations?: readonly ReservationInfo[];
   readonly reservationCount?: number;
-  /** The 20 latest completions of `once` and `cronJob`, newest first. Absent if there are none, in `list`, and before 0.3.0. */
+  /**
+   * Records of the 20 latest `once` and `cronJob` jobs that have finished under this name, newest first. Absent if
+   * there are none. `list` and servers before 0.3.0 never report this field.
+   */
   readonly completions?: readonly CompletionInfo[];
-  /** Total number of completions. */
+  /** Total number of records of finished `once` and `cronJob` jobs under this name. */
   readonly completionCount?: number;
-  /** The latch of this name. Absent if it has counted nothing, in `list`, and before 0.3.0. */
+  /**
+   * The countdown latch of this name. Absent if the latch has counted nothing. `list` and servers before 0.3.0 never
+   * report this field.
+   */
   readonly latch?: LatchInfo;
   /** Log index of the state shown. */
   readonly index: number;
@@ -609,9 +643,9 @@ export interface NodeStatus {
   readonly waiting: number;
   /** The node's version of lockd. Absent in 0.1.0, as are all optional fields. */
   readonly version?: string | undefined;
-  /** The current cluster level. */
+  /** The current cluster level: the feature and data format version that all members have agreed on. */
   readonly level?: number | undefined;
-  /** The highest cluster level that this node supports. */
+  /** The highest cluster level (feature and data format version) that this node supports. */
   readonly latestLevel?: number | undefined;
   /** Whether the node keeps up with a leader, its disk works, and it is not stopping. Absent before 0.3.0, as is `peers`. */
   readonly isReady?: boolean | undefined;
@@ -620,8 +654,8 @@ export interface NodeStatus {
   /** Risks of a split brain that an operator should remove, with the remedy. Absent before 0.3.0. */
   readonly warnings?: readonly string[] | undefined;
   /**
-   * Recent duration of a log write with fsync, or the age of the pending write if that is longer. Null before the first
-   * write. Absent before 0.3.0, as are the next three.
+   * Recent duration of a log write with fsync, or the age of the pending write if that is longer. Null before the
+   * first write. Absent before 0.3.0, as are `eventLoopDelayMs`, `freeBytes` and `memberViews`.
    */
   readonly syncMs?: number | null | undefined;
   /** Recent delay of the node's event loop. */
@@ -630,18 +664,30 @@ export interface NodeStatus {
   readonly freeBytes?: number | null | undefined;
   /** The members as this node sees them, including itself. */
   readonly memberViews?: readonly MemberView[] | undefined;
-  /** Set if this cluster was recovered as the successor of a lost one. */
+  /**
+   * Set if this cluster was recovered as the successor of a lost cluster: a replacement to which the lost cluster's
+   * clients switch automatically.
+   */
   readonly succession?: Succession | undefined;
-  /** Set by an embedded instance whose cluster manages its members by itself. */
+  /**
+   * True if the node runs inside an application that called `embed()`, in a cluster that adds and removes its members
+   * automatically.
+   */
   readonly isInstance?: true | undefined;
-  /** Absent if the node has no access file. */
+  /** State of the node's access file, which lists credentials and their rights. Absent if the node has none. */
   readonly accessFile?: AccessFileStatus | undefined;
 }
 
 export interface AccessFileStatus {
-  /** Equal for files with the same credentials and rights, whatever their comments and layout. */
+  /**
+   * A hash of the access file, which lists the clients' credentials and their rights. Files with the same credentials
+   * and rights have the same hash, whatever their comments and layout.
+   */
   readonly hash: string;
-  /** Whether the file on disk is invalid, so that its last valid version is in force. */
+  /**
+   * Whether the access file (the list of credentials and their rights) is invalid on disk. The node then keeps using
+   * the last valid version.
+   */
   readonly isStale: boolean;
 }
 
@@ -652,9 +698,15 @@ export interface MemberView {
   readonly isConnected: boolean;
   /** The member's version of lockd when it was last connected. Null if it never was. */
   readonly version: string | null;
-  /** Committed entries that the member has not stored yet. Null unless the node is the leader and the member has answered it. */
+  /**
+   * Number of committed entries that the member has not stored yet. Null unless the reporting node is the leader and
+   * has had a response from the member.
+   */
   readonly lag: number | null;
-  /** Recent network round trip. Null for the node itself, without a connection, and for a member before 0.3.0. */
+  /**
+   * Recent network round trip. Null for the reporting node itself, for a member that is not connected, and for a
+   * member that runs a version before 0.3.0.
+   */
   readonly roundTripMs: number | null;
 }
 

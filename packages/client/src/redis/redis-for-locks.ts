@@ -10,8 +10,8 @@ import { recognize, type Script, shaOf } from './scripts.ts';
 /** Options of `redisForLocks`. */
 export interface RedisForLocksOptions {
   /**
-   * The Redis client that held the locks so far, for the first deploy of a migration. Every lock is then taken in both
-   * Redis and lockd.
+   * The client of the Redis server that has held the locks so far. Set it in the first deploy of a migration from
+   * Redis to lockd. Every lock is then taken in both Redis and lockd.
    */
   readonly also?: RedisClient | undefined;
   /**
@@ -22,11 +22,20 @@ export interface RedisForLocksOptions {
   readonly onError?: ((error: LockdError) => void) | undefined;
 }
 
-/** The members of the adapter that are for applications. The others are for lock libraries. */
+/**
+ * The methods of the Redis adapter that an application calls itself. The adapter's other methods are for lock
+ * libraries.
+ */
 export interface RedisForLocks {
-  /** Resolves with the fencing token while `value` holds `name`, and otherwise with undefined. */
+  /**
+   * Resolves with the fencing token of the lock `name`, if that lock is held with `value`: the value that the lock
+   * library stored to identify the holder. Otherwise resolves with undefined.
+   */
   tokenOf(name: string, value: string): Promise<number | undefined>;
-  /** Waits for pending commands, at most for `requestTimeout`. The lockd client stays open, and `also` too. */
+  /**
+   * Waits for pending commands, at most for `requestTimeout`. It closes neither the lockd client nor the Redis client
+   * in the `also` option.
+   */
   quit(): Promise<'OK'>;
 }
 
@@ -41,8 +50,9 @@ const NOT_COMMANDS = /^(then|catch|finally|options|status|length|size|name|inspe
  * Returns a stand-in for the Redis client of `redlock` 4 and 5, `@sesamecare-oss/redlock`, the Mutex of
  * `redis-semaphore`, and Verrou. It supports only their lock commands. Give a library exactly one adapter.
  *
- * These libraries require the class of ioredis, which no other type can satisfy. So the result is `any`, unless you
- * pass that class: `redisForLocks<Redis>(client)`.
+ * The TypeScript declarations of these libraries require the `Redis` class of ioredis, which no other type can
+ * satisfy. So the result has the type `any`, unless you pass that class as the type argument:
+ * `redisForLocks<Redis>(client)`.
  *
  * @example
  * ```ts

@@ -1,13 +1,19 @@
 import type { ErrorDetail, HolderInfo } from '../protocol/index.ts';
 import type { Hold } from './hold.ts';
 
-/** Why a try did not get the lock. */
+/** Why `tryAcquire` did not get the lock. */
 export interface Busy {
   /** The lock's holder, if known. */
   readonly holder: HolderInfo | undefined;
-  /** What blocks the request: a holder, an earlier waiter, or a reservation. */
+  /**
+   * What blocks the request: a `holder`, an earlier `waiter`, or a reservation. A reservation (`minHold`, `delay` or
+   * `break`) keeps the lock unavailable for a time after its previous holder has released or lost it.
+   */
   readonly because: ErrorDetail['because'];
-  /** Milliseconds until the reservation ends, if one blocks the request. */
+  /**
+   * If the lock is being kept unavailable after its previous holder (a reservation), the milliseconds until that
+   * period ends.
+   */
   readonly retryAfterMs: number | undefined;
 }
 

@@ -10,12 +10,15 @@ export interface Channel {
   publish(message: unknown): void;
 }
 
-/** `lockd:waited`: a request for a lock or a permit has ended. */
+/**
+ * The message of the diagnostics channel `lockd:waited`, published when a request for a lock or a permit is granted or
+ * ends without a grant.
+ */
 export interface WaitedMessage {
-  /** The name as the program wrote it; the first of several. */
+  /** The lock name as the application passed it. For a request with several names, the first name. */
   readonly name: string;
   readonly waitedMs: number;
-  /** `done`: `once` found the work completed. */
+  /** How the request ended. `done` means that `once` did not run the job, because it had already run. */
   readonly outcome: 'granted' | 'busy' | 'done' | 'failed';
   /** The error with which the request failed. */
   readonly error: unknown;
@@ -23,14 +26,17 @@ export interface WaitedMessage {
   readonly token: number | undefined;
 }
 
-/** `lockd:held`: a lock or a permit was released or lost. */
+/** The message of the diagnostics channel `lockd:held`, published when a lock or a permit is released or lost. */
 export interface HeldMessage {
   readonly name: string;
   readonly heldMs: number;
   readonly token: number;
 }
 
-/** `lockd:lost`: a lock or a permit was lost, other than by `close()`. `lockd:held` is published, too. */
+/**
+ * The message of the diagnostics channel `lockd:lost`, published when a lock or a permit is lost, other than by
+ * `close()`. The loss is also published on `lockd:held`.
+ */
 export interface LostMessage extends HeldMessage {
   readonly reason: LossReason;
 }

@@ -15,8 +15,9 @@ export interface Clock {
   /** Calls `callback` once this turn's sockets have been read and its microtasks have run. */
   endOfTurn(callback: () => void): void;
   /**
-   * Only for a clock that moves on request, like that of `lockd/testing`. Calls `callback` once if nobody moves the clock any
-   * more, so that `close()` does not wait for a timeout that never comes. Returns a function that cancels it.
+   * Only for a clock that moves on request, like that of `lockd/testing`. Calls `callback` once if the clock is no
+   * longer being advanced, so that `close()` does not wait for a timeout that never comes. Returns a function that
+   * cancels it.
    */
   afterStandstill?(callback: () => void): () => void;
 }

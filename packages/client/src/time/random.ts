@@ -1,8 +1,8 @@
 /** The SDK's source of randomness. Tests and the simulator replace it. */
 export interface Random {
-  /** Uniform in [0, 1): jitter of back-offs. */
+  /** Returns a uniformly distributed number in [0, 1). The SDK uses it to add jitter to retry delays. */
   next(): number;
-  /** 128 bits that nobody can guess, as 32 hex digits: the secret of a session. */
+  /** Returns 128 unpredictable bits as 32 hex digits. The SDK uses them as the secret of a session. */
   secret(): string;
 }
 

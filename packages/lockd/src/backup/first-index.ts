@@ -35,8 +35,9 @@ export function firstIndexAt(wallMs: number): ReturnType<typeof firstIndex> {
  * token, of all earlier clusters. The time in microseconds is large enough, because no cluster writes a million entries
  * a second.
  *
- * A clock that is behind the source is refused. A margin would not help, because the next recovery from the same source
- * would begin at the same index.
+ * Returns a `problem` instead if this machine's clock is behind the recovery source (the backup or data directory).
+ * Adding a margin to the source's index would not help, because the next recovery from the same source would begin at
+ * the same index.
  */
 export function firstIndex(known: KnownIndexes): { readonly index: number } | { readonly problem: string } {
   const { wallMs, sourceIndex, writtenMs, above } = known;

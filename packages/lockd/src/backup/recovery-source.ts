@@ -65,7 +65,8 @@ export async function readDirectory(directory: string): Promise<RecoverySource |
 }
 
 /**
- * Reads what a stopped node left on this disk. Resolves to undefined if that is nothing. Rejects with a `StorageError`.
+ * Reads the data that a stopped node left on this disk. Resolves to undefined if there is none. Rejects with a
+ * `StorageError`.
  */
 export async function readDisk(disk: Disk): Promise<RecoverySource | undefined> {
   const { table, machine } = unusedTable();

@@ -15,8 +15,8 @@ const SECRET_FIELDS: ReadonlyMap<unknown, readonly number[]> = new Map<unknown, 
 const REGISTRY_LENGTH_BYTES = 4;
 
 /**
- * Yields the backup file for a node's snapshot, with every secret replaced by an empty string. Whoever knows the nonce of a live
- * session can take over its locks, and the same holds for the value of a Redis lock.
+ * Yields the backup file for a node's snapshot, with every secret replaced by an empty string. Whoever knows the nonce
+ * of a live session can take over its locks, and whoever knows the value of a Redis lock can take over that lock.
  *
  * `download` is called twice, because the first line of the file has the size and hash of the result, and a snapshot can be too large
  * to keep in memory. `onHeader` receives that first line. Throws a {@link BackupFileError} if the content does not match `snapshot`.

@@ -77,8 +77,9 @@ export interface NodeConfiguration extends TokenSettings {
   /** Minimum growth of the Raft log between two snapshots, in bytes. Default 64 MiB. */
   readonly snapshotMinBytes?: number | undefined;
   /**
-   * Highest cluster level that this node accepts. While one member pins the level, every node can be rolled back to the
-   * version of that level. Default: the highest level that this version supports.
+   * Highest cluster level that this node accepts. The level is the feature and data format version that all members
+   * have agreed on. While at least one member holds the level down with this setting, every node can be rolled back to
+   * the lockd release of that level. Default: the highest level that this version supports.
    */
   readonly clusterLevel?: number | undefined;
   /**
@@ -91,8 +92,9 @@ export interface NodeConfiguration extends TokenSettings {
   /** Enables mTLS between nodes. `ca` is required, and must have signed the certificates of all nodes. Default: no TLS. */
   readonly peerTls?: TlsFiles | undefined;
   /**
-   * Enables mTLS on both ports with certificates derived from this shared secret, instead of auth tokens, `clientTls` and
-   * `peerTls`. At least 32 characters. In an array or a comma-separated string, the first secret signs and all are trusted.
+   * Enables mTLS on both ports with certificates derived from this shared secret, instead of auth tokens, `clientTls`
+   * and `peerTls`. At least 32 characters. To rotate the secret, pass several as an array or a comma-separated string.
+   * The first secret signs this node's certificate, and certificates signed with any of the secrets are trusted.
    */
   readonly secret?: string | readonly string[] | undefined;
   /** Allows unauthenticated clients on a non-loopback address. Default false. */

@@ -75,8 +75,9 @@ interface Target {
 }
 
 /**
- * Runs one embedded instance: finds the cluster, asks its leader to become a member, runs a node while it is one, and
- * leaves at shutdown. It never creates a cluster by itself. Pass connections to `acceptClient` and `acceptPeer`.
+ * Runs lockd for one instance of an application that calls `embed()`. The controller finds the cluster, and asks the
+ * leader to add the instance as a member. It runs a node while the instance is a member, and leaves the cluster at
+ * shutdown. It never creates a cluster by itself. Pass connections to `acceptClient` and `acceptPeer`.
  */
 export class Controller {
   readonly #environment: ControllerEnvironment;

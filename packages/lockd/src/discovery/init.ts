@@ -25,11 +25,17 @@ const LEADER_TIMEOUT_MS = 30_000;
 const POLL_MS = 20;
 
 export interface InitRequest {
-  /** Time to wait before the cluster is created. Default: none, and with `replaces` until the old leases have expired. */
+  /**
+   * Time to wait before the cluster is created, so that the locks of an earlier cluster can expire. Default: none, and
+   * with `replaces` until the old leases have expired.
+   */
   readonly pauseMs?: number | undefined;
-  /** Ignores unreachable instances, and confirms that the missing voters are gone. */
+  /**
+   * Ignores instances of the application that are unreachable. With `replaces`, it also confirms that the missing
+   * voters of the old cluster are gone for good.
+   */
   readonly force?: boolean | undefined;
-  /** ID of a cluster that has lost its quorum. */
+  /** ID of the cluster that the new one replaces, because it has lost its quorum. */
   readonly replaces?: string | undefined;
 }
 

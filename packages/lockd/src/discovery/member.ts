@@ -23,7 +23,9 @@ export interface MemberRecord {
   readonly cluster: ClusterRecord;
 }
 
-/** Keeps the directory of at most one member. Each change is atomic and durable. All methods may reject. */
+/**
+ * Stores the data directory of at most one cluster member. Each change is atomic and durable. All methods may reject.
+ */
 export interface MemberStore {
   /** For messages. */
   readonly path: string;

@@ -11,7 +11,11 @@ const WARN_AFTER_MS = 10_000;
 
 /** Options of `cluster.init()`, which are the flags of `lockd init`. */
 export interface InitOptions extends Omit<InitRequest, 'pauseMs'> {
-  /** Time to wait before the cluster is created. @default none, and with `replaces` until the old leases have expired */
+  /**
+   * Time to wait before the cluster is created, so that the locks of an earlier cluster can expire.
+   *
+   * @default none, and with `replaces` until the old leases have expired
+   */
   readonly pause?: Duration | undefined;
 }
 
@@ -20,8 +24,9 @@ export interface EmbeddedCluster {
   /** Reports whether this process can get locks, and if not, why. Never rejects. */
   status(): Promise<InstanceStatus>;
   /**
-   * Resolves when startup may continue: with `'ready'`, or with a state that waiting does not improve. Use it for a
-   * readiness probe, never for liveness. Rejects with LOCKD_CLOSED if the client is closed first.
+   * Resolves when startup may continue: with `'ready'` if this process can get locks, or with `'uninitialized'` or
+   * `'no-quorum'`, which further waiting would not fix. Use this method for a readiness probe, never for liveness.
+   * Rejects with LOCKD_CLOSED if the client is closed first.
    *
    * @example
    * ```ts
@@ -32,8 +37,9 @@ export interface EmbeddedCluster {
    */
   settled(): Promise<SettledState>;
   /**
-   * Creates the cluster, like `lockd init`, and logs what that assumes. Never call it in startup code or a deploy script:
-   * if discovery misses a running cluster, two clusters grant the same locks. Rejects with an `InitError`.
+   * Creates the cluster, like `lockd init`, and logs the assumptions under which creating it is safe. Never call this
+   * method in startup code or a deploy script: if discovery misses a running cluster, two clusters grant the same
+   * locks. Rejects with an `InitError`.
    */
   init(options?: InitOptions): Promise<InitResult>;
 }

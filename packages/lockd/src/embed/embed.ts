@@ -16,7 +16,12 @@ import { ThisMachine } from './this-machine.ts';
 const HANDOVER_MS = 10_000;
 
 export interface EmbeddedCloseOptions extends CloseOptions {
-  /** How long to wait until other instances have taken over this one's part in the cluster. Overlaps with `drain`. @default '10s' */
+  /**
+   * How long to wait until other instances of the application have taken over this instance's role as a cluster
+   * member. This wait runs at the same time as `drain`.
+   *
+   * @default '10s'
+   */
   readonly handover?: Duration | undefined;
 }
 
@@ -33,9 +38,11 @@ export type EmbeddedClient = LockClient & {
  * Returns a lock client whose cluster runs inside the application's own processes. Installs no signal handlers: call
  * `close()` before the process exits. Calls with the same data directory share one node.
  *
- * Rejects with a `NodeStartError` for a local fault: an invalid option, an unusable data directory, or a port that another
- * program uses. Invalid session options are rejected as by `connect`. It resolves even if there is no cluster, unless
- * `background` is false: see `cluster.settled()`.
+ * Rejects with a `NodeStartError` for a local fault: an invalid option, an unusable data directory, or a port that
+ * another program uses. Invalid session options cause the same errors as in `connect`.
+ *
+ * Unless `background` is false, `embed` resolves even if there is no cluster yet. To wait for the cluster, use
+ * `cluster.settled()`.
  *
  * @example
  * const locks = await embed({ peers: 'this-machine' });

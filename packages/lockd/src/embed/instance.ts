@@ -18,7 +18,10 @@ export interface InstanceStatus {
   /** Risks that do not prevent locks yet, such as a cluster with only one voter. */
   readonly warnings: readonly string[];
   readonly clusterId: string | null;
-  /** Whether this process hosts the machine's instance. With `'this-machine'`, that is the node. */
+  /**
+   * Whether this process runs the embedded lockd instance, which all processes with the same data directory share.
+   * With `peers: 'this-machine'`, that instance is the cluster's only node.
+   */
   readonly isHost: boolean;
   readonly dataDir: string;
   /** Status of the node that this client is connected to. Null if no node responds. */

@@ -50,8 +50,9 @@ export interface EmbedOptions extends SessionOptions {
     | (() => string | readonly string[] | Promise<string | readonly string[]>)
     | undefined;
   /**
-   * Encrypts and authenticates all connections. At least 32 characters. In a list, the first secret signs and all are
-   * trusted. Required, except with `'this-machine'`, which ignores it.
+   * Encrypts and authenticates all connections. At least 32 characters. The mTLS certificates are derived from this
+   * secret. If you pass several secrets, the first one signs this process's certificates, and certificates signed with
+   * any of them are trusted. Required, except with `'this-machine'`, which ignores it.
    */
   readonly secret?: string | readonly string[] | undefined;
   /**

@@ -5,7 +5,10 @@ import { type Clock as RaftClock, realClock as raftClock } from '@lockd/raft/clo
 export interface Clock extends RaftClock {
   /** Wall clock in Unix milliseconds. Use it only for display, never for a decision. */
   wallMs(): number;
-  /** Monotonic time with fractions of a millisecond, for measurements. Read it with {@link preciseMs}. */
+  /**
+   * Monotonic time with fractions of a millisecond, for measurements. The method is optional, so read it through the
+   * helper function {@link preciseMs}, which falls back to `nowMs`.
+   */
   preciseMs?(): number;
 }
 

@@ -1,7 +1,7 @@
 import { type Chance, Cuts, type SimulatedProcess, type World } from '@lockd/raft/testing';
 import { SimulatedSocket } from './simulated-socket.ts';
 
-/** The owner of a socket: a process on a host. Cuts are between hosts. */
+/** The owner of a socket: a process on a host. Simulated network partitions separate hosts, not processes. */
 export interface Party {
   readonly host: string;
   readonly process: SimulatedProcess;

@@ -16,8 +16,8 @@ export function addressesOf(hosts: readonly string[]): ReadonlyMap<string, strin
 }
 
 /**
- * Opens the node of a simulated host. The host's process gives the node its time, and its links go over `internet`.
- * `name` defaults to the host's name.
+ * Opens the node of a simulated host. The node uses the clock of the host's process, and connects through the
+ * simulated network `internet`. `name` defaults to the host's name.
  */
 export function openNode(
   internet: Internet,

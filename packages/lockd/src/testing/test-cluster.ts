@@ -47,7 +47,7 @@ const LONGEST_WAIT = '168h';
 
 /**
  * Three real nodes in memory, on a virtual clock. The clock moves only when a method such as `advance` moves it.
- * Operations that do not wait, such as acquiring a free lock, complete without that.
+ * Operations that do not wait, such as acquiring a free lock, complete without advancing the clock.
  */
 export class TestCluster {
   readonly #seed: number;

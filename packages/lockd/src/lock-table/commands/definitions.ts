@@ -214,7 +214,7 @@ function requiredFields({ isOperation = false, fields }: Definition): readonly F
 /** The number of each command. */
 export const OP: { readonly [Name in CommandName]: Definitions[Name]['op'] } = mapDefinitions(({ op }) => op);
 
-/** Position of that number in a command. */
+/** Position of the command's number (a value of `OP`) within a command. */
 export const OPCODE = 0;
 
 /** Positions of each command's fields: `command[COMMAND.extend.leaseMs]`. */
