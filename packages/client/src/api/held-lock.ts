@@ -279,7 +279,7 @@ export class HeldLock implements AsyncDisposable {
   downgrade(): Promise<void>;
   async downgrade(options?: CallOptions): Promise<void> {
     if (this.holdCount > 1) {
-      const message = `${JSON.stringify(this.name)} is shared by ${this.holdCount} acquires: downgrade it when the others are released`;
+      const message = `${JSON.stringify(this.name)} is shared by ${this.holdCount} acquires through \`reentrant\`: release all but one of them, then downgrade the lock`;
       throw new LockdError('LOCKD_CONFLICT', message, { retryable: true, outcome: 'not-applied' });
     }
     return this.#whileHeld(options, () => this.#hold.downgrade());

@@ -73,7 +73,7 @@ export class ClusterIdentity {
       succession !== undefined &&
       succession.family === (this.#family ?? this.#id) &&
       succession.firstIndex <= this.#highestIndex;
-    return isBelow ? `. It would reissue fencing tokens: recover it with --above ${this.#highestIndex}` : '';
+    return isBelow ? `. That cluster would reissue fencing tokens: recover it with --above ${this.#highestIndex}` : '';
   }
 
   /** Records that an endpoint belongs to another cluster. Returns whether that was unknown. */

@@ -39,7 +39,7 @@ export function tlsProblem(message: string, endpoint: string, tls?: object): str
     return hasSecret ? 'the server does not use TLS, so it has no secret' : 'the server does not use TLS: try ws://';
   if (/self.signed certificate|unable to (?:get|verify)|UnknownIssuer/i.test(message))
     return hasSecret
-      ? "the node has another secret, or none: the secrets configured here must include the node's first secret"
+      ? "the node has another secret, or none: the secrets configured here must include the node's first secret (the first in its list, if it has several)"
       : `${message}: give the CA certificate that signed the node certificates (\`tls.ca\`, --tls-ca), or the cluster's secret`;
   if (message === 'socket hang up' && endpoint.startsWith('ws://'))
     return 'the connection was closed without a response: if the server uses TLS or a secret, try wss://';

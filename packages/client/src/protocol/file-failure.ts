@@ -7,6 +7,6 @@ export function fileFailure(path: string, error: unknown): string {
   const isMissing = /^(?:ENOENT|ENAMETOOLONG|ENOTDIR)\b/.test(message) || path.includes('\0');
   const isContent = /^\s*\{|-----BEGIN|\n.|^[^/\\.]{16,}$/s.test(path);
   return isMissing && isContent
-    ? 'there is no such file. If this is the content, put it into a file, and give the path'
+    ? 'there is no such file. If the value is the content itself, save it in a file, and give the path of that file'
     : `${path}: ${message}`;
 }

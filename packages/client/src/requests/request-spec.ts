@@ -84,7 +84,7 @@ export function rewordRefusal(
 /** The remedies for a self-deadlock. `isShareable` means that the request could re-enter the lock. */
 function waysOut(isShareable: boolean): string {
   const way = isShareable ? 'pass `reentrant: true` to share its lock' : 'release the lock first';
-  return `if it awaits this call, ${way}; otherwise pass \`background: true\` to wait for the lock`;
+  return `if the enclosing call awaits this call, ${way}; otherwise pass \`background: true\` to wait for the lock`;
 }
 
 /**

@@ -176,9 +176,9 @@ const PREFIX_MISTAKES: readonly (readonly [RegExp, string])[] = [
   ],
   [/,/, 'a prefix contains a comma: give each prefix its own quotes, as in ["billing/", "mail/"]'],
   [/^ | $/, 'a prefix begins or ends with a space: remove it'],
-  [/\$\{|\{\{/, 'a prefix contains a template variable, which lockd does not replace: write its value'],
+  [/\$\{|\{\{/, 'a prefix contains a template variable, which lockd does not replace: write the actual prefix instead'],
 ];
-const ESCAPE_HINT = 'If your names do contain this character, write it as a \\uXXXX escape';
+const ESCAPE_HINT = 'If your lock names do contain this character, write it as a \\uXXXX escape';
 
 function prefixOf(value: Value): string {
   const [written, prefix] = [value.text.slice(1, -1), textOf(value)];
@@ -191,7 +191,7 @@ function prefixOf(value: Value): string {
   if (printable(written) !== written)
     fail(
       value,
-      `the prefix "${printable(written)}" has an invisible character, or is not in Unicode form NFC: type it again. If your names are written this way, copy the prefix from this message`,
+      `the prefix "${printable(written)}" has an invisible character, or is not in Unicode form NFC: type it again. If your lock names are written this way, copy the prefix from this message`,
     );
   const canonical = canonicalName(prefix);
   if (canonical !== '' && nameProblem(canonical) !== undefined)

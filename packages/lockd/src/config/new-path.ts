@@ -4,9 +4,9 @@ import { printableJson } from '@lockd/client/protocol';
 /** Parts of a new path that are almost always a mistake, each with its remedy. */
 const MISTAKES: readonly (readonly [odd: RegExp, remedy: string])[] = [
   [/^~(?=\/|$)/, 'use an absolute path, because only a shell expands ~'],
-  [/\$(?:\w+|\{[^}]*\}?|\(.*)|%[A-Z_]{2,}%/i, 'write its value, because variables are not expanded here'],
+  [/\$(?:\w+|\{[^}]*\}?|\(.*)|%[A-Z_]{2,}%/i, 'lockd does not expand variables, so give the actual path'],
   // The env files of Docker and systemd allow comments only on separate lines.
-  [/(?<!\s)\s+#(?!\d).*/s, 'put the comment on a line of its own'],
+  [/(?<!\s)\s+#(?!\d).*/s, 'put the comment on a line of its own in the env file'],
   [/\ufffd/, 'save the file that the path comes from as UTF-8'],
   // Quotes and invisible characters come along when a path is copied.
   [/^["'\s]|["'\s]$|[\p{Cc}\u200b\u200e\u200f\u202a-\u202e\u2060-\u2069\ufeff]/u, 'remove it'],

@@ -51,7 +51,7 @@ export class InitHandler {
     const { member, report } = this.#dependencies;
     if (this.#reservation?.connection !== connection) return NOT_RESERVED;
     if (report().leader !== null) return refused('has-leader', 'the cluster has a leader');
-    const reason = `lockd init --replaces ${String(replaces)} has stopped it`;
+    const reason = `lockd init --replaces ${String(replaces)} has stopped this node`;
     if (member.record !== undefined) await member.quarantine(member.record.cluster.id, reason);
     const { index = 0, term = 0, table = new LockTable() } = (await member.readLog()) ?? {};
     const pauseMs = isCount(given) ? given : pauseAfter(table);
@@ -87,4 +87,4 @@ export class InitHandler {
   }
 }
 
-const NOT_RESERVED = refused('not-reserved', 'the instance is not reserved by this connection');
+const NOT_RESERVED = refused('not-reserved', 'this run of lockd init has not reserved the instance');

@@ -165,7 +165,7 @@ class Init {
     if (unreachable.length > 0 && this.#request.force !== true)
       throw new InitError(
         'unreachable',
-        `${describeUnreachable(unreachable)}, and may belong to a running cluster. Wait until all instances respond, or use --force if those are gone`,
+        `${describeUnreachable(unreachable)}, and may belong to a running cluster. Wait until all instances respond, or use --force if the unreachable instances are gone for good`,
       );
     // In a fixed order, so that one of two concurrent commands gets all instances.
     this.#instances = new Map([...this.#instances].filter(([id]) => found.has(id)));

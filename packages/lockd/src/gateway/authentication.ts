@@ -49,7 +49,7 @@ export interface HttpArrival extends Arrival {
 
 const NOT_CERTIFIED = 'this cluster requires a TLS client certificate signed by its CA (`tls.cert`, --tls-cert)';
 export const NO_SECRET =
-  "this cluster requires its shared secret (`secret`, LOCKD_SECRET): the client's first secret must be one of the node's";
+  "this cluster requires its shared secret (`secret`, LOCKD_SECRET): the client's first secret must be one of the node's secrets";
 
 export type PolicySettings = TokenSettings & Pick<NodeConfiguration, 'clientTls' | 'secret' | 'allowOrigins'>;
 
@@ -142,7 +142,7 @@ export class Authenticator {
     if (token === undefined && (this.#tokens ?? this.#accessFile) !== undefined) return undefined;
     if (proven !== undefined)
       this.#accessFile?.warnOnce(
-        `the auth token of "${proven.credential.name}" keeps all rights, because it is also ${token}: remove it there`,
+        `the auth token of "${proven.credential.name}" keeps all rights, because it is also ${token}: remove it from that setting, so that the access file restricts it`,
       );
     return { address, certificate, client, token };
   }

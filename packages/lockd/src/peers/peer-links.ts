@@ -315,7 +315,7 @@ export class PeerLinks {
     if (hello.isApart === true) this.#sawCopy(peer, hello);
     if (link.isInbound && hello.to === own.name) dependencies.handler.onSought?.();
     if (this.#isApart && link.isInbound) {
-      link.goodbye('this node waits until a peer dials it at this address');
+      link.goodbye('this node may be a copy, and waits until a peer dials it at its new address');
       return;
     }
     if (!link.isInbound && (!peer.dials || this.#isApart)) {

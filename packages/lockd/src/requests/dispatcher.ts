@@ -323,7 +323,7 @@ export class Dispatcher {
     // Refuse this before the work is done. Afterwards the table would refuse to record it, and it would be done again.
     return table.mayRecord(name, options[OPTION.onceKey])
       ? undefined
-      : 'the cluster has reached its limit of `once` completions: try again later, and use a shorter `keep`';
+      : 'the cluster has reached its limit of `once` completions (records of finished jobs): try again when some have expired, and use a shorter `keep`';
   }
 
   /** Returns why the table has no room for a command that adds `bytes`, or undefined. */

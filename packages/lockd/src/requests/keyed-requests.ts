@@ -296,7 +296,7 @@ export class KeyedRequests {
     if (answer.type === 'waiting') pending.isSuperseded = true;
     else if (answer.type === 'detached' || answer.type === 'timeout') this.#retry(pending);
     else if (answer.type === 'released')
-      this.#fail(pending, 'LOCKD_NOT_HELD', 'the key was released while it waited', 'not-applied');
+      this.#fail(pending, 'LOCKD_NOT_HELD', 'a release with the same key cancelled this wait', 'not-applied');
   }
 
   // --------------------------------------------------------------------------------------------------------------------
@@ -364,7 +364,7 @@ export class KeyedRequests {
       return;
     }
     const detail = this.#dependencies.table.keyedBlocker(pending.lock);
-    const message = 'the wait has timed out, and a repeat with the same key still waits';
+    const message = 'the wait has timed out, but another request with the same key still waits for the lock';
     this.#fail(pending, 'LOCKD_BUSY', message, 'not-applied', detail);
   }
 

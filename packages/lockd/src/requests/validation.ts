@@ -146,7 +146,7 @@ export function nameOf(value: unknown): string {
   const name = value.length > LIMITS.maxNameBytes ? value : escapeLoneSurrogates(value);
   const problem = nameProblem(name);
   if (problem !== undefined) throw new Invalid(problem);
-  if (name.startsWith(LATCH_QUEUE_PREFIX)) throw new Invalid('U+FDD0 in a name must be escaped as U+FDD0 fdd0');
+  if (name.startsWith(LATCH_QUEUE_PREFIX)) throw new Invalid('U+FDD0 in a name must be followed by "fdd0"');
   return name;
 }
 

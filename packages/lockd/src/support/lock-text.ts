@@ -15,7 +15,7 @@ import { shellWord } from './shell-word.ts';
 const LINKS_MAX = 20;
 const KEYS_SHOWN = 5;
 
-export const RECOVERED = 'the recovery of a keyed lock';
+export const RECOVERED = 'the recovery of a keyed lock from a lost cluster';
 
 /** Metadata that distinguishes the break of a forced release from an application's `minHold`. */
 export const BREAK_MARK = { command: 'lockd release' } as const;
@@ -143,12 +143,12 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
     return `${name} is held${held === '' ? '' : ` for ${held}`}${permits} by ${ownerText(holder)}${others}.${limit}${gone}${leaseOf(holder)}${revoked}`;
   }
   if (forced !== undefined)
-    return `Nobody holds ${name}. It is in ${forced}. Wait for it to end: the former holder may still be working.`;
+    return `Nobody holds ${name}. It is in ${forced}. The lock is not granted during this break, because the former holder may still be working. Wait for it to end.`;
   const { reservations = [] } = info;
   // Other reservations protect against a holder that has not detected its loss, so they matter more than a minHold.
   const reservation = reservations.find(({ why }) => why !== 'minHold') ?? reservations[0];
   if (reservation !== undefined) {
-    const option = { minHold: 'minHold', delay: 'lockDelay', break: 'a steal of another name of the same lock' }[
+    const option = { minHold: 'minHold', delay: 'lockDelay', break: 'a steal of another name in its acquireAll' }[
       reservation.why
     ];
     const words = metadataWords(reservation.metadata);

@@ -58,7 +58,7 @@ test('writes a backup with a suspicious file name, and warns about it', async ()
   for (const name of ['locks.bak', '$(date).bak', 'locks.bak\r'])
     await expect(backup(join(directory, name), new Settings({ endpoints }, {}))).rejects.toThrow(/^interrupted/);
   expect(written.mock.calls).toEqual([
-    [expect.stringMatching(/the new file would have "\$\(date\)\.bak" in its name: write its value/)],
+    [expect.stringMatching(/the new file would have "\$\(date\)\.bak" in its name: lockd does not expand/)],
     [expect.stringMatching(/the new file would have "\\r" in its name: remove it/)],
   ]);
   written.mockRestore();

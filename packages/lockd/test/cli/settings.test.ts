@@ -102,7 +102,7 @@ describe('where a setting comes from', () => {
     for (const [path, message] of [
       ['~/lockd', /"~\/lockd".*use an absolute path/],
       ['"/nonexistent/lockd"', /remove it/],
-      ['$HOME/lockd', /"\$HOME" in its name: write its value/],
+      ['$HOME/lockd', /"\$HOME" in its name: lockd does not expand/],
       ['/nonexistent/${DISK:-a}/lockd', /"\$\{DISK:-a\}" in its name/],
       ['%USERPROFILE%\\lockd', /"%USERPROFILE%" in its name/],
       ['/nonexistent/lockd # on the fast disk', /" # on the fast disk" in its name: put the comment on a line/],

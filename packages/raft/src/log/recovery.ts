@@ -244,7 +244,7 @@ async function readDatabase(
   const instanceInside = take(KEYS.instance, decodeText);
   if (instanceInside === undefined) throw new Damaged('the log has no instance id');
   if (instanceInside !== instanceId)
-    throw new Damaged(`the log belongs to instance ${instanceInside}, the directory to ${instanceId}`);
+    throw new Damaged(`the log comes from another data directory (ID ${instanceInside}, not ${instanceId})`);
   const clusterId = take(KEYS.clusterId, decodeText);
   const hardState = take(KEYS.hardState, decodeHardState) ?? INITIAL_HARD_STATE;
   const snapshot = take(KEYS.snapshot, decodeNamedSnapshot);
@@ -283,7 +283,7 @@ function compareWithMarker(list: BlockList, snapshotIndex: LogIndex, hardState: 
     hardState.term < promised.term ||
     (hardState.term === promised.term && promised.votedFor !== undefined && hardState.votedFor !== promised.votedFor);
   if (isForgotten)
-    throw new Damaged(`the log holds term ${hardState.term} and its vote, but term ${promised.term} was promised`);
+    throw new Damaged(`the log has lost a term or vote: it holds term ${hardState.term} and its vote, but term ${promised.term} was promised to other nodes`);
 }
 
 async function verifySnapshot(disk: Disk, snapshot: NamedSnapshot): Promise<void> {

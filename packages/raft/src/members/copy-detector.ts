@@ -163,7 +163,7 @@ export class CopyDetector {
       return this.#whyBehind(standing);
     }
     if (objection !== undefined) return objection;
-    if (this.#isApart) return `${why}, and no other node dials ${this.#id} at this address`;
+    if (this.#isApart) return `${why}, and no other node has connected to ${this.#id} at this address`;
     if (status.leader !== undefined) return `${why}: it is being brought up to date by ${status.leader}`;
     return silent.length > 0
       ? `${why}: waiting for a leader to admit it, or for ${silent.join(', ')} to answer`

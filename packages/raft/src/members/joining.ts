@@ -210,15 +210,15 @@ export class Joining {
     if (!initialCluster.includes(id))
       return { type: 'wait', reason: 'not one of the initial members: waiting for a leader to admit this node' };
     if (used !== undefined)
-      return { type: 'wait', reason: `${used} holds data: waiting for a leader to admit this node` };
+      return { type: 'wait', reason: `${used} already holds data: waiting for a leader to admit this node` };
     if (otherCluster !== undefined)
-      return { type: 'wait', reason: `${otherCluster} was started with another initial cluster` };
+      return { type: 'wait', reason: `${otherCluster} was started with another initial cluster: use one list on all nodes` };
     const isMajority = (founders.size + 1) * 2 > initialCluster.length;
     const holder = others.find((node) => this.#holders.has(node));
     if (isMajority && holder !== undefined) {
       return {
         type: 'wait',
-        reason: `waiting for ${holder}, which may hold the data: it answered earlier, and does not answer now`,
+        reason: `waiting for ${holder}, which may hold the data of an existing cluster: it answered earlier, and does not answer now`,
       };
     }
     const isSettled = silent.size === 0 || (needsMajorityOnly && hadTime);
@@ -228,7 +228,7 @@ export class Joining {
       type: 'wait',
       isFounding: true,
       reason: needsMajorityOnly
-        ? `waiting for ${missing}: a majority of the initial members must confirm that it has no data either`
+        ? `waiting for ${missing}: a majority of the initial members must confirm that they have no data either`
         : `waiting for ${missing}: a new cluster bootstraps when all its initial members are reachable and empty`,
     };
   }

@@ -241,7 +241,7 @@ export class Members {
     if (this.registry.knowsAnother(peer, instanceId) && !mayBeLater) {
       return refuse(
         'another-instance',
-        `${peer} is registered with data directory ${registered}, not ${instanceId}: start it with that one, or with an empty one and have it replaced`,
+        `${peer} is registered with another data directory (ID ${registered}, but it now has ID ${instanceId}): start it with the registered directory, or with an empty one and run: lockd member replace ${peer}`,
       );
     }
     // A directory in doubt is accepted even if it is older: its node gives no vote until a leader has brought it up to
@@ -250,13 +250,13 @@ export class Members {
     if (seen !== undefined && seen.incarnation > incarnation) {
       return refuse(
         'superseded',
-        `${peer} may run on an older copy of its data directory: it reports start ${incarnation}, after start ${seen.incarnation}`,
+        `${peer} may run on an older copy of its data directory: the directory has been started ${incarnation} times, but had already been seen with ${seen.incarnation} starts`,
       );
     }
     if (seen !== undefined && isOfAnotherCopy(seen, identity)) {
       return refuse(
         'superseded',
-        `${peer} may run on a copy of its data directory: it reports start ${incarnation}, but a different start ${seen.incarnation} was seen`,
+        `${peer} may run on a copy of its data directory: the directory has been started ${incarnation} times, but its start number ${seen.incarnation} is not the one that was seen earlier`,
       );
     }
     const known = this.#shown.get(peer)?.instanceId;
@@ -268,7 +268,7 @@ export class Members {
       known !== instanceId &&
       configuration.voters.includes(peer)
     ) {
-      return refuse('another-instance', `${peer} had data directory ${known}, and now has ${instanceId}`);
+      return refuse('another-instance', `${peer} has a new data directory (ID ${instanceId}, was ${known})`);
     }
     // If this node may be behind, the two may need each other.
     const isRemoved = this.registry.hasRemoved(instanceId) && !isMember(configuration, peer);

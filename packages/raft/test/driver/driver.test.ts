@@ -740,7 +740,7 @@ describe('founding a cluster', () => {
       expect(verdict).toMatchObject({
         accept: false,
         code: 'another-instance',
-        reason: expect.stringMatching(/start it with that one, or with an empty one/),
+        reason: expect.stringMatching(/start it with the registered directory, or with an empty one/),
       });
     }
     const foreign = asked?.driver.handler.onPeerIdentity(IDS[2]!, {

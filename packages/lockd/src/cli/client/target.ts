@@ -46,7 +46,7 @@ export function localIdentityOf(settings: Settings): LocalIdentity | undefined {
   const { peers, port } = peersOf(settings) ?? {};
   if (peers?.type !== 'this-machine' || port === undefined) return undefined;
   const dataDir = settings.text('data-dir') ?? defaultDataDir(peers, port);
-  let reason = 'no application has used it';
+  let reason = 'no application has used this directory';
   try {
     const identity = readIdentity(dataDir);
     if (identity !== undefined) return identity;

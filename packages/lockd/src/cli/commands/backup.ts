@@ -174,8 +174,8 @@ async function inspectBackup(path: string, settings: Settings): Promise<number> 
     `Whole: ${path}, ${sizeOf(header.byteLength)}, made at ${isoTime(header.madeMs)} by ${header.node} (lockd ${header.version}).`,
     `  cluster ${header.clusterId ?? '(not known)'} at level ${table.level}, up to entry ${header.index} of term ${header.term}`,
     `  ${sessions} sessions, ${held} locks held, ${waiting} requests waiting`,
-    `  ${completions} completions of \`once\``,
-    `It can be recovered, with ${reservations} reservations and after a pause of ${durationText(pauseMs)}.`,
+    `  ${completions} records of completed \`once\` jobs`,
+    `It can be recovered. lockd recover first waits ${durationText(pauseMs)} for the old locks to expire, and keeps ${reservations} reservations (periods in which a lock is not granted).`,
   );
   return EXIT.ok;
 }

@@ -86,7 +86,7 @@ function describeHistory(found: LockHistory, at: Period | undefined, wallMs: num
   ];
   if (!hasHolds(found)) lines.push('  none recorded');
   if (found.isMore) lines.push('Earlier holds are not shown: use --limit or --at.');
-  lines.push('A hold of up to a second is recorded only if it was lost, or if a request had waited over a second.');
+  lines.push('Not recorded: holds of a second or less that ended normally and kept nobody waiting over a second.');
   for (const gap of gaps.slice(0, GAPS_SHOWN))
     lines.push(
       gap.since === 0

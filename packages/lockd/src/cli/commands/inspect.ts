@@ -15,7 +15,7 @@ const PAGE_ROWS = 1000;
 const REASONS = {
   minHold: 'minHold',
   delay: 'lockDelay',
-  break: 'another name of this lock was stolen; grace period for the holder',
+  break: 'another name of the same acquireAll was stolen; the holder may still be working',
 } as const;
 
 /** `lockd inspect NAME`: shows who holds a name and who waits for it. */

@@ -189,7 +189,7 @@ function printLosses(path: string, source: RecoverySource, pauseMs: number, sett
   print(
     `Recovering a new cluster from ${path}: entry ${index} of cluster ${source.clusterId ?? '(not known)'}${when}.`,
     `Lost: all sessions (${sessions} are known), all locks (${held} held) and all waiting requests (${waiting}).`,
-    `Kept: ${completions} completions of \`once\`, and all reservations.`,
+    `Kept: ${completions} records of completed \`once\` jobs, and all reservations (periods in which a lock is not granted, such as minHold and lockDelay).`,
     ...(header === undefined ? [] : ['Work of `once` that was finished after the backup will run again.']),
     ...(coverage.longestKeyedLeaseMs === undefined ? [] : ['Each keyed lock stays reserved for its full lease.']),
     ...withoutExpiry.map(

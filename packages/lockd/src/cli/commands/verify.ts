@@ -51,8 +51,8 @@ function describe(dataDir: string, verdict: Awaited<ReturnType<typeof verifyDire
         ...verdict.leftovers.map((name) => `  left over, removed at the next start: ${name}`),
         ...(verdict.quarantine === undefined
           ? []
-          : [`Quarantined, so a node cannot serve with it: ${verdict.quarantine}.`]),
-        'This check cannot detect an outdated copy. At the next start, the leader brings such a node up to date.',
+          : [`Quarantined to prevent a split brain, so a node cannot serve with this directory: ${verdict.quarantine}.`]),
+        'This check cannot detect an outdated copy of the directory. If a node starts with one, the leader updates it.',
       ];
     case 'damaged':
       return [`Damaged: ${verdict.reason}.`, `A node cannot serve with it. ${damageRemedy('NAME', dataDir)}`];
