@@ -133,7 +133,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     'jepsen-style-tests/test/acceptance/synced-writes.test.ts': [
       'with one worker, each operation is synced on two nodes before it is acknowledged',
     ],
-    'jepsen-style-tests/test/acceptance/copies.test.ts': [
+    'jepsen-style-tests/test/acceptance/copies.slow.test.ts': [
       'copies of the directories of a running cluster take no part, whether the originals run on, are frozen or restart',
     ],
     'jepsen-style-tests/test/acceptance/failover.test.ts': [

@@ -6,8 +6,8 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
  */
 const LONG: readonly string[] = [
   'jepsen-style-tests/test/real-run.test.ts',
-  'jepsen-style-tests/test/acceptance/copies.test.ts',
-  'jepsen-style-tests/test/acceptance/disaster.test.ts',
+  'jepsen-style-tests/test/acceptance/copies.slow.test.ts',
+  'jepsen-style-tests/test/acceptance/disaster.slow.test.ts',
   'packages/lockd/test/cli/processes.test.ts',
   'jepsen-style-tests/test/sim/planted.slow.test.ts',
   'jepsen-style-tests/test/acceptance/',

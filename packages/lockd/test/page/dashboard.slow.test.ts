@@ -94,7 +94,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     const { page, sockets, screenshot } = await signIn('');
     await page.getByRole('heading', { name: 'Healthy' }).waitFor();
     expect(await page.locator('.members .badge').allTextContents()).toEqual(
-      [...cluster.nodes.values()].map((node) => (node.isServing ? 'leader' : 'follower')),
+      ['n1', 'n2', 'n3'].map((name) => (cluster.nodes.get(name)?.isServing === true ? 'leader' : 'follower')),
     );
     const first = page.locator('tbody tr').first();
     await first.getByText(HOT).waitFor();

@@ -283,7 +283,9 @@ function compareWithMarker(list: BlockList, snapshotIndex: LogIndex, hardState: 
     hardState.term < promised.term ||
     (hardState.term === promised.term && promised.votedFor !== undefined && hardState.votedFor !== promised.votedFor);
   if (isForgotten)
-    throw new Damaged(`the log has lost a term or vote: it holds term ${hardState.term} and its vote, but term ${promised.term} was promised to other nodes`);
+    throw new Damaged(
+      `the log has lost a term or vote: it holds term ${hardState.term} and its vote, but term ${promised.term} was promised to other nodes`,
+    );
 }
 
 async function verifySnapshot(disk: Disk, snapshot: NamedSnapshot): Promise<void> {

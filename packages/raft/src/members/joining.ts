@@ -212,7 +212,10 @@ export class Joining {
     if (used !== undefined)
       return { type: 'wait', reason: `${used} already holds data: waiting for a leader to admit this node` };
     if (otherCluster !== undefined)
-      return { type: 'wait', reason: `${otherCluster} was started with another initial cluster: use one list on all nodes` };
+      return {
+        type: 'wait',
+        reason: `${otherCluster} was started with another initial cluster: use one list on all nodes`,
+      };
     const isMajority = (founders.size + 1) * 2 > initialCluster.length;
     const holder = others.find((node) => this.#holders.has(node));
     if (isMajority && holder !== undefined) {

@@ -241,7 +241,7 @@ export class Members {
     if (this.registry.knowsAnother(peer, instanceId) && !mayBeLater) {
       return refuse(
         'another-instance',
-        `${peer} is registered with another data directory (ID ${registered}, but it now has ID ${instanceId}): start it with the registered directory, or with an empty one and run: lockd member replace ${peer}`,
+        `${peer} is registered with another data directory (ID ${registered}, but it now has ID ${instanceId}): start it with the registered directory, or with an empty one and replace the member`,
       );
     }
     // A directory in doubt is accepted even if it is older: its node gives no vote until a leader has brought it up to

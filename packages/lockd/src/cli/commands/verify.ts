@@ -51,7 +51,9 @@ function describe(dataDir: string, verdict: Awaited<ReturnType<typeof verifyDire
         ...verdict.leftovers.map((name) => `  left over, removed at the next start: ${name}`),
         ...(verdict.quarantine === undefined
           ? []
-          : [`Quarantined to prevent a split brain, so a node cannot serve with this directory: ${verdict.quarantine}.`]),
+          : [
+              `Quarantined to prevent a split brain, so a node cannot serve with this directory: ${verdict.quarantine}.`,
+            ]),
         'This check cannot detect an outdated copy of the directory. If a node starts with one, the leader updates it.',
       ];
     case 'damaged':
