@@ -20,6 +20,8 @@ export const PEER_LIMITS = {
   maxRedialDelayMs: 500,
   /** Delay after one side has refused the other. */
   refusedRedialDelayMs: 2000,
+  /** First delay after a peer has refused this node as unknown. It doubles up to `refusedRedialDelayMs`. */
+  unknownRedialDelayMs: 50,
   /** If the peer has to dial and does not, this node asks it for the reason, once in this time. */
   askAfterMs: 2000,
   /** After this many answers without a link, the peer probably dials this node at a wrong address. */

@@ -46,6 +46,7 @@ export class PeerConnection {
   #cancelTrial: (() => void) | undefined;
   #cancelRedial: (() => void) | undefined;
   #redialDelayMs: number = PEER_LIMITS.minRedialDelayMs;
+  #unknownDelayMs: number = PEER_LIMITS.unknownRedialDelayMs;
   #isRefused = false;
   /** Why this node has refused the peer. */
   #refusal: string | undefined;
@@ -159,8 +160,19 @@ export class PeerConnection {
     this.#redialDelayMs = PEER_LIMITS.refusedRedialDelayMs;
   }
 
+  /**
+   * The peer does not know this node. If this node was just added, the peer receives that entry within moments, and may
+   * need the link for its next election. So the first attempts follow soon.
+   */
+  refusedAsUnknown(): void {
+    this.refused();
+    this.#redialDelayMs = Math.min(this.#unknownDelayMs, PEER_LIMITS.refusedRedialDelayMs);
+    this.#unknownDelayMs = 2 * this.#redialDelayMs;
+  }
+
   /** The link is open, and neither side refuses it. */
   accepted(): void {
+    this.#unknownDelayMs = PEER_LIMITS.unknownRedialDelayMs;
     this.#isRefused = false;
     this.#refusal = undefined;
   }

@@ -411,7 +411,8 @@ export class PeerLinks {
     if (link.peer === undefined) return;
     const peer = this.#peers.get(link.peer);
     if (peer === undefined) return;
-    peer.refused();
+    if (code === 'unknown-node') peer.refusedAsUnknown();
+    else peer.refused();
     // A removal is logged once, as the node's condition.
     this.#log.logOnce(peer.name, code === 'removed' ? 'info' : 'error', 'refused by a peer', { code, reason });
     this.#dependencies?.handler.onRefused(peer.name, code, reason);
