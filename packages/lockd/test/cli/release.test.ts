@@ -55,7 +55,9 @@ test('why reports the break of a forced release and its author, and does not sug
   await client.acquire('payroll');
   await release('payroll', new Settings({ endpoints: clientUrl, force: true, break: '1h', reason: 'hangs' }, {}));
   const [sentence] = explain([await client.inspect('payroll')], 0);
-  expect(sentence).toMatch(/break after a forced release \(by=.+@.+, reason=hangs\), with 70 min left\. Wait/);
+  expect(sentence).toMatch(
+    /break after a forced release \(by=.+@.+, reason=hangs\), with 70 min left\. .+ Wait for it to end/,
+  );
   expect(sentence).not.toMatch(/minHold|--force/);
 });
 
