@@ -14,3 +14,11 @@ test.for(Object.keys(SCENARIOS).map((name, at) => [name, beginnings[at % beginni
     for (const fault of faults) expect(result.counts[`fault: ${fault}`]).toBe(1);
   },
 );
+
+test('a resolver that often fails does not stall the first deploy', async () => {
+  // With this seed, a quarter of the DNS answers are errors or empty.
+  const result = await simulateEmbedded({ seed: 548 });
+  expect(result.failure?.message).toBeUndefined();
+  expect(result.counts['fault: first deploy beside instances without lockd']).toBe(1);
+  expect(result.counts['DNS answer: error']).toBeGreaterThan(0);
+}, 60_000);

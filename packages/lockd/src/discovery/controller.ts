@@ -98,7 +98,7 @@ export class Controller {
   #askFailure: string | undefined;
   #storeFailure: { readonly reason: string; readonly atMs: number } | undefined;
   #finding: Finding = { type: 'unknown', reason: 'this instance is starting' };
-  #findingSinceMs = 0;
+  #noClusterMs = 0;
   #unreachable: readonly Unreachable[] = [];
   #surveying: Promise<void> | undefined;
   #surveyedMs = Number.NEGATIVE_INFINITY;
@@ -225,7 +225,7 @@ export class Controller {
     const diagnosis = diagnose({
       seat: this.#seat,
       finding: this.#finding,
-      findingMs: this.#surveyedMs - this.#findingSinceMs,
+      noClusterMs: this.#noClusterMs,
       leaderlessMs: cluster === undefined ? Number.POSITIVE_INFINITY : leaderlessMs,
       unreachable: this.#unreachable,
       askFailure: this.#askFailure,
@@ -423,8 +423,13 @@ export class Controller {
     const own = this.report();
     const reports = [own, ...survey.reports.filter(({ id }) => id !== own.id)];
     const finding = conclude(this.#cluster, { ...survey, reports });
+    const previousMs = this.#surveyedMs;
     this.#surveyedMs = this.#clock.nowMs();
-    if (finding.type !== this.#finding.type) this.#findingSinceMs = this.#surveyedMs;
+    // A failure of discovery is no sign of a cluster. It only pauses the count, so that it cannot stall a first deploy.
+    const isPaused = finding.type === 'unknown' && survey.discoveryProblem !== undefined;
+    if (finding.type !== 'no-cluster' && !isPaused) this.#noClusterMs = 0;
+    else if (!isPaused && this.#finding.type === 'no-cluster' && Number.isFinite(previousMs))
+      this.#noClusterMs += this.#surveyedMs - previousMs;
     const [warning] = splitWarnings(finding);
     if (warning !== undefined && splitWarnings(this.#finding).length === 0)
       this.#log.error('contact with another cluster', { reason: warning });

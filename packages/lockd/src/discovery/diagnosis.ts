@@ -13,8 +13,8 @@ export interface Situation {
   /** The leader's answer to the last request. Undefined if the instance is not in contact with a leader. */
   readonly seat: Seat | undefined;
   readonly finding: Finding;
-  /** For how long all surveys have had a finding of this type. */
-  readonly findingMs: number;
+  /** For how long the surveys have found no cluster, without the time in which discovery failed. */
+  readonly noClusterMs: number;
   /** Time since this instance last had a leader. Infinite if it has joined no cluster. */
   readonly leaderlessMs: number;
   readonly unreachable: readonly Unreachable[];
@@ -33,7 +33,7 @@ export interface Situation {
 
 /** Returns the state of an instance, and unless it is ready, the cause and the remedy. */
 export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'> {
-  const { seat, finding, findingMs, storeFailure, nodeProblem, askFailure, initCommand } = situation;
+  const { seat, finding, noClusterMs, storeFailure, nodeProblem, askFailure, initCommand } = situation;
   const pending = (reason: string): Pick<Report, 'state' | 'reason'> => ({ state: 'pending', reason });
   if (seat === 'caught-up' || seat === 'full') return { state: 'ready', reason: null };
   if (seat === 'unsupported-level')
@@ -51,7 +51,7 @@ export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'>
       return pending(finding.reason);
     case 'no-cluster':
       return {
-        state: findingMs >= UNINITIALIZED_AFTER_MS ? 'uninitialized' : 'pending',
+        state: noClusterMs >= UNINITIALIZED_AFTER_MS ? 'uninitialized' : 'pending',
         reason: `no cluster exists yet. When all instances are running, create it once with: ${initCommand}`,
       };
     case 'leader':

@@ -56,7 +56,7 @@ describe('the state of an instance without a leader', () => {
   const stateAfter = (own: string, survey: Survey, more: Partial<Situation> = {}) =>
     diagnose({
       finding: conclude(CLUSTERS[own], survey),
-      findingMs: 3000,
+      noClusterMs: 3000,
       leaderlessMs: Number.POSITIVE_INFINITY,
       unreachable: survey.unreachable,
       initCommand: 'lockd init --peers dns:shop',
@@ -73,7 +73,7 @@ describe('the state of an instance without a leader', () => {
       'uninitialized',
       /with: lockd init --peers dns:shop$/,
     ],
-    ['a short search', '-', surveyOf('-'), { findingMs: 2999 }, 'pending', /lockd init/],
+    ['a short search', '-', surveyOf('-'), { noClusterMs: 2999 }, 'pending', /lockd init/],
     ['a timeout', '-', surveyOf('-', failing(false)), {}, 'pending', /a:1 \(why\) cannot be reached/],
     ['empty discovery', '-', surveyOf('-', { discoveryProblem: 'no address' }), {}, 'pending', /no address/],
     ['a lost quorum', '-', surveyOf('- x'), {}, 'no-quorum', /dns:shop --replaces x$/],
