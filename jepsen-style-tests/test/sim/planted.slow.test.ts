@@ -21,7 +21,8 @@ describe('a bug planted in the shipped code', () => {
       );
       expect(code).toBe(1);
     },
-    120_000,
+    // Enough for all further seeds, which take several seconds each.
+    SEEDS_ON * 15_000,
   );
 
   test('does not affect a process that was started without it', async () => {
