@@ -3,6 +3,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { count, names, positiveNumber, wholeNumber, wholeNumbers } from './cli-options.ts';
 import { type CompareOptions, compare } from './compare.ts';
 import { type CommonOptions, runReport } from './run-report.ts';
+import { runAccess } from './scenarios/access.ts';
 import { runAgainst } from './scenarios/against.ts';
 import type { Timing } from './scenarios/context.ts';
 import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-gaps.ts';
@@ -229,6 +230,12 @@ withRounds(program.command('http'), '1,64')
   .description("the HTTP API beside etcd's JSON gateway")
   .action(async (options: RoundsOptions) => {
     await runReport(options, (context) => runHttp(context, { ...options, ...timingOf(options) }));
+  });
+
+withRounds(program.command('access'), '256')
+  .description('throughput with an access file of 100 credentials, and without one')
+  .action(async (options: RoundsOptions) => {
+    await runReport(options, (context) => runAccess(context, { ...options, ...timingOf(options) }));
   });
 
 withCommon(program.command('w4'))

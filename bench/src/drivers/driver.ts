@@ -27,7 +27,7 @@ export interface DriverSpec {
   readonly shortcuts?: Readonly<Record<string, string>>;
   /** The directory of another build of lockd, whose SDK is used. */
   readonly checkout?: string;
-  readonly clientOptions?: Pick<ClientOptions, 'awaitRelease'>;
+  readonly clientOptions?: Pick<ClientOptions, 'awaitRelease' | 'credentials'>;
   readonly embedOptions?: Pick<EmbedOptions, 'port' | 'secret' | 'dataDir'>;
 }
 

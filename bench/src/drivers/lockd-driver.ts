@@ -20,7 +20,7 @@ export async function connectLockd(spec: DriverSpec, options: ConnectOptions): P
   const transport = spec.shortcuts === undefined ? undefined : withShortcuts(webSocketTransport(), spec.shortcuts);
   const clients = await Promise.all(
     Array.from({ length: options.connections }, () =>
-      connect({ endpoints: [...spec.endpoints], sessionTtl: options.ttlMs, transport }),
+      connect({ endpoints: [...spec.endpoints], sessionTtl: options.ttlMs, transport, ...spec.clientOptions }),
     ),
   );
   const acquireOptions = { wait: options.usage === 'contended' ? CONTENDED_WAIT_MS : UNCONTENDED_WAIT_MS };

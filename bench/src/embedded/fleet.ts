@@ -1,16 +1,11 @@
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { connect, endpointsFrom, type LockClient } from '@lockd/client';
 import { type Child, tailOf, waitUntil } from '../processes/children.ts';
 import { findFreePorts } from '../processes/ports.ts';
-import { LOCKD_BIN } from '../systems/lockd-system.ts';
+import { initCluster, PEER_PORT_OFFSET } from '../systems/embedded-system.ts';
 import { type Application, DEADLINE_MS } from './application.ts';
-
-/** An instance's peer port is its client port plus this. So a block of twice as many ports serves this many instances. */
-const PEER_PORT_OFFSET = 100;
 
 export type Role = 'leader' | 'follower' | 'learner' | 'no node';
 
@@ -40,15 +35,7 @@ export class Fleet {
     const { secret } = this.#shared;
     const addresses = (): string[] => this.instances.map(({ address }) => address);
     for (let started = 0; started < count; started++) await this.#start();
-    const init = [LOCKD_BIN, 'init', '--peers', addresses().join()];
-    const env = { ...process.env, LOCKD_SECRET: secret };
-    // It refuses until all instances listen.
-    const hasSucceeded = (): Promise<boolean> =>
-      promisify(execFile)(process.execPath, init, { env }).then(
-        () => true,
-        () => false,
-      );
-    await waitUntil('lockd init', hasSucceeded, DEADLINE_MS, 300);
+    await initCluster(addresses(), secret);
     await Promise.all(this.instances.map(({ child }) => this.#application.ready(child)));
     this.#operator = await connect({ endpoints: endpointsFrom(addresses), secret });
     await this.threeVoters();
@@ -101,6 +88,7 @@ export class Fleet {
 
   async #start(): Promise<void> {
     if (this.#ports.length === 0) {
+      // The second half of the block is for the peer ports.
       const first = await findFreePorts(2 * PEER_PORT_OFFSET);
       this.#ports = Array.from({ length: PEER_PORT_OFFSET }, (_, offset) => first + offset);
     }

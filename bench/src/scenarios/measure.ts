@@ -72,9 +72,6 @@ export function medianOf(
   return values.length === 0 ? undefined : median(values);
 }
 
-export function mergeErrors(samples: readonly Sample[]): Readonly<Record<string, number>> {
-  const merged: Record<string, number> = {};
-  for (const { errors } of samples)
-    for (const [key, count] of Object.entries(errors)) merged[key] = (merged[key] ?? 0) + count;
-  return merged;
+export function countErrors(samples: readonly Sample[]): number {
+  return samples.flatMap(({ errors }) => Object.values(errors)).reduce((sum, count) => sum + count, 0);
 }

@@ -6,7 +6,7 @@ import { formatCount, formatMillis, formatNumber, formatRatio } from '../report/
 import type { Table } from '../report/report.ts';
 import type { RunningSystem } from '../systems/system.ts';
 import { type Context, freshPrefix, SESSION_TTL_MS, type Timing } from './context.ts';
-import { cpuPerThousand, measure, medianOf, mergeErrors, type Sample } from './measure.ts';
+import { countErrors, cpuPerThousand, measure, medianOf, type Sample } from './measure.ts';
 import { errorText } from './w1-uncontended.ts';
 
 /** One way to take locks: a load generator that is connected to a system. */
@@ -105,10 +105,6 @@ export function ratioCells(ratios: readonly number[]): readonly [string, string]
   return [formatRatio(median(ratios)), range];
 }
 
-export function errorCount(samples: readonly Sample[]): string {
-  return formatCount(Object.values(mergeErrors(samples)).reduce((sum, count) => sum + count, 0));
-}
-
 /** `baseline` is the heading of the column with the ratios. */
 export function throughputTable(title: string, baseline: string, rows: readonly Row[], timing: Timing): Table {
   const microseconds = (samples: readonly Sample[], ...roles: Parameters<typeof cpuPerThousand>[1][]): string => {
@@ -126,7 +122,7 @@ export function throughputTable(title: string, baseline: string, rows: readonly 
       formatMillis(medianOf(row.samples, (sample) => sample.acquire.p99)),
       microseconds(row.samples, 'client'),
       microseconds(row.samples, 'leader', 'follower', 'server'),
-      errorCount(row.samples),
+      formatCount(countErrors(row.samples)),
     ]),
     notes: [
       `One client process and a closed loop. Medians of ${timing.repeats} rounds of ${timing.measureMs / 1000} s, in which the calls take turns. A ratio is the median of the ratios within each round, and the range shows the smallest and the largest. CPU time is per cycle, and that of all servers together.`,

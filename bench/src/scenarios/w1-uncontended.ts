@@ -5,7 +5,7 @@ import { formatCount, formatMebibytes, formatMillis, formatNumber, formatRatio }
 import type { Table } from '../report/report.ts';
 import type { RunningSystem } from '../systems/system.ts';
 import { CONNECTIONS, type Context, freshPrefix, SESSION_TTL_MS, type Timing } from './context.ts';
-import { cpuPerThousand, largestRss, measure, medianOf, mergeErrors, type Sample } from './measure.ts';
+import { countErrors, cpuPerThousand, largestRss, measure, medianOf, type Sample } from './measure.ts';
 
 export interface W1Options extends Timing {
   readonly workers: readonly number[];
@@ -135,7 +135,7 @@ export function w1Tables(cells: readonly W1Cell[], options: W1Options): readonly
           formatMillis(medianOf(cell.samples, (sample) => sample.acquire.p999)),
           formatMillis(Math.max(...cell.samples.map((sample) => sample.acquire.max))),
           ...(reference === undefined ? [] : [ratioCell(cell.system, reference, ourRate, rate)]),
-          formatCount(Object.values(mergeErrors(cell.samples)).reduce((sum, count) => sum + count, 0)),
+          formatCount(countErrors(cell.samples)),
         ];
       }),
       notes: [

@@ -1,19 +1,18 @@
 /** `withLock` beside `redlock.using`, with the packages that applications install. */
 import type { DriverSpec } from '../drivers/driver.ts';
 import type { LoadGenerator } from '../load/load-generator.ts';
-import { formatMillis } from '../report/format.ts';
+import { formatCount, formatMillis } from '../report/format.ts';
 import type { Findings, Table } from '../report/report.ts';
 import { embedCluster, embedOnThisMachine } from '../systems/embedded-system.ts';
 import { lockdSystem } from '../systems/lockd-system.ts';
 import { redlockSystem } from '../systems/redis-system.ts';
 import type { LockSystem, RunningSystem } from '../systems/system.ts';
 import { type Context, freshPrefix, isLeftOut } from './context.ts';
-import { measure, medianOf } from './measure.ts';
+import { countErrors, measure, medianOf } from './measure.ts';
 import {
   type Cleanups,
   type Contender,
   connectLoad,
-  errorCount,
   measureInTurns,
   type PairedOptions,
   pairedRatios,
@@ -177,7 +176,7 @@ function quietTable(rows: readonly Row[], { repeats, quietMs }: WithLockOptions)
       formatMillis(medianOf(row.samples, (sample) => sample.acquire.p50)),
       ...ratioCells(pairedRatios(row, rows, (sample) => 1 / sample.acquire.p50)),
       formatMillis(medianOf(row.samples, (sample) => sample.acquire.p99)),
-      errorCount(row.samples),
+      formatCount(countErrors(row.samples)),
     ]),
     notes: [
       `The time of a whole call, during the first ${quietMs / 1000} s of new servers and a new client. Medians of ${repeats} rounds. Speed is the inverse of p50.`,

@@ -10,7 +10,7 @@ import { LOCKD_BIN, readStatus } from './lockd-system.ts';
 
 const INSTANCES = 3;
 /** An instance's peer port is this much higher than its client port. */
-const PEER_PORT_OFFSET = 100;
+export const PEER_PORT_OFFSET = 100;
 const DEADLINE_MS = 60_000;
 
 type Connect = (spec: DriverSpec) => Promise<LoadGenerator>;
@@ -33,8 +33,8 @@ export async function embedCluster(scratch: Scratch, connect: Connect): Promise<
       connect({ type: 'embedded', endpoints, embedOptions: { port, secret, dataDir: scratch.make('embedded') } }),
     ),
   );
+  await initCluster(endpoints, secret);
   const env = { ...process.env, LOCKD_SECRET: secret };
-  await promisify(execFile)(process.execPath, [LOCKD_BIN, 'init', '--peers', endpoints.join(',')], { env });
   const urls = endpoints.map((endpoint) => `wss://${endpoint}`);
   let leaderPid: number | undefined;
   const allVote = async (): Promise<boolean> => {
@@ -44,4 +44,16 @@ export async function embedCluster(scratch: Scratch, connect: Connect): Promise<
   };
   await waitUntil('three embedded voters', allVote, DEADLINE_MS, 500);
   return loads.toSorted((a, b) => Number(b.pid === leaderPid) - Number(a.pid === leaderPid));
+}
+
+/** Runs `lockd init` until it succeeds. It refuses until all instances listen. */
+export function initCluster(addresses: readonly string[], secret: string): Promise<void> {
+  const init = [LOCKD_BIN, 'init', '--peers', addresses.join()];
+  const env = { ...process.env, LOCKD_SECRET: secret };
+  const hasSucceeded = (): Promise<boolean> =>
+    promisify(execFile)(process.execPath, init, { env }).then(
+      () => true,
+      () => false,
+    );
+  return waitUntil('lockd init', hasSucceeded, DEADLINE_MS, 300);
 }

@@ -33,6 +33,8 @@ export interface LockdOptions {
   readonly nodeOptions?: string;
   /** The directory of another build of lockd, whose nodes and SDK are used. */
   readonly checkout?: string;
+  /** The path of an access file, and an auth token that it lists. */
+  readonly access?: { readonly file: string; readonly token: string } | undefined;
   /** A cluster that was stopped. The new one uses its data and ports. */
   readonly again?: RunningLockd;
 }
@@ -85,7 +87,7 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
   const directory = scratch.make('lockd');
   const dataDirectory = options.again?.dataDirectory ?? join(directory, 'data');
   const firstPort = options.again?.firstPort ?? (await findFreePorts(options.nodes * 2));
-  const { checkout } = options;
+  const { checkout, access } = options;
   const begun = performance.now();
   const hasProbe = options.probe === true || options.garbageMbPerSecond !== undefined;
   // `lockd cluster` passes its own flags for `node` on to its nodes. NODE_OPTIONS would not allow --cpu-prof.
@@ -111,6 +113,7 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
       '-o',
       'json',
       ...(options.restart === true ? ['--restart'] : []),
+      ...(access === undefined ? [] : ['--access-file', access.file]),
     ],
     {
       logFile: join(directory, 'cluster.log'),
@@ -125,12 +128,18 @@ export async function startLockd(scratch: Scratch, options: LockdOptions): Promi
   );
   const ready = await awaitReady(child);
   const endpoints = ready.nodes.map((node) => node.client);
-  const status = (): Promise<LockdStatus> => readStatus(endpoints);
+  const env = { ...process.env, LOCKD_CREDENTIALS: access?.token };
+  const status = (): Promise<LockdStatus> => readStatus(endpoints, env);
 
   return {
     name: 'lockd',
     version: 'this checkout',
-    driver: { type: 'lockd', endpoints, ...(checkout !== undefined && { checkout }) },
+    driver: {
+      type: 'lockd',
+      endpoints,
+      ...(checkout !== undefined && { checkout }),
+      ...(access !== undefined && { clientOptions: { credentials: access.token } }),
+    },
     dataDirectory,
     firstPort,
     startMs: performance.now() - begun,
