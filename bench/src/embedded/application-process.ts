@@ -3,7 +3,9 @@
  * that it can be killed without blocking that name. The witness also verifies its lock on SIGINT.
  */
 import { readFileSync } from 'node:fs';
-import { connect, endpointsFrom, type LockClient } from '@lockd/client';
+import type * as sdk from '@lockd/client';
+import type { LockClient } from '@lockd/client';
+import type * as lockd from 'lockd';
 import { pause } from '../processes/children.ts';
 import type { ApplicationSettings } from './application.ts';
 import { ANCHOR_NAME, historyWriter, SHARED_NAME } from './history.ts';
@@ -24,10 +26,13 @@ function fail(error: unknown): never {
 }
 
 async function open(): Promise<LockClient> {
-  const { peersFile, secret, isEmbedded, port, dataDir } = settings;
+  const { library, peersFile, secret, isEmbedded, port, dataDir } = settings;
   const list = (): string[] => readFileSync(peersFile ?? '', 'utf8').split(',');
-  if (!isEmbedded) return connect({ endpoints: endpointsFrom(list), secret });
-  const { embed, createLogger } = await import('lockd');
+  if (!isEmbedded) {
+    const { connect, endpointsFrom } = (await import(`${library}client.js`)) as typeof sdk;
+    return connect({ endpoints: endpointsFrom(list), secret });
+  }
+  const { embed, createLogger } = (await import(`${library}index.js`)) as typeof lockd;
   const log = createLogger({ level: 'info', format: 'human', write: (line) => process.stderr.write(line) });
   const peers = peersFile === undefined ? 'this-machine' : list;
   const locks = await embed({ peers, secret, host: '127.0.0.1', port, dataDir, log });

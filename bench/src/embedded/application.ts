@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { type Child, pause, startChild, tailOf, waitUntil } from '../processes/children.ts';
 import { createHistory, longestGapMs, readHistory, sharedNowMs, violationsIn } from './history.ts';
 
@@ -9,6 +10,8 @@ const MARGIN_MS = 1000;
 
 export interface ApplicationSettings {
   readonly history: string;
+  /** The result of `bundleLibrary`. */
+  readonly library: string;
   /** Whether the process calls `embed`, and not `connect`. */
   readonly isEmbedded: boolean;
   readonly isLoaded: boolean;
@@ -21,6 +24,18 @@ export interface ApplicationSettings {
   readonly dataDir?: string;
 }
 
+type OwnSettings = Omit<ApplicationSettings, 'history' | 'library'>;
+
+/**
+ * Bundles lockd as it is published, and resolves to the URL of the directory with its entry points. The separate modules
+ * of a checkout need more memory, and twice the CPU time to start.
+ */
+export async function bundleLibrary(): Promise<string> {
+  const script = new URL('../../../scripts/package/prepare.mjs', import.meta.url).href;
+  const { prepareCommand } = (await import(script)) as { readonly prepareCommand: () => Promise<string> };
+  return new URL('../dist/esm/', pathToFileURL(await prepareCommand())).href;
+}
+
 export interface Gap {
   readonly longestMs: number;
   readonly grants: number;
@@ -30,20 +45,22 @@ export interface Gap {
 export class Application {
   readonly directory: string;
   readonly history: string;
+  readonly #library: string;
   readonly #children: Child[] = [];
   readonly #ready = new Set<Child>();
 
-  constructor(directory: string) {
+  constructor(directory: string, library: string) {
+    this.#library = library;
     this.directory = directory;
     this.history = join(directory, 'history.jsonl');
     createHistory(this.history);
   }
 
-  environmentOf(settings: Omit<ApplicationSettings, 'history'>): Record<string, string> {
-    return { BENCH_APPLICATION: JSON.stringify({ ...settings, history: this.history }) };
+  environmentOf(settings: OwnSettings): Record<string, string> {
+    return { BENCH_APPLICATION: JSON.stringify({ ...settings, history: this.history, library: this.#library }) };
   }
 
-  start(settings: Omit<ApplicationSettings, 'history'>): Child {
+  start(settings: OwnSettings): Child {
     const logFile = join(this.directory, `process-${this.#children.length}.log`);
     const env = this.environmentOf(settings);
     const child = startChild(process.execPath, [APPLICATION_PROGRAM], { logFile, env, readStdout: true });

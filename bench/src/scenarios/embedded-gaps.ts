@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { Application, DEADLINE_MS, type Gap } from '../embedded/application.ts';
+import { Application, bundleLibrary, DEADLINE_MS, type Gap } from '../embedded/application.ts';
 import { Fleet, type Instance, type Role } from '../embedded/fleet.ts';
 import { hasPm2, Pm2 } from '../embedded/pm2.ts';
 import { cpuBetween, readProcessUsage } from '../measure/process-cpu.ts';
@@ -125,7 +125,7 @@ async function withApplication<Result>(
   { scratch }: Context,
   use: (application: Application) => Promise<Result>,
 ): Promise<Result> {
-  const application = new Application(scratch.make('embedded'));
+  const application = new Application(scratch.make('embedded'), await bundleLibrary());
   try {
     return await use(application);
   } finally {
