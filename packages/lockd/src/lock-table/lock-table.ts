@@ -732,7 +732,7 @@ function operate(state: TableState, session: Session, command: SessionCommand): 
       redisRelease(state, session, seq, command);
       return;
     case OP.redisDelete:
-      redisDelete(state, session, seq, command[COMMAND.redisDelete.names]);
+      redisDelete(state, session, seq, command);
       return;
     case OP.resetCompletion: {
       const { name, key } = COMMAND.resetCompletion;

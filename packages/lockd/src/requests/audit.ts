@@ -74,6 +74,12 @@ export class Audit {
     );
   }
 
+  /** Logs that a client deletes a lock of the Redis adapter that was not its own when the request arrived, as far as this node knew. */
+  deleted(lock: string, holder: Victim | undefined, caller: Caller): void {
+    const message = `a client deletes a Redis lock ${holder === undefined ? 'that is free' : 'of another credential'}`;
+    this.#record(forcedBy(caller), message, caller, {}, { lock: originalName(lock) }, holder);
+  }
+
   /** Logs that a client ends a reservation. A former holder of the lock may still be at work. */
   unreserved(lock: string, caller: Caller, statement: Statement): void {
     this.#record(forcedBy(caller), 'a client ends the reservations of a lock', caller, statement, {

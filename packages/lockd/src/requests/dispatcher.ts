@@ -217,17 +217,17 @@ export class Dispatcher {
     // A session that was attached to another node does not begin at 1 here. Without this line, operations that it sends
     // again would be refused as not applied, although they may have been: a release would end as LOCKD_NOT_HELD.
     if (session.sentSeq === 0) session.answeredSeq = seq - 1;
-    const command = toCommand(entry, message, session.epoch, table.level);
+    const { credential } = responder.caller;
+    const command = toCommand(entry, message, session.epoch, table.level, credential);
     if (isProblem(command)) {
       responder.sendError(id, seq, command.code, command.message, 'not-applied', false);
       return;
     }
-    const { credential } = responder.caller;
     if (credential !== undefined && !this.#authorizeOperation(session, seq, this.#denial(credential, entry, message)))
       return;
     if (!this.#admit(session, seq, message[OPERATION.acked], command)) return;
-    if (entry.audit !== undefined && entry.access(message) === 'force' && session.mayRefuse(seq))
-      entry.audit(this.#dependencies, responder.caller, message);
+    if (entry.mayForce?.(message) === true && session.mayRefuse(seq))
+      entry.audit?.(this.#dependencies, responder.caller, message);
     session.noteSent(seq);
     if (credential?.quota !== undefined) this.#countInFlight(credential, session, seq, command);
     route.add(command, session, seq);

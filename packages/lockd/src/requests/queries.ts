@@ -185,7 +185,12 @@ export class Queries {
 
   // oxlint-disable-next-line require-yield -- one name takes a single slice
   *#redisGet(responder: Responder, id: number, name: string): Answering {
-    responder.send(['result', id, this.#dependencies.table.redisEntry(storedName(name))]);
+    const { table } = this.#dependencies;
+    const { credential } = responder.caller;
+    const entry = table.redisEntry(storedName(name));
+    // The value would let another credential extend and release the lock.
+    const isHidden = entry !== null && credential !== undefined && credentialHolding(table, name) !== credential.name;
+    responder.send(['result', id, isHidden ? { ...entry, value: null } : entry]);
     return 1;
   }
 
@@ -240,6 +245,11 @@ export class Queries {
  */
 export function storedName(name: string): string {
   return escapeLoneSurrogates(name.slice(0, LIMITS.maxNameBytes + 1));
+}
+
+/** Returns the name of the credential of a lock's first holder. Undefined if the lock is free, or its holder has no entry in the access file. */
+export function credentialHolding(table: LockTable, name: string): string | undefined {
+  return table.firstHolder(storedName(name))?.identity?.credential;
 }
 
 export function refuseRead(responder: Responder, id: number, reason: 'no-leader' | 'overloaded'): void {

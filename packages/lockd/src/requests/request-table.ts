@@ -7,7 +7,7 @@ import type { LockTable } from '../lock-table/lock-table.ts';
 import { identityFrom } from '../lock-table/state/identity.ts';
 import type { Audit } from './audit.ts';
 import { KEYED_LEVEL, type KeyedMessage, type KeyedRequests } from './keyed-requests.ts';
-import { type Queries, storedName } from './queries.ts';
+import { credentialHolding, type Queries, storedName } from './queries.ts';
 import type { Renewals } from './renewals.ts';
 import type { Caller, Responder } from './responder.ts';
 import { ENDING_LEVEL, type SessionEndings } from './session-endings.ts';
@@ -68,8 +68,18 @@ interface Rule<Message> {
 export interface OperationEntry<Message> extends Rule<Message> {
   readonly kind: 'operation';
   /** Validates the request, and returns its command. Throws `Invalid`. `level` is the cluster level that this node has applied. */
-  command(message: Message, session: number, epoch: number, seq: number, acked: number, level: number): Command;
-  /** Logs a request whose access is `force`, before it is proposed. */
+  command(
+    message: Message,
+    session: number,
+    epoch: number,
+    seq: number,
+    acked: number,
+    level: number,
+    credential: Credential | undefined,
+  ): Command;
+  /** Whether the request may take something from other clients. */
+  mayForce?(message: Message): boolean;
+  /** Logs a request for which `mayForce` returns true, before it is proposed. */
   audit?(services: Services, caller: Caller, message: Message): void;
 }
 
@@ -90,6 +100,11 @@ const MAX_HOLDS_SEARCHED = 100;
 
 const NO_NAMES: readonly string[] = [];
 const OWN = { access: (): Access => 'own', names: (): readonly string[] => NO_NAMES };
+const FORCE = { access: (): Access => 'force', mayForce: (): boolean => true };
+
+function isSteal(message: RequestOf<'acquire'>): boolean {
+  return message[REQUEST.acquire.options]?.steal === true;
+}
 
 /** An operation that has only a handle. */
 function onHandle(
@@ -127,10 +142,18 @@ const REDIS = {
 function isOwnRedisLock(
   { table }: Services,
   credential: Credential,
-  message: RequestOf<'redis-extend' | 'redis-release'>,
+  message: RequestOf<'redis-extend' | 'redis-release' | 'redis-delete'>,
 ): boolean {
-  const ownerOf = (name: string): string | undefined => table.firstHolder(storedName(name))?.identity?.credential;
-  return message[REQUEST['redis-release'].names].every((name) => ownerOf(name) === credential.name);
+  return REDIS.names(message).every((name) => credentialHolding(table, name) === credential.name);
+}
+
+/** Returns the name of the credential if it may delete only its own locks, because it lacks the right `force` for one of the names. */
+function requiredOwner(
+  credential: Credential | undefined,
+  names: readonly string[],
+  level: number,
+): string | undefined {
+  return names.every((name) => credential?.may('force', name, level) !== false) ? undefined : credential?.name;
 }
 
 export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Type>> } = {
@@ -186,7 +209,8 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
   acquire: {
     kind: 'operation',
     level: 1,
-    access: (message) => (message[REQUEST.acquire.options]?.steal === true ? 'force' : 'use'),
+    access: (message) => (isSteal(message) ? 'force' : 'use'),
+    mayForce: isSteal,
     names: (message) => [message[REQUEST.acquire.name]],
     command(message, session, epoch, seq, acked, level) {
       const name = nameOf(message[REQUEST.acquire.name]);
@@ -293,7 +317,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
   'reset-completion': {
     kind: 'operation',
     level: 3,
-    access: () => 'force',
+    ...FORCE,
     names: (message) => [message[REQUEST['reset-completion'].name]],
     command(message, session, epoch, seq, acked) {
       const at = REQUEST['reset-completion'];
@@ -307,7 +331,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
   'reset-latch': {
     kind: 'operation',
     level: 3,
-    access: () => 'force',
+    ...FORCE,
     names: (message) => [message[REQUEST['reset-latch'].name]],
     command(message, session, epoch, seq, acked) {
       return [OP.resetLatch, session, epoch, seq, acked, nameOf(message[REQUEST['reset-latch'].name])];
@@ -320,7 +344,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
   'revoke-permit': {
     kind: 'operation',
     level: 3,
-    access: () => 'force',
+    ...FORCE,
     names: (message) => [message[REQUEST['revoke-permit'].name]],
     command(message, session, epoch, seq, acked) {
       const at = REQUEST['revoke-permit'];
@@ -356,7 +380,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
   unreserve: {
     kind: 'operation',
     level: 2,
-    access: () => 'force',
+    ...FORCE,
     names: (message) => [message[REQUEST.unreserve.name]],
     command(message, session, epoch, seq, acked) {
       return [OP.unreserve, session, epoch, seq, acked, nameOf(message[REQUEST.unreserve.name])];
@@ -402,8 +426,24 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
   },
   'redis-delete': {
     ...REDIS,
-    command(message, session, epoch, seq, acked) {
-      return [OP.redisDelete, session, epoch, seq, acked, keyedNamesOf(message[REQUEST['redis-delete'].names])];
+    isOwn: isOwnRedisLock,
+    command(message, session, epoch, seq, acked, level, credential) {
+      const names = keyedNamesOf(REDIS.names(message));
+      const command = [OP.redisDelete, session, epoch, seq, acked, names] as const;
+      // The holder can change before the command is applied, so the table compares the owner.
+      const owner = requiredOwner(credential, names, level);
+      return owner === undefined ? command : [...command, owner];
+    },
+    mayForce: () => true,
+    audit({ table, audit }, caller, message) {
+      const names = REDIS.names(message).map(storedName);
+      if (requiredOwner(caller.credential, names, table.level) !== undefined) return;
+      // The table refuses to delete other kinds of locks.
+      if (names.some((name) => table.redisEntry(name)?.value === null)) return;
+      for (const name of names) {
+        const holder = table.firstHolder(name);
+        if (holder?.identity?.credential !== caller.credential?.name) audit.deleted(name, holder, caller);
+      }
     },
   },
   'redis-get': {
@@ -501,6 +541,7 @@ export function toCommand(
   message: OperationMessage,
   epoch: number,
   level: number,
+  credential?: Credential,
 ): Command | RequestProblem {
   try {
     if (!isOperation(message))
@@ -511,7 +552,7 @@ export function toCommand(
         'LOCKD_PROTOCOL',
       );
     const session = message[OPERATION.session];
-    return entry.command(message, session, epoch, message[OPERATION.seq], message[OPERATION.acked], level);
+    return entry.command(message, session, epoch, message[OPERATION.seq], message[OPERATION.acked], level, credential);
   } catch (error) {
     return problemOf(error);
   }

@@ -267,6 +267,49 @@ describe('after a reload', () => {
   });
 });
 
+describe('a lock of the Redis adapter', () => {
+  const SHARING = { a: { use: 'a/' }, b: { use: 'a/', force: 'free/' }, oncall: { force: '' } };
+  const deletions = (bench: AccessBench): string[] => bench.node('n2').lines.filter((line) => line.includes('deletes'));
+
+  test.each(['a', ROOT])('of %s cannot be deleted or read by another credential with the right "use"', (owner) => {
+    const bench = new AccessBench(SHARING);
+    const [b, sibling] = [bench.client('b', 'n2'), bench.client(owner, 'n2')];
+    bench.client(owner).operate('redis-acquire', [NAME], 'secret', 5000);
+    b.operate('redis-acquire', [FREE], 'own', 5000);
+    const refusal = b.operate('redis-delete', [FREE, NAME]);
+    expect(kindOf(refusal)).toBe('LOCKD_UNAUTHORIZED');
+    expect(messageOf(refusal)).toMatch(/credential "b" did not acquire lock "a\/lock": .* "force"/);
+    expect([FREE, NAME].map((name) => b.result('redis-get', name))).toMatchObject([{ value: 'own' }, { value: null }]);
+    expect(sibling.result('redis-get', NAME)).toMatchObject({ value: 'secret' });
+    expect(sibling.operate('redis-delete', [NAME])?.at(-1)).toEqual({ count: 1 });
+    expect(b.operate('redis-delete', [FREE, NAME])?.at(-1)).toEqual({ count: 1 });
+    expect(deletions(bench)).toEqual([]);
+  });
+
+  test('is not deleted through a node that has not applied its acquire yet', () => {
+    const bench = new AccessBench(SHARING);
+    const [a, b] = [bench.client('a'), bench.client('b', 'n2')];
+    a.connection.say(a.operation('redis-acquire', [NAME], 'secret', 5000));
+    expect(kindOf(b.operate('redis-delete', [NAME]))).toBe('LOCKD_UNAUTHORIZED');
+    expect(bench.node('n1').table.redisEntry(NAME)).toMatchObject({ value: 'secret' });
+  });
+
+  test.each(['oncall', ROOT])('is deleted by %s with an audit line', (who) => {
+    const bench = new AccessBench(SHARING);
+    bench.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
+    expect(bench.client(who, 'n2').operate('redis-delete', [NAME])?.at(-1)).toEqual({ count: 1 });
+    expect(deletions(bench)).toEqual([expect.stringMatching(/of another credential lock=a\/lock .*address=10.0.0.9/)]);
+  });
+
+  test('is extended and released by another credential that knows its value', () => {
+    const bench = new AccessBench(SHARING);
+    const b = bench.client('b');
+    bench.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
+    expect(b.operate('redis-extend', [NAME], 'secret', null, 5000)?.at(-1)).toEqual({ count: 1 });
+    expect(b.operate('redis-release', [NAME], 'secret')?.at(-1)).toEqual({ count: 1 });
+  });
+});
+
 describe('authentication', () => {
   const bench = new AccessBench({ a: { use: 'a/' }, oncall: { certificate: 'O = Example, CN = oncall', admin: true } });
   const ONCALL = { certificate: 'CN=oncall, O=Example' };

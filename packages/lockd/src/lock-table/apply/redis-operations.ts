@@ -4,6 +4,7 @@
  */
 import type { RedisEntry } from '@lockd/client/protocol';
 import { COMMAND, type CommandOf, MODE } from '../commands/definitions.ts';
+import { valueIn } from '../state/identity.ts';
 import { KEYED_HANDLE, KeyedLock } from '../state/keyed-lock.ts';
 import { LockRequest, partsOf, type RequestExtra } from '../state/lock-request.ts';
 import type { Session } from '../state/session.ts';
@@ -74,9 +75,10 @@ export function redisRelease(
   endAll(state, session, seq, locks, names);
 }
 
-/** Like `redisRelease`, for any value. Refused if a name is held or reserved in another way. */
-export function redisDelete(state: TableState, session: Session, seq: number, given: readonly string[]): void {
-  const names = new Set(given);
+/** Like `redisRelease`, for any value. Refused if a name is held or reserved in another way, or by another credential than `owner`. */
+export function redisDelete(state: TableState, session: Session, seq: number, command: CommandOf<'redisDelete'>): void {
+  const names = new Set(command[COMMAND.redisDelete.names]);
+  const owner = command[COMMAND.redisDelete.owner];
   const locks: KeyedLock[] = [];
   for (const name of names) {
     const holder = state.recordOf(name)?.holder;
@@ -85,6 +87,11 @@ export function redisDelete(state: TableState, session: Session, seq: number, gi
     if (lock === undefined) {
       const message = `${JSON.stringify(name)} is not a lock of the Redis adapter: use lockd release --force`;
       state.refuse(session, seq, 'LOCKD_CONFLICT', message);
+      return;
+    }
+    if (owner !== undefined && valueIn(lock.identity, 'credential') !== owner) {
+      const message = `credential "${owner}" did not acquire lock ${JSON.stringify(name)}: deleting it needs the right "force" for all names of the command`;
+      state.refuse(session, seq, 'LOCKD_UNAUTHORIZED', message);
       return;
     }
     locks.push(lock);

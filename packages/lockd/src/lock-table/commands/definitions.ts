@@ -110,7 +110,8 @@ const DEFINITIONS = {
     fields: ['names: strings', 'value: string', 'token: count', 'leaseMs: count'],
   },
   redisRelease: { op: 57, level: 3, isOperation: true, fields: ['names: strings', 'value: string', 'token: count'] },
-  redisDelete: { op: 58, level: 3, isOperation: true, fields: ['names: strings'] },
+  /** With `owner`, it is refused unless all locks were acquired with the credential of that name. */
+  redisDelete: { op: 58, level: 3, isOperation: true, fields: ['names: strings'], optional: ['owner: string'] },
 } as const;
 
 /** The client has the answers to its operations up to `acked`. */

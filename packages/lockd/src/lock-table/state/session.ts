@@ -16,7 +16,7 @@ export class Session {
   readonly flags: number;
   /** For display only: key, value, key, value. */
   readonly metadata: readonly string[];
-  /** For display only: the fields of an `Identity`, in the same form. From cluster level 3 on. */
+  /** The fields of an `Identity`, in the same form. From cluster level 3 on. */
   identity: readonly string[] = NO_IDENTITY;
   /** Set while an operator ends the session: who and why, in the same form. From cluster level 3 on. */
   ending: readonly string[] | undefined = undefined;
