@@ -197,6 +197,9 @@ test('a running node takes a generated credential, survives a broken file, and d
   const { signal } = await billing.acquire('mail/1');
   await write(`{\n${entry.replace('"use"', '"usee"')}\n}`, '"line":2');
   expect((await command('status')).stdout).toContain('Warning: the access file on n1 is invalid');
+  expect(JSON.parse((await command('status', '-o', 'json')).stdout)).toMatchObject({
+    warnings: [expect.stringContaining('the access file on n1 is invalid')],
+  });
   expect(await command('member', 'remove', 'n1')).toMatchObject({
     code: 69,
     stderr: expect.stringMatching(/^lockd: credential "billing" lacks the right "admin"/),

@@ -30,7 +30,7 @@ export async function showStatus(settings: Settings): Promise<number> {
   const { check, exitCode } = settings.flag('check')
     ? await (await import('./status-check.ts')).statusCheck(status, settings)
     : { check: undefined, exitCode: statusExitCode(status) };
-  if (settings.isJson) printJson({ ...status, check });
+  if (settings.isJson) printJson({ ...status, warnings: warningsOf(status), check });
   else {
     process.stdout.write(describeStatus(status));
     if (check !== undefined) print(check.message);
@@ -71,13 +71,14 @@ export function describeStatus(status: ClusterStatus): string {
     ...(status.nodes.some(({ instance }) => instance)
       ? [describeInstanceUpgrade(status.nodes)]
       : [describeQuorumLoss(status), describeLearners(status.nodes), describeUpgrade(status.nodes, status.leader)]),
-    ...new Set(
-      [...status.nodes.flatMap(({ warnings }) => warnings ?? []), ...accessWarnings(status.nodes)].map(
-        (warning) => `Warning: ${warning}.`,
-      ),
-    ),
+    ...warningsOf(status).map((warning) => `Warning: ${warning}.`),
   ].filter((sentence) => sentence !== undefined);
   return `${[...table([HEADER, ...lines]), '', ...sentences.map((sentence) => printable(sentence))].join('\n')}\n`;
+}
+
+/** Returns the warnings of all nodes and those about their access files, each once. */
+function warningsOf({ nodes }: ClusterStatus): string[] {
+  return [...new Set([...nodes.flatMap(({ warnings }) => warnings ?? []), ...accessWarnings(nodes)])];
 }
 
 /**
