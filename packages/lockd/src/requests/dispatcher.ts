@@ -245,7 +245,7 @@ export class Dispatcher {
     if (caller.credential?.quota === undefined) return undefined;
     const { quotas, table, audit } = this.#dependencies;
     const names = namesAddedBy(command, table);
-    const problem = names === 0 ? undefined : quotas.refusal(caller.credential, names);
+    const problem = names > 0 || command[OPCODE] === OP.acquire ? quotas.refusal(caller.credential, names) : undefined;
     if (problem !== undefined) audit.denied(caller, problem);
     return problem;
   }

@@ -1,3 +1,4 @@
+import { LIMITS } from '@lockd/client/protocol';
 import type { Credential } from '../access/credential.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { IDENTITY_LEVEL } from '../lock-table/state/identity.ts';
@@ -28,12 +29,13 @@ export class Quotas {
     this.#turn++;
   }
 
-  /** Returns why the credential cannot have `names` more now, or undefined. */
+  /** Returns why the credential cannot have `names` more now, or undefined. `names` is 0 for a re-entry. */
   refusal({ name, quota }: Credential, names: number): string | undefined {
     if (quota === undefined || this.#table.level < IDENTITY_LEVEL) return undefined;
     const used = this.#table.namesUsedBy(name) + this.#inFlightOf(name).names;
-    if (used + names <= quota) return undefined;
-    return `credential "${name}" holds or waits for ${used} locks, and ${names} more would exceed its quota of ${quota}: release locks, or raise "quota" in the access file`;
+    // A re-entry becomes an ordinary acquire if its hold ends before it is applied. So re-entries are refused too, far above the quota.
+    if (names === 0 ? used <= 2 * quota + LIMITS.window : used + names <= quota) return undefined;
+    return `credential "${name}" holds or waits for ${used} locks, and ${Math.max(names, 1)} more would exceed its quota of ${quota}: release locks, or raise "quota" in the access file`;
   }
 
   /** Counts `names` as used while `isPending` returns true. */

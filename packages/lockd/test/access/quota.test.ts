@@ -76,6 +76,20 @@ test('at the quota, a re-entry and a repeated acquire succeed, and a lock that o
   expect(kindOf(client.operate('acquire', 'y', 0))).toBe('granted');
 });
 
+test('re-entries of a hold that is released before them cannot exceed the quota without limit', () => {
+  const bench = new AccessBench({ a: { use: '', quota: 1 } });
+  const client = bench.client('a');
+  client.operate('acquire', 'x', 0, null, { mode: 'shared' });
+  const counts = Array.from({ length: 4 }, (_, round) => {
+    const [acked, handle] = [client.seq, round === 0 ? 1 : 2 + round];
+    const head = (): number[] => [client.session, ++client.seq, acked];
+    const reentry = (): unknown[] => ['acquire', ...head(), 'x', 0, null, { mode: 'shared', reenter: [handle] }];
+    client.send(['release', ...head(), handle], ...Array.from({ length: 600 }, reentry));
+    return bench.node('n1').table.namesUsedBy('a');
+  });
+  expect(counts).toEqual([600, 1199, 1198, 1197]);
+});
+
 test('a reload changes the quota, and the locks of a session follow its credential', () => {
   const bench = new AccessBench(ENTRIES);
   const client = bench.client('a');
