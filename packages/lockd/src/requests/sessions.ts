@@ -4,7 +4,7 @@ import { visibleTo } from '../access/credential.ts';
 import { COMMAND, type CommandOf, OP } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { commandBytes, identityBytes } from '../lock-table/state/footprint.ts';
-import { flatIdentity, IDENTITY_LEVEL } from '../lock-table/state/identity.ts';
+import { flatIdentity, IDENTITY_LEVEL, valueIn } from '../lock-table/state/identity.ts';
 import { ShardedMap } from '../lock-table/state/sharded-map.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { CommandRoute } from './command-route.ts';
@@ -182,11 +182,17 @@ export class Sessions {
 
   // From the node ----------------------------------------------------------------------------------------------------
 
-  /** There is a leader, or a new way to it. Detaches that it may not have received are proposed again. */
+  /** There is a leader, or a new way to it. Detaches and credentials that it may not have received are proposed again. */
   leaderKnown(): void {
+    const { table } = this.#dependencies;
+    for (const local of this.#attached.values()) {
+      // Quotas and the owners of Redis locks depend on the credential in the table.
+      const name = local.responder.caller.credential?.name;
+      if (name !== undefined && valueIn(table.identityOf(local.session), 'credential') !== name) this.#identify(local);
+    }
     for (const session of this.#detaching.keys()) {
       // While there was no leader, the session may have attached again or ended.
-      const since = this.#dependencies.table.epochOf(session) ?? Number.POSITIVE_INFINITY;
+      const since = table.epochOf(session) ?? Number.POSITIVE_INFINITY;
       for (const epoch of this.#keepDetaching(session, (epoch) => epoch >= since)) this.#proposeDetach(session, epoch);
     }
   }

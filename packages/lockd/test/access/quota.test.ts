@@ -113,6 +113,20 @@ test('at level 2 the log has no credentials, and the quota applies once the leve
   expect(messageOf(client.operate('acquire', '3', 0))).toContain('holds or waits for 2 locks');
 });
 
+test('the credential of a session is proposed again if a leader change has lost it', () => {
+  const bench = new AccessBench(ENTRIES, 2);
+  const client = bench.client('a', 'n2');
+  client.operate('acquire', '1', 0);
+  bench.node('n1').stop();
+  for (const { table } of bench.nodes.values()) table.raiseLevel(3, table.index, bench.term);
+  bench.turn();
+  bench.kill('n1');
+  expect(bench.node('n2').table.namesUsedBy('a')).toBe(0);
+  bench.elect('n2');
+  bench.turn();
+  expect(bench.node('n2').table.namesUsedBy('a')).toBe(1);
+});
+
 test('after each entry, the counts equal those of a restored table', () => {
   let counted = 0;
   fc.assert(
