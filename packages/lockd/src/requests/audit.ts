@@ -139,7 +139,7 @@ export class Audit {
     if (budget === undefined || nowMs - budget.sinceMs >= MINUTE_MS) {
       const notLogged = (budget?.lines ?? 0) - LINES_A_MINUTE[kind];
       if (notLogged > 0 && kind !== 'denied')
-        this.#log.info('audit log rate limit reached: further forced operations are not logged', {
+        this.#log.info('audit log rate limit reached: some forced operations were not logged', {
           notLogged,
           kind,
           credential,

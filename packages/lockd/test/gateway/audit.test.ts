@@ -127,7 +127,7 @@ describe('who takes a lock from its holder', () => {
     clock.advance(60_000);
     takeInTurn(101, 101);
     expect(lines.slice(100)).toEqual([
-      expect.stringMatching(/audit log rate limit reached: further forced operations are not logged notLogged=99/),
+      expect.stringMatching(/audit log rate limit reached: some forced operations were not logged notLogged=99/),
       expect.stringMatching(/steals a lock/),
       expect.stringMatching(/steals a lock/),
     ]);
