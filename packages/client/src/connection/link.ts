@@ -165,28 +165,36 @@ export class Link implements ConnectionHandler {
   }
 }
 
+/** More than a small message needs. It also keeps the number of map keys in a frame below the nodes' limit. */
+const BASE_BYTES = 256 + LIMITS.maxNameBytes * 3;
+
 /** Upper bound of the encoded size. */
 function estimatedBytes(message: ClientMessage): number {
   switch (message[TYPE]) {
     case 'acquire':
-      return 128 + message[REQUEST.acquire.name].length * 6 + optionBytes(message[REQUEST.acquire.options]);
+      return 128 + message[REQUEST.acquire.name].length * 6 + serializedBytes(message[REQUEST.acquire.options]);
     case 'acquire-all':
       return message[REQUEST['acquire-all'].names].reduce(
         (bytes, name) => bytes + 16 + name.length * 6,
-        128 + optionBytes(message[REQUEST['acquire-all'].options]),
+        128 + serializedBytes(message[REQUEST['acquire-all'].options]),
       );
     case 'ask':
       return 64 + message[REQUEST.ask.handles].length * 17;
     case 'hello':
     case 'open':
       return 128 * 1024;
+    // These have only numbers, and are too frequent to serialize here.
+    case 'release':
+    case 'cancel':
+    case 'confirm':
+    case 'extend':
+    case 'renew':
+      return BASE_BYTES;
     default:
-      return 256 + LIMITS.maxNameBytes * 3;
+      return BASE_BYTES + serializedBytes(message);
   }
 }
 
-function optionBytes(options: object | null): number {
-  if (options === null) return 0;
-  // Options are rare, so the cost of serializing them here does not matter.
-  return JSON.stringify(options).length * 6 + 256;
+function serializedBytes(value: object | null): number {
+  return value === null ? 0 : JSON.stringify(value).length * 6 + 256;
 }
