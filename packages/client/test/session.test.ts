@@ -1,6 +1,7 @@
 import { type ClientMessage, LIMITS } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
 import { Discard } from '../src/requests/release-operations.ts';
+import { PlainOperation } from '../src/session/operation.ts';
 import { Session } from '../src/session/session.ts';
 
 test('giving back very many locks without a connection takes no time that grows with their square', () => {
@@ -49,4 +50,19 @@ test('a grant is not counted from a later message than the log held, however lon
   expect(session.notBefore(2, waiting)).toEqual({ monotonicMs: 2, wallMs: 2 });
   // Its place is taken by the last one.
   expect(session.notBefore(1, waiting)).toBe(firstSentAt);
+});
+
+test.each([1, 2000])('%i withdrawn operations do not keep the process alive, but a later one does', (count) => {
+  const session = new Session('nonce', 15_000);
+  const submit = (): PlainOperation => {
+    const operation = new PlainOperation((id, seq, acked) => ['close', id, seq, acked]);
+    session.submit(operation);
+    return operation;
+  };
+  for (let index = 0; index < count; index++) session.withdraw(submit());
+  expect(session.isAwaited).toBe(false);
+  session.take({ monotonicMs: 0, wallMs: 0 }, []);
+  expect(session.isAwaited).toBe(false);
+  submit();
+  expect(session.isAwaited).toBe(true);
 });

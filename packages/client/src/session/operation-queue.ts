@@ -36,7 +36,9 @@ export class OperationQueue {
     return acquires;
   }
 
-  withdrawOne(): void {
+  /** Called once for a queued operation, after it was marked as withdrawn. */
+  withdrawOne({ isAwaited }: Operation): void {
+    if (isAwaited) this.awaitedCount--;
     this.#withdrawn++;
     if (this.#withdrawn > 1024 && this.#withdrawn > this.length) {
       this.#items = this.#items.filter((operation) => operation?.isWithdrawn === false);
@@ -59,8 +61,10 @@ export class OperationQueue {
         this.#head = 0;
       }
       operation.isQueued = false;
-      if (operation.isAwaited) this.awaitedCount--;
-      if (!operation.isWithdrawn) return operation;
+      if (!operation.isWithdrawn) {
+        if (operation.isAwaited) this.awaitedCount--;
+        return operation;
+      }
       this.#withdrawn--;
     }
     return undefined;

@@ -138,10 +138,10 @@ export class Session {
     this.#queueOf(operation).push(operation);
   }
 
-  /** Withdraws an acquire that was never sent and is not wanted any more. */
+  /** Withdraws an operation that was never sent and is not wanted any more. */
   withdraw(operation: Operation): void {
     operation.isWithdrawn = true;
-    if (operation.isQueued) this.#queueOf(operation).withdrawOne();
+    if (operation.isQueued) this.#queueOf(operation).withdrawOne(operation);
   }
 
   submitUrgent(operation: Operation): void {
