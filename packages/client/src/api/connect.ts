@@ -13,6 +13,7 @@ import { HoldingContext } from './holding.ts';
 import { ownIdentity } from './identity.ts';
 import { checkOptions } from './known-options.ts';
 import { LockClient } from './lock-client.ts';
+import { DEFAULT_SESSION_TTL_MS } from './options.ts';
 import { type TargetOptions, targetOf } from './target.ts';
 
 const MAX_CLIENT_NAME_LENGTH = 256;
@@ -86,7 +87,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       prefix: checkPrefix(options.prefix),
       ttlMs:
         options.sessionTtl === undefined
-          ? 15_000
+          ? DEFAULT_SESSION_TTL_MS
           : checkDuration(options.sessionTtl, '`sessionTtl`', LIMITS.minTtlMs, LIMITS.maxTtlMs),
       openOptions:
         releasesOnDisconnect || metadata !== undefined

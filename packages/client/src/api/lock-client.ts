@@ -25,7 +25,7 @@ import { KeyedLocks } from './keyed-locks.ts';
 import { checkOptions } from './known-options.ts';
 import { Latch } from './latch.ts';
 import { Names } from './names.ts';
-import { type AcquireLockOptions, type OnceOptions } from './options.ts';
+import { type AcquireLockOptions, DEFAULT_SESSION_TTL_MS, type OnceOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { RedisPort } from './redis-port.ts';
 import { JOB, LOCK, TRY, type TryResult } from './results.ts';
@@ -43,7 +43,7 @@ export type OnceResult<Value> =
   | { readonly ran: false; readonly skipped?: true };
 
 /** Covers a holder with the default session TTL. */
-const DEFAULT_REVOKE_DELAY_MS = withGrace(15_000);
+const DEFAULT_REVOKE_DELAY_MS = withGrace(DEFAULT_SESSION_TTL_MS);
 const DEFAULT_KEEP_MS = 24 * 3600 * 1000;
 
 function checkKeep(keep: Duration | undefined): number {
