@@ -137,6 +137,17 @@ test('--holder takes the permit of exactly one holder, and why reports the break
   expect((await lockd('why', 'api'))[1]).toMatch(/A permit is in the break after a forced release .*reason=hangs/);
 });
 
+test('--holder does not report a holder as absent if inspect lists only some holders', async () => {
+  const { client, lockd } = await setUp();
+  const semaphore = client.semaphore('api', { limit: 2000 });
+  await Promise.all(Array.from({ length: 1000 }, () => semaphore.acquire()));
+  const { session, handle } = await semaphore.acquire();
+  expect(await lockd('release', 'api', '--force', '--holder', `${session}/${handle}`)).toEqual([
+    1,
+    expect.stringContaining('not among the 1000 oldest of the 1001 holders'),
+  ]);
+});
+
 test('inspect and why show completed keys and latches, and reset removes them', async () => {
   const { client, lockd } = await setUp();
   await client.cronJob('invoices', { key: '2026-12' }, () => {});

@@ -66,7 +66,7 @@ function holderText(holder: HolderInfo): string {
 }
 
 /** Returns the one holder of permits that `named` selects: `SESSION`, or `SESSION/HANDLE` if the session has several. */
-function permitHolder({ name, kind, holders }: NameInfo, named: string | undefined): HolderInfo {
+function permitHolder({ name, kind, holders, holderCount }: NameInfo, named: string | undefined): HolderInfo {
   if (named !== undefined && !/^\d+(?:\/\d+)?$/.test(named))
     throw usage(`--holder ${named}: expected SESSION or SESSION/HANDLE, as lockd inspect NAME shows them`);
   const shown = printable(name, 'name');
@@ -75,6 +75,11 @@ function permitHolder({ name, kind, holders }: NameInfo, named: string | undefin
   const matches = holders.filter((holder) => named === idOf(holder) || named === String(holder.session));
   const [holder] = matches;
   if (holder !== undefined && matches.length === 1) return holder;
+  if (named !== undefined && matches.length === 0 && holderCount > holders.length)
+    throw new CommandFailure(
+      `session ${named} is not among the ${holders.length} oldest of the ${holderCount} holders of ${shown}, and --holder can select only those. To free all locks of a session, run: lockd sessions end ID`,
+      EXIT.failed,
+    );
   const problem =
     named === undefined
       ? `${shown} is a semaphore`
