@@ -11,6 +11,7 @@ const TOKEN_PREFIX = 'lockd_';
 
 /** `lockd credential NAME`: generates an auth token, and prints it with its entry for the access file. */
 export function credential(name: string, settings: Settings): Promise<number> {
+  settings.refuseEmpty('quota');
   const token = `${TOKEN_PREFIX}${randomBytes(32).toString('base64url')}`;
   const rights = PREFIX_RIGHTS.map((right) => [right, settings.all(right)] as const).filter(
     ([, prefixes]) => prefixes.length > 0,

@@ -24,6 +24,7 @@ export async function init(settings: Settings): Promise<number> {
   // An unset shell variable must not turn a recovery into a plain init, which does not pause.
   if (settings.sourceOf('replaces') !== undefined && (replaces ?? '') === '')
     throw usage('--replaces is empty: give the cluster ID that lockd status shows');
+  settings.refuseEmpty('pause');
   const request = { pauseMs: settings.duration('pause'), force: settings.flag('force'), replaces };
   const release = keepAlive();
   try {

@@ -104,6 +104,13 @@ export class Settings implements FlagReader {
     return this.text(name);
   }
 
+  /** Throws if one of these flags is empty on the command line, which usually comes from an unset shell variable. */
+  refuseEmpty(...names: readonly string[]): void {
+    for (const name of names)
+      if (this.sourceOf(name) === 'flag' && (this.text(name) ?? '').trim() === '')
+        throw usage(`--${name} is empty: give a value, or remove the flag`);
+  }
+
   required(name: string, example: string): string {
     const value = this.text(name);
     if (value !== undefined) return value;

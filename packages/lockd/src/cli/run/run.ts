@@ -93,9 +93,7 @@ function requestOf(name: string, settings: Settings): Request {
   if (conflictCode > 255) throw usage(`-E ${conflictCode}: expected an exit code from 0 to 255`);
 
   // An unset shell variable must not turn a job into a plain lock.
-  for (const flag of ['key', 'limit', 'min-hold'])
-    if (settings.sourceOf(flag) !== undefined && (settings.text(flag) ?? '').trim() === '')
-      throw usage(`--${flag} is empty: give a value, or remove the flag`);
+  settings.refuseEmpty('key', 'limit', 'min-hold');
   const key = settings.text('key');
   const limit = settings.integer('limit');
   const minHoldMs = settings.duration('min-hold');
