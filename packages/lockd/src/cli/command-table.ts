@@ -6,7 +6,7 @@ import { TOP_ORDERS } from '@lockd/client/protocol';
 import { type Flag, flag } from '../config/flag.ts';
 import { CLUSTER_FLAGS, DEFAULTS, NODE_FLAGS } from '../config/settings.ts';
 import { EXIT_CODES_HELP } from './common/exit-codes.ts';
-import { DEFAULT_ENDPOINTS, OUTPUTS, type Settings, TIME_FORMS, usage } from './common/settings.ts';
+import { DEFAULT_ENDPOINTS, DEFAULT_ROWS, OUTPUTS, type Settings, TIME_FORMS, usage } from './common/settings.ts';
 
 export interface CommandDeclaration<Arguments extends readonly string[] = readonly string[], Handler = never> {
   /** A subcommand, such as `member add`, comes after the entry of its group. */
@@ -249,7 +249,7 @@ ${EXIT_CODES_HELP}`,
     arguments: ['[PREFIX]'],
     flags: [
       flag('--sort <ORDER>', 'sort by wait time or by grants', { ...FLAG_ONLY, choices: TOP_ORDERS, default: 'wait' }),
-      rowLimit(10),
+      rowLimit(DEFAULT_ROWS.top),
       flag('--once', 'print one report, also on a terminal', FLAG_ONLY),
       ...CONNECTION,
       OUTPUT,
@@ -262,7 +262,7 @@ ${EXIT_CODES_HELP}`,
     arguments: ['<NAME>'],
     flags: [
       flag('--at <TIME>', `only holds at this time, such as ${TIME_FORMS}`, FLAG_ONLY),
-      rowLimit(20),
+      rowLimit(DEFAULT_ROWS.history),
       ...CONNECTION,
       OUTPUT,
     ],
@@ -271,7 +271,7 @@ ${EXIT_CODES_HELP}`,
   command({
     name: 'sessions',
     summary: 'list the sessions that hold the most locks, or end one',
-    flags: [rowLimit(50), ...CONNECTION, OUTPUT],
+    flags: [rowLimit(DEFAULT_ROWS.sessions), ...CONNECTION, OUTPUT],
     load: async () => (await import('./commands/sessions.ts')).listSessions,
   }),
   command({

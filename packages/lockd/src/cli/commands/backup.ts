@@ -13,7 +13,7 @@ import { shellWord } from '../../support/shell-word.ts';
 import { accessOf } from '../client/access.ts';
 import { statementOf, throwIfDenied, toOneCluster } from '../client/admin-client.ts';
 import { endpointsOf } from '../client/target.ts';
-import { CommandFailure, EXIT, exitCodeFor } from '../common/exit-codes.ts';
+import { CommandFailure, EXIT, exitCodeFor, INTERRUPTIONS } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { sourceFailure } from './source-failure.ts';
@@ -21,7 +21,6 @@ import { sourceFailure } from './source-failure.ts';
 const PROGRESS_MS = 1000;
 /** The conventional file name for stdout. */
 const STDOUT = '-';
-const INTERRUPTIONS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** Maximum number of requests for a snapshot. That is enough time for the largest lock table. */
 const SNAPSHOT_TRIES = 60;
 

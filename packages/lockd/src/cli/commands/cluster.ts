@@ -12,7 +12,7 @@ import { pause, realClock } from '../../support/clock.ts';
 import { LOCKD } from '../../support/executable.ts';
 import { askNode } from '../../support/node-connection.ts';
 import { shellWord } from '../../support/shell-word.ts';
-import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { CommandFailure, EXIT, INTERRUPTIONS } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, tokenSettings, usage } from '../common/settings.ts';
 
@@ -101,7 +101,7 @@ class ClusterRun {
       killsOnSignal = this.#isStopping;
       this.#stop(signal);
     };
-    for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => onSignal(signal));
+    for (const signal of INTERRUPTIONS) process.on(signal, () => onSignal(signal));
     for (const node of this.#nodes) this.#spawn(node);
     void this.#announce();
     await new Promise<void>((done) => {

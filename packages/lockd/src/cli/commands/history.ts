@@ -17,10 +17,9 @@ import { limitOf, queryFor } from '../client/query.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { localTime, periodOf, zoneText } from '../common/local-time.ts';
 import { print, printError, printJson } from '../common/output.ts';
-import { type Settings, TIME_FORMS, usage } from '../common/settings.ts';
+import { DEFAULT_ROWS, type Settings, TIME_FORMS, usage } from '../common/settings.ts';
 import { noteQuoting, unescaped } from './copied-name.ts';
 
-const DEFAULT_LIMIT = 20;
 const GAPS_SHOWN = 5;
 
 const CAUSES: Readonly<Record<HoldCause, string>> = {
@@ -39,7 +38,7 @@ const CAUSES: Readonly<Record<HoldCause, string>> = {
 export async function history(name: string, settings: Settings): Promise<number> {
   const problem = nameProblem(canonicalName(name));
   if (problem !== undefined) throw usage(problem);
-  const limit = limitOf(settings, DEFAULT_LIMIT, LIMITS.maxRowsPerReport);
+  const limit = limitOf(settings, DEFAULT_ROWS.history, LIMITS.maxRowsPerReport);
   const at = periodIn(settings);
   const query = await queryFor(settings);
   const read = (each: string): Promise<LockHistory> =>

@@ -15,13 +15,11 @@ import { statementOf } from '../client/admin-client.ts';
 import { limitOf, queryFor } from '../client/query.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { MAX_COLUMN_WIDTH, print, printError, printJson, table } from '../common/output.ts';
-import { type Settings, usage } from '../common/settings.ts';
-
-const DEFAULT_LIMIT = 50;
+import { DEFAULT_ROWS, type Settings, usage } from '../common/settings.ts';
 
 /** `lockd sessions`: lists the sessions that hold the most locks. */
 export async function listSessions(settings: Settings): Promise<number> {
-  const limit = limitOf(settings, DEFAULT_LIMIT, LIMITS.maxRowsPerList);
+  const limit = limitOf(settings, DEFAULT_ROWS.sessions, LIMITS.maxRowsPerList);
   const query = await queryFor(settings);
   const { sessions, total } = await query<SessionList>((id) => ['sessions', id, limit]);
   const rows = sessions.map(withOriginalNames);

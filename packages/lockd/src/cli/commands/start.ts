@@ -5,7 +5,7 @@ import { restrictUmask } from '../../storage/data-directory.ts';
 import { NodeStartError, type StartErrorCode } from '../../storage/node-error.ts';
 import { realClock } from '../../support/clock.ts';
 import { createLogger, LOG_LEVELS } from '../../support/log.ts';
-import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { CommandFailure, EXIT, INTERRUPTIONS } from '../common/exit-codes.ts';
 import { print, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 
@@ -33,7 +33,7 @@ export async function start(settings: Settings): Promise<number> {
   const stopped = new Promise<{ readonly reason: string; readonly exitCode: number }>((resolve) => {
     stop = (reason, exitCode) => resolve({ reason, exitCode });
   });
-  for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => stop(signal, EXIT.ok));
+  for (const signal of INTERRUPTIONS) process.on(signal, () => stop(signal, EXIT.ok));
   // `lockd cluster` holds the other end of this channel. If it exits, nothing else would stop this node.
   const onOrphaned = (): void => stop('the parent process has exited', EXIT.ok);
   process.on('disconnect', onOrphaned);

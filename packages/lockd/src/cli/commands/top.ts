@@ -13,15 +13,14 @@ import { ownerText, ownerWords } from '../../support/owner-text.ts';
 import { limitOf, queryFor } from '../client/query.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson, table } from '../common/output.ts';
-import type { Settings } from '../common/settings.ts';
+import { DEFAULT_ROWS, type Settings } from '../common/settings.ts';
 
-const DEFAULT_LIMIT = 10;
 const REFRESH_MS = 2000;
 const CLEAR_SCREEN = '\u001b[H\u001b[J';
 
 /** `lockd top [PREFIX]`: shows the hottest locks. On a terminal, it refreshes until it is interrupted. */
 export async function top(prefix: string | undefined, settings: Settings): Promise<number> {
-  const limit = limitOf(settings, DEFAULT_LIMIT, LIMITS.maxRowsPerReport);
+  const limit = limitOf(settings, DEFAULT_ROWS.top, LIMITS.maxRowsPerReport);
   const order = settings.oneOf('sort', TOP_ORDERS) ?? 'wait';
   const query = await queryFor(settings);
   const read = async (): Promise<TopReport> => {

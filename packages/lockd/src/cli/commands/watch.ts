@@ -1,12 +1,10 @@
 import { isoTime, realClock } from '../../support/clock.ts';
 import { explain } from '../../support/lock-text.ts';
 import { withClient } from '../client/connection.ts';
-import { EXIT } from '../common/exit-codes.ts';
+import { EXIT, INTERRUPTIONS } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
-
-const INTERRUPTIONS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** `lockd watch NAME`: prints the state of a lock, and again after each change, until it is interrupted or its output is closed. */
 export async function watch(name: string, settings: Settings): Promise<number> {

@@ -29,6 +29,9 @@ export const EXIT = {
   notFound: 127,
 } as const;
 
+/** Signals that ask a command to stop. */
+export const INTERRUPTIONS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
 /** Returns the exit code with which a shell reports that a signal ended a command. */
 export function exitCodeFor(signal: NodeJS.Signals): number {
   return 128 + constants.signals[signal];

@@ -20,6 +20,9 @@ export const DEFAULT_ENDPOINTS: readonly string[] = [0, 1, 2].map(
 /** Examples of the times that `periodOf` accepts. */
 export const TIME_FORMS = "03:10, '2026-01-31 03:10:05', 2026-01-31T03:10Z, or '20m ago'";
 
+/** The defaults of `--limit`, by command. */
+export const DEFAULT_ROWS = { top: 10, history: 20, sessions: 50 } as const;
+
 /** The formats that `--output` accepts. */
 export const OUTPUTS = ['text', 'json'] as const;
 
