@@ -7,6 +7,11 @@ export function durationText(ms: number): string {
   return `${Math.round(seconds / 86_400)} days`;
 }
 
+/** Formats the time from `sinceMs` to `nowMs`. The two may come from different machines, so a negative time counts as 0. */
+export function elapsedText(sinceMs: number, nowMs: number): string {
+  return durationText(Math.max(0, nowMs - sinceMs));
+}
+
 /** Like {@link durationText}, but precise below ten seconds: `40 ms`, `1.5 s`. */
 export function preciseDurationText(ms: number): string {
   if (ms < 1000) return `${Math.round(ms)} ms`;

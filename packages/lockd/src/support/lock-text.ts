@@ -7,7 +7,7 @@ import {
   printable,
   type ReservationInfo,
 } from '@lockd/client/protocol';
-import { durationText } from './duration-text.ts';
+import { durationText, elapsedText } from './duration-text.ts';
 import { ownerText } from './owner-text.ts';
 import { shellWord } from './shell-word.ts';
 
@@ -81,7 +81,7 @@ export function isDeadlock(names: readonly NameInfo[]): boolean {
 /** Describes who holds each lock of the chain, and what that holder is waiting for. */
 export function explain(names: readonly NameInfo[], nowMs: number): string[] {
   const since = (time: number | undefined): string =>
-    time === undefined ? '' : durationText(Math.max(0, nowMs - time));
+    time === undefined ? '' : elapsedText(time, nowMs);
   const sentences: string[] = [];
   for (const info of names) {
     sentences.push(stateOf(info, since));
@@ -110,11 +110,10 @@ export function explain(names: readonly NameInfo[], nowMs: number): string[] {
 
 function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo): string[] {
   const sentences: string[] = [];
-  const operand = `${name.startsWith('-') ? '-- ' : ''}${shellWord(name)}`;
   if (completions.length > 0) {
     const keys = completions.slice(0, KEYS_SHOWN).map(({ key }) => key);
     sentences.push(
-      `Jobs with these keys have completed and will not run again: ${keyList(keys, completionCount)}. To allow one, run lockd reset --key KEY ${operand}.`,
+      `Jobs with these keys have completed and will not run again: ${keyList(keys, completionCount)}. To allow one, run lockd reset --key KEY ${operandOf(name)}.`,
     );
   }
   if (latch !== undefined) {
@@ -154,11 +153,15 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
     const words = metadataWords(reservation.metadata);
     const what = reservation.isRecovered === true ? RECOVERED : option;
     const cause = words.length === 0 ? what : `${what} (${words.join(', ')})`;
-    const operand = `${info.name.startsWith('-') ? '-- ' : ''}${shellWord(info.name)}`;
     // Always warn: below level 3, the break of a forced release looks like any other minHold.
-    return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${cause}; lockd release --force ${operand} removes the reservation. Do that only if the former holder has stopped working.`;
+    return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${cause}; lockd release --force ${operandOf(info.name)} removes the reservation. Do that only if the former holder has stopped working.`;
   }
   return info.waiterCount > 0 ? `Nobody holds ${name}.` : `${name} is free.`;
+}
+
+/** Returns the name as the last argument of a command line. */
+function operandOf(name: string): string {
+  return `${name.startsWith('-') ? '-- ' : ''}${shellWord(name)}`;
 }
 
 function leaseOf({ isKeyed, restMs }: HolderInfo): string {

@@ -19,11 +19,7 @@ function identityOf(settings: Settings): Access {
   const local = localIdentityOf(settings);
   if (local !== undefined) return { credentials: local.token, clusterId: local.clusterId, tls: undefined };
   const secret = secretOf(settings);
-  if (secret !== undefined) {
-    const read = readSecrets(secret);
-    if ('problem' in read) throw usage(`--secret (or LOCKD_SECRET) ${read.problem}`);
-    return { credentials: undefined, clusterId, tls: secretTls(read.secrets) };
-  }
+  if (secret !== undefined) return { credentials: undefined, clusterId, tls: tlsFromSecret(secret) };
   const [ca, cert, key] = (['tls-ca', 'tls-cert', 'tls-key'] as const).map((name) => pemFile(settings, name));
   if ((cert === undefined) !== (key === undefined)) throw usage('--tls-cert and --tls-key must be used together');
   const files = { ca: settings.text('tls-ca'), cert: settings.text('tls-cert'), key: settings.text('tls-key') };
@@ -37,6 +33,13 @@ function identityOf(settings: Settings): Access {
         ? undefined
         : { ...(ca === undefined ? {} : { ca }), ...(cert === undefined || key === undefined ? {} : { cert, key }) },
   };
+}
+
+/** Derives the client certificate and the trusted CAs from `--secret`. Throws a usage error if the secret is invalid. */
+export function tlsFromSecret(secret: string): ReturnType<typeof secretTls> {
+  const read = readSecrets(secret);
+  if ('problem' in read) throw usage(`--secret (or LOCKD_SECRET) ${read.problem}`);
+  return secretTls(read.secrets);
 }
 
 function credentialsOf(settings: Settings): Pick<Access, 'credentials' | 'credentialsFile'> {

@@ -1,11 +1,11 @@
 import { createInterface } from 'node:readline/promises';
-import { readSecrets, secretTls } from '@lockd/client/node';
 import { printable } from '@lockd/client/protocol';
 import { dialControl } from '../../discovery/dial.ts';
 import { InitError, initCluster } from '../../discovery/init.ts';
 import { discoveryOf } from '../../embed/locate.ts';
 import { parsePeers } from '../../embed/peers.ts';
 import { keepAlive, realClock } from '../../support/clock.ts';
+import { tlsFromSecret } from '../client/access.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { print, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
@@ -17,9 +17,7 @@ export async function init(settings: Settings): Promise<number> {
   if (peers.type === 'this-machine') throw usage("peers: 'this-machine' creates its cluster by itself");
   const secret = settings.secret('secret');
   if (secret === undefined) throw usage("--peers needs the application's secret: set LOCKD_SECRET");
-  const read = readSecrets(secret);
-  if ('problem' in read) throw usage(`--secret (or LOCKD_SECRET) ${read.problem}`);
-  const tls = secretTls(read.secrets);
+  const tls = tlsFromSecret(secret);
   const replaces = settings.text('replaces')?.trim();
   // An unset shell variable must not turn a recovery into a plain init, which does not pause.
   if (settings.sourceOf('replaces') !== undefined && (replaces ?? '') === '')

@@ -1,7 +1,7 @@
 import type { NameInfo } from '@lockd/client';
 import { printable } from '@lockd/client/protocol';
 import { realClock } from '../../support/clock.ts';
-import { durationText } from '../../support/duration-text.ts';
+import { durationText, elapsedText } from '../../support/duration-text.ts';
 import { isBreak, keyList, RECOVERED, reservedText } from '../../support/lock-text.ts';
 import { ownerText } from '../../support/owner-text.ts';
 import { withClient } from '../client/connection.ts';
@@ -88,7 +88,7 @@ function describe(info: NameInfo): readonly string[] {
 
 function describeJobs({ completions = [], completionCount = 0, latch }: NameInfo): readonly string[] {
   const lines = completions.map(({ key, completedAt, restMs }) => {
-    const age = completedAt === undefined ? '' : ` ${durationText(Math.max(0, realClock.wallMs() - completedAt))} ago`;
+    const age = completedAt === undefined ? '' : ` ${elapsedText(completedAt, realClock.wallMs())} ago`;
     return `  key ${printable(key, 'name')} completed${age}, kept for another ${durationText(restMs)}`;
   });
   if (completionCount > completions.length)
@@ -101,5 +101,5 @@ function describeJobs({ completions = [], completionCount = 0, latch }: NameInfo
 }
 
 function ageText(since: number | undefined): string {
-  return since === undefined ? '' : ` for ${durationText(Math.max(0, realClock.wallMs() - since))}`;
+  return since === undefined ? '' : ` for ${elapsedText(since, realClock.wallMs())}`;
 }

@@ -9,7 +9,7 @@ import {
   withGrace,
 } from '@lockd/client/protocol';
 import { realClock } from '../../support/clock.ts';
-import { durationText } from '../../support/duration-text.ts';
+import { durationText, elapsedText } from '../../support/duration-text.ts';
 import { ownerText, ownerWords } from '../../support/owner-text.ts';
 import { statementOf } from '../client/admin-client.ts';
 import { limitOf, queryFor } from '../client/query.ts';
@@ -74,5 +74,5 @@ function cellsOf(info: SessionInfo): readonly (string | number)[] {
 }
 
 function ageOf(since: number | undefined): string {
-  return since === undefined ? '?' : durationText(Math.max(0, realClock.wallMs() - since));
+  return since === undefined ? '?' : elapsedText(since, realClock.wallMs());
 }

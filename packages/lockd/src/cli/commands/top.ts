@@ -8,7 +8,7 @@ import {
   type TopRow,
 } from '@lockd/client/protocol';
 import { pause, realClock } from '../../support/clock.ts';
-import { durationText, preciseDurationText } from '../../support/duration-text.ts';
+import { durationText, elapsedText, preciseDurationText } from '../../support/duration-text.ts';
 import { ownerText, ownerWords } from '../../support/owner-text.ts';
 import { limitOf, queryFor } from '../client/query.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
@@ -72,6 +72,6 @@ function describe({ windowMs, isStale, names, prefixes }: TopReport): readonly s
 
 function holderOf({ holder }: TopRow): string {
   if (holder === undefined) return '-';
-  const age = holder.since === undefined ? '' : `for ${durationText(Math.max(0, realClock.wallMs() - holder.since))} `;
+  const age = holder.since === undefined ? '' : `for ${elapsedText(holder.since, realClock.wallMs())} `;
   return `${age}by ${ownerWords(holder)[0] ?? ownerText(holder)}`;
 }

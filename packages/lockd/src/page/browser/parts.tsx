@@ -1,7 +1,7 @@
 /** Components and formats that several views share. Users' text is only ever inserted as text, escaped as in the output of the CLI. */
 import { type Owner, printable } from '@lockd/client/protocol';
 import type { ComponentChildren, JSX } from 'preact';
-import { durationText } from '../../support/duration-text.ts';
+import { elapsedText } from '../../support/duration-text.ts';
 import { ownerParts } from '../../support/owner-text.ts';
 import type { Polled } from './polling.ts';
 import { linkTo } from './route.ts';
@@ -11,7 +11,7 @@ export function countText(count: number): string {
 }
 
 export function ageText(since: number | undefined): string {
-  return since === undefined ? '' : durationText(Math.max(0, Date.now() - since));
+  return since === undefined ? '' : elapsedText(since, Date.now());
 }
 
 /** The local time, with the date unless that is today. */
