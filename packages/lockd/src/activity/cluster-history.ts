@@ -1,11 +1,13 @@
-import { type HoldInfo, LIMITS, type LockHistory, type Period, readJson } from '@lockd/client/protocol';
+import { type HoldInfo, LIMITS, type LockHistory, type Period } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import { isCount } from '../lock-table/commands/shape.ts';
-import type { AppSender, HistoryPayload } from '../peers/app-payload.ts';
+import { type AppSender, type HistoryPayload, payloadContent } from '../peers/app-payload.ts';
 import { type Clock, within } from '../support/clock.ts';
 import type { History, NodeHistory } from './history.ts';
 import { type HistoryQuery, union } from './history-lines.ts';
 
+/** Members that support this cluster level answer requests for their history. */
+const HISTORY_LEVEL = 3;
 /** A member that takes longer is left out. */
 const TIMEOUT_MS = 3000;
 /** Collections in progress on one node. */
@@ -52,7 +54,7 @@ export class ClusterHistory {
   async #ask(peer: NodeId, query: HistoryQuery): Promise<NodeHistory | undefined> {
     const { peers, clock } = this.#dependencies;
     // Earlier versions close the link on an unknown message.
-    if ((peers.versionOf(peer)?.level ?? 0) < 3) return undefined;
+    if ((peers.versionOf(peer)?.level ?? 0) < HISTORY_LEVEL) return undefined;
     const id = this.#nextId++;
     if (!peers.sendApp(peer, { type: 'history', id, json: JSON.stringify(query) })) return undefined;
     const answer = await within(
@@ -65,7 +67,7 @@ export class ClusterHistory {
   }
 
   onPayload(from: NodeId, { type, id, json }: HistoryPayload): void {
-    const content = parsed(json);
+    const content = (payloadContent(json) ?? {}) as Readonly<Record<string, unknown>>;
     if (type === 'history-answer') {
       const isValid =
         ['holds', 'covered'].every((key) => isListOfMaps(content[key])) && isListOfMaps(content['current'] ?? []);
@@ -78,14 +80,6 @@ export class ClusterHistory {
     void own.read({ name, since, until, limit: Math.min(limit, LIMITS.maxRowsPerReport) }).then((records) => {
       peers.sendApp(from, { type: 'history-answer', id, json: JSON.stringify(records ?? {}) });
     });
-  }
-}
-
-function parsed(json: string): Readonly<Record<string, unknown>> {
-  try {
-    return (readJson(json, { maxDepth: 16, maxValues: 100_000, maxKeys: 65_536 }) ?? {}) as Record<string, unknown>;
-  } catch {
-    return {};
   }
 }
 

@@ -1,9 +1,9 @@
-import { type AdminAnswer, printableJson, readJson, withoutSecrets } from '@lockd/client/protocol';
+import { type AdminAnswer, printableJson, withoutSecrets } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import { membersOf } from '@lockd/raft';
 import { clientUrlProblem, hostPortProblem } from '../config/addresses.ts';
 import { isNodeName, NODE_NAME_RULE } from '../config/config.ts';
-import type { AppSender, GatewayPayload } from '../peers/app-payload.ts';
+import { type AppSender, type GatewayPayload, payloadContent } from '../peers/app-payload.ts';
 import type { Clock } from '../support/clock.ts';
 import { AddMember, PromoteMember, RemoveMember } from './change-members.ts';
 import { FinishUpgrade } from './finish-upgrade.ts';
@@ -52,9 +52,6 @@ interface Pending {
   isRepeated: boolean;
 }
 
-/** Bounds of the JSON that nodes send each other. The longest text is a list of members, with some values for each. */
-const PAYLOAD_BOUNDS = { maxDepth: 16, maxValues: 100_000, maxKeys: 65_536 };
-
 /**
  * Handles the requests of operators, on every node. If this node leads, it carries them out. Otherwise it asks the
  * leader. Every operation can be repeated without harm, so if the leader is lost, the next one is asked.
@@ -78,12 +75,7 @@ export class Operations {
 
   onPayload(from: NodeId, payload: Extract<GatewayPayload, { readonly json: string }>): void {
     // Nodes send only maps. Ignore anything else: a node that gets no answer gives up after a while.
-    let content: unknown;
-    try {
-      content = readJson(payload.json, PAYLOAD_BOUNDS);
-    } catch {
-      return;
-    }
+    const content = payloadContent(payload.json);
     if (!isMap(content)) return;
     if (payload.type === 'admin') {
       const { op, args } = content;

@@ -1,4 +1,6 @@
+import { readJson } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
+
 /** Messages between two nodes over the peer link that are not Raft's. */
 export type AppPayload = GatewayPayload | StatePayload | HistoryPayload;
 
@@ -39,11 +41,22 @@ export type GatewayPayload =
   | { readonly type: 'read-index'; readonly id: number }
   /** Answer to `read-index`. `index` is undefined if the asked node does not lead. Then ask again. */
   | { readonly type: 'read-answer'; readonly id: number; readonly index: number | undefined }
-  /** An operator's request for the leader, and its answer, as JSON text (../operations). */
+  /** An operator's request for the leader, and its answer, as JSON text (../admin). */
   | { readonly type: 'admin'; readonly id: number; readonly json: string }
   | { readonly type: 'admin-answer'; readonly id: number; readonly json: string };
 
 export interface AppSender {
   /** Sends a message to a node. Returns false if there is no link to it, or if the link's queue is full. */
   sendApp(to: NodeId, payload: AppPayload): boolean;
+}
+
+const JSON_BOUNDS = { maxDepth: 16, maxValues: 100_000, maxKeys: 65_536 };
+
+/** Parses the `json` of a payload. Returns undefined if it is malformed or exceeds the bounds. */
+export function payloadContent(json: string): unknown {
+  try {
+    return readJson(json, JSON_BOUNDS);
+  } catch {
+    return undefined;
+  }
 }
