@@ -88,8 +88,8 @@ export function unpackFrame(bytes: Uint8Array, from: NodeId, to: NodeId): PeerIt
   } catch (error) {
     throw new MalformedFrame(`not MessagePack: ${error instanceof Error ? error.message : String(error)}`);
   }
-  if (!Array.isArray(frame)) throw new MalformedFrame('a frame is a list');
-  if (frame.length > PEER_LIMITS.maxItemsPerFrame) throw new MalformedFrame(`${frame.length} items in one frame`);
+  if (!Array.isArray(frame)) throw new MalformedFrame('the frame is not an array');
+  if (frame.length > PEER_LIMITS.maxItemsPerFrame) throw new MalformedFrame(`too many items: ${frame.length}`);
   return frame.map((item: unknown) => decodeItem(item, from, to));
 }
 
@@ -247,7 +247,7 @@ function encodeConfiguration(configuration: Configuration): FrameValue[] {
 // Decoding -------------------------------------------------------------------------------------------------------
 
 function decodeItem(item: unknown, from: NodeId, to: NodeId): PeerItem {
-  if (!Array.isArray(item)) throw new MalformedFrame('an item is a list');
+  if (!Array.isArray(item)) throw new MalformedFrame('an item is not an array');
   const fields = item as readonly unknown[];
   switch (fields[0]) {
     case ITEM.appendRequest:
@@ -441,7 +441,7 @@ function decodeRuns(fields: readonly unknown[], first: number, previousIndex: nu
   let next = previousIndex + 1;
   for (let i = first; i < fields.length; i += 4) {
     const firstIndex = integer(fields[i]);
-    if (firstIndex !== next) throw new MalformedFrame(`a run begins at ${firstIndex} where ${next} is due`);
+    if (firstIndex !== next) throw new MalformedFrame(`expected entry ${next}, not ${firstIndex}`);
     const bytes = binary(fields[i + 3]);
     const ends = unpackOffsets(fields[i + 2], bytes.length);
     next = integer(firstIndex + ends.length);
@@ -458,28 +458,28 @@ function unpackOffsets(value: unknown, byteLength: number): Uint32Array {
   const packed = binary(value);
   const count = packed.length / 4;
   if (!Number.isInteger(count) || count === 0 || count > PEER_LIMITS.maxEntriesPerRun)
-    throw new MalformedFrame('offsets of a run');
+    throw new MalformedFrame('invalid number of entry offsets');
   const ends = new Uint32Array(count);
   let previous = 0;
   for (let i = 0; i < count; i++) {
     const low =
       (packed[4 * i] as number) | ((packed[4 * i + 1] as number) << 8) | ((packed[4 * i + 2] as number) << 16);
     const end = low + (packed[4 * i + 3] as number) * 0x100_0000;
-    if (end <= previous) throw new MalformedFrame('offsets of a run rise');
+    if (end <= previous) throw new MalformedFrame('the entry offsets do not ascend');
     ends[i] = end;
     previous = end;
   }
-  if (previous !== byteLength) throw new MalformedFrame('offsets of a run end at the end of its bytes');
+  if (previous !== byteLength) throw new MalformedFrame('the entry offsets do not match the length of the data');
   return ends;
 }
 
 function decodeConfiguration(value: unknown): Configuration {
-  if (!Array.isArray(value) || value.length < 5) throw new MalformedFrame('a configuration');
+  if (!Array.isArray(value) || value.length < 5) throw new MalformedFrame('expected a configuration');
   const names = (list: unknown): NodeId[] => {
-    if (!Array.isArray(list)) throw new MalformedFrame('a list of members');
+    if (!Array.isArray(list)) throw new MalformedFrame('expected an array of members');
     return list.map((name: unknown) => {
       const checked = text(name);
-      if (checked.length === 0 || checked.length > 255) throw new MalformedFrame('name of a member');
+      if (checked.length === 0 || checked.length > 255) throw new MalformedFrame('invalid member name');
       return checked as NodeId;
     });
   };
@@ -495,10 +495,10 @@ function decodeConfiguration(value: unknown): Configuration {
 function decodeProbe(fields: readonly unknown[]): JoinProbe {
   const [, type, instanceId, incarnation, clusterId, phase, bootstrapHash, verdict, start, ...later] = fields;
   const [lastIndex, isToldToFound, isInDoubt, beginning, lastTerm] = later;
-  if (type !== 'join-request' && type !== 'join-answer') throw new MalformedFrame('type of a join probe');
-  if (phase !== 'empty' && phase !== 'fresh' && phase !== 'used') throw new MalformedFrame('phase of a join probe');
+  if (type !== 'join-request' && type !== 'join-answer') throw new MalformedFrame('invalid type in a join probe');
+  if (phase !== 'empty' && phase !== 'fresh' && phase !== 'used') throw new MalformedFrame('invalid phase in a join probe');
   if (verdict !== 'admitted' && verdict !== 'another-instance' && verdict !== 'undecided')
-    throw new MalformedFrame('verdict of a join probe');
+    throw new MalformedFrame('invalid verdict in a join probe');
   return {
     type,
     identity: {
@@ -520,26 +520,26 @@ function decodeProbe(fields: readonly unknown[]): JoinProbe {
 
 function integer(value: unknown): number {
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0)
-    throw new MalformedFrame('an unsigned integer below 2^53');
+    throw new MalformedFrame('expected an unsigned integer below 2^53');
   return value;
 }
 
 function flag(value: unknown): boolean {
-  if (typeof value !== 'boolean') throw new MalformedFrame('true or false');
+  if (typeof value !== 'boolean') throw new MalformedFrame('expected a boolean');
   return value;
 }
 
 function text(value: unknown): string {
-  if (typeof value !== 'string' || value.length > 4096) throw new MalformedFrame('a short text');
+  if (typeof value !== 'string' || value.length > 4096) throw new MalformedFrame('expected a short string');
   return value;
 }
 
 function binary(value: unknown): Uint8Array {
-  if (!(value instanceof Uint8Array)) throw new MalformedFrame('bytes');
+  if (!(value instanceof Uint8Array)) throw new MalformedFrame('expected binary data');
   return value;
 }
 
 function pairs(value: unknown): number[] {
-  if (!Array.isArray(value) || value.length % 2 !== 0) throw new MalformedFrame('pairs of integers');
+  if (!Array.isArray(value) || value.length % 2 !== 0) throw new MalformedFrame('expected pairs of integers');
   return value.map(integer);
 }

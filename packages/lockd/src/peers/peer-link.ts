@@ -113,7 +113,7 @@ export class PeerLink {
     }
     const text = decodeText(Buffer.from(data.buffer, data.byteOffset, Math.min(data.byteLength, 65_536)).toString());
     if (text === undefined) {
-      this.refuse('malformed', 'not a frame of a link between nodes');
+      this.refuse('malformed', 'the text frame is not part of the peer protocol');
     } else if (text.type === 'hello') {
       if (this.state === 'open') this.refuse('malformed', 'a second hello');
       else this.#events.onHello(this, text.hello);
