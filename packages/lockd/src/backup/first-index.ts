@@ -8,8 +8,8 @@ const CLOCK_TOLERANCE_MS = 60_000;
 /** Highest index at which a log may begin. It leaves room below 2^53, where exact integers end. */
 const INDEX_MAX = 2 ** 52;
 /**
- * Distance from the highest token that the operator knows. The log continues after the last fencing token, and clients refuse a cluster that begins below an
- * index that they have seen. It is a second's worth of indexes, so the next recovery by the clock is above it.
+ * Added to `--above`, because the old log continues after its last fencing token, and clients refuse a cluster that begins
+ * below an index that they have seen. It equals one second on the clock, so a later recovery still begins above it.
  */
 const ABOVE_MARGIN = 1_000_000;
 const YEAR_MS = 31_556_952_000;

@@ -113,7 +113,7 @@ function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo
   if (completions.length > 0) {
     const keys = completions.slice(0, KEYS_SHOWN).map(({ key }) => key);
     sentences.push(
-      `Jobs with these keys have completed and will not run again: ${keyList(keys, completionCount)}. To allow one, run lockd reset --key KEY ${operandOf(name)}.`,
+      `Jobs with these keys have completed and will not run again: ${keyList(keys, completionCount)}. To let one run again, use lockd reset --key KEY ${operandOf(name)}.`,
     );
   }
   if (latch !== undefined) {

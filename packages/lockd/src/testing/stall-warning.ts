@@ -58,7 +58,7 @@ export class StallWarning {
     if (cause === undefined || this.#isOver) return;
     this.#isOver = true;
     this.#warn(
-      `time stands still in the test cluster, and ${cause}: let it pass with cluster.advanceUntil(promise) or cluster.advance('5s')`,
+      `the virtual clock of the test cluster is not advancing, and ${cause}: call cluster.advanceUntil(promise) or cluster.advance('5s')`,
     );
   }
 }

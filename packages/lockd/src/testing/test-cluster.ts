@@ -237,7 +237,7 @@ export class TestCluster {
     const rows = await (await this.#rival)?.list();
     const name = rows?.find(({ waiterCount }) => waiterCount > 0)?.name;
     if (name !== undefined) return `a client waits for ${JSON.stringify(name)}`;
-    return this.#sleepers > 0 ? 'cluster.sleep() waits for it' : undefined;
+    return this.#sleepers > 0 ? 'cluster.sleep() is pending' : undefined;
   }
 
   async #close(): Promise<void> {

@@ -273,11 +273,11 @@ describe('a test that forgot to let time pass', () => {
       await mine.acquire('report');
       theirs.acquire('report', { wait: 100 }).catch(() => {});
     });
-    expect(message).toMatch(/time stands still.*a client waits for "report".*cluster\.advanceUntil\(promise\)/);
+    expect(message).toMatch(/virtual clock of the test cluster is not advancing.*a client waits for "report".*cluster\.advanceUntil\(promise\)/);
   });
 
   test('hears that it waits in `sleep`, or for a leader', async () => {
-    expect(await warningOf(async (cluster) => void cluster.sleep('1s'))).toMatch(/cluster\.sleep\(\) waits/);
+    expect(await warningOf(async (cluster) => void cluster.sleep('1s'))).toMatch(/cluster\.sleep\(\) is pending/);
     await running?.close();
     const leaderless = warningOf(async (cluster) => {
       await cluster.killLeader();

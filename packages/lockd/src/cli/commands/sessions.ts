@@ -27,7 +27,7 @@ export async function listSessions(settings: Settings): Promise<number> {
   else if (rows.length === 0) print('There are no sessions.');
   else print(...table([['CLIENT', 'AGE', 'HELD', 'WAITING', 'OLDEST LOCK', 'STATE', 'SESSION'], ...rows.map(cellsOf)]));
   if (total > rows.length && rows.length === limit)
-    printError(`lockd: showing ${rows.length} of ${total} sessions; --limit changes that`);
+    printError(`lockd: showing ${rows.length} of ${total} sessions; use --limit to show more`);
   return EXIT.ok;
 }
 

@@ -21,6 +21,6 @@ export function accessWarnings(nodes: readonly StatusRow[]): string[] {
     old && `the version of lockd on ${old} cannot enforce an access file, so clients have all rights there: upgrade it`,
     open && `there is no access file on ${open}, so clients have all rights there: set --access-file`,
     stale && `the access file on ${stale} is invalid, and its last valid version is in force: see the node's log`,
-    refusing && `this credential is refused by ${refusing}, where the access file differs or is not in force`,
+    refusing && `this credential is refused by ${refusing}: check that all nodes have the same access file`,
   ].filter((warning): warning is string => typeof warning === 'string' && warning !== '');
 }
