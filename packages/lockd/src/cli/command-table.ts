@@ -325,7 +325,10 @@ ${EXIT_CODES_HELP}`,
       flag('--use <PREFIX>', 'may read and acquire locks with this prefix', PREFIXES),
       flag('--force <PREFIX>', 'may read, acquire and forcibly release locks with this prefix', PREFIXES),
       flag('--admin', 'may change the members, take backups and end sessions', FLAG_ONLY),
-      flag('--quota <N>', 'maximum number of locks that its clients may hold or wait for', { ...FLAG_ONLY, default: 'no limit' }),
+      flag('--quota <N>', 'maximum number of locks that its clients may hold or wait for', {
+        ...FLAG_ONLY,
+        default: 'no limit',
+      }),
       OUTPUT,
     ],
     details: `

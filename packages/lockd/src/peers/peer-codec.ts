@@ -496,7 +496,8 @@ function decodeProbe(fields: readonly unknown[]): JoinProbe {
   const [, type, instanceId, incarnation, clusterId, phase, bootstrapHash, verdict, start, ...later] = fields;
   const [lastIndex, isToldToFound, isInDoubt, beginning, lastTerm] = later;
   if (type !== 'join-request' && type !== 'join-answer') throw new MalformedFrame('invalid type in a join probe');
-  if (phase !== 'empty' && phase !== 'fresh' && phase !== 'used') throw new MalformedFrame('invalid phase in a join probe');
+  if (phase !== 'empty' && phase !== 'fresh' && phase !== 'used')
+    throw new MalformedFrame('invalid phase in a join probe');
   if (verdict !== 'admitted' && verdict !== 'another-instance' && verdict !== 'undecided')
     throw new MalformedFrame('invalid verdict in a join probe');
   return {

@@ -80,8 +80,7 @@ export function isDeadlock(names: readonly NameInfo[]): boolean {
 
 /** Describes who holds each lock of the chain, and what that holder is waiting for. */
 export function explain(names: readonly NameInfo[], nowMs: number): string[] {
-  const since = (time: number | undefined): string =>
-    time === undefined ? '' : elapsedText(time, nowMs);
+  const since = (time: number | undefined): string => (time === undefined ? '' : elapsedText(time, nowMs));
   const sentences: string[] = [];
   for (const info of names) {
     sentences.push(stateOf(info, since));

@@ -273,7 +273,9 @@ describe('a test that forgot to let time pass', () => {
       await mine.acquire('report');
       theirs.acquire('report', { wait: 100 }).catch(() => {});
     });
-    expect(message).toMatch(/virtual clock of the test cluster is not advancing.*a client waits for "report".*cluster\.advanceUntil\(promise\)/);
+    expect(message).toMatch(
+      /virtual clock of the test cluster is not advancing.*a client waits for "report".*cluster\.advanceUntil\(promise\)/,
+    );
   });
 
   test('hears that it waits in `sleep`, or for a leader', async () => {
@@ -312,7 +314,7 @@ test('a cluster at which nobody waits is left in peace', async () => {
     notice.moved();
     await pass();
   }
-  expect(told).toEqual([expect.stringMatching(/and somebody waits: let it pass/)]);
+  expect(told).toEqual([expect.stringMatching(/and somebody waits: call cluster\.advanceUntil/)]);
   expect(due).toEqual([]);
 });
 

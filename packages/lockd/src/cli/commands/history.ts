@@ -93,7 +93,8 @@ function describeHistory(found: LockHistory, at: Period | undefined, wallMs: num
         : `Gap: holds that ended from ${periodText(gap)} may be missing.`,
     );
   if (gaps.length > GAPS_SHOWN) lines.push(`There are ${gaps.length - GAPS_SHOWN} earlier gaps: -o json lists them.`);
-  if (missingNodes.length > 0) lines.push(`The records of ${missingNodes.join(', ')} are missing: no response, or a version before 0.3.0.`);
+  if (missingNodes.length > 0)
+    lines.push(`The records of ${missingNodes.join(', ')} are missing: no response, or a version before 0.3.0.`);
   return lines;
 }
 
