@@ -1,0 +1,52 @@
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { createScratch } from '../src/processes/scratch.ts';
+import { runAccess } from '../src/scenarios/access.ts';
+import { runAgainst } from '../src/scenarios/against.ts';
+import { runHttp } from '../src/scenarios/http.ts';
+import { countErrors } from '../src/scenarios/measure.ts';
+import type { Row } from '../src/scenarios/paired.ts';
+import { runWithLock } from '../src/scenarios/with-lock.ts';
+
+const BRIEF = { workers: [2], repeats: 1, warmUpMs: 50, measureMs: 1000 };
+const ROOT = join(import.meta.dirname, '..', '..');
+
+function contextOfTest() {
+  const scratch = createScratch(undefined, false);
+  onTestFinished(() => scratch.remove());
+  return { scratch, log: () => undefined };
+}
+
+/** Returns the names of the rows that have completed cycles without an error. */
+function working(data: unknown) {
+  const { rows } = data as { rows: Row[] };
+  const works = ({ samples }: Row) => samples.every(({ cycles }) => cycles > 0) && countErrors(samples) === 0;
+  return rows.filter(works).map(({ name }) => name);
+}
+
+test('with-lock measures every call on lockd', async () => {
+  const { data } = await runWithLock(contextOfTest(), { ...BRIEF, quietMs: 0, only: ['withLock', 'on lockd'] });
+  expect(working(data)).toEqual([
+    'withLock',
+    'redlock.using on lockd',
+    'withLock, awaitRelease: false',
+    'withLock, embed() on the leader',
+    'withLock, embed() on a follower',
+    "withLock, embed() with 'this-machine'",
+  ]);
+}, 300_000);
+
+test('http measures the HTTP API', async () => {
+  const { data } = await runHttp(contextOfTest(), BRIEF);
+  expect(working(data)).toContain('lockd /v1/acquire');
+}, 300_000);
+
+test('access measures a cluster that requires a credential', async () => {
+  const { data } = await runAccess(contextOfTest(), BRIEF);
+  expect(working(data)).toEqual(['no access file', '100 credentials', 'no access file, second cluster']);
+}, 300_000);
+
+test('--against measures both calls in both builds', async () => {
+  const { data } = await runAgainst(contextOfTest(), ROOT, { ...BRIEF, nodes: 1 });
+  expect(working(data)).toHaveLength(4);
+}, 300_000);
