@@ -58,7 +58,7 @@ export class SessionEndings {
       if (table.level < ENDING_LEVEL) {
         responder.requestCount--;
         const text = `ending a session needs cluster level ${ENDING_LEVEL}: upgrade all nodes, then run lockd finish-upgrade`;
-        responder.sendError(0, id, 'LOCKD_PROTOCOL', text, 'not-applied', false);
+        responder.sendError(0, id, 'LOCKD_UNSUPPORTED', text, 'not-applied', false);
       } else if (info === undefined || info.ending !== undefined) {
         responder.requestCount--;
         responder.send(['result', id, found ?? info ?? null]);

@@ -87,7 +87,7 @@ test('the mark survives a failover, close() frees leaked locks, and lockDelay ap
 test('a cluster at level 2 refuses, and names the remedy', async () => {
   const { end, other } = await setUp(1, 2);
   const lock = await other.acquire('job');
-  await expect(end(other.session)).rejects.toThrow(/needs cluster level 3.*finish-upgrade/);
+  await expect(end(other.session)).rejects.toThrow(/LOCKD_UNSUPPORTED: .*needs cluster level 3.*finish-upgrade/);
   expect((await other.inspect('job')).holders[0]).not.toHaveProperty('identity');
   await lock.release();
 });

@@ -35,7 +35,7 @@ export async function queryFor(settings: Settings): Promise<Query> {
       } catch (error) {
         throwIfDenied(error);
         const { message } = error as Error;
-        const tooLow = /^LOCKD_PROTOCOL: (.* needs cluster level .*)/.exec(message)?.[1];
+        const tooLow = /^LOCKD_(?:PROTOCOL|UNSUPPORTED): (.* needs cluster level .*)/.exec(message)?.[1];
         if (tooLow !== undefined) throw new CommandFailure(tooLow, EXIT.failed);
         const isOld = message.startsWith('LOCKD_PROTOCOL: unknown message');
         reasons.push(
