@@ -49,7 +49,7 @@ export class Election {
    * `LockdError`.
    *
    * If `lead` returns while this client still leads, the term ends and `run` resolves with the result of `lead`. If
-   * the client is closed meanwhile, `run` resolves with undefined.
+   * the client is closed while it waits to be elected, `run` resolves with undefined.
    *
    * `run` rejects if `lead` throws anything but a `LockLost` or a retryable `LockdError`, or if the request for the
    * lock fails with a non-retryable error. It rejects with the signal's reason if `options.signal` cancels the wait,

@@ -174,7 +174,7 @@ deploy script: if discovery misses a running cluster, two clusters grant the sam
       flag('-s, --shared', 'take a shared lock'),
       flag('-n, --nonblock', 'do not wait: exit with code 1 if the lock is busy', { aliases: ['--nb'] }),
       flag('-w, --wait <TIME>', 'exit with code 1 after waiting this long: seconds, or 500ms, 1m30s', {
-        default: 'no limit',
+        default: '7 days',
         aliases: ['--timeout <TIME>'],
       }),
       flag('-E, --conflict-exit-code <CODE>', 'exit code if the lock is busy', { default: '1' }),
