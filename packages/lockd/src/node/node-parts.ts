@@ -182,6 +182,7 @@ export async function openParts(
     peers: peersOf(configuration),
     bootstrapHash: bootstrapHash(initialCluster),
     initialCluster,
+    hasSeats,
     dial: environment.dialPeer,
   });
   const table = new LockTable();

@@ -391,8 +391,13 @@ export class PeerLinks {
   /** `peer` is undefined if the name belongs to no peer. */
   #refuse(link: PeerLink, peer: PeerConnection | undefined, name: string, code: string, reason: string): void {
     peer?.refused(reason);
-    this.#log.logOnce(peer?.name ?? name, 'error', 'refused a peer', { code, reason });
+    this.#log.logOnce(peer?.name ?? name, this.#levelOf(code), 'refused a peer', { code, reason });
     link.refuse(code, reason);
+  }
+
+  /** Returns the log level of a refusal. */
+  #levelOf(code: string): 'info' | 'error' {
+    return this.#options.hasSeats === true && (code === 'unknown-node' || code === 'removed') ? 'info' : 'error';
   }
 
   #open(peer: PeerConnection, link: PeerLink, hello: PeerHello): void {
@@ -414,7 +419,10 @@ export class PeerLinks {
     if (code === 'unknown-node') peer.refusedAsUnknown();
     else peer.refused();
     // A removal is logged once, as the node's condition.
-    this.#log.logOnce(peer.name, code === 'removed' ? 'info' : 'error', 'refused by a peer', { code, reason });
+    this.#log.logOnce(peer.name, code === 'removed' ? 'info' : this.#levelOf(code), 'refused by a peer', {
+      code,
+      reason,
+    });
     this.#dependencies?.handler.onRefused(peer.name, code, reason);
     // The member itself must find its place free, so end all links.
     if (this.#isApart) for (const { link: open } of this.#peers.values()) open?.goodbye('this node may be a copy');

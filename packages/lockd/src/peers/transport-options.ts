@@ -15,6 +15,8 @@ export interface PeerTransportOptions {
   readonly bootstrapHash: string | undefined;
   /** Names in `--initial-cluster`. Sent to every peer. */
   readonly initialCluster?: readonly string[];
+  /** Whether the autopilot admits all members. A node then often dials one that has not yet applied its admission. */
+  readonly hasSeats?: boolean;
   /**
    * Begins to connect to `host:port`. Throws only if the address is invalid. The socket reports all other errors by
    * `close`.

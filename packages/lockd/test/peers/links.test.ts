@@ -50,6 +50,7 @@ class End {
     peers: Record<string, number>,
     bootstrapHash = 'same',
     identity: Partial<PeerIdentity> = {},
+    hasSeats = false,
   ) {
     this.name = name;
     this.#identity = { instanceId: `instance of ${name}`, incarnation: 1, clusterId: undefined, ...identity };
@@ -64,6 +65,7 @@ class End {
       name: name as NodeId,
       peers: new Map(Object.entries(peers).map(([peer, port]) => [peer as NodeId, `127.0.0.1:${port}`])),
       bootstrapHash,
+      hasSeats,
       dial: dialPeer,
       turns: takeTurns(clock, () => this.transport.flush()),
       clock,
@@ -480,6 +482,16 @@ describe('who is not let in', () => {
     await a.start(portA);
     await b.start(portB);
     await until('the word', () => b.heard.includes('refused by a: removed'));
+  });
+
+  test('embedded members log no error while one does not know the other yet', async () => {
+    const [portA, portB] = (await freePorts(2)) as [number, number];
+    const [a, b] = [new End('a', { b: portB }, 'same', {}, true), new End('b', {}, 'same', {}, true)];
+    await b.start(portB);
+    await a.start(portA);
+    await until('the refusal', () => a.heard.includes('refused by b: unknown-node'));
+    // An error would be recorded with its code.
+    expect([a.logged, b.logged]).toEqual([['refused by a peer'], ['refused a peer']]);
   });
 
   test('an unknown node whose name has more bytes than a WebSocket close reason allows', async () => {
