@@ -92,11 +92,11 @@ function eventsOf(deploys: number): readonly Event[] {
   return [
     deploy(true),
     deploy(false),
+    { name: 'scale 3 → 12', targetMs: 500, run: onFleet(3, (fleet) => fleet.add(9)) },
     {
-      name: 'scale 3 → 12 → 3, stopping all voters',
+      name: 'scale 12 → 3, stopping all voters',
       targetMs: 500,
-      run: onFleet(3, async (fleet) => {
-        await fleet.add(9);
+      run: onFleet(12, async (fleet) => {
         const voters = await fleet.withRole('leader', 'follower');
         // The newest go first, as in Kubernetes.
         const others = fleet.instances.filter((instance) => !voters.includes(instance)).slice(3);
@@ -231,6 +231,7 @@ function gapTable(rows: readonly Row[]): Table {
       'Every process takes a lock of its own and one that all compete for, each with a pause of 20 ms between cycles. The gap is the longest time between two grants of any one name, so one stalled process is enough. A process stops using the shared name before it is killed.',
       'One more client held a lock throughout each event, and kept it. No two holders overlapped, and every fencing token was higher than the one before.',
       "Every instance starts with a new address and an empty data directory. A deploy replaces three, and waits for `cluster.settled()` and `close()`. Under PM2, `peers` is `'this-machine'`.",
+      'All processes share this machine, so those that start compete with the voters for its cores. They load the bundle that users install.',
     ],
   };
 }
