@@ -14,7 +14,7 @@ const CHECK_INTERVAL_MS = 50;
 export interface Roster {
   /** Time since the member announced that it leaves, or undefined. */
   leavingMs(name: NodeId): number | undefined;
-  view(members: readonly MemberView[]): ClusterView;
+  view(members: readonly MemberView[], ledMs: number): ClusterView;
   /** Returns the address to record for a member that is being added. */
   addressOf(name: NodeId): MemberAddress | undefined;
 }
@@ -37,6 +37,8 @@ export class Autopilot {
   readonly #changes: Counter;
   /** The commit index when this leader first saw each member. A member with less may not know that it was added. */
   #firstSeen = new Map<NodeId, number>();
+  /** Undefined while this node does not serve as the leader. */
+  #ledSinceMs: number | undefined;
   #nextCheckMs = 0;
 
   constructor(dependencies: AutopilotDependencies, roster: Roster) {
@@ -61,9 +63,10 @@ export class Autopilot {
     this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
     const { isReady, transferringTo, configuration } = driver.status();
     if (!isReady) this.#firstSeen.clear();
-    if (!isReady || transferringTo !== undefined) return;
+    this.#ledSinceMs = isReady ? (this.#ledSinceMs ?? nowMs) : undefined;
+    if (this.#ledSinceMs === undefined || transferringTo !== undefined) return;
     if (configuration.outgoing.length > 0 || !driver.isConfigurationConfirmed()) return;
-    const change = nextChange(this.#roster.view(this.members()));
+    const change = nextChange(this.#roster.view(this.members(), nowMs - this.#ledSinceMs));
     if (change !== undefined) this.#propose(change, configuration.voters);
   }
 

@@ -12,6 +12,8 @@ export const AUTOPILOT = {
   /** A leaving voter waits this long for three eligible members, before the cluster shrinks to one voter. */
   shrinkAfterMs: 1000,
   removeAfterMs: 30_000,
+  /** A new leader keeps the voters for this long. It does not know yet which members are leaving, and might promote them. */
+  keepVotersMs: 500,
 } as const;
 
 /** What the leader knows about a member, itself included. A new leader counts all durations from zero. */
@@ -36,6 +38,8 @@ export type ClusterView = SeatsView | ListedView;
 export interface SeatsView {
   readonly mode: 'seats';
   readonly leader: NodeId;
+  /** Time since it began to lead. */
+  readonly ledMs: number;
   readonly members: readonly MemberView[];
   /** Instances that ask for a seat, the first one first. */
   readonly applicants: readonly NodeId[];
@@ -76,10 +80,10 @@ export function freeSeats(members: readonly MemberView[]): number {
   return Math.min(AUTOPILOT.seats - members.filter(isSeated).length, AUTOPILOT.maxMembers - members.length);
 }
 
-function newVoters({ leader, members }: SeatsView): Change | undefined {
+function newVoters({ leader, ledMs, members }: SeatsView): Change | undefined {
   const voters = members.filter(({ isVoter }) => isVoter);
   const isIntact = voters.length === AUTOPILOT.voters && !voters.some((voter) => isLeaving(voter) || hasFailed(voter));
-  if (isIntact) return undefined;
+  if (isIntact || ledMs < AUTOPILOT.keepVotersMs) return undefined;
   const eligible = members
     .filter((member) => member.isHealthy && !isLeaving(member))
     // The newest instance may run a release that crashes.

@@ -92,9 +92,9 @@ export class Seats implements Roster {
     return nowMs - leaving.lastMs < REQUEST_VALID_MS ? nowMs - leaving.firstMs : undefined;
   }
 
-  view(members: readonly MemberView[]): SeatsView {
+  view(members: readonly MemberView[], ledMs: number): SeatsView {
     this.#expire(members);
-    return { mode: 'seats', leader: this.#dependencies.self, members, applicants: [...this.#applicants.keys()] };
+    return { mode: 'seats', leader: this.#dependencies.self, ledMs, members, applicants: [...this.#applicants.keys()] };
   }
 
   addressOf(name: NodeId): MemberAddress | undefined {

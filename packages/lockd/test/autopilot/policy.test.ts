@@ -56,13 +56,19 @@ describe('embedded instances, with A as the leader', () => {
     ['A B C d e f g h', '', 'remove h'],
   ])('members %s, applicants "%s": %s', (text, applicants, expected) => {
     const view = { mode: 'seats', leader: nodeId('A'), members: members(text), applicants: names(applicants) } as const;
-    expect(shown(nextChange(view))).toBe(expected);
+    expect(shown(nextChange({ ...view, ledMs: 500 }))).toBe(expected);
+  });
+
+  test('a new leader promotes nobody until leaving members have had time to announce it, but admits newcomers', () => {
+    const view = { mode: 'seats', leader: nodeId('A'), ledMs: 499, members: members('A b c') } as const;
+    expect(shown(nextChange({ ...view, applicants: [] }))).toBe('nothing');
+    expect(shown(nextChange({ ...view, applicants: names('x') }))).toBe('add x');
   });
 
   test('instances that crash in a loop do not grow the cluster without bound', () => {
     const crashed = Array.from({ length: 29 }, (_, at) => `x${at}:silent`).join(' ');
     const view = { leader: nodeId('A'), members: members(`A B C ${crashed}`), applicants: names('y') };
-    expect(nextChange({ mode: 'seats', ...view })).toBeUndefined();
+    expect(nextChange({ mode: 'seats', ledMs: 500, ...view })).toBeUndefined();
   });
 });
 
