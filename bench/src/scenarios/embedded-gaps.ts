@@ -20,7 +20,8 @@ export interface EmbeddedGapsOptions {
   readonly only?: readonly string[];
 }
 
-const FULL = { deploys: 20, restMs: 12_000, idleMs: 10_000 };
+/** V8 compiles the code of an idle node only after minutes, and the node needs more CPU time until then. */
+const FULL = { deploys: 20, restMs: 120_000, idleMs: 20_000 };
 const SHORT = { deploys: 1, restMs: 2000, idleMs: 3000 };
 const IDLE = 'idle cost';
 
