@@ -33,6 +33,7 @@ export class RoleLog {
 function reasonOf(last: Leadership, now: Leadership, isWriteOverdue: boolean): string | undefined {
   if (last.role === 'leader' && now.role !== 'leader') {
     if (last.transferringTo !== undefined) return `this node is transferring leadership to ${last.transferringTo}`;
+    if (now.role === 'learner') return 'this node is no longer a voter';
     if (now.term > last.term) return 'another node started an election';
     return isWriteOverdue ? 'a disk write on this node is overdue' : 'no quorum acknowledges the entries of this node';
   }

@@ -28,6 +28,7 @@ test.each([
     { role: 'follower', leader: undefined },
     'no quorum acknowledges the entries of this node',
   ],
+  ['the leader loses its vote', leading, { role: 'learner', leader: undefined }, 'this node is no longer a voter'],
   ['a new term begins', leading, { role: 'follower', term: second, leader: n2 }, 'another node started an election'],
   [
     'the leader is told to hand over',
