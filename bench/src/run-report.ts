@@ -1,4 +1,3 @@
-import { loadavg } from 'node:os';
 import { describeMachine, machineLine } from './measure/machine.ts';
 import { createScratch } from './processes/scratch.ts';
 import { reportToMarkdown } from './report/markdown.ts';
@@ -26,15 +25,14 @@ export async function runReport(
   try {
     const begun = performance.now();
     const date = new Date().toISOString().replace(/\.\d+Z$/, 'Z');
-    const machine = describeMachine(scratch.directory);
+    const machine = await describeMachine(scratch.directory);
     const context: Context = { scratch, log: (line) => void process.stderr.write(`${line}\n`) };
     context.log(machineLine(machine));
-    const busy = (loadavg()[0] ?? 0) / machine.cores;
     const findings = await scenario(context);
     const notes =
-      busy > 0.5
+      machine.busyPercent > 20
         ? [
-            `The machine was busy with other work when the run began (load ${machine.loadAverage.toFixed(1)} on ${machine.cores} cores): the figures are noisy, and worse than on an idle one.`,
+            'The machine was busy with other work when the run began: the figures are noisy, and worse than on an idle one.',
           ]
         : [];
     const report: Report = {

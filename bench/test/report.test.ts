@@ -18,7 +18,7 @@ const machine: Machine = {
   node: 'v20.19.0',
   fileSystem: 'ext4',
   syncMicros: 195,
-  loadAverage: 0.25,
+  busyPercent: 2,
   commit: '0123456789',
 };
 

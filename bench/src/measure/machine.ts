@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { closeSync, fdatasyncSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
-import { arch, availableParallelism, cpus, loadavg, platform, release, totalmem } from 'node:os';
+import { arch, availableParallelism, cpus, platform, release, totalmem } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { median } from './statistics.ts';
 
 /** The machine on which the figures were taken. Without it they say nothing. */
@@ -14,16 +15,17 @@ export interface Machine {
   readonly fileSystem: string;
   /** Median time to append 4 KiB and call fdatasync, in microseconds, in the directory of the servers. */
   readonly syncMicros: number;
-  /** Load average of the last minute when the run began. It shows how much others used the machine. */
-  readonly loadAverage: number;
+  /** How much of all cores other programs used just before the run. The load average would include the previous run. */
+  readonly busyPercent: number;
   /** Commit of the checkout, with `+changes` if files differ from it. `unknown` outside a checkout. */
   readonly commit: string;
 }
 
 const SYNC_SAMPLES = 200;
+const BUSY_SAMPLE_MS = 1000;
 
 /** Describes the machine. It measures the disk of `directory` with about 200 synced writes. */
-export function describeMachine(directory: string): Machine {
+export async function describeMachine(directory: string): Promise<Machine> {
   return {
     cores: availableParallelism(),
     cpuModel: cpus()[0]?.model.trim() ?? 'unknown',
@@ -32,7 +34,7 @@ export function describeMachine(directory: string): Machine {
     node: process.version,
     fileSystem: fileSystemOf(directory),
     syncMicros: measureSyncMicros(directory, SYNC_SAMPLES),
-    loadAverage: loadavg()[0] ?? 0,
+    busyPercent: await measureBusyPercent(),
     commit: readCommit(),
   };
 }
@@ -44,9 +46,17 @@ export function machineLine(machine: Machine): string {
     machine.kernel,
     `Node ${machine.node}`,
     `${machine.fileSystem}, 4 KiB append + fdatasync ${machine.syncMicros.toFixed(0)} µs`,
-    `load ${machine.loadAverage.toFixed(1)}`,
+    `${machine.busyPercent.toFixed(0)} % busy before the run`,
     `commit ${machine.commit}`,
   ].join(' · ');
+}
+
+async function measureBusyPercent(): Promise<number> {
+  const busyMs = (): number =>
+    cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys + times.irq, 0);
+  const beforeMs = busyMs();
+  await sleep(BUSY_SAMPLE_MS);
+  return (100 * (busyMs() - beforeMs)) / (BUSY_SAMPLE_MS * Math.max(1, cpus().length));
 }
 
 /** Median time of one append of 4 KiB followed by fdatasync, in microseconds. */
@@ -92,7 +102,8 @@ function readCommit(): string {
         cwd: import.meta.dirname,
         stdio: ['ignore', 'pipe', 'ignore'],
       }).trim();
-    const changed = run('status', '--porcelain', '--untracked-files=no') !== '';
+    const changed =
+      run('status', '--porcelain', '--untracked-files=no', '--', ':/', ':(top,exclude)bench/results') !== '';
     return run('rev-parse', '--short=10', 'HEAD') + (changed ? '+changes' : '');
   } catch {
     return 'unknown';
