@@ -9,8 +9,8 @@ import { checkDuration, checkSignal } from './checks.ts';
 import { checkNames, type Kinds } from './option-names.ts';
 
 /**
- * Options of calls that do not wait for a lock. Each such method also has an overload without options, so that it can
- * be passed as a callback, as in `process.on('SIGTERM', client.close.bind(client))`.
+ * Options of calls that do not wait for a lock. Each such method also has an overload without options, so that
+ * TypeScript accepts the method as a callback, as in `process.on('SIGTERM', client.close.bind(client))`.
  */
 export interface CallOptions {
   /**

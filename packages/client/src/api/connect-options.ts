@@ -140,8 +140,9 @@ export interface ConnectOptions {
   /**
    * Whether `withLock`, `withAll` and `withPermit` wait until their release is acknowledged. If false, they settle as
    * soon as your callback does, which saves waiting for one Raft commit. Later calls of this client still observe the
-   * release, but another client may find the lock busy for a moment. If the response to the release is the first sign
-   * that the lock was stolen, the error is passed to `onReleaseError`. Call `close()` before the process exits.
+   * release, but another client may find the lock busy for a moment. If the client learns only from the response to
+   * the release that the lock had been stolen, it passes that error to `onReleaseError`. With `false`, call `close()`
+   * before the process exits, so that pending releases complete.
    *
    * @defaultValue true
    */

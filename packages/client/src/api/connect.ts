@@ -49,7 +49,8 @@ function asLastResort(hook: (error: unknown) => void): (error: unknown) => void 
  * so that existing wrappers and mocks keep compiling.
  *
  * Like any open socket, a connected client keeps the process alive until `close` or `unref`. A disconnected client
- * does so only while a call is pending, or while the `signal` of a held lock is in use.
+ * keeps it alive only while a call is pending, or while the client holds a lock whose `signal` property your code has
+ * read.
  *
  * @example
  * ```ts

@@ -9,8 +9,9 @@ type EndpointList = string | readonly string[];
 export type EndpointsFunction = () => EndpointList | Promise<EndpointList>;
 
 /**
- * Lets TypeScript accept a function as `endpoints`, and returns that same function. The `endpoints` option of
- * `connect` is declared as an array, so that existing code which reads `endpoints` keeps compiling.
+ * Lets TypeScript code pass a function as the `endpoints` option of `connect`. Returns the same function, typed as an
+ * array. The option accepts a function at run time, but is declared as an array so that existing code which reads it
+ * keeps compiling.
  *
  * @example
  * ```ts

@@ -17,8 +17,8 @@ export interface ForceOptions extends CallOptions {
 export interface RevokeOptions extends ForceOptions {
   /**
    * How long the revoked permits stay unavailable to others, so that an unreachable holder can detect the loss. Use
-   * the holder's `sessionTtl` plus a sixth, or 0 if the holder is dead. If the holder acquired the permits with a
-   * longer `lockDelay`, the longer one applies.
+   * 7/6 of the holder's `sessionTtl` (the extra sixth covers clock drift), or 0 if the holder is dead. If the holder
+   * acquired the permits with a longer `lockDelay`, the longer one applies.
    *
    * @defaultValue `'17.5s'`, which covers the default `sessionTtl`
    */

@@ -19,8 +19,9 @@ export type LockState = 'held' | 'suspect' | 'lost' | 'released';
 /** Options of `release`. */
 export interface ReleaseOptions extends CallOptions {
   /**
-   * Permits are always released together. If `permits` differs from the number of held permits, the call rejects with
-   * LOCKD_INVALID and releases nothing.
+   * The number of semaphore permits that you expect to release. Permits that were acquired together are always
+   * released together. If `permits` differs from the number of held permits, the call rejects with LOCKD_INVALID and
+   * releases nothing.
    *
    * @defaultValue all held permits
    */
@@ -44,9 +45,10 @@ export interface HeldLockInfo {
  * A granted lock. The lock belongs to this object, not to the whole client: if one client acquires the same name
  * twice, the two requests exclude each other.
  *
- * `held`, `remaining` and `state` are computed when they are read, from the send time of the last acknowledged renewal.
- * A paused process can still write after it has lost the lock. So send the fencing token with every write, and have the
- * storage reject smaller ones.
+ * The properties `held`, `remaining` and `state` are computed on each read, from the time at which the client sent the
+ * last renewal that the cluster acknowledged. Checking them does not make a write safe: the process can pause after
+ * the check, lose the lock, and then write. So send the fencing token with every write, and have the storage reject
+ * tokens smaller than the largest that it has seen.
  */
 export class HeldLock implements AsyncDisposable {
   readonly #hold: Hold;
@@ -107,7 +109,7 @@ export class HeldLock implements AsyncDisposable {
     return this.#hold.slots;
   }
 
-  /** Number of this grant within its session, as `inspect` shows it. */
+  /** The ID of this acquisition of the lock, unique within its session. `inspect` shows it for each holder. */
   get handle(): number {
     return this.#hold.handle;
   }
@@ -127,7 +129,10 @@ export class HeldLock implements AsyncDisposable {
     return this.#hold.remainingMs();
   }
 
-  /** How many unreleased acquires share the lock; more than 1 after a re-entrant one. */
+  /**
+   * How many times the lock has been acquired and not yet released. It exceeds 1 only if the lock was acquired again
+   * with the `reentrant` option.
+   */
   get holdCount(): number {
     return this.held ? this.#hold.root.holdCount : 0;
   }
@@ -171,7 +176,8 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /**
-   * Throws unless the lock is held: `LockLost` with the reason, or LOCKD_NOT_HELD after a release.
+   * Checks that the lock is still held. Throws a `LockLost` with the reason if the lock was lost, and LOCKD_NOT_HELD
+   * if it was released.
    *
    * @example
    * ```ts
@@ -288,7 +294,8 @@ export class HeldLock implements AsyncDisposable {
   /**
    * Releases the lock at the end of an `await using` block, unless it is already released. It waits at most
    * `releaseTimeout` and never rejects, so it cannot hide an error of the block. If the release fails, the error is
-   * passed to the client's `onReleaseError` callback. So is a loss of the lock that has not been reported yet.
+   * passed to the client's `onReleaseError` callback. If the lock was lost and that loss has not been reported yet,
+   * the callback receives the `LockLost`.
    */
   async [Symbol.asyncDispose](): Promise<void> {
     const loss = await HeldLock.dispose(this);

@@ -63,7 +63,10 @@ export interface LockClientSettings {
 export class LockClient implements AsyncDisposable {
   /** The Web Locks API across the cluster, as a replacement for `navigator.locks`. */
   readonly locks: WebLocks;
-  /** Locks that belong to a secret key and a lease, and that outlive this client. */
+  /**
+   * Methods for keyed locks. Such a lock is not tied to this client's session: it lasts until its lease expires, and
+   * any client that knows its secret key can extend or release it.
+   */
   readonly keyed: KeyedLocks;
 
   readonly #core: ClientCore;
@@ -168,8 +171,9 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Acquires a lock, runs `body`, releases the lock, and then settles like `body`. If the lock was lost while `body`
-   * ran, the call rejects with a `LockLost`, unless `body` threw an error of its own.
+   * Acquires a lock, runs `body`, releases the lock, and then resolves with the result of `body` or rejects with its
+   * error. If the lock was lost while `body` ran, the call rejects with a `LockLost`, unless `body` threw an error of
+   * its own.
    *
    * If the release times out, the error is passed to the client's `onReleaseError` callback. With the client option
    * `awaitRelease: false`, `withLock` does not wait for the release.
@@ -365,9 +369,9 @@ export class LockClient implements AsyncDisposable {
    * Jobs with the same name share one lock, so they run one at a time even if their keys differ. To run them in
    * parallel, put the key in the name.
    *
-   * The job is not recorded as done if `body` throws. It is also not recorded if a shutdown interrupts it: `body` uses
-   * the `signal` of a lock, and `close()` aborts that signal before `body` returns. After such an interruption, `once`
-   * rejects with a `LockLost`.
+   * The job is not recorded as done if `body` throws. It is also not recorded if `close()` interrupts it. A job counts
+   * as interrupted if `body` uses the `signal` of a lock, and `close()` aborts that signal before `body` returns.
+   * After such an interruption, `once` rejects with a `LockLost`.
    *
    * @example
    * ```ts
@@ -649,8 +653,9 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Lets the process exit although this client is open, like `unref` of a socket. Three things still keep the process
-   * alive: pending calls, callbacks that are running under a lock (as in `withLock`), and held locks whose `signal` is
-   * in use. Other locks that are held at exit stay held until the session TTL expires. Returns this client.
+   * alive: pending calls, callbacks that are running under a lock (as in `withLock`), and held locks whose `signal`
+   * property your code has read. Other locks that are held at exit stay held until the session TTL expires. Returns
+   * this client.
    *
    * @example
    * ```ts
@@ -667,12 +672,12 @@ export class LockClient implements AsyncDisposable {
    * `withLock`, is released when that callback has returned. A lock from a plain `acquire` is released immediately.
    * Then the client ends the session and closes the connection.
    *
-   * The call resolves within `drain` plus the client's `releaseTimeout`, and rejects only for invalid options.
-   * Callbacks that are still running by then keep their locks until the session TTL expires.
+   * `close()` resolves within the time in its `drain` option plus the client's `releaseTimeout`, and rejects only for
+   * invalid options. Callbacks that are still running by then keep their locks until the session TTL expires.
    *
-   * Pending waits and new calls reject with LOCKD_CLOSED, except those made by callbacks that are still running under
-   * a lock. A second `close()` can only shorten the shutdown. If such a callback calls `close()` itself, `close()`
-   * does not wait for that callback.
+   * Once `close()` has been called, pending waits and new calls reject with LOCKD_CLOSED, except those made by
+   * callbacks that are still running under a lock. If such a callback calls `close()` itself, `close()` does not wait
+   * for that callback. Calling `close()` again can shorten the shutdown, but never extends it.
    *
    * @example
    * ```ts

@@ -14,9 +14,9 @@ export interface AcquireLockOptions {
    */
   readonly wait?: Duration | undefined;
   /**
-   * How long to wait for the cluster's first response to the request. After that the call rejects with LOCKD_NO_QUORUM,
-   * even if `wait` is longer. Without this option, a wait during an outage rejects with LOCKD_WAIT_TIMEOUT, whose
-   * `cause` is the LOCKD_NO_QUORUM.
+   * How long to wait for the cluster's first response to the request. After that the call rejects with
+   * LOCKD_NO_QUORUM, even if `wait` is longer. If this option is not set and the cluster does not respond within
+   * `wait`, the call rejects with LOCKD_WAIT_TIMEOUT, whose `cause` is a LOCKD_NO_QUORUM error.
    *
    * @defaultValue `wait`, or the client's `requestTimeout` if `wait` is 0
    */
@@ -67,16 +67,16 @@ export interface AcquireLockOptions {
    */
   readonly lockDelay?: Duration | undefined;
   /**
-   * Re-enters a lock that the caller already holds, instead of waiting for it. Pass that lock, or `true` (Node.js only)
-   * for the enclosing `withLock` of the same name. Each acquire is released separately, and the last release frees the
-   * name.
+   * Re-enters a lock that the caller already holds, instead of waiting for it. Pass the `HeldLock` to re-enter. In
+   * Node.js, you can instead pass `true` inside a `withLock` callback for the same name. Each acquire is released
+   * separately, and the last release frees the lock.
    *
    * A `lease` or `maxHold` passed to the inner (re-entering) acquire applies to that acquire only. If both acquires
    * set `minHold` or `lockDelay`, the longer value applies. The `minHold` of the inner acquire counts from the time of
    * that acquire.
    *
-   * A shared acquire can re-enter an exclusive lock. If the exclusive acquire is then released first, other shared
-   * requests can be granted.
+   * A shared acquire can re-enter an exclusive lock. If the outer, exclusive acquire is released before the inner one,
+   * the lock becomes shared, and other shared requests can be granted.
    *
    * @defaultValue false
    */

@@ -97,8 +97,9 @@ export class Semaphore {
   }
 
   /**
-   * Changes the limit of this object, and of all current holders and waiters in the cluster. Later requests carry their
-   * own limit. Lowering the limit does not revoke held permits.
+   * Changes the semaphore's limit for this object, and for all current holders and waiters in the cluster. Other
+   * `Semaphore` objects keep their own limit, and send it with their later requests. Lowering the limit does not
+   * revoke held permits.
    */
   setLimit(limit: number, options: CallOptions | undefined): Promise<void>;
   setLimit(limit: number): Promise<void>;

@@ -104,9 +104,10 @@ export class WebLocks {
   }
 
   /**
-   * Waits for the lock until `signal` aborts, and holds it until the result of `callback` has settled. Settles like
-   * that result, after the release. If the lock is stolen or lost, it rejects immediately with an AbortError whose
-   * `cause` is the `LockLost`. The callback keeps running, and should check `lock.signal`.
+   * Waits for the lock, calls `callback`, and holds the lock until the callback's result has settled. It then releases
+   * the lock, and resolves with that result or rejects with the callback's error. The `signal` option cancels the
+   * wait. If the lock is stolen or lost, `request` rejects immediately with an AbortError whose `cause` is the
+   * `LockLost`. The callback keeps running, and should check `lock.signal`.
    *
    * @example
    * ```ts

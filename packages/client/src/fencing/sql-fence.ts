@@ -11,7 +11,8 @@ export interface FencedLock {
   /** All names of the lock, if it has several. */
   readonly names?: readonly string[] | undefined;
   /**
-   * The `prefix` of the client that holds the lock. The guard then checks each name both with and without the prefix.
+   * The `prefix` of the client that holds the lock. If it is set, the guard compares the fencing token with two rows
+   * of the fence table for each name: one for the name with the prefix, and one for the name without it.
    */
   readonly prefix?: string | undefined;
   readonly token: number;
@@ -51,9 +52,9 @@ export interface SqlFence {
   /** The statement that creates the table if it does not exist, for a migration. */
   readonly createTable: string;
   /**
-   * Checks that the database has seen no larger fencing token of this lock, and blocks other transactions under the
-   * lock until the current transaction ends. Await `guard` as the first step of every transaction under the lock, even
-   * one that only reads. Roll back on any error.
+   * Records the lock's fencing token in the database, and fails if a larger token is already recorded for this lock.
+   * Other transactions that call `guard` for the same lock then wait until the current transaction ends. Await `guard`
+   * as the first step of every transaction that the lock protects, even one that only reads. Roll back on any error.
    *
    * Throws `StaleToken` if the lock was lost, `FenceConflict` if the whole transaction should be retried,
    * LOCKD_INVALID for a wrong call, and other errors of the database unchanged. If the driver returns promises,
@@ -71,7 +72,9 @@ export interface SqlFence {
 }
 
 /**
- * Creates a fence for a SQL database. It keeps no state, so it can be created wherever it is needed.
+ * Creates a fence for a SQL database: an object whose `guard` method checks a lock's fencing token inside a
+ * transaction, so that a former holder cannot write. The object keeps no state, so it can be created wherever it is
+ * needed.
  *
  * @example
  * ```ts

@@ -97,8 +97,8 @@ export interface Welcome {
 
 export interface Succession {
   /**
-   * ID of the original cluster. Each cluster that replaces it after a disaster, directly or not, has the same
-   * `family`.
+   * ID of the original cluster. A cluster that replaces it after a disaster has the same `family`, and so does every
+   * later replacement.
    */
   readonly family: string;
   /** First log index of this cluster. It is larger than every fencing token of its predecessors. */
@@ -413,8 +413,8 @@ export interface GrantDetail {
 export interface BlockedBy {
   readonly name: string;
   /**
-   * True if the wait began inside the `withLock` that holds this lock. Otherwise it may belong to an unrelated task of
-   * the same client.
+   * True if the holder requested the lock `name` from inside the `withLock` callback of the inspected lock. If false,
+   * the request may come from an unrelated task of the same client, and so may not delay the holder.
    */
   readonly isCertain: boolean;
 }
@@ -440,8 +440,8 @@ export interface HolderInfo {
   /** Other locks that the holder is waiting for. Only in `inspect`. */
   readonly waitsFor?: readonly BlockedBy[];
   /**
-   * Whether this is a keyed lock, which belongs to a secret key and a lease instead of a session. `session` is then
-   * the lock's own id, and `handle` is 0.
+   * Whether this is a keyed lock, which belongs to a secret key and a lease instead of a session. The `session` field
+   * then contains the ID of the keyed lock, and `handle` is 0.
    */
   readonly isKeyed?: boolean;
   /**
@@ -522,7 +522,7 @@ export interface ReservationInfo {
    */
   readonly why: 'minHold' | 'delay' | 'break';
   readonly mode: HolderInfo['mode'];
-  /** Fencing token of the grant that left the reservation. */
+  /** Fencing token of the former holder whose release or loss of the lock started this reservation. */
   readonly token: number;
   /** Milliseconds until the reservation ends. The value may be a few seconds too low. */
   readonly restMs: number;
@@ -532,8 +532,8 @@ export interface ReservationInfo {
    */
   readonly isRecovered?: boolean;
   /**
-   * Whether the lock that this reservation replaces after a disaster recovery had no expiry. The reservation then
-   * lasts until `unreserve` removes it.
+   * Whether the reservation lasts until `unreserve` removes it. This happens after a disaster recovery, if the name
+   * was held by a lock without expiry.
    */
   readonly isPermanent?: boolean;
   /**
@@ -641,7 +641,7 @@ export interface NodeStatus {
   readonly sessions: number;
   readonly held: number;
   readonly waiting: number;
-  /** The node's version of lockd. Absent in 0.1.0, as are all optional fields. */
+  /** The node's version of lockd. Nodes of version 0.1.0 report neither this field nor any other optional field. */
   readonly version?: string | undefined;
   /** The current cluster level: the feature and data format version that all members have agreed on. */
   readonly level?: number | undefined;
@@ -651,7 +651,10 @@ export interface NodeStatus {
   readonly isReady?: boolean | undefined;
   /** Names of the members to which this node has a peer connection. */
   readonly peers?: readonly string[] | undefined;
-  /** Risks of a split brain that an operator should remove, with the remedy. Absent before 0.3.0. */
+  /**
+   * Warnings about conditions that could cause a split brain. Each also tells the operator how to fix the condition.
+   * Absent before 0.3.0.
+   */
   readonly warnings?: readonly string[] | undefined;
   /**
    * Recent duration of a log write with fsync, or the age of the pending write if that is longer. Null before the

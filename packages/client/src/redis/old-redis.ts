@@ -1,7 +1,10 @@
 import type { RedisPort } from '../api/redis-port.ts';
 import { LockdError } from '../errors/errors.ts';
 
-/** The part of a Redis client that a migration needs. ioredis has it, and so has node-redis up to version 3. */
+/**
+ * The interface of the Redis client in the `also` option, which is used during a migration from Redis to lockd.
+ * Clients of ioredis, and of node-redis up to version 3, implement it.
+ */
 export interface RedisClient {
   eval(...args: never[]): unknown;
 }

@@ -47,8 +47,10 @@ const MAX_SCRIPTS = 100;
 const NOT_COMMANDS = /^(then|catch|finally|options|status|length|size|name|inspect|prototype)$/;
 
 /**
- * Returns a stand-in for the Redis client of `redlock` 4 and 5, `@sesamecare-oss/redlock`, the Mutex of
- * `redis-semaphore`, and Verrou. It supports only their lock commands. Give a library exactly one adapter.
+ * Returns an adapter that you pass to a Redis lock library in place of its Redis client, so that the library takes its
+ * locks in lockd. It works with `redlock` 4 and 5, `@sesamecare-oss/redlock`, the Mutex of `redis-semaphore`, and
+ * Verrou, and supports only their lock commands. If a library accepts an array of Redis clients, pass an array with
+ * exactly one adapter.
  *
  * The TypeScript declarations of these libraries require the `Redis` class of ioredis, which no other type can
  * satisfy. So the result has the type `any`, unless you pass that class as the type argument:

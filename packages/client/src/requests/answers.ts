@@ -11,8 +11,8 @@ export interface Busy {
    */
   readonly because: ErrorDetail['because'];
   /**
-   * If the lock is being kept unavailable after its previous holder (a reservation), the milliseconds until that
-   * period ends.
+   * If a reservation blocks the request, the milliseconds until it ends. A reservation keeps a lock unavailable for a
+   * time after its previous holder has released or lost it.
    */
   readonly retryAfterMs: number | undefined;
 }

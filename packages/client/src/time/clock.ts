@@ -1,4 +1,7 @@
-/** A time on both system clocks. The monotonic clock stops while the host is suspended, and the wall clock can jump. */
+/**
+ * One point in time, read from both the monotonic clock and the wall clock. Neither is enough alone: the monotonic
+ * clock stops while the host is suspended, and the wall clock can jump.
+ */
 export interface Instant {
   readonly monotonicMs: number;
   readonly wallMs: number;
@@ -12,12 +15,12 @@ export interface Clock {
    * `keepsAlive`, the timer keeps the process alive.
    */
   after(delayMs: number, callback: () => void, keepsAlive: boolean): () => void;
-  /** Calls `callback` once this turn's sockets have been read and its microtasks have run. */
+  /** Calls `callback` at the end of the current event loop turn, after socket reads and microtasks have run. */
   endOfTurn(callback: () => void): void;
   /**
-   * Only for a clock that moves on request, like that of `lockd/testing`. Calls `callback` once if the clock is no
-   * longer being advanced, so that `close()` does not wait for a timeout that never comes. Returns a function that
-   * cancels it.
+   * Needed only for a virtual clock that a test advances, like that of `lockd/testing`. Calls `callback` once if the
+   * test stops advancing the clock, so that `close()` does not wait for a timeout that would never fire. Returns a
+   * function that cancels the callback.
    */
   afterStandstill?(callback: () => void): () => void;
 }

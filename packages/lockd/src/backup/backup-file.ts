@@ -65,9 +65,10 @@ export async function* verified(
 }
 
 /**
- * Writes a backup to a file beside `path`, and renames it to `path` when it is whole and durable. An earlier file at `path` stays
- * until then, and so does a symbolic link. `parts` is the whole backup in order. Rejects with a {@link BackupFileError} if `path` is not a
- * file, with errors of `parts`, and with errors of the file system.
+ * Writes the chunks in `parts` to a temporary file, and renames that file to `path` once it is complete and durable.
+ * An existing file at `path` is unchanged until then. If `path` is a symbolic link, the link is kept and its target is
+ * replaced. Rejects with a {@link BackupFileError} if `path` is a directory, device or pipe. Errors from `parts` and
+ * from the file system are passed on.
  */
 export async function writeBackup(path: string, parts: AsyncIterable<Uint8Array>): Promise<void> {
   const target = await fileAt(path);

@@ -34,8 +34,9 @@ interface OpenBackup {
 }
 
 /**
- * Serves this node's newest snapshot in chunks, as a backup. The snapshot stays readable when a newer one replaces it.
- * `backup-open` waits for a snapshot that has everything up to the entry `atLeast`.
+ * Serves this node's newest snapshot in chunks, as a backup. A snapshot that is being downloaded stays readable when a
+ * newer one replaces it. A download starts with a `backup-open` request, which waits until a snapshot includes the log
+ * index in the request's `atLeast` argument.
  */
 export class BackupService {
   readonly #dependencies: BackupServiceDependencies;

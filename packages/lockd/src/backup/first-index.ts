@@ -31,13 +31,13 @@ export function firstIndexAt(wallMs: number): ReturnType<typeof firstIndex> {
 }
 
 /**
- * Returns the index at which the log of a recovered cluster begins. It must be above every index, and so every fencing
- * token, of all earlier clusters. The time in microseconds is large enough, because no cluster writes a million entries
- * a second.
+ * Returns the index at which the log of a recovered cluster begins. Fencing tokens are log indexes, so this index must
+ * be above every index of all earlier clusters. The function uses the current Unix time in microseconds. No earlier
+ * log can have reached that number, because no cluster writes a million entries a second.
  *
- * Returns a `problem` instead if this machine's clock is behind the recovery source (the backup or data directory).
- * Adding a margin to the source's index would not help, because the next recovery from the same source would begin at
- * the same index.
+ * Returns a `problem` instead if this machine's clock is behind the recovery source (the backup or data directory). It
+ * does not fall back to the source's last index plus a margin, because two recoveries from the same source would then
+ * begin at the same index and issue the same fencing tokens.
  */
 export function firstIndex(known: KnownIndexes): { readonly index: number } | { readonly problem: string } {
   const { wallMs, sourceIndex, writtenMs, above } = known;

@@ -65,7 +65,10 @@ export async function makeNewCluster(dataDir: string, cluster: NewCluster, clock
   }
 }
 
-/** Writes the log of a new cluster's first member into empty storage, and closes it. Rejects with a `StorageError`. */
+/**
+ * Writes the log of a new cluster's first member into empty storage, and closes the storage. Rejects with a
+ * `StorageError` on failure.
+ */
 export function beginCluster(storage: LogStorage, cluster: NewCluster): Promise<void> {
   const { clusterId, family, source, table, index, term, founder, others } = cluster;
   return beginLog(storage, {

@@ -15,11 +15,13 @@ const SECRET_FIELDS: ReadonlyMap<unknown, readonly number[]> = new Map<unknown, 
 const REGISTRY_LENGTH_BYTES = 4;
 
 /**
- * Yields the backup file for a node's snapshot, with every secret replaced by an empty string. Whoever knows the nonce
- * of a live session can take over its locks, and whoever knows the value of a Redis lock can take over that lock.
+ * Yields the backup file for a node's snapshot, with every secret replaced by an empty string. The secrets are the
+ * nonces of sessions and the values of Redis adapter locks. Anyone who read them in a backup could take over locks
+ * that are still held.
  *
- * `download` is called twice, because the first line of the file has the size and hash of the result, and a snapshot can be too large
- * to keep in memory. `onHeader` receives that first line. Throws a {@link BackupFileError} if the content does not match `snapshot`.
+ * `download` must return the snapshot's bytes. It is called twice, because a snapshot can be too large to keep in
+ * memory: first to compute the size and hash for the file's header, and then to yield the content. `onHeader` receives
+ * that header. Throws a {@link BackupFileError} if the downloaded bytes do not match the header in `snapshot`.
  */
 export async function* backupWithoutSecrets(
   snapshot: BackupHeader,

@@ -58,13 +58,15 @@ export interface NodeConfiguration extends TokenSettings {
    */
   readonly found?: boolean | undefined;
   /**
-   * Confirms that `dataDir` was moved here and is not a copy, so that the node serves immediately. Otherwise a leader
-   * must admit the node first. Default false.
+   * Confirms that `dataDir` was moved here, not copied. A node that detects a moved or copied data directory normally
+   * waits until a leader admits it, because it could be a duplicate of another node. With this option, it serves
+   * immediately. Default false.
    */
   readonly moved?: boolean | undefined;
   /**
-   * Replaces and promotes a member of `initialCluster` that returns with an empty data directory. Takes effect only if
-   * every member sets it. Default false.
+   * If a member of `initialCluster` restarts with an empty data directory, the leader automatically replaces the old
+   * member with the empty node, and promotes that node to a voter once it has caught up. Takes effect only if every
+   * member sets this option. Default false.
    */
   readonly autopilot?: boolean | undefined;
   /**
@@ -78,8 +80,9 @@ export interface NodeConfiguration extends TokenSettings {
   readonly snapshotMinBytes?: number | undefined;
   /**
    * Highest cluster level that this node accepts. The level is the feature and data format version that all members
-   * have agreed on. While at least one member holds the level down with this setting, every node can be rolled back to
-   * the lockd release of that level. Default: the highest level that this version supports.
+   * have agreed on. The cluster stays at or below this level as long as at least one member has this setting, so every
+   * node can still be rolled back to the lockd release that introduced the level. Default: the highest level that this
+   * version supports.
    */
   readonly clusterLevel?: number | undefined;
   /**

@@ -63,7 +63,8 @@ export interface InitResult {
  * - `reserved`: another `init` is in progress.
  * - `initialized`: an instance already belongs to a cluster.
  * - `has-leader`: the cluster in `replaces` still has a leader.
- * - `unconfirmed`: `replaces` needs `force`, to confirm that the missing voters are gone.
+ * - `unconfirmed`: `replaces` was set without `force`, which must confirm that the old cluster's missing voters
+ *   are gone.
  * - `failed`: any other failure, after which the cluster may exist.
  */
 export type InitErrorCode = 'unreachable' | 'reserved' | 'initialized' | 'has-leader' | 'unconfirmed' | 'failed';

@@ -17,7 +17,10 @@ const KEEP_LOG_BYTES = 2 * MIB;
 /** Delay before a node whose storage has failed is opened again. */
 const REOPEN_MS = 5000;
 
-/** Written when a member's directory is created, and never changed. */
+/**
+ * A member's name and the cluster that it belongs to. The record is written when the member's data directory is
+ * created, and never changes.
+ */
 export interface MemberRecord {
   readonly name: string;
   readonly cluster: ClusterRecord;

@@ -14,7 +14,7 @@ export interface InitOptions extends Omit<InitRequest, 'pauseMs'> {
   /**
    * Time to wait before the cluster is created, so that the locks of an earlier cluster can expire.
    *
-   * @default none, and with `replaces` until the old leases have expired
+   * @default no pause; if `replaces` is set, until the leases of the replaced cluster have expired
    */
   readonly pause?: Duration | undefined;
 }
@@ -24,9 +24,10 @@ export interface EmbeddedCluster {
   /** Reports whether this process can get locks, and if not, why. Never rejects. */
   status(): Promise<InstanceStatus>;
   /**
-   * Resolves when startup may continue: with `'ready'` if this process can get locks, or with `'uninitialized'` or
-   * `'no-quorum'`, which further waiting would not fix. Use this method for a readiness probe, never for liveness.
-   * Rejects with LOCKD_CLOSED if the client is closed first.
+   * Waits for the cluster during the application's startup. Resolves with `'ready'` when this process can get locks.
+   * If further waiting would not help, it resolves with `'uninitialized'` (`lockd init` has not run yet) or
+   * `'no-quorum'` (no leader for 30 s). Use this method for a readiness probe, never for liveness. Rejects with
+   * LOCKD_CLOSED if the client is closed first.
    *
    * @example
    * ```ts

@@ -61,7 +61,11 @@ export interface EmbedOptions extends SessionOptions {
    * @default a directory under `lockd/` in the user's state directory
    */
   readonly dataDir?: string | undefined;
-  /** Address to bind and advertise. `'this-machine'` ignores it. @default the discovered address that is local */
+  /**
+   * Address to bind and advertise. Ignored if `peers` is `'this-machine'`.
+   *
+   * @default this machine's own address among those that `peers` resolves to
+   */
   readonly host?: string | undefined;
   /** Client port, from 1 to 65435. The peer port is 100 higher. @default 7101, or 7100 with `'this-machine'` */
   readonly port?: number | string | undefined;

@@ -29,8 +29,8 @@ export interface EmbeddedNode {
   status(): Promise<NodeStatus>;
   /**
    * Returns a transport for `connect` that reaches this node without a socket, and the other nodes by WebSocket. It
-   * supplies this node's address, auth token and secret, so `endpoints` and `credentials` are optional. `toOthers` has options
-   * for the WebSockets, such as `tls`.
+   * supplies this node's address, auth token and secret, so `endpoints` and `credentials` are optional. The `toOthers`
+   * parameter configures the WebSocket connections to the other nodes, for example with `tls`.
    */
   localTransport(toOthers?: WebSocketTransportOptions): Transport;
   /**

@@ -49,7 +49,7 @@ import { RoleLog } from './role-log.ts';
 import { TimeKeeper } from './time-keeper.ts';
 import { Vitals } from './vitals.ts';
 
-/** The part of the configuration that a node needs without its listeners. */
+/** The settings that a `NodeService` needs: the node configuration without the settings for network listeners. */
 export type ServiceConfiguration = Pick<
   NodeConfiguration,
   | 'name'

@@ -23,8 +23,8 @@ export interface ServiceAddresses {
 const DRAIN_MS = 500;
 
 /**
- * One running node without its listeners and its data directory. Call `open`, and `start` when others can reach the
- * node. Then pass connections to `acceptClient` and `acceptPeer`.
+ * A node for which the caller provides the network listeners and the storage. Call `open` first, and call `start` once
+ * peers and clients can reach the node. Then pass connections to `acceptClient` and `acceptPeer`.
  */
 export class NodeService {
   readonly name: string;

@@ -1,4 +1,7 @@
-/** Bounds of the gateway. The protocol's LIMITS has the bounds that clients know too. */
+/**
+ * Limits of the gateway, the part of a node that handles client connections. Limits that clients also need to know are
+ * in `LIMITS` of the protocol module.
+ */
 export const GATEWAY_LIMITS = {
   /** A connection that has not sent its hello by then is closed. */
   helloTimeoutMs: 10_000,

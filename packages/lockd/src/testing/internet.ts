@@ -9,6 +9,7 @@ export interface Party {
   readonly usesPromises: boolean;
 }
 
+/** A simulated process that listens for connections, with the callbacks that accept them. */
 export interface Listening extends Party {
   /** Chooses one of the offered subprotocols. */
   readonly choose: (offered: readonly string[]) => string;
@@ -20,7 +21,7 @@ export interface StreamCounters {
   add(what: string): void;
 }
 
-/** How streams behave between faults. Times are in microseconds. */
+/** The latency and packet loss of simulated connections while no fault is injected. Times are in microseconds. */
 export interface StreamShape {
   readonly minDelayUs: number;
   readonly maxDelayUs: number;

@@ -134,8 +134,8 @@ export class TestCluster {
   }
 
   /**
-   * Advances the virtual clock until the promise has settled, and settles like it. Rejects if the promise is still
-   * pending after five virtual minutes.
+   * Advances the virtual clock until the promise has settled, and then resolves with its value or rejects with its
+   * error. Also rejects if the promise is still pending after five virtual minutes.
    */
   async advanceUntil<Value>(promise: PromiseLike<Value>): Promise<Value> {
     if (typeof (promise as Partial<PromiseLike<Value>> | undefined)?.then !== 'function')
@@ -168,8 +168,9 @@ export class TestCluster {
   }
 
   /**
-   * Takes a lock from all its holders, or all permits of a semaphore, like a steal. When this resolves, their signals
-   * have aborted, and the next waiter has the lock. Rejects if the lock is not held.
+   * Makes all holders of a lock lose it, as if it had been stolen. For a semaphore, all permits are lost. When the
+   * call resolves, the holders' signals have aborted, and the next waiter has the lock. Rejects if the lock is not
+   * held.
    */
   async loseLock(name: string): Promise<void> {
     // First let clients that have asked for the lock get it.

@@ -58,8 +58,9 @@ function levelOf(command: Command): number {
 }
 
 /**
- * Decodes what `encodeCommand` returned, in `bytes` from `start` up to `end`. Returns undefined for anything else and never throws, because all replicas must
- * treat unreadable bytes alike.
+ * Decodes the command that `encodeCommand` encoded, from the range `start` to `end` of `bytes`. Returns undefined if
+ * the bytes are not a valid command. It never throws, so that all replicas handle an unreadable log entry in the same
+ * way.
  */
 export function decodeCommand(bytes: Uint8Array, start = 0, end: number = bytes.length): Command | undefined {
   if (start >= end) return undefined;

@@ -218,12 +218,15 @@ export const OP: { readonly [Name in CommandName]: Definitions[Name]['op'] } = m
 /** Position of the command's number (a value of `OP`) within a command. */
 export const OPCODE = 0;
 
-/** Positions of each command's fields: `command[COMMAND.extend.leaseMs]`. */
+/**
+ * The array index of each field of each log command. A command is an array, so a field is read as in
+ * `command[COMMAND.extend.leaseMs]`.
+ */
 export const COMMAND: { readonly [Name in CommandName]: Positions<['op', ...AllFields<Name>]> } = mapDefinitions(
   (definition) => positionsOf(['op', ...requiredFields(definition), ...(definition.optional ?? [])]),
 );
 
-/** Positions that all operations of a session share. */
+/** The array indexes of the fields that every log command from a client session has in common. */
 export const SESSION_COMMAND: Positions<['op', ...typeof OPERATION_FIELDS]> = positionsOf(['op', ...OPERATION_FIELDS]);
 
 export const OPTION: Positions<AllOptionFields> = positionsOf([
@@ -266,8 +269,8 @@ export const LEVELS: readonly (number | undefined)[] = byOp(({ level }) => level
 export const OPEN_FLAG = { connectionBound: 1, releaseOnDisconnect: 2 } as const;
 
 /**
- * How a request shares its name with others. Also the lowest two bits of a request's flags. A `latch` request (level 2) only waits for a latch to open, and
- * never holds anything.
+ * The numeric codes of the lock modes. A request stores its mode in the lowest two bits of its flags. A `latch`
+ * request (cluster level 2 and above) only waits for a latch to open, and never holds anything.
  */
 export const MODE = { exclusive: 0, shared: 1, permit: 2, latch: 3 } as const;
 export type Mode = (typeof MODE)[keyof typeof MODE];

@@ -1,11 +1,11 @@
 /**
  * The lowest cluster level. The level is the feature version that all members have agreed on. It is replicated, and
  * determines what the commands in the log mean. It rises only when every member supports the higher level, and never
- * falls. Each level keeps the meaning of those below it, so old logs replay to the same bytes. docs/upgrade.md lists
- * what each level adds.
+ * falls. A new level never changes the meaning of commands written at lower levels, so replaying an old log always
+ * produces exactly the same state. docs/upgrade.md lists what each level adds.
  *
- * The level is also the data format of the log (`ENTRY_KIND.format` in @lockd/raft). A directory is marked with it
- * before any data is written that lower levels cannot read.
+ * The level is also the data format of the log (`ENTRY_KIND.format` in @lockd/raft). A node records the new level in
+ * its data directory before it writes any data that lower levels cannot read.
  */
 export const FIRST_LEVEL = 1;
 /** The highest cluster level (feature and data format version) that this version of lockd supports. */

@@ -26,9 +26,10 @@ export interface ChangeListener {
 }
 
 /**
- * The table makes these calls when it applies a command, in log order. Every replica makes the same calls. The node that has the session's connection turns
- * them into answers, and the leader's lease manager turns them into deadlines. Frequent calls take primitives, so that nodes that do not answer allocate
- * nothing. Implementations must not call back into the table.
+ * Callbacks through which the lock table reports the effects of each command that it applies, in log order. Every
+ * replica makes the same calls. The node to which a session's client is connected uses them to send responses, and the
+ * leader uses them to track lease deadlines. Frequent callbacks take primitive arguments instead of objects, so that
+ * nodes that send no response allocate nothing. Implementations must not call back into the table.
  */
 export interface TableSink extends Partial<LockObserver> {
   /** `nonce` identifies the connection that asked. If a live session is opened again, this is called again with the same id. */
