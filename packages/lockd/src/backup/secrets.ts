@@ -16,8 +16,8 @@ const REGISTRY_LENGTH_BYTES = 4;
 
 /**
  * Yields the backup file for a node's snapshot, with every secret replaced by an empty string. The secrets are the
- * nonces of sessions and the values of Redis adapter locks. Anyone who read them in a backup could take over locks
- * that are still held.
+ * nonces of sessions, the keys of keyed locks, and the values of Redis adapter locks. Anyone who read them in a backup
+ * could take over locks that are still held.
  *
  * `download` must return the snapshot's bytes. It is called twice, because a snapshot can be too large to keep in
  * memory: first to compute the size and hash for the file's header, and then to yield the content. `onHeader` receives
