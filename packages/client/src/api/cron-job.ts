@@ -53,7 +53,7 @@ export function warnOfKey(key: string, isCronJob: boolean): void {
   const [missing] = MISSING.exec(key) ?? [];
   if (missing !== undefined)
     warnOnce(
-      `\`key\` contains "${missing}", so a value is probably missing. Once this key has completed, later jobs with it are skipped`,
+      `\`key\` contains "${missing}", so a value is probably missing. Once a job with this key has completed, later jobs with it are skipped`,
     );
   if (isCronJob && NOW.test(key))
     warnOnce(

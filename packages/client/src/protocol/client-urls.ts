@@ -40,7 +40,7 @@ export function readEndpoints(given: string | readonly string[], scheme: 'ws' | 
   if (wrong === -1) return { urls, problem: undefined, isUsable: urls.length > 0 };
   // A comma in a password has cut it in two, and either part would be shown as an address.
   if (urls.length > 1 && urls.some((url) => url.includes('@')))
-    return { urls, problem: 'one address is invalid. Write a comma in a password as %2C', isUsable: false };
+    return { urls, problem: 'one address is invalid. Encode any comma in a password as %2C', isUsable: false };
   return {
     urls,
     problem: `${printableJson(withoutSecrets(parts[wrong] as string))}: ${problems[wrong]}`,

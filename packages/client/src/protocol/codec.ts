@@ -48,7 +48,7 @@ export const msgpackCodec: Codec = {
   encode: (messages) => withUint64(packr.pack(messages)),
   decode(frame, maxBytes = LIMITS.maxFrameBytes, maxKeys = MAX_VALUES) {
     if (typeof frame === 'string')
-      throw new ProtocolError(`a text frame on a connection that agreed on ${SUBPROTOCOL_MSGPACK}`);
+      throw new ProtocolError(`received a text frame on a connection that agreed on ${SUBPROTOCOL_MSGPACK}`);
     checkSize(frame.length, maxBytes);
     FRAME_RULES.maxKeys = maxKeys;
     return checkFrame(readMsgpack(frame, FRAME_RULES));
@@ -60,7 +60,7 @@ export const jsonCodec: Codec = {
   encode: (messages) => JSON.stringify(messages),
   decode(frame, maxBytes = LIMITS.maxFrameBytes, maxKeys = MAX_VALUES) {
     if (typeof frame !== 'string')
-      throw new ProtocolError(`a binary frame on a connection that agreed on ${SUBPROTOCOL_JSON}`);
+      throw new ProtocolError(`received a binary frame on a connection that agreed on ${SUBPROTOCOL_JSON}`);
     // In UTF-16 units, never more than the bytes it came in; the transport bounds those.
     checkSize(frame.length, maxBytes);
     return checkFrame(readJson(frame, { maxDepth: MAX_DEPTH, maxValues: MAX_VALUES, maxKeys }));

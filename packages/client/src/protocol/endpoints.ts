@@ -36,7 +36,9 @@ export const SECRET_SERVER_NAME = 'lockd.invalid';
 export function tlsProblem(message: string, endpoint: string, tls?: object): string | undefined {
   const hasSecret = tls !== undefined && 'servername' in tls && tls.servername === SECRET_SERVER_NAME;
   if (/wrong version number|packet length too long/i.test(message))
-    return hasSecret ? 'the server does not use TLS, so it has no secret' : 'the server does not use TLS: try ws://';
+    return hasSecret
+      ? 'the server does not use TLS, so it cannot be using a cluster secret'
+      : 'the server does not use TLS: try ws://';
   if (/self.signed certificate|unable to (?:get|verify)|UnknownIssuer/i.test(message))
     return hasSecret
       ? "the node has another secret, or none: the secrets configured here must include the node's first secret (the first in its list, if it has several)"

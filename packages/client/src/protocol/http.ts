@@ -15,7 +15,7 @@ export function headersProblem(headers: unknown): string | undefined {
     return "expected an object of strings, such as { 'X-Key': 'value' }";
   for (const [name, value] of Object.entries(headers)) {
     if (!HEADER_NAME.test(name)) return 'a header name may contain only letters, digits and signs such as "-"';
-    if (HANDSHAKE_HEADER.test(name)) return `${name} belongs to the WebSocket handshake: remove it`;
+    if (HANDSHAKE_HEADER.test(name)) return `${name} is a header reserved for the WebSocket handshake: remove it`;
     if (typeof value !== 'string') return `the value of ${printableJson(name)} must be a string, not ${typeof value}`;
     if (!HEADER_VALUE.test(value))
       return `the value of ${printableJson(name)} contains a line break, or another character that HTTP does not allow`;
@@ -42,7 +42,7 @@ export function readHeaders(text: string): { readonly headers: HttpHeaders } | {
 export function upgradeProblem(status: number, location: string | undefined): string {
   if (status >= 300 && status < 400 && location !== undefined) {
     const target = printable(shortened(withoutSecrets(location), MAX_LOCATION_SHOWN));
-    return `HTTP ${status}, a redirect to ${target}: redirects are not followed, so correct the endpoint if that is lockd's address`;
+    return `HTTP ${status}, a redirect to ${target}: redirects are not followed, so correct the endpoint if the redirect points to lockd`;
   }
   return `HTTP ${status} instead of a WebSocket upgrade: ${causeOf(status)}`;
 }

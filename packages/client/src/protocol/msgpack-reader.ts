@@ -58,7 +58,7 @@ export function readMsgpack(bytes: Uint8Array, given: MsgpackRules, from = 0, to
   rules = given;
   try {
     const value = readValue(0);
-    if (cursor !== end) throw new ProtocolError(`${end - cursor} bytes after the end of the value`);
+    if (cursor !== end) throw new ProtocolError(`the frame has ${end - cursor} bytes after the end of the value`);
     return value;
   } finally {
     // Otherwise this variable would keep the whole frame in memory.

@@ -130,7 +130,7 @@ function requestState(value: unknown): void {
       text(state[2], 'reason', MAX_TEXT_LENGTH);
       return;
     default:
-      throw new ProtocolError('a state is not granted, waiting or ended');
+      throw new ProtocolError('the state of a request must be "granted", "waiting" or "ended"');
   }
 }
 

@@ -25,7 +25,7 @@ export function tokenLinesIn(content: string): TokenLine[] {
     if (kind === 'comment') continue;
     // Random bytes may contain line feeds, and the piece between two of them is easy to guess.
     if (kind !== 'label' && !isText(text.trim()))
-      throw new Error('the file contains binary data: write an auth token such as `openssl rand -hex 32` prints');
+      throw new Error('the file contains binary data: write an auth token as text, e.g. from `openssl rand -hex 32`');
     if (text.length > MAX_CREDENTIALS_LENGTH)
       throw new Error(
         `a line of the file has more than the ${MAX_CREDENTIALS_LENGTH} characters that an auth token may have`,

@@ -208,12 +208,13 @@ function adapterFor(store: LockStore, port: RedisPort, report: (error: unknown) 
 /** `args` are those of `EVAL` after the script. Resolves with what the script would return. */
 async function runScript(store: LockStore, { action, form }: Script, args: readonly string[]): Promise<number> {
   const [count = '', ...rest] = args;
-  if (!/^\d+$/.test(count) || Number(count) > rest.length) throw invalid('a script needs its number of keys');
+  if (!/^\d+$/.test(count) || Number(count) > rest.length)
+    throw invalid('a script needs its number of keys (numkeys), followed by that many keys');
   const given = rest.splice(0, Number(count));
   const database = form === 'database' ? wholeNumber(rest.shift(), 'the database', 0) : undefined;
   const keys: RedisKeys = { keys: form === 'key' ? given.slice(0, 1) : given, database };
   const [value, duration] = rest;
-  if (value === undefined) throw invalid('a script needs the value of the lock');
+  if (value === undefined) throw invalid('a script needs the value of the lock as an argument after its keys');
   if (given.length === 0) return 0;
   if (action === 'release') return await store.release(keys, value);
   const isDone = await store[action](keys, value, wholeNumber(duration, 'the duration of a lock', 1));

@@ -236,7 +236,7 @@ export class SessionManager {
   /** Attaches the session under its next epoch. Operations without a response are sent again after that. */
   attach(session: Session, now: Instant): void {
     if (this.#isBound) {
-      this.#host.connector.link?.fail('its session is bound to the connection, and cannot be attached again');
+      this.#host.connector.link?.fail('the session is bound to its original connection, and cannot be attached again');
       return;
     }
     session.detached();

@@ -320,7 +320,7 @@ export class Session {
   #acquireOf(handle: number, operation: Operation | undefined): Acquire | undefined {
     if (operation === undefined) return this.requests.get(handle);
     if (operation instanceof Acquire) return operation;
-    throw new ProtocolError('the answer to an acquire is given to something else');
+    throw new ProtocolError('received an acquire response for an operation that is not an acquire');
   }
 
   /** Handles one entry of the response to an `ask`, unless the request has ended meanwhile. */

@@ -159,12 +159,12 @@ async function readHeader(
   if (format === undefined) {
     const isOurs = head.toString('latin1').startsWith('lockd backup ');
     throw new BackupFileError(
-      isOurs ? `${path} is damaged: its first line has changed` : `${path} is not a lockd backup`,
+      isOurs ? `${path} is damaged: its first line (the header) is invalid` : `${path} is not a lockd backup`,
     );
   }
   if (Number(format) > FORMAT)
     throw new BackupFileError(`${path} has format ${format}, which a later version of lockd wrote: use that version`);
   if (hashOf(json) !== hash || Number(format) !== FORMAT)
-    throw new BackupFileError(`${path} is damaged: its first line has changed`);
+    throw new BackupFileError(`${path} is damaged: its first line (the header) is invalid`);
   return { header: JSON.parse(json) as BackupHeader, start: end + 1 };
 }

@@ -41,7 +41,7 @@ export function firstIndexAt(wallMs: number): ReturnType<typeof firstIndex> {
  */
 export function firstIndex(known: KnownIndexes): { readonly index: number } | { readonly problem: string } {
   const { wallMs, sourceIndex, writtenMs, above } = known;
-  const setClock = 'The first fencing token is derived from the clock, so correct it';
+  const setClock = 'The first fencing token is derived from the clock, so correct the clock';
   if (wallMs < CLOCK_MIN_MS || wallMs > CLOCK_MAX_MS)
     return { problem: `the clock of this machine is in the year ${Math.floor(1970 + wallMs / YEAR_MS)}. ${setClock}` };
   if (writtenMs !== undefined && wallMs < writtenMs - CLOCK_TOLERANCE_MS)

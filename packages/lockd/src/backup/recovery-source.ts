@@ -94,7 +94,7 @@ function describeLog({ registry, index, term }: ReplayedLog, table: LockTable): 
 function describe(path: string, error: unknown): string {
   if (error instanceof BackupFileError) return error.message;
   if (error instanceof StorageError) {
-    if (error.code === 'STORAGE_LOCKED') return `${path} is in use: stop the node that runs with it first`;
+    if (error.code === 'STORAGE_LOCKED') return `${path} is in use: stop the node that uses it first`;
     if (error.code === 'STORAGE_DAMAGED')
       return `${path} is damaged: ${error.message}. Use another member, or a backup`;
     return `${path}: ${error.message}. ${error.remedy}`;

@@ -51,7 +51,7 @@ export async function makeDataDirectory(dataDir: string): Promise<void> {
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const isBlocked = code === 'ENOTDIR' || code === 'EEXIST';
-    const reason = isBlocked ? 'its path contains a file or a dangling symbolic link' : message;
+    const reason = isBlocked ? 'a component of its path is a file or a dangling symbolic link' : message;
     throw new NodeStartError('data-directory', `${dataDir} cannot be created: ${reason}`, error);
   }
 }

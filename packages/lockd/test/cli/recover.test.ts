@@ -97,7 +97,7 @@ describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
       ['cut', 'is incomplete', 73],
       ['foreign', 'is not a lockd backup', 73],
       ['empty', 'contains no node data', 73],
-      ['n1', 'is in use: stop the node that runs with it first', 73],
+      ['n1', 'is in use: stop the node that uses it first', 73],
       ['backup', 'n1 at ws://127.0.0.1:', 1, '--asking'],
       ['backup', '--above 5x: expected a fencing token', 64, '--above', '5x'],
       ['backup', '--initial-cluster does not include n9', 64, '--name', 'n9'],

@@ -28,7 +28,7 @@ test('a node does not start with the directory of another member, and leaves it 
     await start('n1');
     await expect(LockNode.start(configurationOf('n2'))).rejects.toMatchObject({
       code: 'data-directory',
-      message: expect.stringMatching(/is that of n1, not of n2/) as string,
+      message: expect.stringMatching(/belongs to member n1, not to n2/) as string,
     });
     await start('n1');
   } finally {

@@ -29,7 +29,7 @@ export class EntryRun {
   readonly ends: Uint32Array;
 
   constructor(firstIndex: LogIndex, term: Term, bytes: Uint8Array, start: number, ends: Uint32Array) {
-    invariant(ends.length > 0, 'a run has at least one entry');
+    invariant(ends.length > 0, 'a run of log entries must have at least one entry');
     this.firstIndex = firstIndex;
     this.term = term;
     this.bytes = bytes;
@@ -101,7 +101,7 @@ export function joinRuns(runs: readonly EntryRun[]): EntryRun {
   for (const run of runs) {
     invariant(
       run.term === first.term && run.firstIndex === first.firstIndex + count,
-      'runs to join follow each other in one term',
+      'runs of log entries can be joined only if they are consecutive and have the same term',
     );
     byteLength += run.byteLength;
     count += run.count;

@@ -98,7 +98,7 @@ export class RaftLog {
   append(run: EntryRun): void {
     invariant(
       run.firstIndex === this.#lastIndex + 1,
-      () => `run at ${run.firstIndex} does not follow ${this.#lastIndex}`,
+      () => `appended entry ${run.firstIndex} does not follow the last log index ${this.#lastIndex}`,
     );
     invariant(run.term >= this.#lastTerm, () => `term ${run.term} after ${this.#lastTerm}`);
     this.#runs.push(run);
@@ -137,7 +137,7 @@ export class RaftLog {
    * them.
    */
   truncateFrom(index: LogIndex): void {
-    invariant(index > this.#baseIndex, () => `truncation at ${index} reaches below the base ${this.#baseIndex}`);
+    invariant(index > this.#baseIndex, () => `cannot truncate at ${index}: the log starts after ${this.#baseIndex}`);
     if (index > this.#lastIndex) return;
     const position = this.#position(index);
     const run = this.#runAt(position);

@@ -50,14 +50,14 @@ export function sameVoters(left: Configuration, right: Configuration): boolean {
  */
 export function changeConfiguration(current: Configuration, changes: readonly ConfigurationChange[]): ChangeResult {
   if (changes.length === 0) return leaveJoint(current);
-  if (isJoint(current)) return invalid('a joint configuration must be left first');
+  if (isJoint(current)) return invalid('the cluster must leave its joint configuration first');
   const simple = changeSimply(current, changes);
   return simple.type === 'changed' ? simple : enterJoint(current, changes, true);
 }
 
 /** Applies `changes` without a joint configuration. They may change at most one voter. */
 export function changeSimply(current: Configuration, changes: readonly ConfigurationChange[]): ChangeResult {
-  if (isJoint(current)) return invalid('a joint configuration must be left first');
+  if (isJoint(current)) return invalid('the cluster must leave its joint configuration first');
   const next = incoming(current, changes);
   const moved =
     next.voters.filter((node) => !current.voters.includes(node)).length +
@@ -73,7 +73,7 @@ export function enterJoint(
   autoLeave: boolean,
 ): ChangeResult {
   if (isJoint(current)) return invalid('the configuration is joint already');
-  if (current.voters.length === 0) return invalid('there are no voters to decide it');
+  if (current.voters.length === 0) return invalid('there are no voters to commit the configuration change');
   return checked(incoming({ ...current, outgoing: current.voters, autoLeave }, changes));
 }
 

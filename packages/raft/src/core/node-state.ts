@@ -69,11 +69,11 @@ export class NodeState {
     this.#votedFor = initial.hardState.term === this.#term ? initial.hardState.votedFor : undefined;
     invariant(
       initial.appliedIndex >= initial.snapshotIndex,
-      () => `applied ${initial.appliedIndex} is before the snapshot at ${initial.snapshotIndex}`,
+      () => `applied index ${initial.appliedIndex} is before the snapshot at ${initial.snapshotIndex}`,
     );
     invariant(
       initial.appliedIndex <= this.log.lastIndex,
-      () => `applied ${initial.appliedIndex} is beyond the log's end ${this.log.lastIndex}`,
+      () => `applied index ${initial.appliedIndex} is beyond the log's end ${this.log.lastIndex}`,
     );
     const hint = Math.min(initial.hardState.commitIndex, this.log.lastIndex);
     // The hard state does not follow every commit. But the log itself proves that some entries are committed. If this
@@ -208,7 +208,7 @@ export class NodeState {
       // stop.
       invariant(
         run.firstIndex > this.#commitIndex,
-        () => `entry ${run.firstIndex} conflicts below commit index ${this.#commitIndex}`,
+        () => `entry ${run.firstIndex} would overwrite a committed entry (commit index ${this.#commitIndex})`,
       );
       this.log.truncateFrom(run.firstIndex);
     }
@@ -248,7 +248,7 @@ export class NodeState {
     if (this.lane.isInstalling || index <= this.#appliedIndex) return false;
     invariant(
       index <= this.#handedOutIndex,
-      () => `applied ${index} beyond ${this.#handedOutIndex}, which was handed out`,
+      () => `applied index ${index} is beyond ${this.#handedOutIndex}, the last index handed out to be applied`,
     );
     return this.#takeEffect(index);
   }

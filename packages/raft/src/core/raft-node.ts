@@ -36,7 +36,7 @@ export class RaftNode {
   constructor(options: RaftOptions, initial: InitialState, nowMs: number) {
     invariant(
       options.heartbeatMs > 0 && options.heartbeatMs * 5 <= options.electionTimeoutMs,
-      'the heartbeat is at most a fifth of the election time-out',
+      'the heartbeat interval must be positive and at most a fifth of the election timeout',
     );
     invariant(
       options.maxInflightMessages > 0 && options.maxInflightBytes > 0 && options.maxAppendBytes > 0,

@@ -39,13 +39,13 @@ export interface EncodedBlock {
 /** Encodes consecutive runs of one term as one record. Entries on their way to the disk are copied only here. */
 export function encodeBlock(runs: readonly EntryRun[], previousTerm: Term, previousDigest: Uint8Array): EncodedBlock {
   const first = runs[0];
-  invariant(first !== undefined, 'a block has at least one entry');
+  invariant(first !== undefined, 'a log block must have at least one entry');
   let count = 0;
   let payloadBytes = 0;
   for (const run of runs) {
     invariant(
       run.term === first.term && run.firstIndex === first.firstIndex + count,
-      'runs of a block follow each other in one term',
+      'the entries of a log block must be consecutive and have the same term',
     );
     count += run.count;
     payloadBytes += run.byteLength;
@@ -90,7 +90,7 @@ export function decodeBlock(record: Uint8Array, expectedFirst: number): Block | 
   const previousTerm = readSafeInteger(bytes, 24);
   const payloadBytes = bytes.readUInt32LE(40);
   if (firstIndex === undefined || term === undefined || previousTerm === undefined) return 'has a number out of range';
-  if (firstIndex !== expectedFirst) return `holds index ${firstIndex} under the key of ${expectedFirst}`;
+  if (firstIndex !== expectedFirst) return `holds index ${firstIndex} but has the key of index ${expectedFirst}`;
   if (count === 0 || body.length !== HEADER_BYTES + 4 * count + payloadBytes) return 'has a wrong length';
   const payloadAt = HEADER_BYTES + 4 * count;
   const ends = new Uint32Array(count);

@@ -220,7 +220,7 @@ export class BlockReader {
     const previous = this.#last;
     if (previous === undefined) {
       if (first > this.#snapshotIndex + 1) {
-        return `the log begins at index ${first}, but what is before it ends at ${this.#snapshotIndex}`;
+        return `the log begins at index ${first}, but the snapshot (if any) ends at index ${this.#snapshotIndex}`;
       }
       if (first === this.#snapshotIndex + 1 && block.previousTerm !== this.#snapshotTerm) {
         return `the log does not follow the snapshot at index ${this.#snapshotIndex}`;

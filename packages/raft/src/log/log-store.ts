@@ -143,7 +143,7 @@ export class LogStore implements LogStorage {
 
   async bootstrap(configuration: Configuration): Promise<void> {
     const { list } = this.#opened();
-    invariant(list.lastIndex === 0, 'only an empty log is bootstrapped');
+    invariant(list.lastIndex === 0, 'only an empty log can be bootstrapped');
     const { run, hardState } = bootstrapState(configuration);
     await this.persist({ write: 0, hardState, runs: [run], term: run.term, lastIndex: run.lastIndex });
   }
@@ -160,7 +160,7 @@ export class LogStore implements LogStorage {
         const { firstIndex } = first;
         invariant(
           firstIndex <= list.lastIndex + 1,
-          () => `a write at ${firstIndex} leaves a gap after ${list.lastIndex}`,
+          () => `a write at index ${firstIndex} leaves a gap after the last log index ${list.lastIndex}`,
         );
         const before = (firstIndex - 1) as LogIndex;
         const termBefore = termBeforeWrite(list, snapshot, before);

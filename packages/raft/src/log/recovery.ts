@@ -273,10 +273,10 @@ async function readDatabase(
 function compareWithMarker(list: BlockList, snapshotIndex: LogIndex, hardState: HardState, marker: Marker): void {
   const { lastIndex, lastTerm } = marker;
   if (lastIndex > list.lastIndex) {
-    throw new Damaged(`the log ends at index ${list.lastIndex}, but ${lastIndex} was acknowledged`);
+    throw new Damaged(`the log ends at index ${list.lastIndex}, but index ${lastIndex} was acknowledged`);
   }
   if (lastIndex > snapshotIndex && list.termAt(lastIndex) !== lastTerm) {
-    throw new Damaged(`the log holds another entry at index ${lastIndex} than was acknowledged`);
+    throw new Damaged(`the log entry at index ${lastIndex} differs from the one that was acknowledged`);
   }
   const promised = marker.hardState;
   const isForgotten =
@@ -284,7 +284,7 @@ function compareWithMarker(list: BlockList, snapshotIndex: LogIndex, hardState: 
     (hardState.term === promised.term && promised.votedFor !== undefined && hardState.votedFor !== promised.votedFor);
   if (isForgotten)
     throw new Damaged(
-      `the log has lost a term or vote: it holds term ${hardState.term} and its vote, but term ${promised.term} was promised to other nodes`,
+      `the log has lost a term or vote: its term and vote (term ${hardState.term}) are older than those that this node has sent to other nodes (term ${promised.term})`,
     );
 }
 

@@ -23,7 +23,7 @@ export type StorageErrorCode =
 const REMEDIES: Readonly<Record<StorageErrorCode, string>> = {
   STORAGE_LOCKED: 'Stop the other node, or give this one a data directory of its own.',
   STORAGE_FORMAT_NEWER: 'Start the version that wrote the directory, or a later one.',
-  STORAGE_FULL: 'Free space on the device; the node then recovers from its existing data.',
+  STORAGE_FULL: 'Free up space on the device; the node then recovers from its existing data.',
   STORAGE_DENIED: 'Make the user that runs the node the owner of the directory and its contents (chown -R).',
   STORAGE_READ_ONLY:
     'Make the file system writable. The kernel remounts it read-only after device errors: see the kernel log. To verify or recover data, you can use a copy of the directory.',

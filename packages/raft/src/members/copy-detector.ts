@@ -164,10 +164,10 @@ export class CopyDetector {
     }
     if (objection !== undefined) return objection;
     if (this.#isApart) return `${why}, and no other node has connected to ${this.#id} at this address`;
-    if (status.leader !== undefined) return `${why}: it is being brought up to date by ${status.leader}`;
+    if (status.leader !== undefined) return `${why}: this node is being brought up to date by ${status.leader}`;
     return silent.length > 0
-      ? `${why}: waiting for a leader to admit it, or for ${silent.join(', ')} to answer`
-      : `${why}: waiting for a leader to admit it; all members answer, and if none leads for ${UNLED_MS / 1000} s they continue with the most up-to-date log`;
+      ? `${why}: waiting for a leader to admit this node, or for ${silent.join(', ')} to answer`
+      : `${why}: waiting for a leader to admit this node; all members answer, and if there is no leader for ${UNLED_MS / 1000} s, they continue with the most up-to-date log`;
   }
 
   #bestOf(voters: readonly NodeId[]): (LogEnd & { readonly of: NodeId }) | undefined {

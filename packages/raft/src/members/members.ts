@@ -121,7 +121,7 @@ export class Members {
     const { id } = this.#options;
     const owner = this.#own === undefined ? undefined : registry.nameOf(this.#own.instanceId);
     if (owner === undefined || owner === id) return undefined;
-    return new StorageError('STORAGE_MISPLACED', `the data directory is that of ${owner}, not of ${id}`);
+    return new StorageError('STORAGE_MISPLACED', `the data directory belongs to member ${owner}, not to ${id}`);
   }
 
   // ------------------------------------------------------------------------------------------------ the log
@@ -250,13 +250,13 @@ export class Members {
     if (seen !== undefined && seen.incarnation > incarnation) {
       return refuse(
         'superseded',
-        `${peer} may run on an older copy of its data directory: the directory has been started ${incarnation} times, but had already been seen with ${seen.incarnation} starts`,
+        `${peer} may run on an older copy of its data directory: the directory has been started ${incarnation} times, but an earlier connection already reported ${seen.incarnation} starts`,
       );
     }
     if (seen !== undefined && isOfAnotherCopy(seen, identity)) {
       return refuse(
         'superseded',
-        `${peer} may run on a copy of its data directory: the directory has been started ${incarnation} times, but its start number ${seen.incarnation} is not the one that was seen earlier`,
+        `${peer} may run on a copy of its data directory: the directory has been started ${incarnation} times, but the ID that it records for start number ${seen.incarnation} differs from the one seen earlier`,
       );
     }
     const known = this.#shown.get(peer)?.instanceId;

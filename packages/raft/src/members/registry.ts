@@ -211,7 +211,7 @@ export class Registry {
     const sealed = length > 0 && length <= PREAMBLE_BYTES_MAX ? await read(LENGTH_BYTES, length) : new Uint8Array();
     const body = unseal(sealed);
     const fields = body === undefined ? undefined : parseObject(body);
-    if (fields === undefined) throw new Error('the snapshot does not begin with a registry');
+    if (fields === undefined) throw new Error('the snapshot does not begin with a registry of the cluster members');
     const { clusterId, instances, addresses, removed, format, succession, origin } = fields as {
       clusterId: string | null;
       instances: [string, string][];

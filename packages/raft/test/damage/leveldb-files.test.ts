@@ -289,7 +289,7 @@ describe('messages for the operator', () => {
     [
       'a deleted write-ahead file',
       (directory) => removeMatching(path.join(directory, 'log'), /\.log$/),
-      /the log ends at index 120, but 180 was acknowledged/,
+      /the log ends at index 120, but index 180 was acknowledged/,
     ],
     ['a deleted snapshot', (directory) => removeMatching(directory, /^snapshot-/), /snapshot file .* is missing/],
     [

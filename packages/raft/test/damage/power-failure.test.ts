@@ -168,7 +168,7 @@ describe('where the power fails during a write, and what is not synced', () => {
       expect(places.length).toBeGreaterThan(15);
       for (const [place, from] of sample(places, 3).entries())
         expect(await openWith(withWal(form(before, from), ROOMS[place % 2])), `from ${from}`).toMatch(
-          /acknowledged|promised|missing/,
+          /acknowledged|has sent to other nodes|missing/,
         );
     },
     60_000,

@@ -492,7 +492,7 @@ describe('the disk', () => {
     await cluster.start(victim.id);
     const again = cluster.members.get(victim.id)!.node!;
     expect(again.driver.condition()).toBe('damaged');
-    expect(again.driver.conditionReason()).toMatch(/acknowledged|promised/);
+    expect(again.driver.conditionReason()).toMatch(/acknowledged|has sent to other nodes/);
     const sent: string[] = [];
     cluster.network.filter = (from, _to, payload) => {
       if (from === victim.id) sent.push(payload.kind);
@@ -909,7 +909,7 @@ describe('founding a cluster', () => {
     await cluster.clock.advance(3000);
     const misplaced = cluster.members.get(two.id)!.node!;
     expect(misplaced.driver.condition()).toBe('stopped');
-    expect(misplaced.driver.conditionReason()).toContain(`the data directory is that of ${one.id}`);
+    expect(misplaced.driver.conditionReason()).toContain(`the data directory belongs to member ${one.id}`);
   });
 
   test('stopping does not wait for ever for a disk that does not answer', async () => {

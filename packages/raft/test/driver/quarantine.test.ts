@@ -83,5 +83,5 @@ test('a recovered node is pending at every start until it is activated, and neve
 test('a directory that was recovered for another member does not start', async () => {
   const { driver } = nodeOf(await recovered('n3'), 'n1');
   expect(driver.condition()).toBe('stopped');
-  expect(driver.conditionReason()).toMatch(/is that of n3, not of n1/);
+  expect(driver.conditionReason()).toMatch(/belongs to member n3, not to n1/);
 });

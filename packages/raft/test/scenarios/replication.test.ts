@@ -90,7 +90,7 @@ describe('§5.4.2, figure 8', () => {
 
   test('and a leader that commits by counting is caught', () => {
     const cluster = figure8(true);
-    expect(() => electE(cluster)).toThrow(/completeness|state machine safety|conflicts below commit/);
+    expect(() => electE(cluster)).toThrow(/completeness|state machine safety|would overwrite a committed entry/);
   });
 
   test('it is committed with the first entry of the new term', () => {

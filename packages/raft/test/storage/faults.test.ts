@@ -396,7 +396,7 @@ describe('damage', () => {
     await write(store, 0, [], { term: 3, vote: 'n2' });
     made.disk.kill();
     made.disk.forgetBatches(1, { complains: false });
-    expect(await reasonOf(made)).toMatch(/vote, but term 3 was promised/);
+    expect(await reasonOf(made)).toMatch(/term and vote .* sent to other nodes \(term 3\)/);
   });
 
   test('a database that forgets that its last entry was replaced is refused', async () => {
@@ -408,7 +408,7 @@ describe('damage', () => {
     await made.clock.advance(20);
     made.disk.kill();
     made.disk.forgetBatches(1, { complains: false });
-    expect(await reasonOf(made)).toMatch(/another entry at index 2 than was acknowledged/);
+    expect(await reasonOf(made)).toMatch(/entry at index 2 differs from the one that was acknowledged/);
   });
 
   test('a snapshot alone proves that the directory was used', async () => {
@@ -454,7 +454,7 @@ describe('damage', () => {
       made.disk.kill();
       made.disk.flipBit({ file: 'marker' }, byte);
       made.disk.forgetBatches(2, { complains: false });
-      expect(await reasonOf(made), `byte ${byte}`).toMatch(/was promised/);
+      expect(await reasonOf(made), `byte ${byte}`).toMatch(/has sent to other nodes/);
     }
   });
 

@@ -13,7 +13,7 @@ export class FrozenState {
   #pending: IteratorResult<StateRecord | undefined, void>;
 
   constructor(state: TableState) {
-    if (state.copyOnWrite !== undefined) throw new Error('the state of this table is being read already');
+    if (state.copyOnWrite !== undefined) throw new Error('another snapshot of this table is being read already');
     this.#state = state;
     this.#copyOnWrite = new SavedRecords(++state.snapshotCount, state.index);
     this.#walk = walk(state, this.#copyOnWrite);

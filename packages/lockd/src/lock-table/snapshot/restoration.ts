@@ -187,7 +187,7 @@ export class Restoration {
     const seq = record[FIELD.answer.seq];
     // The table keeps no answers beyond the window, and memory grows with the largest `seq`.
     if (seq > session.answers.acked + this.#state.limits.window)
-      throw new InvalidRecord(record, 'its sequence number is outside the window');
+      throw new InvalidRecord(record, 'its sequence number is outside the window of unacknowledged operations');
     session.answers.set(seq, answerFrom(record));
   }
 
@@ -327,7 +327,7 @@ export class Restoration {
       yield;
       const holder = this.#roots.get(root);
       if (holder?.extra === undefined || request.extra === undefined)
-        throw new Error(`the snapshot lacks the hold of grant ${root}`);
+        throw new Error(`the snapshot lacks the hold of grant ${root}, which a reentrant acquire refers to`);
       request.extra.root = holder;
       holder.extra.children.push(request);
     }
@@ -338,7 +338,7 @@ export class Restoration {
     const work = workFrom(record);
     if (work.type === 'clear' || work.type === 'revisit') {
       const session = state.sessions.get(work.session);
-      if (session === undefined) throw new Error('the snapshot has work for an unknown session');
+      if (session === undefined) throw new Error('the snapshot has pending work for an unknown session');
       // Clearing finally deletes the session. If the session were alive, its nonce would still refer to it.
       if (work.type === 'clear' && !session.isDead) throw new InvalidRecord(record, 'the session is alive');
       state.work.push({ ...work, session });
@@ -375,7 +375,7 @@ function problemOf(
   if (!isGranted && (flags & HELD) !== 0) return 'a waiting request has the flags of a grant';
   if (extra === undefined && (flags & HELD) !== 0) return 'fields are missing';
   if (session instanceof KeyedLock && (handle !== KEYED_HANDLE || extra === undefined || (flags & HELD) !== 0))
-    return 'a keyed lock cannot have this request';
+    return 'the handle, flags or fields of this request are invalid for a keyed lock';
   // A re-entry needs no slot of its own: it shares that of its permit.
   const needsSlot = isGranted && (flags & FLAG.mode) === MODE.permit && (flags & FLAG.reentry) === 0;
   if (needsSlot && (extra?.slot ?? 0) === 0) return 'a permit needs a slot';

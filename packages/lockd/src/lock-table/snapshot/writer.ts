@@ -35,7 +35,8 @@ export class TableSnapshotWriter {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     while (bytes.length - position >= BLOCK_HEADER_BYTES) {
       const length = view.getUint32(position);
-      if (length > MAX_BLOCK_BYTES) throw new Error(`a block of the snapshot claims ${length} bytes`);
+      if (length > MAX_BLOCK_BYTES)
+        throw new Error(`a block of the snapshot claims ${length} bytes, more than the maximum block size`);
       const start = position + BLOCK_HEADER_BYTES;
       if (bytes.length < start + length) break;
       this.#takeBlock(decodeBlock(bytes.subarray(start, start + length), view.getUint32(position + 4)));
