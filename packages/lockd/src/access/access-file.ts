@@ -79,7 +79,7 @@ export class AccessFile {
     const listed = proven === undefined ? this.#proofs.get(bareToken(token).toLowerCase()) : undefined;
     if (listed !== undefined)
       this.warnOnce(
-        `line ${listed.line}: a client has sent the "sha256" of "${listed.credential.name}" as its auth token. The file needs the hash, and the client the token: lockd credential NAME generates both`,
+        `line ${listed.line}: a client has sent the "sha256" of "${listed.credential.name}" as its auth token. The file needs the hash, but the client must send the token itself: lockd credential NAME generates both`,
       );
     return proven;
   }

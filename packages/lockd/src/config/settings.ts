@@ -185,7 +185,9 @@ export const NODE_SETTINGS: NodeSettings = {
         : ifGiven(join, (members) => membersProblem('--join', members)),
   },
   found: {
-    ...switchSetting(flag('--found', 'bootstrap with a majority of the initial members; use once, on one node')),
+    ...switchSetting(
+      flag('--found', 'bootstrap a new cluster with only a majority of the initial members; use once, on one node'),
+    ),
     check: ({ found, join }) =>
       found === true && join !== undefined
         ? '--found bootstraps a new cluster, and --join joins an existing one: use only one of them'
@@ -223,7 +225,7 @@ export const NODE_SETTINGS: NodeSettings = {
   },
   electionTimeoutMs: {
     flags: [
-      flag('--election-timeout <MS>', 'start an election after one to two times this long without a leader', {
+      flag('--election-timeout <MS>', 'time without a leader before an election starts; randomized up to twice this', {
         default: String(DEFAULTS.electionTimeoutMs),
       }),
     ],
@@ -320,7 +322,7 @@ export const NODE_SETTINGS: NodeSettings = {
     flags: [
       flag(
         '--allow-origin <URL>',
-        'comma-separated web origins that may use the HTTP API, and WebSocket if no auth token is required',
+        'comma-separated web origins that may use the HTTP API; also applies to WebSocket if no auth token is required',
       ),
     ],
     isClusterFlag: true,
@@ -372,7 +374,7 @@ export const NODE_SETTINGS: NodeSettings = {
       const read = readSecrets(secret);
       if ('problem' in read) return `--secret ${read.problem}`;
       return asksForToken(configuration) || (clientTls ?? peerTls) !== undefined
-        ? '--secret replaces auth tokens and certificate files: use either the secret or those'
+        ? '--secret replaces auth tokens and certificate files: do not combine it with them'
         : undefined;
     },
   },

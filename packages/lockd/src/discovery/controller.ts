@@ -145,7 +145,7 @@ export class Controller {
       status: () => this.status(),
       turnAway: () => {
         this.#wake();
-        return this.report().reason ?? 'this instance runs no node, and the leader that it knows cannot be reached';
+        return this.report().reason ?? 'this instance runs no node, and cannot reach the last known leader';
       },
       control: (op, args, connection) =>
         this.#control(op, args, connection).catch((error: unknown) => refused('failed', (error as Error).message)),
@@ -481,7 +481,8 @@ export class Controller {
     const request = seatRequestIn(args);
     if (request === undefined) return refused('invalid', 'the request is malformed');
     // The address may belong to another instance by now.
-    if (args['clusterId'] !== this.#cluster?.id) return refused('another-cluster', 'it is not in this cluster');
+    if (args['clusterId'] !== this.#cluster?.id)
+      return refused('another-cluster', 'the contacted instance is not in this cluster');
     const seat = record?.cluster.id === args['clusterId'] ? service?.seats?.[op](request) : undefined;
     if (service === undefined || seat === undefined)
       return refused('not-leader', 'it is not the leader', { leader: this.#ownTarget()?.leader });

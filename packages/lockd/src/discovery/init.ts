@@ -295,7 +295,7 @@ class Init {
       notify(
         index === 0
           ? 'No log has survived. All `once` records are lost, so completed work may run again.'
-          : `Recovering from the log of ${address}. \`once\` work that was completed after its entry ${index} may run again.`,
+          : `Recovering from the log of ${address}. \`once\` jobs that were completed after entry ${index} of that log may run again.`,
       );
     const above = Math.max(...instances.flatMap(({ report, remains }) => [report.index, remains?.index ?? 0]));
     const family = this.#lostCluster(instances.map(({ report }) => report))?.family ?? replaces;

@@ -80,7 +80,7 @@ export function clusterOf(
         if (state !== 'pending') return state;
         await pause(POLL_MS);
       }
-      throw new LockdError('LOCKD_CLOSED', 'the client was closed before the cluster had settled', {
+      throw new LockdError('LOCKD_CLOSED', 'the client was closed while settled() was waiting for the cluster', {
         retryable: false,
         outcome: 'not-applied',
       });

@@ -56,7 +56,7 @@ function parsePort(given: unknown, what: string): number | undefined {
   const port = typeof given === 'string' && /^\s*\d+\s*$/.test(given) ? Number(given) : given;
   if (typeof port === 'number' && Number.isInteger(port) && port >= 1 && port <= MAX_PORT) return port;
   throw new ConfigurationError(
-    `${what} must be a whole number from 1 to ${MAX_PORT}, because the peer port is ${PEER_PORT_OFFSET} higher`,
+    `${what} must be a whole number from 1 to ${MAX_PORT}, because the peer port is this port plus ${PEER_PORT_OFFSET}`,
   );
 }
 

@@ -67,7 +67,7 @@ export class PortSocket extends EventEmitter<PortSocketEvents> implements FrameS
   }
 
   send(frame: Uint8Array | string): void {
-    invariant(typeof frame !== 'string', 'no text frames go between threads');
+    invariant(typeof frame !== 'string', 'frames between threads must be binary');
     if (this.#readyState !== SOCKET_OPEN) return;
     this.#sentBytes += frame.length;
     // Send a copy. Sending a view would copy the whole buffer behind it, and codecs cut many frames from one buffer.

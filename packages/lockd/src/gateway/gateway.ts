@@ -130,7 +130,7 @@ export class Gateway {
     metrics.gauge('lockd_connections', 'Client connections to this node.', () => this.#connections.size);
     metrics.gauge(
       'lockd_table_budget_bytes',
-      'Memory limit of the lock table on the smallest member.',
+      'Memory limit of the lock table: the lowest limit among the members.',
       () => this.memory.budgetBytes,
     );
     this.#framesReceived = metrics.counter('lockd_frames_received_total', 'WebSocket frames received from clients.');

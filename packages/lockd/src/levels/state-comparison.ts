@@ -57,7 +57,7 @@ export class StateComparison {
     const { metrics } = dependencies;
     this.#equal = metrics.counter(
       'lockd_states_equal_total',
-      'Corruption checks by this leader in which a majority had equal lock tables.',
+      'Corruption checks by this leader in which a majority of the members had identical lock tables.',
     );
     this.#different = metrics.counter(
       'lockd_states_different_total',

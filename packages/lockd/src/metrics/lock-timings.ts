@@ -33,7 +33,7 @@ export class LockTimings {
     );
     this.#holds = metrics.histogram(
       'lockd_hold_seconds',
-      'Time from a grant to its end, for grants since this node started. Only the leader records it.',
+      'How long a lock was held, for locks granted since this node started. Only the leader records it.',
       BUCKETS,
     );
     const ended = (cause: string): Counter =>

@@ -76,7 +76,7 @@ export class MetricsRegistry {
   /** `bounds` are the inclusive upper bounds of the buckets, in ascending order and without `Infinity`. */
   histogram(name: string, help: string, bounds: readonly number[], labels: Labels = {}): Histogram {
     const ascends = bounds.every((bound, at) => Number.isFinite(bound) && bound > (bounds[at - 1] ?? -Infinity));
-    invariant(ascends, `the buckets of ${name} are finite and ascend`);
+    invariant(ascends, `the buckets of ${name} must be finite and in ascending order`);
     const histogram = new Histogram(bounds);
     this.#declare({ name, type: 'histogram', help }, labels, () => histogramLines(name, labels, histogram));
     return histogram;
@@ -114,7 +114,7 @@ export class MetricsRegistry {
     const { name, type, help } = description;
     const family = this.#families.get(name) ?? { ...description, series: new Map() };
     const key = labelText(labels);
-    invariant(family.type === type && family.help === help, `${name} has one type and one help text`);
+    invariant(family.type === type && family.help === help, `${name} must have only one type and one help text`);
     invariant(!family.series.has(key), `${name}${key} is declared once`);
     family.series.set(key, lines);
     this.#families.set(name, family);

@@ -28,7 +28,10 @@ export class NodeSink implements TableSink, StateMachineEvents {
   readonly #clock: Pick<Clock, 'nowMs'>;
 
   constructor(leases: LeaseManager, clock: Pick<Clock, 'nowMs'>, metrics: MetricsRegistry) {
-    this.#grants = metrics.counter('lockd_grants_total', 'Grants applied by this node, including repeated responses.');
+    this.#grants = metrics.counter(
+      'lockd_grants_total',
+      'Lock grants applied by this node. A grant counts again if its response is repeated.',
+    );
     this.#leases = leases;
     this.#clock = clock;
   }

@@ -278,7 +278,7 @@ export function refusalOf(
           reason: `${printable(theirs.name, 'name')} is not a member of the cluster that ${own.name} knows: ${
             isNodeName(theirs.name)
               ? `add it with lockd member add ${theirs.name} --peer HOST:PORT, or check --initial-cluster`
-              : 'no node can have this name'
+              : 'this is not a valid node name'
           }`,
         };
   }

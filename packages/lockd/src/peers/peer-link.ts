@@ -63,7 +63,7 @@ export class PeerLink {
       this.failure = error.message;
     });
     socket.on('close', () => {
-      if (this.state === 'handshake') this.failure ??= 'closed before the handshake: is that its peer port?';
+      if (this.state === 'handshake') this.failure ??= 'closed before the handshake: is the address a peer port?';
       this.#end();
     });
   }

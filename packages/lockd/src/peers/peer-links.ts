@@ -315,7 +315,7 @@ export class PeerLinks {
     if (hello.isApart === true) this.#sawCopy(peer, hello);
     if (link.isInbound && hello.to === own.name) dependencies.handler.onSought?.();
     if (this.#isApart && link.isInbound) {
-      link.goodbye('this node may be a copy, and waits until a peer dials it at its new address');
+      link.goodbye('this node may be a copy of a member, and waits until a peer dials it at its new address');
       return;
     }
     if (!link.isInbound && (!peer.dials || this.#isApart)) {
@@ -370,7 +370,7 @@ export class PeerLinks {
         this.#askedMs.delete(rival);
         this.#sawCopy(peer, hello);
         const address = peer.hello?.peer ?? 'another address';
-        const reason = `${peer.name} already runs at ${address}, so this may be a copy of its data directory`;
+        const reason = `${peer.name} already runs at ${address}, so the new node may use a copy of its data directory`;
         // The existing link stays as it is.
         this.#refuse(link, undefined, peer.name, 'already-running', reason);
       } else if (clock.nowMs() - askedMs >= PEER_LIMITS.rivalTimeoutMs) this.#onHello(link, hello, true);

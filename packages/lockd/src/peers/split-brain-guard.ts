@@ -120,7 +120,7 @@ export class SplitBrainGuard {
       return initial.includes(member) && 2 * voters.filter((voter) => !initial.includes(voter)).length > voters.length;
     });
     if (risky.length === 0) return undefined;
-    return `a quorum without any initial member is possible, so ${risky.join(', ')} would bootstrap a second cluster after a restart with empty data directories. Restart ${risky.join(', ')} with --join instead of --initial-cluster`;
+    return `a quorum without any initial member is possible. If restarted with empty data directories, ${risky.join(', ')} would bootstrap a second cluster while this one keeps running. Restart ${risky.join(', ')} with --join instead of --initial-cluster`;
   }
 
   #raiseAlarm(clusterId: string, { name, peer }: PeerHello): void {

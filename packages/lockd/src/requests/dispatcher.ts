@@ -34,7 +34,8 @@ import { isProblem } from './validation.ts';
 
 /** Unacknowledged operations that each session may have, however full the table is. */
 const FEW_ANSWERS = 8;
-const TOO_MANY_ANSWERS = 'the lock table has no room for more unacknowledged answers: send fewer operations at a time';
+const TOO_MANY_ANSWERS =
+  'the lock table has no room for more answers that the client has not acknowledged: send fewer operations at a time';
 
 /**
  * Bytes to expect for the answer to an operation that adds no other state. The table keeps it until the client acknowledges it. `skipped` is the distance from

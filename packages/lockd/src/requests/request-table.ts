@@ -399,7 +399,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
       const at = REQUEST['redis-acquire'];
       const names = keyedNamesOf(message[at.names]);
       const leaseMs = message[at.leaseMs] === null ? 0 : keyedLease(message[at.leaseMs]);
-      if (leaseMs === 0 && names.length > 1) throw new Invalid('a lock without expiry has only one name');
+      if (leaseMs === 0 && names.length > 1) throw new Invalid('a lock without expiry must have only one name');
       return [OP.redisAcquire, session, epoch, seq, acked, names, redisValueOf(message[at.value]), leaseMs];
     },
   },

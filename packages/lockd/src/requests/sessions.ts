@@ -208,7 +208,7 @@ export class Sessions {
     for (const nonce of [...this.#closedBeforeOpen.keys()]) this.#onOpenApplied(nonce);
     for (const local of [...this.#attached.values()]) {
       const epoch = table.epochOf(local.session);
-      if (epoch === undefined) this.sessionEnded(local.session, 'ended while this node was behind');
+      if (epoch === undefined) this.sessionEnded(local.session, 'ended while this node was behind the leader');
       else if (epoch > local.epoch) this.#dropLocal(local);
       else if (table.isEnding(local.session)) this.sessionEnding(local.session);
       else this.#pushReattach(local);
@@ -231,7 +231,7 @@ export class Sessions {
     for (const pending of [...this.#opening.values()]) {
       this.#forgetOpening(pending.nonce);
       pending.isStale = true;
-      const text = 'the leader changed meanwhile: open again with the same nonce';
+      const text = 'the leader changed meanwhile: open the session again with the same nonce';
       pending.responder.sendError(0, pending.id, 'LOCKD_NO_QUORUM', text, 'unknown', true);
     }
   }

@@ -205,7 +205,7 @@ export function redisValueOf(value: string): string {
 
 export function onceKeyOf(value: unknown): string {
   if (typeof value !== 'string' || value.length === 0 || value.length > MAX_ONCE_KEY_LENGTH) {
-    throw new Invalid(`a key of once must be a string of 1 to ${MAX_ONCE_KEY_LENGTH} characters`);
+    throw new Invalid(`the key of a once job must be a string of 1 to ${MAX_ONCE_KEY_LENGTH} characters`);
   }
   return escapeLoneSurrogates(value);
 }
@@ -234,7 +234,8 @@ export function optionsOf(value: unknown, seq: number, level: number): Options {
   const mode = options.mode ?? 'exclusive';
   if (mode !== 'exclusive' && mode !== 'shared') throw new Invalid('mode must be exclusive or shared');
   const limit = (options.permits ?? null) === null ? 0 : permits(options.permits);
-  if (limit > 0 && mode === 'shared') throw new Invalid('a permit is neither shared nor exclusive: leave out mode');
+  if (limit > 0 && mode === 'shared')
+    throw new Invalid('a semaphore permit is neither shared nor exclusive: leave out mode');
   const steal = flag(options.steal, 'steal');
   if (steal && (limit > 0 || mode === 'shared')) throw new Invalid('only an exclusive request can steal');
   const first = [

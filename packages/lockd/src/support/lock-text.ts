@@ -96,7 +96,9 @@ export function explain(names: readonly NameInfo[], nowMs: number): string[] {
       const perhaps = wait?.isCertain === true ? '' : ', possibly in an unrelated task';
       if (wait !== undefined) sentences.push(`${who} is itself waiting for ${printable(wait.name, 'name')}${perhaps}.`);
       else if (info.holderCount === 1 && holder.waitsFor !== undefined)
-        sentences.push(`${who} also has a request in the queue, which is harmless unless one task made both.`);
+        sentences.push(
+          `${who} also has a request in the queue, which is harmless unless the task that holds the lock made it.`,
+        );
     }
   }
   if (names[0] !== undefined) sentences.push(...jobsOf(names[0]));
@@ -118,7 +120,7 @@ function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo
   if (latch !== undefined) {
     const keys = keyList(latch.keys.slice(0, KEYS_SHOWN), latch.counted);
     sentences.push(
-      `The latch of this name has counted ${latch.counted} (${keys}), and resets in ${durationText(latch.restMs)}.`,
+      `The latch of this name has a count of ${latch.counted} (${keys}), and resets in ${durationText(latch.restMs)}.`,
     );
   }
   return sentences;

@@ -178,7 +178,7 @@ export class TestCluster {
     const rival = await this.#connectRival();
     const { holders } = await this.advanceUntil(rival.inspect(name));
     if (holders.length === 0)
-      throw new Error(`cannot lose ${JSON.stringify(name)}, because nobody holds it: acquire it first`);
+      throw new Error(`cannot simulate the loss of ${JSON.stringify(name)}, because nobody holds it: acquire it first`);
     const lock = await this.advanceUntil(rival.acquire(name, { steal: true }));
     await this.advanceUntil(lock.release());
     await this.#time.settle();

@@ -28,9 +28,11 @@ test('a node that waits for the initial members reports why they are unreachable
     ...{ driver, transport: { failures: () => failures }, table: { counters: () => ({}) } },
     ...{ configuration: { initialCluster: new Map() }, software: {} },
   } as unknown as ConstructorParameters<typeof Health>[0]);
-  expect(health.status([]).reason).toMatch(/^waiting for n2\. Start them/);
+  expect(health.status([]).reason).toMatch(/^waiting for n2\. Start the missing members/);
   failures.push('n2: certificate has expired');
-  expect(health.status([]).reason).toMatch(/^cannot reach n2: certificate has expired; waiting for n2\. Start them/);
+  expect(health.status([]).reason).toMatch(
+    /^cannot reach n2: certificate has expired; waiting for n2\. Start the missing members/,
+  );
 });
 
 test('a member that starts without its data suggests restoring the data before replacing it', () => {

@@ -94,7 +94,7 @@ describe('a hello of an unknown node, or of an older node', () => {
       )?.reason;
     expect(reasonFor('n4')).toContain('lockd member add n4 ');
     expect(reasonFor('x; reboot\n\u001b[2J')).toBe(
-      String.raw`"x; reboot\n\u001b[2J" is not a member of the cluster that n1 knows: no node can have this name`,
+      String.raw`"x; reboot\n\u001b[2J" is not a member of the cluster that n1 knows: this is not a valid node name`,
     );
   });
 });

@@ -379,7 +379,9 @@ describe('what cannot be is refused in so many words', () => {
   test('a loss without a holder, permits that are to be late, a leader to be killed where none is', async () => {
     const cluster = await start();
     const client = await cluster.connect();
-    await expect(cluster.loseLock('invoice:7')).rejects.toThrow('cannot lose "invoice:7", because nobody holds it');
+    await expect(cluster.loseLock('invoice:7')).rejects.toThrow(
+      'cannot simulate the loss of "invoice:7", because nobody holds it',
+    );
     await client.semaphore('api', { limit: 2 }).acquire();
     await expect(cluster.delayGrant('api', '1s')).rejects.toMatchObject({ code: 'LOCKD_KIND_MISMATCH' });
     await cluster.killLeader();

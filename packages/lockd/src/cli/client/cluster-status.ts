@@ -169,7 +169,7 @@ function whyUnreachable(client: string | null, answer: NodeAnswer | undefined): 
     return 'not queried, because its address has no TLS: start it with --advertise-client wss://…';
   // All nodes that listen on a wildcard address advertise 127.0.0.1.
   return answer.isReachable
-    ? `${answer.status.name} responds at that address: start this member with --advertise-client and its own address`
+    ? `${answer.status.name} responds at that address: start this member with --advertise-client set to its own address`
     : answer.reason;
 }
 

@@ -29,7 +29,7 @@ export async function backup(path: string | undefined, settings: Settings): Prom
   if (path === undefined || path === '') throw usage('the file name is missing, as in: lockd backup locks.backup');
   if (settings.flag('inspect')) return inspectBackup(path, settings);
   if (path === STDOUT && (settings.isJson || process.stdout.isTTY))
-    throw usage(`the backup itself goes to stdout: ${settings.isJson ? 'omit -o json' : 'lockd backup - > FILE'}`);
+    throw usage(`the backup itself goes to stdout: ${settings.isJson ? 'omit -o json' : 'use lockd backup - > FILE'}`);
   const problem = newPathProblem(path, 'file');
   // Only warn: a backup with an odd name is better than none.
   if (problem !== undefined) printError(`lockd: ${problem}`);

@@ -54,7 +54,7 @@ export async function history(name: string, settings: Settings): Promise<number>
   const original = unescaped(name);
   if (original !== name && hasHolds(await read(original))) noteQuoting(original, 'has a history');
   else if (name.includes('*'))
-    printError('lockd: history takes one name, not a pattern: lockd top and lockd ls list names');
+    printError('lockd: history takes one name, not a pattern: to find names, use lockd top or lockd ls');
   return EXIT.ok;
 }
 
@@ -85,7 +85,7 @@ function describeHistory(found: LockHistory, at: Period | undefined, wallMs: num
   ];
   if (!hasHolds(found)) lines.push('  none recorded');
   if (found.isMore) lines.push('Earlier holds are not shown: use --limit or --at.');
-  lines.push('Not recorded: holds of a second or less that ended normally and kept nobody waiting over a second.');
+  lines.push('A hold is not recorded if it lasted at most 1 s, ended normally, and made nobody wait more than 1 s.');
   for (const gap of gaps.slice(0, GAPS_SHOWN))
     lines.push(
       gap.since === 0
@@ -94,7 +94,9 @@ function describeHistory(found: LockHistory, at: Period | undefined, wallMs: num
     );
   if (gaps.length > GAPS_SHOWN) lines.push(`There are ${gaps.length - GAPS_SHOWN} earlier gaps: -o json lists them.`);
   if (missingNodes.length > 0)
-    lines.push(`The records of ${missingNodes.join(', ')} are missing: no response, or a version before 0.3.0.`);
+    lines.push(
+      `The records of ${missingNodes.join(', ')} are missing: each did not respond, or runs a version before 0.3.0.`,
+    );
   return lines;
 }
 

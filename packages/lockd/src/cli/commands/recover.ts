@@ -190,10 +190,10 @@ function printLosses(path: string, source: RecoverySource, pauseMs: number, sett
     `Recovering a new cluster from ${path}: entry ${index} of cluster ${source.clusterId ?? '(not known)'}${when}.`,
     `Lost: all sessions (${sessions} are known), all locks (${held} held) and all waiting requests (${waiting}).`,
     `Kept: ${completions} records of completed \`once\` jobs, and all reservations (periods in which a lock is not granted, such as minHold and lockDelay).`,
-    ...(header === undefined ? [] : ['Work of `once` that was finished after the backup will run again.']),
+    ...(header === undefined ? [] : ['`once` jobs that were completed after the backup will run again.']),
     ...(coverage.longestKeyedLeaseMs === undefined ? [] : ['Each keyed lock stays reserved for its full lease.']),
     ...withoutExpiry.map(
-      (name) => `Reserved until lockd release --force, because its lock had no expiry: ${printable(name, 'name')}`,
+      (name) => `This lock had no expiry, and is reserved until lockd release --force: ${printable(name, 'name')}`,
     ),
     ...pauseAssumptions(coverage),
   );
@@ -230,7 +230,7 @@ function nextSteps(
           `  3. Promote them: ${others.map((other) => `lockd member promote ${other} --wait`).join('; ')}`,
         ]),
     isSuccessor
-      ? 'Clients of the old cluster switch to the new one automatically. Restart those with an SDK of version 0.1.'
+      ? 'Clients of the old cluster switch to the new one automatically. Restart any that use SDK version 0.1.'
       : 'Applications that ran with the old cluster refuse the new one until they are restarted.',
   ];
 }

@@ -77,7 +77,7 @@ function permitHolder({ name, kind, holders, holderCount }: NameInfo, named: str
   if (holder !== undefined && matches.length === 1) return holder;
   if (named !== undefined && matches.length === 0 && holderCount > holders.length)
     throw new CommandFailure(
-      `session ${named} is not among the ${holders.length} oldest of the ${holderCount} holders of ${shown}, and --holder can select only those. To free all locks of a session, run: lockd sessions end ID`,
+      `session ${named} is not among the ${holders.length} oldest of the ${holderCount} holders of ${shown}, and --holder can select only one of the oldest. To free all locks of a session, run: lockd sessions end ID`,
       EXIT.failed,
     );
   const problem =

@@ -48,7 +48,7 @@ export async function endSession(given: string, settings: Settings): Promise<num
   else
     print(
       `${info.ending === undefined ? 'Ending' : 'Already ending'} the session of ${ownerText(info)}: ${info.held} held, ${info.waiting} waiting.`,
-      `Its waits are cancelled. Its locks are free when the client closes the session, or within ${durationText(freeInMs)}, plus any lockDelay.`,
+      `Its waiting requests are cancelled. Its locks become free when the client closes the session, or within ${durationText(freeInMs)}, plus any lockDelay.`,
       'The application can open a new session and acquire locks again.',
     );
   return EXIT.ok;

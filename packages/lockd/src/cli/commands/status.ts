@@ -125,7 +125,7 @@ export function describeUpgrade(nodes: readonly StatusRow[], leader: string | nu
     return `An upgrade is not finished. The version of ${listOf(running)} is not known: try again.`;
   if (missing.length > 0)
     return `An upgrade is not finished, because ${listOf(missing)} cannot be reached. Start it. If it is permanently lost, remove it with lockd member remove.`;
-  return 'All members are upgraded. You can roll back to the earlier version until a day after the last upgrade, or until you run lockd finish-upgrade.';
+  return 'All members are upgraded. You can roll back to the earlier version until a day after the last member was upgraded, or until you run lockd finish-upgrade.';
 }
 
 /** Embedded instances never raise their cluster level by themselves. */

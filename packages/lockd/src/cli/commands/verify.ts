@@ -48,7 +48,7 @@ function describe(dataDir: string, verdict: Awaited<ReturnType<typeof verifyDire
         `  instance ${verdict.instanceId} of cluster ${verdict.clusterId ?? '(not known yet)'}, started ${verdict.starts} times`,
         `  term ${verdict.term}, log to index ${verdict.lastIndex}, snapshot at ${verdict.snapshotIndex}, ${verdict.entries} entries after it`,
         `  ${verdict.files} files, ${(verdict.byteLength / 1_048_576).toFixed(1)} MiB`,
-        ...verdict.leftovers.map((name) => `  left over, removed at the next start: ${name}`),
+        ...verdict.leftovers.map((name) => `  left over, will be removed at the next start: ${name}`),
         ...(verdict.quarantine === undefined
           ? []
           : [
