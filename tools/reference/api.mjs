@@ -37,7 +37,7 @@ export async function apiPages() {
       `The entry points besides [\`lockd/client\`](client.md): ${[...others.map(({ name }) => name), 'lockd/service'].map((name) => `[${code(name)}](${anchorOf(`Module ${name}`)})`).join(', ')}.`,
       ...others.flatMap((module) => [`## Module ${module.name}`, ...page.module(module, '###')]),
       '## Module lockd/service',
-      'A node without listeners and data directory, for simulators that bring their own network, disk and time. The type declarations have the details.',
+      'The parts of a node, for use in a simulator. They open no ports and no data directory: the caller supplies the network, the disk and the clock. See the type declarations for details.',
       table(
         ['Export', 'Description'],
         sorted(serviceExports).map((each) => [code(each.name), page.summary(each.signatures?.[0] ?? each)]),

@@ -98,8 +98,8 @@ interface Pending extends Validated {
 /**
  * The requests for keyed locks at this node. They need no session. Each becomes a command, which is proposed again if it may have been lost.
  *
- * A client counts `validMs` from when it sent its request. After a wait, this node cannot know when the lease began. So it extends the lease before it answers,
- * by the time since the request arrived and a sixth of that for clock drift (docs/protocol.md, "Keyed locks").
+ * A client counts `validMs` from when it sent its request. After a wait, this node cannot know when the lease began. So it restarts the lease before it answers,
+ * and lengthens it by a sixth of the time since the request arrived, for clock drift (docs/protocol.md, "Keyed locks").
  */
 export class KeyedRequests {
   readonly #dependencies: KeyedDependencies;
