@@ -239,7 +239,7 @@ export abstract class Member {
   protected conditioned(condition: NodeCondition, reason: string): void {
     const { checker, counters } = this.#context;
     this.log('is', () => `${condition}${reason === '' ? '' : `: ${reason}`}`, condition.length);
-    if (/knows a later start|was acknowledged/.test(reason)) counters.add('rolled-back directory refused');
+    if (/with a newer copy|was acknowledged/.test(reason)) counters.add('rolled-back directory refused');
     if (condition === 'damaged') {
       counters.add('damaged node refused');
       checker.refused(this.id, reason);

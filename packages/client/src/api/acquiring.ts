@@ -232,7 +232,9 @@ export class Acquiring {
     let reenter: number[];
     if (reentrant === true) {
       if (!this.#holding.isKnown)
-        throw invalid('`reentrant: true` needs Node.js and `trackHolding`: otherwise pass the lock as `reentrant`');
+        throw invalid(
+          '`reentrant: true` needs Node.js, and the `connect` option `trackHolding` must not be false: otherwise set `reentrant` to the lock object that you already hold',
+        );
       reenter = held.filter((hold) => hold.isOn(wireName)).map((hold) => hold.handle);
     } else {
       if (!(reentrant instanceof HeldLock)) throw invalid('`reentrant` must be a held lock or true');

@@ -150,8 +150,8 @@ export class KeyedLocks {
   }
 
   /**
-   * Makes the lock last at least `lease` from now. It never shortens a lease. Rejects with LOCKD_NOT_HELD if the key
-   * does not hold the lock.
+   * Makes the lock last at least `lease` from now. It never shortens a lease. Rejects with LOCKD_NOT_HELD if the lock
+   * that was acquired with this secret key has ended, or was never granted.
    */
   async extend(name: string, key: string, lease: Duration, options?: CallOptions): Promise<KeyedLock> {
     const wireName = this.#parts.names.wire(name);

@@ -276,7 +276,7 @@ ${EXIT_CODES_HELP}`,
   }),
   command({
     name: 'sessions end',
-    summary: 'end a session; its locks are released when the client closes the session or the TTL expires',
+    summary: 'stop renewing a session; its locks are released when its client gives them up, or when its TTL expires',
     arguments: ['<ID>'],
     flags: [REASON, ...CONNECTION, OUTPUT],
     load: async () => (await import('./commands/sessions.ts')).endSession,

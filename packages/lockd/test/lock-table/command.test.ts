@@ -147,7 +147,11 @@ describe('requests from the wire', () => {
     ['a handle from the future', ['cancel', 1, 3, 0, 3], 'LOCKD_INVALID: a handle must be the seq of an earlier'],
     ['a fraction', ['acquire', 1.5, 1, 0, 'a', 0], 'LOCKD_INVALID: an operation must begin'],
     ['an unknown mode', ['acquire', 1, 1, 0, 'a', 0, null, { mode: 'x' }], 'LOCKD_INVALID: mode'],
-    ['shared permits', ['acquire', 1, 1, 0, 'a', 0, null, { mode: 'shared', permits: 2 }], 'LOCKD_INVALID: a permit'],
+    [
+      'shared permits',
+      ['acquire', 1, 1, 0, 'a', 0, null, { mode: 'shared', permits: 2 }],
+      'LOCKD_INVALID: a semaphore permit',
+    ],
     ['too many slots', ['acquire', 1, 1, 0, 'a', 0, null, { permits: 1e6 }], 'LOCKD_INVALID: a semaphore has at most'],
     [
       'a shared steal',
@@ -174,7 +178,7 @@ describe('requests from the wire', () => {
       ['acquire-all', 1, 1, 0, Array.from({ length: 65 }, (_, i) => `n${i}`), 0],
       'LOCKD_INVALID: acquire-all takes 1 to 64',
     ],
-    ['a key of once too long', ['complete', 1, 2, 0, 1, 'k'.repeat(513), 1], 'LOCKD_INVALID: a key of once'],
+    ['a key of once too long', ['complete', 1, 2, 0, 1, 'k'.repeat(513), 1], 'LOCKD_INVALID: the key of a once job'],
     ['a record kept too long', ['complete', 1, 2, 0, 1, 'k', 367 * 86_400_000], 'LOCKD_INVALID: a completion record'],
     [
       'too many handles',

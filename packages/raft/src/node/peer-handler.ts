@@ -115,7 +115,7 @@ export class PeerHandler implements TransportHandler {
     const objection = isElsewhere
       ? reason
       : isOlder
-        ? `${peer} knows a later start of this data directory: ${reason}`
+        ? `${peer} has been in contact with a newer copy of this data directory: ${reason}`
         : `${peer} refuses this node: ${reason}`;
     // A leader has a majority. And if this node is in contact with a leader, most others accept it as the member. Then
     // the refusing peer has met a copy.

@@ -518,7 +518,9 @@ describe('the disk', () => {
     // The peers have seen this start's number before; a second start of the copy would be the number they know.
     await cluster.clock.advance(1000);
     expect(rolledBack.driver.condition()).toBe('joining');
-    expect(rolledBack.driver.conditionReason()).toMatch(/^n\d knows a later start of this data directory: /);
+    expect(rolledBack.driver.conditionReason()).toMatch(
+      /^n\d has been in contact with a newer copy of this data directory: /,
+    );
     // It comes back, now in doubt.
     cluster.network.heal();
     await cluster.clock.advance(1000);
