@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto';
+import { createSocket, type Socket } from 'node:dgram';
 import { createServer } from 'node:net';
 
 /** Ports on loopback that were free a moment ago, all different. */
@@ -15,10 +16,32 @@ export async function freePorts(count: number): Promise<number[]> {
 export async function neighbouringPorts(count: number): Promise<number> {
   for (let tries = 0; tries < 1000; tries++) {
     const first = randomInt(12_000, 32_000 - count);
-    const areFree = await Promise.all(Array.from({ length: count }, (_, place) => isFree(first + place)));
-    if (!areFree.includes(false)) return first;
+    if (await claim(Array.from({ length: count }, (_, place) => first + place))) return first;
   }
   throw new Error(`no ${count} neighbouring ports are free between 12000 and 31999`);
+}
+
+/**
+ * Claims all of these ports for 30 s, or none, so that tests in other processes do not choose them before their servers
+ * listen. A claim is a UDP socket with the same number, as in the fault harness.
+ */
+async function claim(ports: readonly number[]): Promise<boolean> {
+  const sockets: Socket[] = [];
+  const release = (): void => {
+    for (const socket of sockets) socket.close();
+  };
+  for (const port of ports) {
+    const socket = createSocket('udp4').unref();
+    sockets.push(socket);
+    const isBound = await new Promise<boolean>((resolve) => {
+      socket.once('error', () => resolve(false)).bind(port, '127.0.0.1', () => resolve(true));
+    });
+    if (isBound && (await isFree(port))) continue;
+    release();
+    return false;
+  }
+  setTimeout(release, 30_000).unref();
+  return true;
 }
 
 function isFree(port: number): Promise<boolean> {
