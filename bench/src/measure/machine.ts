@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, fdatasyncSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
 import { arch, availableParallelism, cpus, platform, release, totalmem } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { pause } from '../processes/children.ts';
 import { median } from './statistics.ts';
 
 /** The machine on which the figures were taken. Without it they say nothing. */
@@ -55,7 +55,7 @@ async function measureBusyPercent(): Promise<number> {
   const busyMs = (): number =>
     cpus().reduce((sum, { times }) => sum + times.user + times.nice + times.sys + times.irq, 0);
   const beforeMs = busyMs();
-  await sleep(BUSY_SAMPLE_MS);
+  await pause(BUSY_SAMPLE_MS);
   return (100 * (busyMs() - beforeMs)) / (BUSY_SAMPLE_MS * Math.max(1, cpus().length));
 }
 
