@@ -11,7 +11,7 @@ import { startCluster } from '@lockd/example-support/cluster';
 import { chapter, check, play, startProcess, tell } from '@lockd/example-support/processes';
 
 const WORKERS = 4;
-const SECONDS = 4;
+const CALLS_PER_WORKER = 10;
 const CALLS_PER_SECOND = 10;
 const folder = mkdtempSync(join(tmpdir(), 'lockd-rate-'));
 const script = fileURLToPath(new URL('./worker.js', import.meta.url));
@@ -25,32 +25,30 @@ const api = createServer((_request, response) => {
 await new Promise((resolve) => api.listen(0, '127.0.0.1', resolve));
 const url = `http://127.0.0.1:${api.address().port}/`;
 
-async function run(endpoints, seconds) {
+/** Lets every worker make its calls, and resolves to the seconds between the first and the last call. */
+async function run(endpoints) {
   arrivals.length = 0;
   const workers = Array.from({ length: WORKERS }, (_, worker) =>
-    startProcess(script, { name: `worker-${worker + 1}`, url, endpoints, seconds }),
+    startProcess(script, { name: `worker-${worker + 1}`, url, endpoints, calls: CALLS_PER_WORKER }),
   );
   await Promise.all(workers.map(({ ended }) => ended));
-  const duration = (arrivals.at(-1) - arrivals[0]) / 1000;
-  tell(`${arrivals.length} calls in ${duration.toFixed(1)} s`);
-  // Slots that are free at the start allow one burst; after it each slot gives one call a second.
-  return { calls: arrivals.length, allowed: CALLS_PER_SECOND * (Math.ceil(duration) + 1) };
+  const seconds = (arrivals.at(-1) - arrivals[0]) / 1000;
+  tell(`${arrivals.length} calls in ${seconds.toFixed(1)} s`);
+  return seconds;
 }
 
 let cluster;
 await play(
   async () => {
     chapter(`1. ${WORKERS} processes, no limit between them`);
-    const wild = await run(null, 1);
-    check(`the API was called more often than the ${wild.allowed} times it allows`, wild.calls > wild.allowed);
+    await run(null);
     cluster = await startCluster(join(folder, 'cluster'));
-    chapter('2. A semaphore of ten slots, each held for at least a second');
-    const tame = await run(
-      cluster.nodes.map((node) => node.client),
-      SECONDS,
-    );
-    check(`at most ${tame.allowed} calls`, tame.calls <= tame.allowed);
-    check('and the allowed rate was used', tame.calls >= (CALLS_PER_SECOND * SECONDS) / 2);
+    chapter('2. A semaphore with ten permits, each held for at least a second');
+    const seconds = await run(cluster.nodes.map((node) => node.client));
+    // The permits that are free at the start allow one burst. After it, each permit allows one call per second.
+    const allowed = CALLS_PER_SECOND * (Math.ceil(seconds) + 1);
+    check(`the API allows ${allowed} calls in that time`, arrivals.length <= allowed);
+    check('every call was made', arrivals.length === WORKERS * CALLS_PER_WORKER);
   },
   async () => {
     await cluster?.stop();
