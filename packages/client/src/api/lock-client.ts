@@ -27,7 +27,7 @@ import { Latch } from './latch.ts';
 import { Names } from './names.ts';
 import { type AcquireLockOptions, DEFAULT_SESSION_TTL_MS, type OnceOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
-import { RedisPort } from './redis-port.ts';
+import { REDIS_PORT, RedisPort } from './redis-port.ts';
 import { JOB, LOCK, TRY, type TryResult } from './results.ts';
 import { checkLimit, Semaphore } from './semaphore.ts';
 import { type CloseOptions, Shutdown } from './shutdown.ts';
@@ -104,8 +104,7 @@ export class LockClient implements AsyncDisposable {
         return this.#sections.isInside;
       },
     });
-    // For `redisForLocks`, which may belong to another copy of the SDK.
-    Object.defineProperty(this, Symbol.for('lockd.redisPort'), { value: new RedisPort(core, this.#names) });
+    Object.defineProperty(this, REDIS_PORT, { value: new RedisPort(core, this.#names) });
     this.locks = new WebLocks({
       timers: core.timers,
       acquire: (name, options, onWaiting) =>

@@ -10,6 +10,9 @@ import { elapsedMs } from '../time/lease-clock.ts';
 import { boundedCall } from './bounded-call.ts';
 import type { Names } from './names.ts';
 
+/** The key of a client's `RedisPort`. It is registered, because the adapter may belong to another copy of the SDK. */
+export const REDIS_PORT: symbol = Symbol.for('lockd.redisPort');
+
 /** Delay before an operation that had no effect is sent again. */
 const RETRY_MS = 50;
 

@@ -1,6 +1,6 @@
 import type { LockClient } from '../api/lock-client.ts';
 import { checkNames, type Kinds } from '../api/option-names.ts';
-import type { RedisPort } from '../api/redis-port.ts';
+import { REDIS_PORT, type RedisPort } from '../api/redis-port.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
 import { printable } from '../protocol/index.ts';
 import { LockStore } from './lock-store.ts';
@@ -63,8 +63,7 @@ const NOT_COMMANDS = /^(then|catch|finally|options|status|length|size|name|inspe
  */
 // oxlint-disable-next-line typescript/no-explicit-any -- see above
 export function redisForLocks<Redis = any>(client: LockClient, options?: RedisForLocksOptions): Redis & RedisForLocks {
-  // By a registered symbol, because the client may come from another copy of the SDK.
-  const port = (client as unknown as Readonly<Record<symbol, RedisPort>> | undefined)?.[Symbol.for('lockd.redisPort')];
+  const port = (client as unknown as Readonly<Record<symbol, RedisPort>> | undefined)?.[REDIS_PORT];
   if (port === undefined)
     throw invalid('redisForLocks(client) needs a client of lockd 0.3 or later: await connect() or embed() first');
   if (options !== undefined && (typeof options !== 'object' || (options !== null && 'eval' in options)))

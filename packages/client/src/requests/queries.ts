@@ -14,8 +14,8 @@ interface Query {
 }
 
 /**
- * At most this many reads are pending at once: a node refuses to open a session on a connection that has 256, and
- * reads themselves from 1,024.
+ * At most this many reads are sent and unanswered. A node refuses to open a session once the connection's sessions and
+ * unanswered requests together reach `LIMITS.maxSessionsPerConnection`, so reads must leave room below that limit.
  */
 const MAX_UNANSWERED = 200;
 
