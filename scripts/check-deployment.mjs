@@ -17,7 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { freePorts } from './lib/free-ports.mjs';
+import { freePorts } from '../examples/support/ports.js';
 import { root } from './lib/root.mjs';
 
 const NOBODY = 65_534;

@@ -6,11 +6,11 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePorts } from '../examples/support/ports.js';
 import { inChromium } from './installs/chromium.mjs';
 import { execute } from './installs/execute.mjs';
 import { managers } from './installs/managers.mjs';
 import { programs, TOOLS } from './installs/programs.mjs';
-import { freePorts } from './lib/free-ports.mjs';
 import { readJson, root } from './lib/root.mjs';
 
 const everything = process.argv.includes('--all');
@@ -93,7 +93,7 @@ async function step(name, body, folder = join(work, `project-${results.length}`)
 
 /** Starts the installed `lockd cluster` for `body`, and stops it afterwards. */
 async function withCluster(folder, body) {
-  const port = await freePorts();
+  const port = await freePorts(6);
   const args = ['cluster', '--data-dir', 'data', '--client-port', `${port}`, '--peer-port', `${port + 3}`];
   const cluster = spawn(join(folder, 'node_modules/.bin/lockd'), [...args, '--client-token', 'secret'], {
     cwd: folder,

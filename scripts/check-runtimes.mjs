@@ -5,9 +5,9 @@ import { cpSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { freePorts } from '../examples/support/ports.js';
 import { execute } from './installs/execute.mjs';
 import { binary, write } from './installs/programs.mjs';
-import { freePorts } from './lib/free-ports.mjs';
 import { readJson, root } from './lib/root.mjs';
 import { packInto } from './package/archive.mjs';
 
@@ -62,7 +62,7 @@ async function inNext(dataDir, ...flags) {
   const deployed = join(dataDir, 'standalone');
   renameSync(join(project, '.next/standalone'), deployed);
   renameSync(project, `${project}.hidden`);
-  const port = await freePorts();
+  const port = await freePorts(6);
   const settings = { HOSTNAME: '127.0.0.1', PORT: port, LOCKS_PORT: port + 1, DATA_DIR: join(dataDir, 'locks') };
   const env = { ...process.env, ...OFFLINE, ...settings };
   const server = spawn(process.execPath, ['server.js'], { cwd: deployed, env, stdio: ['ignore', 'ignore', 'inherit'] });

@@ -2,32 +2,14 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createServer } from 'node:net';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
+import { freePorts } from './ports.js';
 
 /** Tests name the command that they have made for all of them. */
 const LOCKD =
   process.env.TESTED_COMMAND ?? fileURLToPath(new URL('../../packages/lockd/bin/lockd.js', import.meta.url));
-
-/** The first of `count` neighbouring ports that are free on loopback. */
-export async function freePorts(count) {
-  for (let attempt = 0; attempt < 50; attempt++) {
-    const first = 20_000 + Math.floor(Math.random() * 10_000);
-    const taken = await Promise.all(Array.from({ length: count }, (_, offset) => isTaken(first + offset)));
-    if (!taken.includes(true)) return first;
-  }
-  throw new Error('found no free ports on loopback');
-}
-
-function isTaken(port) {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(true));
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(false)));
-  });
-}
 
 /** Starts three nodes and resolves once a leader serves: `{ leader, nodes: [{ name, pid, client }], stop() }`. */
 export async function startCluster(dataDir) {

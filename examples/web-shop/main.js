@@ -7,7 +7,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePorts, lockd } from '@lockd/example-support/cluster';
+import { lockd } from '@lockd/example-support/cluster';
+import { freePorts } from '@lockd/example-support/ports';
 import { chapter, check, play, startProcess, tell } from '@lockd/example-support/processes';
 import { startDatabase } from './database.js';
 

@@ -3,10 +3,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { freePorts } from '../../examples/support/ports.js';
 import { run } from './run.mjs';
 
 /**
@@ -15,7 +15,8 @@ import { run } from './run.mjs';
  */
 export async function keepData(checkout, target) {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-data-'));
-  const [client, peer] = [await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
+  const first = await freePorts(2);
+  const [client, peer] = [first, first + 1].map((port) => `127.0.0.1:${port}`);
   const settings = {
     name: 'n1',
     'data-dir': join(folder, 'n1'),
@@ -77,13 +78,4 @@ async function snapshotMade(client) {
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
   throw new Error('no snapshot was made');
-}
-
-async function freePort() {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address();
-  server.close();
-  await once(server, 'close');
-  return port;
 }

@@ -1,3 +1,5 @@
+import { randomInt } from 'node:crypto';
+import { createSocket, type Socket } from 'node:dgram';
 import { createServer } from 'node:net';
 
 // The ports are below the range that systems use for outgoing connections (from 32768 on Linux, 49152 on macOS).
@@ -5,24 +7,35 @@ import { createServer } from 'node:net';
 const LOWEST = 20_000;
 const HIGHEST = 32_000;
 
-/** Ports that were returned before. Their servers may not listen yet. */
-const given = new Set<number>();
-
 /**
- * Finds `count` consecutive ports on which nobody listens on loopback, and returns the first. Returns no port twice.
- * Rejects after 100 tries.
+ * Claims `count` consecutive free ports on loopback until this process exits, and returns the first. Rejects after 1,000
+ * tries.
  */
 export async function findFreePorts(count: number): Promise<number> {
-  for (let attempt = 0; attempt < 100; attempt++) {
-    const first = LOWEST + Math.floor(Math.random() * (HIGHEST - LOWEST - count));
-    const ports = Array.from({ length: count }, (_, offset) => first + offset);
-    if (ports.some((port) => given.has(port))) continue;
-    const free = await Promise.all(ports.map(isFree));
-    if (!free.every(Boolean)) continue;
-    for (const port of ports) given.add(port);
-    return first;
+  for (let attempt = 0; attempt < 1000; attempt++) {
+    const first = randomInt(LOWEST, HIGHEST - count);
+    if (await claim(first, count)) return first;
   }
   throw new Error(`no ${count} consecutive free ports between ${LOWEST} and ${HIGHEST}`);
+}
+
+/**
+ * Claims all of the ports, or none. A claim is a UDP socket with the same number, as in the tests. It does not obstruct
+ * a TCP server, but keeps others from choosing the port while that server is down.
+ */
+async function claim(first: number, count: number): Promise<boolean> {
+  const sockets: Socket[] = [];
+  for (let port = first; port < first + count; port++) {
+    const socket = createSocket('udp4').unref();
+    sockets.push(socket);
+    const isBound = await new Promise<boolean>((resolve) => {
+      socket.once('error', () => resolve(false)).bind(port, '127.0.0.1', () => resolve(true));
+    });
+    if (isBound && (await isFree(port))) continue;
+    for (const claimed of sockets) claimed.close();
+    return false;
+  }
+  return true;
 }
 
 function isFree(port: number): Promise<boolean> {

@@ -1,0 +1,45 @@
+// Ports for the servers that the examples and the scripts of this repository start. It needs only Node.js.
+
+import { randomInt } from 'node:crypto';
+import { createSocket } from 'node:dgram';
+import { createServer } from 'node:net';
+
+// Systems use higher ports for outgoing connections, which could take a port before its server listens.
+const LOWEST = 20_000;
+const HIGHEST = 32_000;
+
+/** Claims `count` consecutive free ports on loopback until this process exits, and returns the first. */
+export async function freePorts(count) {
+  for (let attempt = 0; attempt < 1000; attempt++) {
+    const first = randomInt(LOWEST, HIGHEST - count);
+    if (await claim(first, count)) return first;
+  }
+  throw new Error(`no ${count} consecutive free ports between ${LOWEST} and ${HIGHEST}`);
+}
+
+/**
+ * Claims all of the ports, or none. A claim is a UDP socket with the same number, as in the tests. It does not obstruct
+ * a TCP server, but keeps others from choosing the port while that server is down.
+ */
+async function claim(first, count) {
+  const sockets = [];
+  for (let port = first; port < first + count; port++) {
+    const socket = createSocket('udp4').unref();
+    sockets.push(socket);
+    const isBound = await new Promise((resolve) => {
+      socket.once('error', () => resolve(false)).bind(port, '127.0.0.1', () => resolve(true));
+    });
+    if (isBound && (await isFree(port))) continue;
+    for (const claimed of sockets) claimed.close();
+    return false;
+  }
+  return true;
+}
+
+function isFree(port) {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once('error', () => resolve(false));
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
+  });
+}
