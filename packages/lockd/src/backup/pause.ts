@@ -41,7 +41,7 @@ export function pauseAssumptions(coverage: PauseCoverage): readonly string[] {
 
 function keyedAssumptions({ coveredTtlMs, longestKeyedLeaseMs }: PauseCoverage): readonly string[] {
   if (longestKeyedLeaseMs === undefined) return [];
-  const assumption = `Assumption: after the backup, no keyed lock was acquired or extended with a lease above ${Math.floor(coveredTtlMs / 1000)} s.`;
+  const assumption = `Assumption: since the recovered state was saved, no keyed lock was acquired or extended with a lease above ${Math.floor(coveredTtlMs / 1000)} s.`;
   if (longestKeyedLeaseMs <= coveredTtlMs) return [assumption];
   return [
     assumption,

@@ -278,7 +278,12 @@ class Init {
   #announcePause(): number {
     const largest = (field: keyof Remains): number =>
       Math.max(...[...this.#instances.values()].map(({ remains }) => remains?.[field] ?? 0));
-    const coverage = { coveredTtlMs: largest('coveredTtlMs'), longestTtlMs: largest('longestTtlMs') };
+    const longestKeyedLeaseMs = largest('longestKeyedLeaseMs');
+    const coverage = {
+      coveredTtlMs: largest('coveredTtlMs'),
+      longestTtlMs: largest('longestTtlMs'),
+      ...(longestKeyedLeaseMs > 0 && { longestKeyedLeaseMs }),
+    };
     for (const line of pauseAssumptions(coverage)) this.#environment.notify(line);
     return largest('pauseMs');
   }

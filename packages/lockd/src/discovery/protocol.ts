@@ -5,6 +5,7 @@
  */
 import type { Member } from '@lockd/client/protocol';
 import { SEATS, type Seat } from '../autopilot/policy.ts';
+import type { PauseCoverage } from '../backup/pause.ts';
 import { isCount } from '../lock-table/commands/shape.ts';
 
 export const SUBPROTOCOL_CONTROL = 'lockd.v1.control';
@@ -64,14 +65,12 @@ export interface SeatAnswer extends Pick<Report, 'term' | 'members' | 'index'> {
 }
 
 /** Answer to `quarantine`. */
-export interface Remains {
+export interface Remains extends PauseCoverage {
   /** The end of the instance's log. Both are 0 if it has no usable one. */
   readonly index: number;
   readonly term: number;
-  /** The pause that this log calls for, or the one in the request, and its `PauseCoverage`. */
+  /** The pause that this log calls for, or the one in the request. */
   readonly pauseMs: number;
-  readonly coveredTtlMs: number;
-  readonly longestTtlMs: number;
 }
 
 /** Returns the peer address of the instance with this client URL. */
@@ -117,7 +116,8 @@ export function isSeatAnswer(fields: Fields): fields is Fields & SeatAnswer {
 }
 
 export function isRemains(fields: Fields): fields is Fields & Remains {
-  return ['index', 'term', 'pauseMs', 'coveredTtlMs', 'longestTtlMs'].every((name) => Number.isFinite(fields[name]));
+  const { index, term, pauseMs, coveredTtlMs, longestTtlMs, longestKeyedLeaseMs = 0 } = fields;
+  return [index, term, pauseMs, coveredTtlMs, longestTtlMs, longestKeyedLeaseMs].every(Number.isFinite);
 }
 
 function hasProgress({ term, index, members }: Fields): boolean {

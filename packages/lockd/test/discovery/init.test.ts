@@ -1,0 +1,74 @@
+import { EventEmitter } from 'node:events';
+import { expect, test } from 'vitest';
+import { initCluster } from '../../src/discovery/init.ts';
+import { InitHandler } from '../../src/discovery/init-handler.ts';
+import type { Member } from '../../src/discovery/member.ts';
+import type { Report } from '../../src/discovery/protocol.ts';
+import type { Connection } from '../../src/gateway/connection.ts';
+import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
+import type { FrameSocket } from '../../src/support/frame-socket.ts';
+import { silentLogger } from '../../src/support/log.ts';
+import { Bench } from '../lock-table/bench-client.ts';
+import { FakeClock } from '../support/fake-clock.ts';
+
+const MINUTE = 60_000;
+
+/** Returns a control connection to an instance without a leader, whose log consists of `command`. */
+function survivor(client: string, command: Command): FrameSocket {
+  const bench = new Bench();
+  bench.apply(command);
+  const report: Report = {
+    ...{ id: client, client, directory: '.', level: 3, state: 'no-quorum', reason: null, warnings: [] },
+    ...{ cluster: null, name: null, leader: null, term: 1, leaderlessMs: 0, members: [], index: 1 },
+  };
+  const handler = new InitHandler({
+    clock: new FakeClock(),
+    log: silentLogger,
+    member: { readLog: async () => ({ index: 1, term: 1, table: bench.table }) } as unknown as Member,
+    report: () => report,
+    newName: () => 'name',
+    onReleased: () => {},
+  });
+  const [socket, connection] = [new EventEmitter(), {} as Connection];
+  const respond = async (frame: string): Promise<void> => {
+    const [[type, id, op, args]] = JSON.parse(frame);
+    if (type !== 'admin') return;
+    if (op === 'reserve') handler.reserve(connection);
+    const answer = await (op === 'quarantine' ? handler.quarantine(args, connection) : { ok: true, ...report });
+    socket.emit('message', JSON.stringify([['result', id, answer]]));
+  };
+  queueMicrotask(() => socket.emit('open'));
+  return Object.assign(socket, { send: respond, terminate: () => {} }) as unknown as FrameSocket;
+}
+
+/** Starts `init --replaces` with one instance for each command. Resolves to its output once the pause begins. */
+function outputUntilPause(...commands: Command[]): Promise<string> {
+  const lines: string[] = [];
+  return new Promise((resolve, reject) => {
+    initCluster(
+      { replaces: 'lost', force: true },
+      {
+        clock: new FakeClock(),
+        discover: async () => commands.map((_, place) => `${place}`),
+        dial: (client) => survivor(client, commands[Number(client)] as Command),
+        notify: (line) => {
+          lines.push(line);
+          if (line.startsWith('Waiting')) resolve(lines.join('\n'));
+        },
+      },
+    ).catch(reject);
+  });
+}
+
+const open = (ttlMs: number): Command => [OP.open, 'nonce', ttlMs, 0, 0, []];
+
+test('the pause is the longest that any surviving log calls for', async () => {
+  const output = await outputUntilPause(open(15_000), open(6 * MINUTE), open(30_000));
+  expect(output).toContain('Waiting 7 min');
+  expect(output).not.toMatch(/Warning|keyed/);
+});
+
+test('the operator is warned of a keyed lease that the pause does not cover', async () => {
+  const keyed: Command = [OP.keyedAcquire, 'key', 1, ['a'], 0, 60 * MINUTE, MODE.exclusive, 0, []];
+  expect(await outputUntilPause(open(15_000), keyed)).toMatch(/Warning: .*keyed lease of 60 min.*--pause 4200s/);
+});
