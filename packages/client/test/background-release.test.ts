@@ -1,5 +1,6 @@
 import { type ConnectOptions, type LockClient, LockLost } from '@lockd/client';
 import { describe, expect, test, vi } from 'vitest';
+import { redisForLocks } from '../src/redis/index.ts';
 import { connected, outcome, type Scene } from './support/setup.ts';
 
 const inBackground = (options: Partial<ConnectOptions> = {}) => connected({ awaitRelease: false, ...options });
@@ -68,6 +69,7 @@ describe('awaitRelease: false', () => {
     ['acquireAll without a wait', async (client) => (await client.acquireAll(['c', 'b'], { wait: 0 })).held],
     ['acquire', async (client) => (await client.acquire('b')).held],
     ['a keyed lock', async (client) => (await client.keyed.acquire('b', { lease: '1m', wait: 0 })).token > 0],
+    ['the Redis adapter', async (client) => (await redisForLocks(client).setnx('b', 'value')) === 1],
     ['inspect', async (client) => (await client.inspect('b')).holderCount === 0],
     ['list', async (client) => (await client.list()).length === 0],
   ])('%s observes a release that was retried', async (_name, isFree) => {
@@ -76,6 +78,18 @@ describe('awaitRelease: false', () => {
     const result = outcome(scene.client.withAll(['a', 'b'], () => {}).then(() => isFree(scene.client)));
     await scene.world.advance(2000);
     expect([result.value, scene.cluster.sent('release').length]).toEqual([true, 2]);
+  });
+
+  test('a call waits for the last of several releases of one name', async () => {
+    const scene = await inBackground();
+    const { client } = scene;
+    refuseOneRelease(scene);
+    const readers = outcome(Promise.all([1, 2].map(() => client.withLock('a', { mode: 'shared' }, () => {}))));
+    await scene.world.settle();
+    expect([readers.state, scene.cluster.table.inspect('a')?.holderCount]).toEqual(['fulfilled', 1]);
+    const tried = outcome(client.tryAcquire('a'));
+    await scene.world.advance(2000);
+    expect(tried.value?.ok).toBe(true);
   });
 
   test('keeps the order of requests behind one that waits for a release', async () => {

@@ -61,8 +61,11 @@ export class RedisPort {
     const { token = 0 } = await this.#run(
       (session, seq, acked) => ['redis-acquire', session, seq, acked, wireNames, wireValue, leaseMs],
       this.requestTimeoutMs,
-      (late) => {
-        if (late.token !== undefined && late.token > 0) this.release(names, value, late.token).catch(() => {});
+      {
+        onLate: (late) => {
+          if (late.token !== undefined && late.token > 0) this.release(names, value, late.token).catch(() => {});
+        },
+        isReleasing: this.#core.backgroundReleases.barrier(wireNames),
       },
     );
     this.#core.connector.saw(token);
@@ -126,8 +129,7 @@ export class RedisPort {
     return distinct.map((name) => this.#names.wire(name));
   }
 
-  /** `onLate` receives a response that arrives after the timeout. */
-  #run(build: Build, timeoutMs: number, onLate?: (result: Result) => void): Promise<Result> {
+  #run(build: Build, timeoutMs: number, { onLate, isReleasing }: AcquireHooks = {}): Promise<Result> {
     const core = this.#core;
     if (this.#pendingCount >= core.maxPending)
       throw overloadedError(`${core.maxPending} commands of the Redis adapter are pending: wait for earlier ones`);
@@ -138,6 +140,8 @@ export class RedisPort {
       for (;;) {
         if (core.isClosing || isOver) throw closedError('not-applied');
         core.requireLevel(KEYED_LEVEL, 'the Redis adapter');
+        // The operation cannot be held back like other acquires, because it would block the queue of the release.
+        const mayOvertakeRelease = isReleasing?.() === true;
         const operation = new RedisOperation(build);
         sent = { session: core.session, operation };
         core.session.submit(operation);
@@ -145,7 +149,7 @@ export class RedisPort {
         try {
           const result = await operation.deferred.promise;
           if (isOver) onLate?.(result);
-          return result;
+          if (!mayOvertakeRelease || (result.token ?? 0) > 0) return result;
         } catch (error) {
           if (!operation.maySendAgainAfter(error)) throw error;
         }
@@ -168,6 +172,13 @@ export class RedisPort {
 interface Result {
   readonly token?: number;
   readonly count?: number;
+}
+
+interface AcquireHooks {
+  /** Receives a response that arrives after the timeout. */
+  readonly onLate?: (result: Result) => void;
+  /** Whether a background release of one of the names is pending. A busy acquire is then sent again. */
+  readonly isReleasing?: (() => boolean) | undefined;
 }
 
 class RedisOperation extends AwaitedOperation<Result> {
