@@ -23,6 +23,11 @@ test('secrets are trimmed, and a list is an array or has commas', () => {
     expect(readSecrets(given)).toEqual({ secrets: [one, two] });
 });
 
+test('eight secrets are accepted', () => {
+  const secrets = Array.from('12345678', (digit) => digit.repeat(32));
+  expect(readSecrets(secrets)).toEqual({ secrets });
+});
+
 test.each<[unknown, string]>([
   ['', 'is empty'],
   [[], 'is empty'],

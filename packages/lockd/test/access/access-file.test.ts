@@ -193,6 +193,14 @@ test('a half-written or missing file keeps the last valid version, and is logged
   expect(after(FILE)).toEqual([false, false, 1]);
 });
 
+test('after its last quota is removed, the file reports no quotas', () => {
+  const { file, disk } = open(withField('"quota": 5'));
+  expect(file.hasQuotas).toBe(true);
+  disk.text = FILE;
+  file.reload();
+  expect(file.hasQuotas).toBe(false);
+});
+
 describe('lockd status', () => {
   const row = (name: string, more: Partial<StatusRow> = {}): StatusRow =>
     ({ name, reachable: true, ready: true, reason: null, ...more }) as StatusRow;

@@ -203,6 +203,17 @@ describe('after a reload', () => {
     expect(kindOf(client.operate('acquire', NAME, 0))).toBe('LOCKD_UNAUTHORIZED');
   });
 
+  test.each([
+    ['see', '', 'inspect', [NAME]],
+    ['admin', true, 'end-session', [999_999]],
+  ] as const)('an open connection loses the right "%s", if nothing else has changed', (right, value, type, fields) => {
+    const bench = new AccessBench({ a: { [right]: value } });
+    const client = bench.client('a');
+    expect(kindOf(client.request(type, ...fields))).toBe('result');
+    bench.reload({ a: {} });
+    expect(messageOf(client.request(type, ...fields))).toContain(`lacks the right "${right}"`);
+  });
+
   test('only its own credential can extend and release a Redis lock without rights, even with the same value', () => {
     const bench = new AccessBench(TEAMS);
     const [a, b] = [bench.client('a'), bench.client('b')];

@@ -145,6 +145,21 @@ test('holds beyond the rate limit are a gap for their own name only', async () =
   expect((await history('hot'))?.gaps).toEqual([{ since: START_MS + 2000, until: START_MS + 4000 }]);
 });
 
+test.each([
+  [8, false],
+  [9, true],
+])('if the rate limit drops holds of %i names, other names have a gap too: %s', async (count, hasGap) => {
+  const { acquire, release, pass, history } = setUp(new HistoryFiles(directory()));
+  // The first 2,000 holds use up the burst.
+  const handles = Array.from({ length: 2000 + count }, (_, at) => acquire(`${at}`));
+  await pass(2000);
+  for (const handle of handles) release(handle);
+  await pass(2000);
+  await pass(2000);
+  const gaps = (await history('other'))?.gaps.filter(({ until }) => until > START_MS);
+  expect(gaps).toHaveLength(hasGap ? 1 : 0);
+});
+
 test('a failed write, and holds that end while the node catches up, are gaps', async () => {
   const files = new HistoryFiles(directory());
   let isBroken = false;

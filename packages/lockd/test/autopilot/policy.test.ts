@@ -65,6 +65,14 @@ describe('embedded instances, with A as the leader', () => {
     expect(shown(nextChange({ ...view, applicants: names('x') }))).toBe('add x');
   });
 
+  test.each([
+    ['A B C:silent d e f', 'voters A B d'],
+    ['A B C d e f g h', 'remove h'],
+  ])('members %s are ranked by their start, and not by their order in the configuration', (text, expected) => {
+    const view = { mode: 'seats', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
+    expect(shown(nextChange({ ...view, members: members(text).toReversed() }))).toBe(expected);
+  });
+
   test('instances that crash in a loop do not grow the cluster without bound', () => {
     const crashed = Array.from({ length: 29 }, (_, at) => `x${at}:silent`).join(' ');
     const view = { leader: nodeId('A'), members: members(`A B C ${crashed}`), applicants: names('y') };

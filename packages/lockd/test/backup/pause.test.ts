@@ -25,6 +25,21 @@ test.each([
   expect(pauseAfter(tableWith(level, ttlMs, session))).toBe(pauseMs);
 });
 
+test.each([
+  [2, 2, 'open'],
+  [2, 3, 'closed'],
+  [3, 3, 'closed'],
+] as const)('the longest of several TTLs counts (opened at level %i, then level %i and %s)', (first, level, state) => {
+  const bench = new Bench(undefined, first);
+  const sessions = [15_000, 6 * MINUTE, 30_000].map((ttlMs) => {
+    bench.apply([OP.open, `nonce ${ttlMs}`, ttlMs, 0, 0, []]);
+    return bench.index;
+  });
+  bench.table.raiseLevel(level, bench.index, bench.term);
+  if (state === 'closed') for (const session of sessions) bench.apply([OP.close, session, 1, 1, 0]);
+  expect(pauseAfter(bench.table)).toBe(7 * MINUTE);
+});
+
 test('a recovered cluster remembers the longest TTL of its source', () => {
   expect(pauseAfter(recoveredState(tableWith(3, 6 * MINUTE, 'open'), 100, 2))).toBe(7 * MINUTE);
 });

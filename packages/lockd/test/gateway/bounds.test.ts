@@ -143,7 +143,12 @@ test.each([
   const { bench, client, session } = connected();
   Object.assign(bench, state);
   bench.turn();
-  client.say(['acquire', session, 1, 0, 'x', 0]);
+  client.say(
+    ['acquire', session, 1, 0, 'x', 0],
+    ['acquire-all', session, 2, 0, ['x', 'y'], 0],
+    ['redis-acquire', session, 3, 0, ['x'], 'value', 1000],
+    ['keyed-acquire', 2, ['x'], 'k'.repeat(16), 0, 1000],
+  );
   bench.turn();
-  expect(client.all('error').map((error) => error[4])).toEqual([expect.stringMatching(message)]);
+  expect(client.all('error').map((error) => error[4])).toEqual(Array(4).fill(expect.stringMatching(message)));
 });

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { tableBudgetBytes } from '../../src/node/table-budget.ts';
 import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts';
 
@@ -205,6 +205,15 @@ describe('requests in flight', () => {
     expect(bench.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
   });
 
+  test('include keyed acquires', () => {
+    const bench = benchWith({ n1: BUDGET });
+    const acquire = (id: number) => ['keyed-acquire', id, [`${id}`], 'k'.repeat(16), 0, 60_000, OPTIONS];
+    bench.connect('n1').say(...Array.from({ length: 250 }, (_, id) => acquire(id + 1)));
+    bench.turn();
+    expect(bench.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET / 4);
+    expect(bench.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
+  });
+
   test('stop counting when they are answered, also if their session always has another one', () => {
     const bench = benchWith({ n1: BUDGET });
     const caller = new Caller(bench, 'busy');
@@ -239,4 +248,9 @@ test.each([
   ['a tiny heap', 80, '--max-old-space-size=32', undefined, 4],
 ])('the budget follows from %s', (_, totalMib, flags, workerOldMib, budgetMib) => {
   expect(Math.floor(tableBudgetBytes({ totalBytes: totalMib * MIB, flags, workerOldMib }) / MIB)).toBe(budgetMib);
+});
+
+test('without arguments, the budget follows from NODE_OPTIONS', () => {
+  vi.stubEnv('NODE_OPTIONS', '--max-old-space-size=128');
+  expect(tableBudgetBytes()).toBe(32 * MIB);
 });

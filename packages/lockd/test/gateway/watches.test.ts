@@ -1,5 +1,5 @@
 import { LIMITS, REPLY, type WatchResult } from '@lockd/client/protocol';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
 import { Bench, chunksOf } from '../lock-table/bench-client.ts';
@@ -65,6 +65,35 @@ test('watches are bounded, and the table reports no changes once they are cancel
   expect(gateway.underWay()['watches']).toBe(LIMITS.maxWatches - 1);
   connection.break();
   expect(table.changeListener).toBeUndefined();
+});
+
+test('the watches of all connections of a node are bounded', () => {
+  vi.spyOn(GATEWAY_LIMITS, 'maxWatchesPerNode', 'get').mockReturnValue(2 as never);
+  const bench = new GatewayBench();
+  const watchers = [connect(bench), connect(bench), connect(bench)];
+  for (const [connection, free] of watchers) connection.say(['watch', 1, 'job', free]);
+  bench.turn();
+  expect(watchers.map(([connection]) => connection.all('error')[0]?.[REPLY.error.message])).toEqual([
+    undefined,
+    undefined,
+    expect.stringContaining('on this node'),
+  ]);
+});
+
+test('a downgrade answers a watch', () => {
+  const bench = new GatewayBench();
+  const holder = bench.connect('n1');
+  holder.say(['open', 1, 'nonce', 15_000, 0, null]);
+  bench.turn();
+  const session = holder.all('opened')[0]?.[REPLY.opened.session];
+  holder.say(['acquire', session, 1, 0, 'job', 0]);
+  const [connection, exclusive] = connect(bench);
+  connection.say(['watch', 1, 'job', exclusive]);
+  bench.turn();
+  expect(results(connection)).toEqual([]);
+  holder.say(['downgrade', session, 2, 0, 1]);
+  bench.turn();
+  expect(results(connection)).toMatchObject([{ state: { holders: [{ mode: 'shared' }] } }]);
 });
 
 test('many watchers of one name are answered over several turns', () => {

@@ -1,4 +1,5 @@
-import type { NodeId, ProposeResult, RaftStatus } from '@lockd/raft';
+import { isDeepStrictEqual } from 'node:util';
+import { formatEntry, type NodeId, type ProposeResult, type RaftStatus } from '@lockd/raft';
 import { expect, test } from 'vitest';
 import { LevelKeeper } from '../../src/levels/level-keeper.ts';
 import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
@@ -10,17 +11,17 @@ import { FakeClock } from '../support/fake-clock.ts';
 
 const DAY_MS = 24 * 3600 * 1000;
 
-/** Returns whether the level rises so long after the start of n1. `other` changes the version of a second member. */
-function risesAfter(
+/** Returns the level that is proposed so long after the start of n1, if any. `other` changes the version of a second member. */
+function raisedLevelAfter(
   ms: number,
   appliedIndex: number,
   table = new LockTable(),
   level = LATEST_LEVEL,
   other: Partial<NodeVersion> & { readonly laterMs?: number } = {},
-): boolean {
+): number | undefined {
   const clock = new FakeClock();
   const own = { software: '0.2.0', level, sinceMs: clock.wallMs(), isEmbedded: false };
-  let isRaised = false;
+  let proposed: Uint8Array | undefined;
   const keeper = new LevelKeeper({
     self: 'n1' as NodeId,
     own,
@@ -34,8 +35,8 @@ function risesAfter(
           ...{ role: 'leader', isReady: true, appliedIndex },
           configuration: { voters: ['n1'], outgoing: [], learners: ['n2'], learnersNext: [] },
         }) as unknown as RaftStatus,
-      propose: () => {
-        isRaised = true;
+      propose: (entry) => {
+        proposed = entry;
         return { type: 'accepted' } as ProposeResult;
       },
       isConfigurationConfirmed: () => true,
@@ -45,8 +46,11 @@ function risesAfter(
   });
   clock.advance(ms);
   keeper.tick();
-  return isRaised;
+  const levels = Array.from({ length: level }, (_, position) => position + 2);
+  return levels.find((each) => isDeepStrictEqual(formatEntry(each), proposed));
 }
+
+const risesAfter = (...given: Parameters<typeof raisedLevelAfter>): boolean => raisedLevelAfter(...given) !== undefined;
 
 test('a cluster of the first release can go back for a day, also if nobody has used it yet', () => {
   expect(risesAfter(DAY_MS - 1, 11)).toBe(false);
@@ -70,6 +74,11 @@ test('a cluster that is not new waits a day for the next level, whoever founded 
 test('the day counts from the member that was upgraded last', () => {
   expect(risesAfter(DAY_MS + 999, 11, undefined, undefined, { laterMs: 1000 })).toBe(false);
   expect(risesAfter(DAY_MS + 1000, 11, undefined, undefined, { laterMs: 1000 })).toBe(true);
+});
+
+test('the level rises only as far as every member supports it', () => {
+  expect(raisedLevelAfter(DAY_MS, 11, undefined, 3, { level: 2 })).toBe(2);
+  expect(raisedLevelAfter(DAY_MS, 11, undefined, 2, { level: 3 })).toBe(2);
 });
 
 test('one embedded member, or one that is not upgraded, keeps the level where it is', () => {

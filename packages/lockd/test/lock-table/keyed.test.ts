@@ -116,6 +116,7 @@ test.each([
   acquire(bench, 'k');
   bench.apply([OP.keyedExtend, 'k', 0, leaseMs]);
   bench.apply([OP.keyedRelease, 'k', 0]);
+  acquire(bench, 'later and shorter');
   expect(pauseAfter(recoveredState(bench.table, 1000, 2))).toBe(pauseMs);
   expect(pauseAssumptions(pauseCoverage(bench.table, pauseMs)).slice(1)).toEqual([
     expect.stringContaining('no keyed lock'),

@@ -5,7 +5,7 @@ import { get } from 'node:https';
 import { type AddressInfo, connect as connectTcp, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, createServer, type TLSSocket } from 'node:tls';
 import { connect } from '@lockd/client';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { accessOf } from '../../src/cli/client/access.ts';
 import { clusterStatus } from '../../src/cli/client/cluster-status.ts';
@@ -344,6 +344,24 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
     } finally {
       await listener.close();
     }
+  });
+
+  test('drops a CA that is removed from its file, and no longer reports its expiry', () => {
+    const old = new TestAuthority(1);
+    onTestFinished(() => old.remove());
+    const files = authority.sign('n1');
+    const ca = `${files.cert}.ca`;
+    copyFileSync(old.ca, ca);
+    const clock = new FakeClock();
+    const certificates = new Certificates({ ...files, ca }, '--client-tls');
+    const oldExpiryMs = certificates.expiresMs;
+    const trusted: unknown[] = [];
+    const end = certificates.keepFresh(clock, logInto([]), (pem) => trusted.push(pem.ca));
+    copyFileSync(files.ca, ca);
+    clock.advance(60_000);
+    end();
+    expect(trusted).toEqual([readFileSync(files.ca)]);
+    expect(certificates.problem(oldExpiryMs)).toBeUndefined();
   });
 
   test('stays valid while the CA file is briefly empty during a write', () => {

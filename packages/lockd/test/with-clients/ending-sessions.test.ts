@@ -1,6 +1,8 @@
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
-import { expect, onTestFinished, test } from 'vitest';
+import { REPLY } from '@lockd/client/protocol';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { NodeConnection } from '../../src/support/node-connection.ts';
+import { GatewayBench } from '../support/gateway-bench.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 
@@ -82,6 +84,21 @@ test('the mark survives a failover, close() frees leaked locks, and lockDelay ap
   await victim.close();
   await other.acquire('leaked');
   expect(await other.tryAcquire('delayed')).toMatchObject({ ok: false, because: 'delay' });
+});
+
+test('the command is proposed again if a leader has lost it', () => {
+  const bench = new GatewayBench();
+  const [victim, operator] = [bench.connect('n2'), bench.connect('n2')];
+  victim.say(['open', 1, 'nonce', 15_000, 0, null]);
+  bench.turn();
+  const session = victim.all('opened')[0]?.[REPLY.opened.session] as number;
+  const lose = vi.spyOn(bench, 'add').mockImplementationOnce(() => {});
+  operator.say(['end-session', 1, session, null]);
+  bench.turn();
+  expect([lose.mock.calls.length, bench.node('n1').table.isRenewable(session)]).toEqual([1, true]);
+  for (let step = 0; step < 4; step++) bench.advance(50);
+  expect(operator.all('result')).toMatchObject([{ [REPLY.result.value]: { session } }]);
+  expect(bench.node('n1').table.isRenewable(session)).toBe(false);
 });
 
 test('a cluster at level 2 refuses, and names the remedy', async () => {

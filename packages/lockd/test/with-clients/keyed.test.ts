@@ -59,6 +59,25 @@ test('a busy lock fails as in acquire, and the key may try again', async () => {
   expect((await acquire(0)).token).toBe((await acquire(0)).token);
 });
 
+test('without `wait`, an acquire times out after 30 seconds', async () => {
+  await other.acquire('doc');
+  const failure = client.keyed.acquire('doc', { lease: '5s' }).catch((error) => error);
+  expect(await cluster.advanceUntil(Promise.race([failure, cluster.sleep('31s')]))).toMatchObject({
+    code: 'LOCKD_WAIT_TIMEOUT',
+    message: expect.stringContaining('within 30000 ms'),
+  });
+});
+
+test('while the client drains, only a running body can acquire', async () => {
+  const acquire = (name: string) => client.keyed.acquire(name, { lease: '1m' });
+  const body = client.withLock('work', () => cluster.sleep('1s').then(() => acquire('inside')));
+  await cluster.advance(100);
+  const closed = client.close({ drain: '10s' });
+  expect(await failureOf(acquire('outside'))).toMatchObject({ code: 'LOCKD_CLOSED' });
+  expect(await cluster.advanceUntil(body)).toMatchObject({ name: 'inside' });
+  await cluster.advanceUntil(closed);
+});
+
 test.each(['abort', 'close'])('%s ends a wait, which then leaves the queue', async (how) => {
   await other.acquire('doc');
   const controller = new AbortController();

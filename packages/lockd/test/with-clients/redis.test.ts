@@ -47,6 +47,15 @@ test('an equal value is no repeat, and any client with the value can release', a
   expect(errors).toEqual([]);
 });
 
+test('every command uses the prefix of its client', async () => {
+  const team = adapterOf(await cluster.connect({ prefix: 'team/' }));
+  await redis.setnx('job', 'without prefix');
+  expect([await team.get('job'), await team.setnx('job', 'v')]).toEqual([null, 1]);
+  expect([await team.get('job'), await redis.get('team/job')]).toEqual(['v', 'v']);
+  expect([await team.eval(EXTEND, 1, 'job', 'v', 9000), await team.del('job')]).toEqual([1, 1]);
+  expect((await other.list()).map(({ name }) => name)).toEqual(['job']);
+});
+
 test('the value is in no read and no error', async () => {
   await redis.setnx('job', 'the secret');
   expect(JSON.stringify([await other.list(), await other.tryAcquire('job')])).not.toContain('secret');

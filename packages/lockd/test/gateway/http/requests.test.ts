@@ -320,7 +320,8 @@ describe('input', () => {
       metadata: { [character]: character.repeat(4095) },
     };
     expect(isDocumentedBody('/v1/acquire', body)).toBe(true);
-    expect((await leader.post('/v1/acquire', body)).status).toBe(200);
+    const largest = JSON.stringify(body).padEnd(GATEWAY_LIMITS.maxHttpBodyBytes);
+    expect((await leader.send('POST', '/v1/acquire', largest)).status).toBe(200);
   });
 
   test('may have null fields, a byte order mark, a charset and chunks', async () => {
