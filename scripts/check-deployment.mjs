@@ -79,7 +79,7 @@ function run(command, args, env = {}) {
 
 /** Starts a node as the image does, and runs the check of its HEALTHCHECK. */
 async function runsHealthily() {
-  const port = 30_000 + (process.pid % 10_000);
+  const port = await freePorts(2);
   const data = join(work, 'data');
   mkdirSync(data);
   const user = process.getuid() === 0 ? { uid: NOBODY, gid: NOBODY } : {};

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { LockDriver } from '../src/drivers/driver.ts';
 import { createMemoryDriver } from '../src/drivers/memory-driver.ts';
 import { runContended } from '../src/load/contended.ts';
@@ -7,10 +7,20 @@ import { GapMonitor } from '../src/load/gap-monitor.ts';
 import { Holding } from '../src/load/holding.ts';
 import { Histogram } from '../src/measure/histogram.ts';
 import { jainFairness } from '../src/measure/statistics.ts';
-import { pause, waitUntil } from '../src/processes/children.ts';
+import { pause } from '../src/processes/children.ts';
 
 const cycles = { type: 'cycles', prefix: 'test', workers: 4, warmUpMs: 10, measureMs: 60 } as const;
-const memory = (delayMs = 0): LockDriver => createMemoryDriver(delayMs);
+/** Each acquire takes a millisecond. Without that, virtual time would not advance. */
+const memory = (): LockDriver => createMemoryDriver(1);
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+/** Advances virtual time until `work` is done. */
+async function finished<Result>(work: Promise<Result>): Promise<Result> {
+  await vi.runAllTimersAsync();
+  return work;
+}
 
 /** A service that stops answering `fromMs` after its first request, for `forMs`. */
 function stallingDriver(fromMs: number, forMs: number): LockDriver {
@@ -31,7 +41,7 @@ function stallingDriver(fromMs: number, forMs: number): LockDriver {
 describe('the closed loop', () => {
   test('counts the cycles of the measured time only, and says when it begins and ends', async () => {
     const phases: string[] = [];
-    const result = await runCycles(memory(), cycles, (phase) => phases.push(phase));
+    const result = await finished(runCycles(memory(), cycles, (phase) => phases.push(phase)));
     expect(phases).toEqual(['measuring', 'measured']);
     expect(result.cycles).toBeGreaterThan(0);
     expect(result.seconds).toBeGreaterThan(0.05);
@@ -51,11 +61,13 @@ describe('the closed loop', () => {
       release: async () => undefined,
       close: async () => undefined,
     };
-    const result = await runCycles(driver, { ...cycles, warmUpMs: 1, measureMs: 20 }, () => {
-      const answerNow = answer;
-      gate = nextAnswer();
-      answerNow();
-    });
+    const result = await finished(
+      runCycles(driver, { ...cycles, warmUpMs: 1, measureMs: 20 }, () => {
+        const answerNow = answer;
+        gate = nextAnswer();
+        answerNow();
+      }),
+    );
     expect(Histogram.fromData(result.acquire).count).toBe(cycles.workers);
     expect(result.cycles).toBe(cycles.workers);
   });
@@ -66,7 +78,7 @@ describe('the closed loop', () => {
       release: async () => undefined,
       close: async () => undefined,
     };
-    const result = await runCycles(refusing, cycles, () => undefined);
+    const result = await finished(runCycles(refusing, cycles, () => undefined));
     expect(Object.keys(result.errors)).toEqual(['LOCKD_OVERLOADED']);
     expect(result.cycles).toBe(0);
   });
@@ -74,15 +86,19 @@ describe('the closed loop', () => {
 
 describe('the open loop', () => {
   test('begins as many cycles as the rate says', async () => {
-    const result = await runCycles(memory(), { ...cycles, measureMs: 200, ratePerSecond: 1000 }, () => undefined);
+    const result = await finished(
+      runCycles(memory(), { ...cycles, measureMs: 200, ratePerSecond: 1000 }, () => undefined),
+    );
     expect(Histogram.fromData(result.acquire).count).toBeGreaterThan(180);
     expect(Histogram.fromData(result.acquire).count).toBeLessThan(220);
   });
 
   test('lets a stall be felt by every request that was due in it, where the closed loop shows it once', async () => {
     const workload = { ...cycles, workers: 1, warmUpMs: 0, measureMs: 400 };
-    const closed = await runCycles(stallingDriver(100, 200), workload, () => undefined);
-    const open = await runCycles(stallingDriver(100, 200), { ...workload, ratePerSecond: 200 }, () => undefined);
+    const closed = await finished(runCycles(stallingDriver(100, 200), workload, () => undefined));
+    const open = await finished(
+      runCycles(stallingDriver(100, 200), { ...workload, ratePerSecond: 200 }, () => undefined),
+    );
     const slow = (result: typeof open): number => {
       const histogram = Histogram.fromData(result.acquire);
       let percent = 0;
@@ -96,7 +112,7 @@ describe('the open loop', () => {
 
 test('the contended loop hands one name around fairly where the service does', async () => {
   const workload = { type: 'contended', prefix: 'test', workers: 8, warmUpMs: 10, measureMs: 100 } as const;
-  const result = await runContended(memory(), workload, () => undefined);
+  const result = await finished(runContended(memory(), workload, () => undefined));
   expect(result.cycles).toBeGreaterThan(8);
   expect(result.grantsByWorker?.reduce((sum, count) => sum + count, 0)).toBe(result.cycles);
   expect(jainFairness(result.grantsByWorker ?? [])).toBeGreaterThan(0.9);
@@ -110,26 +126,21 @@ test('the watch for gaps finds the longest time without a grant', async () => {
     workers: 4,
     timeoutMs: 1000,
   });
-  await pause(50);
+  await vi.advanceTimersByTimeAsync(50);
   watch.mark();
-  await waitUntil(
-    'the stall to pass',
-    () => watch.report().longestGapMs > 300 && watch.report().msSinceLastGrant < 20,
-    5000,
-    5,
-  );
-  expect(watch.report().longestGapMs).toBeLessThan(2000);
+  await vi.advanceTimersByTimeAsync(500);
+  expect(watch.report().longestGapMs).toBe(400);
   expect(watch.report().grants).toBeGreaterThan(0);
   watch.mark();
-  await pause(50);
-  expect(watch.report().longestGapMs).toBeLessThan(300);
-  await watch.finish();
+  await vi.advanceTimersByTimeAsync(50);
+  expect(watch.report().longestGapMs).toBe(1);
+  await finished(watch.finish());
 });
 
 test('locks that are held stay held until all are released', async () => {
   const holding = new Holding(memory());
-  const held = await holding.hold({ type: 'hold', prefix: 'test', count: 100, inFlight: 7 });
+  const held = await finished(holding.hold({ type: 'hold', prefix: 'test', count: 100, inFlight: 7 }));
   expect(held.cycles).toBe(100);
-  expect((await holding.releaseAll(5)).cycles).toBe(100);
-  expect((await holding.releaseAll(5)).cycles).toBe(0);
+  expect((await finished(holding.releaseAll(5))).cycles).toBe(100);
+  expect((await finished(holding.releaseAll(5))).cycles).toBe(0);
 });

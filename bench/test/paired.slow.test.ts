@@ -8,7 +8,8 @@ import { countErrors } from '../src/scenarios/measure.ts';
 import type { Row } from '../src/scenarios/paired.ts';
 import { runWithLock } from '../src/scenarios/with-lock.ts';
 
-const BRIEF = { workers: [2], repeats: 1, warmUpMs: 50, measureMs: 1000 };
+/** Each row needs one cycle in its measured time, so that time must outlast a stall of the machine. */
+const BRIEF = { workers: [2], repeats: 1, warmUpMs: 50, measureMs: 3500 };
 const ROOT = join(import.meta.dirname, '..', '..');
 
 function contextOfTest() {

@@ -92,7 +92,6 @@ async function withLockd(endpoints) {
 async function frozenHolder(endpoints) {
   chapter('3. With lockd, and the holder is frozen (SIGSTOP) past its lease');
   await store.reset(ITEM, STOCK);
-  const sessionTtl = '3s';
   let frozenToken;
   let wakeUp = () => {};
   const frozen = new Promise((resolve) => {
@@ -100,11 +99,10 @@ async function frozenHolder(endpoints) {
   });
   const [sleeper] = openShops(
     ['shop-1'],
-    { mode: 'lockd', endpoints, sessionTtl, chargeMs: 300, orders: 1 },
-    (event, child) => {
+    { mode: 'lockd', endpoints, sessionTtl: '8s', orders: 1, freezes: true },
+    (event) => {
       if (event.event === 'charging' && frozenToken === undefined) {
         frozenToken = event.token;
-        child.kill('SIGSTOP');
         tell(
           `shop-1 holds the lock with token ${event.token}, has read "${event.stock} left", charges the card … and is frozen`,
         );
@@ -122,7 +120,7 @@ async function frozenHolder(endpoints) {
     if (event.event === 'sold')
       tell(`shop-2 got the lock when the lease had ended, and sold with token ${event.token}, ${event.left} left`);
   };
-  const other = await ended(openShops(['shop-2'], { mode: 'lockd', endpoints, sessionTtl, orders: 3 }, onSold));
+  const other = await ended(openShops(['shop-2'], { mode: 'lockd', endpoints, orders: 3 }, onSold));
   sleeper.child.kill('SIGCONT');
   const asleep = await sleeper.ended;
   const sales = await tellSales();

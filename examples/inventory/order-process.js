@@ -9,8 +9,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '@lockd/client';
 import { openStore } from './store.js';
 
-const { name, place, item, mode, endpoints, sessionTtl, chargeMs, orders } = JSON.parse(process.argv[2]);
+const { name, place, item, mode, endpoints, sessionTtl, chargeMs, orders, freezes } = JSON.parse(process.argv[2]);
 const store = await openStore(place);
+
+let isFreezeDue = freezes === true;
 
 function say(event) {
   process.stdout.write(`${JSON.stringify({ name, ...event })}\n`);
@@ -30,6 +32,11 @@ async function sellOne(order, lock) {
   }
   await store.charge(order);
   say({ event: 'charging', stock, token });
+  if (isFreezeDue) {
+    // Stands for a long pause, such as a garbage collection. main.js resumes the process.
+    isFreezeDue = false;
+    process.kill(process.pid, 'SIGSTOP');
+  }
   await pause(chargeMs);
   // A careful process would also give `lock.signal` to everything it starts. This one does not, on purpose: it stands for a request
   // that was already on its way when the lock was lost. The fence is for that.

@@ -11,7 +11,8 @@ function say(event) {
   process.stdout.write(`${JSON.stringify({ name, ...event })}\n`);
 }
 
-const client = await connect({ endpoints, sessionTtl: '2s' });
+// Another machine takes over when the session has expired. The default TTL is 15 s.
+const client = await connect({ endpoints, sessionTtl: '8s' });
 for (const night of nights) {
   await pause(skewMs);
   try {

@@ -12,6 +12,8 @@ import { chapter, check, play, startProcess, tell } from '@lockd/example-support
 
 const MACHINES = ['web-1', 'web-2', 'web-3'];
 const NIGHTS = ['Monday', 'Tuesday', 'Wednesday'];
+/** Long enough to interrupt the job, even on a busy machine. */
+const LONG_JOB_MS = 4000;
 const folder = mkdtempSync(join(tmpdir(), 'lockd-nightly-'));
 const script = fileURLToPath(new URL('./machine.js', import.meta.url));
 
@@ -39,7 +41,7 @@ async function onceANight(endpoints) {
 async function crashInTheMiddle(endpoints) {
   chapter('2. The machine that runs it dies in the middle');
   let killed;
-  const options = { endpoints, nights: ['Thursday'], jobMs: 1000 };
+  const options = { endpoints, nights: ['Thursday'], jobMs: LONG_JOB_MS };
   const onEvent = (event, child) => {
     tellRun(event);
     if (event.event === 'started' && killed === undefined) {
@@ -57,7 +59,7 @@ async function crashInTheMiddle(endpoints) {
 async function standingStillInTheMiddle(endpoints) {
   chapter('3. The machine that runs it stands still for longer than its session lives');
   let frozen;
-  const options = { endpoints, nights: ['Friday'], jobMs: 1000 };
+  const options = { endpoints, nights: ['Friday'], jobMs: LONG_JOB_MS };
   const onEvent = (event, child) => {
     tellRun(event);
     if (event.event === 'started' && frozen === undefined) {

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { lockd } from '@lockd/example-support/cluster';
 import { freePorts } from '@lockd/example-support/ports';
@@ -98,6 +99,17 @@ async function retire(count) {
   await Promise.all([duringNextSale(stopAll), customers(10)]);
 }
 
+/** Resolves to whether the instances get these roles within about 20 s. An election may be in progress at first. */
+async function untilRoles(expected) {
+  for (let poll = 0; poll < 40; poll++) {
+    const { nodes } = await lockd('status', '--peers', peersOf(serving));
+    const roles = nodes.map(({ role }) => role).sort();
+    if (roles.join() === expected) return true;
+    await pause(500);
+  }
+  return false;
+}
+
 await play(
   async () => {
     chapter('1. The first deploy: three instances, and lockd init');
@@ -119,9 +131,7 @@ await play(
     await Promise.all([start(2), customers(10)]);
     await retire(2);
     check('twenty more customers have tickets', receipts.length === 60);
-    const { nodes } = await lockd('status', '--peers', peersOf(serving));
-    const roles = nodes.map(({ role }) => role).sort();
-    check('the three remaining instances are the voters', roles.join() === 'follower,follower,leader');
+    check('the three remaining instances are the voters', await untilRoles('follower,follower,leader'));
 
     chapter('4. Sixty customers want the last forty tickets, and the holder of the lock crashes');
     await Promise.all([duringNextSale((holder) => stop(holder, 'SIGKILL')), customers(60)]);

@@ -10,6 +10,7 @@ const main = fileURLToPath(new URL('../dist/jepsen/main.js', import.meta.url));
 test('a short run with embedded instances is clean, and a deploy and a partition take effect', async () => {
   const out = mkdtempSync(join(tmpdir(), 'lockd-jepsen-'));
   onTestFinished(() => rmSync(out, { recursive: true, force: true }));
+  // With this seed, the partition comes first. A deploy may outlast the run, and still counts then.
   const args = [
     ...['--embedded', '--seconds', '20', '--seed', '1', '--clients', '2', '--out', out],
     ...['--faults', 'deploy,isolate-leader', '--workload', 'exclusive,fifo,lease'],
@@ -22,4 +23,4 @@ test('a short run with embedded instances is clean, and a deploy and a partition
   expect(text).toMatch(/^CLEAN$/m);
   expect(text).toMatch(/faults that worked:.* deploy [1-9]/);
   expect(text).toMatch(/faults that worked:.* isolate-leader [1-9]/);
-}, 180_000);
+}, 300_000);

@@ -23,7 +23,7 @@ test.each([
 ])('the load under which %s are tested sees two that hold one lock', async (_what, start) => {
   const load = start();
   const { violations } = load.ledger;
-  await waitFor(() => violations.length > 0, 2000, 5);
+  await waitFor(() => violations.length > 0, 20_000, 5);
   await load.stop();
   expect(violations[0]).toMatch(/was granted load:\d \(token \d+\) while w\S+ held it/);
 });

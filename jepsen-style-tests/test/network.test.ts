@@ -45,11 +45,11 @@ async function pair(): Promise<{ readonly near: End; readonly far: End }> {
   const before = accepted.length;
   const socket = connect(port, '127.0.0.1');
   const near = new End(socket);
-  await waitFor(() => accepted.length > before, 2000, 5);
+  await waitFor(() => accepted.length > before, 20_000, 5);
   return { near, far: new End(accepted[before] as Socket) };
 }
 
-const soon = (condition: () => boolean): Promise<true | undefined> => waitFor(condition, 2000, 5);
+const soon = (condition: () => boolean): Promise<true | undefined> => waitFor(condition, 20_000, 5);
 
 describe('a link', () => {
   test('passes bytes both ways', async () => {

@@ -44,13 +44,12 @@ test.skipIf(!existsSync(main))(
     const checked = await run(['--check', join(out, 'history-exclusive.jsonl')]);
     expect(checked.code).toBe(0);
   },
-  120_000,
+  240_000,
 );
 
 test.skipIf(!existsSync(main))(
   "the positive control sees what frozen holders of etcd's locks do, or says that there is no etcd",
-  // On a busy machine, too few holders may be frozen at work for a verdict.
-  { timeout: 120_000, retry: 2 },
+  { timeout: 240_000 },
   async () => {
     const { code, text } = await run([
       '--control',
@@ -82,7 +81,7 @@ describe('a bug planted in real nodes', () => {
     ]);
     expect(text).toContain(`FAIL  ${planted?.check}`);
     expect(code).toBe(1);
-  }, 120_000);
+  }, 240_000);
 });
 
 test('a control that sees nothing, or too little, is no success', () => {

@@ -23,7 +23,7 @@ const TEST = `
     const error = await client.acquire('').catch((reason) => reason);
     expect(error instanceof LockdError).toBe(true);
     await cluster.close();
-  });`;
+  }, 60_000);`;
 
 /** Kinds of programs that take a lock with a fencing token. `needsTools`: the program needs the packages of `TOOLS`. */
 export const programs = [

@@ -13,6 +13,9 @@ import { Random } from '../random.ts';
 import { EtcdCluster, etcdVersion } from './etcd-cluster.ts';
 
 const TTL_MS = 2000;
+/** A verdict needs this many holders that were frozen at work. The run waits up to `OVERTIME_S` longer for them. */
+const FROZEN_MIN = 4;
+const OVERTIME_S = 45;
 const WORKER = fileURLToPath(new URL('./etcd-worker.js', import.meta.url));
 
 export interface ControlResult {
@@ -66,7 +69,7 @@ export async function runEtcdControl(
     }
     const ending = new AbortController();
     const endNs = monotonicNs() + options.seconds * 1e9;
-    for (let turn = 0; monotonicNs() < endNs; turn++) {
+    for (let turn = 0; monotonicNs() < endNs + (frozen < FROZEN_MIN ? OVERTIME_S * 1e9 : 0); turn++) {
       const set = turn % 2 === 0 ? 'unfenced' : 'fenced';
       store.watchedSet = set;
       const outcome = await freezeAtWork(
@@ -105,7 +108,7 @@ export async function runEtcdControl(
 /** Decides whether the harness saw what it had to see. */
 export function judgeControl(verdicts: readonly Verdict[], frozen: number): Omit<ControlResult, 'verdicts'> {
   const of = (check: string): Verdict | undefined => verdicts.find((verdict) => verdict.check === check);
-  if (frozen < 4) return { outcome: 'too-little', text: `only ${frozen} holders were frozen at work` };
+  if (frozen < FROZEN_MIN) return { outcome: 'too-little', text: `only ${frozen} holders were frozen at work` };
   const blind = [
     of('unfenced set shows the anomaly')?.outcome === 'pass' ? undefined : 'the unfenced set lost nothing',
     of('told before lost')?.outcome === 'fail' ? undefined : 'no holder was seen using a lost lock',

@@ -21,7 +21,7 @@ export interface JepsenOptions {
 
 export const USAGE: string = `npm run jepsen -- [options]
 
-  --seconds N       how long faults and clients run (default 60); a quarter more where too little has happened by then
+  --seconds N       how long faults and clients run (default 60); longer if too little has happened by then
   --nodes N         3 to 9 (default 3)
   --embedded        the nodes are applications that call embed(), and the autopilot manages the members
   --seed N          schedule of faults and workload (default: random, printed first)

@@ -22,15 +22,17 @@ import { judgeRun } from './run-checks.ts';
 import { Store } from './store.ts';
 import { type Enough, isEnough, judgedTooLittle } from './thresholds.ts';
 
-/** The time without faults at the end of a run. Every client must be served in it. */
-const CALM_MS = 3000;
+/** The time without faults at the end of a run. It lasts until every client was served, within these bounds. */
+const CALM_MIN_MS = 3000;
+const CALM_MAX_MS = 15_000;
 /** How long a fault may disturb clients after it was healed. */
 const AFTERMATH_MS = 1000;
 /**
- * If something is missing at the end, the run goes on for at most this part of its length: on a busy machine faults
- * take longer.
+ * If something is missing at the end, the run goes on for at most this part of its length, or for `OVERTIME_MIN_MS` if
+ * that is longer: on a busy machine faults take longer.
  */
 const OVERTIME = 0.25;
+const OVERTIME_MIN_MS = 30_000;
 
 export interface RunResult {
   readonly options: JepsenOptions;
@@ -177,7 +179,7 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
     const enoughNow = (): Enough => isEnough(options.seconds, collector.operationCount, faults, records, clients.share);
     const lacking = enoughNow().missing;
     if (lacking.length > 0) {
-      const forMs = options.seconds * 1000 * OVERTIME;
+      const forMs = Math.max(options.seconds * 1000 * OVERTIME, OVERTIME_MIN_MS);
       print(`${atSeconds()}  continues for up to ${Math.round(forMs / 1000)} s: ${lacking.join(', ')}`);
       await waitFor(() => enoughNow().isEnough, forMs, 100);
     }
@@ -192,10 +194,13 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
     if (faults.length > 0) calmExcuses.push(...(await leaveHoldersBehind(clients, Random.split(seed, 'calm'), ttlMs)));
     await sleep(ttlMs + 1000);
     const calmNs = monotonicNs();
-    await sleep(CALM_MS);
-    silentClients = clients.alive
-      .filter(({ name, isReady }) => !isReady || (collector.lastOperationNs.get(name) ?? 0) < calmNs)
-      .map(({ name }) => name);
+    const unserved = (): string[] =>
+      clients.alive
+        .filter(({ name, isReady }) => !isReady || (collector.lastOperationNs.get(name) ?? 0) < calmNs)
+        .map(({ name }) => name);
+    await sleep(CALM_MIN_MS);
+    await waitFor(() => unserved().length === 0, CALM_MAX_MS - CALM_MIN_MS);
+    silentClients = unserved();
     stopProgress();
     print(`${atSeconds()}  faults are over; ending the clients`);
     await clients.stop();

@@ -7,6 +7,8 @@ import type { Random } from '../random.ts';
 import { type Fault, type FaultContext, LEADER_WITHIN_MS, NOBODY_LEADS } from './fault.ts';
 
 const SYNC_CALLS = 'fsync,fdatasync';
+/** How long to wait for an effect that must come. It only detects a hang. */
+const EFFECT_WITHIN_MS = 15_000;
 
 let straceWorks: boolean | undefined;
 
@@ -43,7 +45,7 @@ async function inject(pid: number, how: string, logFile: string): Promise<Inject
         return true;
       }
     },
-    2000,
+    EFFECT_WITHIN_MS,
     10,
   );
   const count = (): number =>
@@ -81,6 +83,7 @@ const diskStall: Fault = {
     const injection = await inject(pid, `delay_enter=${stallMs * 1000}`, logFile);
     const next = await cluster.waitForLeader(4000, old);
     const took = ((monotonicNs() - startNs) / 1e6).toFixed(0);
+    if (next === undefined) await waitFor(() => injection.count() > 0, EFFECT_WITHIN_MS, 50, signal);
     await sleep(random.between(200, 800), signal);
     const calls = await injection.stop();
     return {
@@ -109,11 +112,11 @@ const diskHang: Fault = {
     const committedElsewhere = (): number =>
       Math.max(...cluster.names.map((name) => (name === target ? 0 : (cluster.status(name)?.commitIndex ?? 0))));
     const injection = await inject(pid, `delay_enter=${HANG_MS * 1000}`, join(spec.logFile, '..', `${target}.strace`));
-    const wasReported = (await waitFor(isReported, 10_000, 50, signal)) === true;
+    const wasReported = (await waitFor(isReported, EFFECT_WITHIN_MS, 50, signal)) === true;
     const before = committedElsewhere();
-    const hasGoneOn = (await waitFor(() => committedElsewhere() > before, 5000, 50, signal)) === true;
+    const hasGoneOn = (await waitFor(() => committedElsewhere() > before, EFFECT_WITHIN_MS, 50, signal)) === true;
     await injection.stop();
-    const hasResumed = (await waitFor(() => !isReported(), 10_000)) === true;
+    const hasResumed = (await waitFor(() => !isReported(), EFFECT_WITHIN_MS)) === true;
     return {
       target,
       worked: wasReported && hasGoneOn && hasResumed,
@@ -136,7 +139,7 @@ const diskError: Fault = {
     if (node.pid === undefined) return { target, worked: false, evidence: `${target} was not running` };
     node.expectEnd();
     const injection = await inject(node.pid, 'error=EIO', join(node.spec.logFile, '..', `${target}.strace`));
-    const ended = await node.ended(4000);
+    const ended = await node.ended(EFFECT_WITHIN_MS);
     const role = cluster.status(target)?.role;
     const calls = await injection.stop();
     if (!ended) await node.kill();
@@ -167,7 +170,10 @@ const diskFull: Fault = {
     rmSync(ballast, { force: true });
     const restarted = cluster.node(target).state === 'dead';
     if (restarted) await cluster.node(target).start();
-    const back = await waitFor(() => ['leader', 'follower'].includes(cluster.status(target)?.role ?? ''), 15_000);
+    const back = await waitFor(
+      () => ['leader', 'follower'].includes(cluster.status(target)?.role ?? ''),
+      EFFECT_WITHIN_MS,
+    );
     return {
       target,
       worked: freeBytes < 64 * 1024 && back === true,

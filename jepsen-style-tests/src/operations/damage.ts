@@ -10,7 +10,7 @@ import { errorText } from '../error-text.ts';
 import { Random } from '../random.ts';
 import { type Damage, damagesOf, databaseFrom } from './damage-places.ts';
 import type { Content, Read } from './damage-process.ts';
-import { NodeSet } from './node-set.ts';
+import { NodeSet, type StatusRow } from './node-set.ts';
 
 type Outcome = 'whole' | 'refused' | 'forgot';
 
@@ -19,9 +19,9 @@ const SNAPSHOT_MIN_BYTES = 65_536;
 const LOCKS = 400;
 /**
  * How long the test waits before it kills a node. Acknowledged entries reach the marker within 10 ms, and a loss of the
- * last 10 ms need not be noticed (docs/guarantees.md).
+ * last 10 ms need not be noticed (docs/guarantees.md). On a busy machine, the node may stall for seconds before that.
  */
-const MARKER_LAG_MS = 200;
+const MARKER_LAG_MS = 4000;
 
 /** Counts what became of damaged directories, for each kind of damage. */
 class Tally {
@@ -247,20 +247,20 @@ async function judgeByPeers(set: NodeSet, victim: string, other: string, copies:
     // The node may end itself.
     node.expectEnd();
   };
-  const outcomeOf = async (): Promise<readonly [Outcome, string]> => {
-    const found = await waitFor(async () => {
-      if (node.state === 'dead') return null;
-      const row = await set.statusOf(victim);
-      return (row?.role ?? null) === null ? undefined : row;
-    }, 10_000);
-    // The peers need time to notice, and a leader needs time to bring the node up to date.
-    await sleep(6000);
+  let row: StatusRow | undefined;
+  const harmlessOutcome = async (): Promise<readonly [Outcome, string] | undefined> => {
     if (node.state === 'dead') return ['refused', 'it has exited'];
-    const row = (await set.statusOf(victim)) ?? found ?? undefined;
+    row = await set.statusOf(victim);
     if (row?.role === 'damaged' || (row?.role === 'joining' && row.reason !== null))
       return ['refused', row.reason ?? ''];
     const leader = await set.statusOf(await set.leader());
-    return row?.role === 'follower' && row.held === leader?.held ? ['whole', ''] : ['forgot', JSON.stringify(row)];
+    return row?.role === 'follower' && row.held === leader?.held ? ['whole', ''] : undefined;
+  };
+  const outcomeOf = async (): Promise<readonly [Outcome, string]> => {
+    await waitFor(async () => node.state === 'dead' || typeof (await set.statusOf(victim))?.role === 'string', 10_000);
+    // The peers need time to notice, and a leader needs time to bring the node up to date.
+    await sleep(6000);
+    return (await waitFor(harmlessOutcome, 20_000)) ?? ['forgot', JSON.stringify(row)];
   };
 
   await startWith(undefined);

@@ -30,7 +30,7 @@ test('a client of 0.2.0 works within its rights, and reports refusals, its quota
   const endpoints = [node.clientUrl];
   await using billing = await connect({ endpoints, credentials: 'billing', onReleaseError: () => {} });
   await using root = await connect({ endpoints, credentials: 'root' });
-  await expect.poll(async () => (await node.status()).level, { timeout: 10_000 }).toBe(3);
+  await expect.poll(async () => (await node.status()).level, { timeout: 20_000 }).toBe(3);
   await root.acquire('mail/1');
   const { signal, session } = await billing.acquire('billing/1');
 
@@ -41,5 +41,5 @@ test('a client of 0.2.0 works within its rights, and reports refusals, its quota
   expect((await billing.acquire('billing/2')).session).toBe(session);
   await expect(billing.acquire('billing/3')).rejects.toMatchObject({ code: 'LOCKD_OVERLOADED', retryable: true });
   await root.acquire('billing/1', { steal: true, metadata: { reason: 'it hangs' } });
-  await expect.poll(() => signal.reason as unknown).toMatchObject({ reason: 'stolen' });
+  await expect.poll(() => signal.reason as unknown, { timeout: 20_000 }).toMatchObject({ reason: 'stolen' });
 }, 60_000);

@@ -36,7 +36,7 @@ test('copies of the directories of a running cluster take no part, whether the o
     const load = await LockLoad.start(endpoints, { clients: 2, workers: 4, names: 3 });
     const keeper = await Keepsakes.take(await connect({ endpoints: [...endpoints], sessionTtl: '60s' }), 'kept');
     for (const [what, away, back] of FATES) {
-      const victim = cluster.leader()?.name as string;
+      const victim = (await cluster.waitForLeader(20_000)) as string;
       const others = cluster.names.filter((name) => name !== victim);
       const copies = await CopiedCluster.start(cluster, join(directory, what), Random.split(process.pid, what));
       try {
@@ -50,10 +50,11 @@ test('copies of the directories of a running cluster take no part, whether the o
           return others.every((name) => rows.some((row) => row.name === name && row.reason?.includes(words)));
         };
         expect(await waitFor(isTold, 40_000, 500), `originals ${what}: the others tell of the copy`).toBe(true);
-        for (const { name, role, reason } of await copiesIn(copies)) {
-          expect(role, `copy of ${name}: ${reason}`).toMatch(/^(joining|damaged)$/);
-          expect(reason).toMatch(/already runs at|was copied/);
-        }
+        const refused = {
+          role: expect.stringMatching(/^(joining|damaged)$/) as string,
+          reason: expect.stringMatching(/already runs at|was copied/) as string,
+        };
+        await expect.poll(() => copiesIn(copies), { timeout: 20_000 }).toMatchObject(cluster.names.map(() => refused));
         const { grants } = load.ledger;
         const goesOn = await waitFor(() => load.ledger.grants > grants + 20, 20_000);
         expect(goesOn, `originals ${what}: the load gets grants`).toBe(true);

@@ -7,9 +7,10 @@ import { lockd, lockdOrThrow } from '../../src/operations/lockd-cli.ts';
 import { type RealCluster, withRealCluster } from '../support/real-cluster.ts';
 
 const NAMES = ['orders', 'invoices', 'reports'];
-const SESSION_TTL = '3s';
+/** Long enough for a session to survive a stall of the machine. */
+const SESSION_TTL = '8s';
 /** Longer than that TTL. */
-const PAUSE = '4s';
+const PAUSE = '10s';
 
 const clients: LockClient[] = [];
 afterEach(async () => {
@@ -29,7 +30,7 @@ class Holders {
     clients.push(client);
     const taken: HeldLock[] = [];
     for (const name of NAMES) {
-      const lock = await client.acquire(name, { wait: '20s' });
+      const lock = await client.acquire(name, { wait: '60s' });
       for (const other of this.#locks)
         if (other.name === name && other.held)
           this.problems.push(`${name}: tokens ${other.token} and ${lock.token} hold`);
@@ -94,7 +95,7 @@ test('all machines are lost: a backup gives a new cluster, twice, and no token o
     for (let round = 0; round < 2; round++) {
       await destroy(cluster, cluster.names);
       await recoverFrom(file, real, '--successor');
-      await application.withLock('application', { wait: '20s' }, async ({ token }) =>
+      await application.withLock('application', { wait: '60s' }, async ({ token }) =>
         holders.note('application', token),
       );
       const successor = await holders.takeAll(endpoints);

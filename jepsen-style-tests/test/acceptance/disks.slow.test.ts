@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { waitFor } from '../../src/clock.ts';
 import { Cluster } from '../../src/cluster/cluster.ts';
 import { LOCKD_BIN } from '../../src/cluster/command.ts';
 import { Network } from '../../src/cluster/network.ts';
@@ -58,8 +59,7 @@ describe('real disks that fail (rows 40 and 41)', () => {
         const outcome = await fault.run(context, random);
         expect(outcome).toMatchObject({ worked: true });
         expect(await cluster.waitForHealth(30_000)).toBe(true);
-        const grants = load.ledger.grants;
-        expect(grants).toBeGreaterThan(0);
+        expect(await waitFor(() => load.ledger.grants > 0, 20_000), 'the load gets grants').toBe(true);
         await load.stop();
         expect(load.ledger.violations).toEqual([]);
       } finally {

@@ -16,7 +16,7 @@ test('a client of 0.2.0 whose session is ended loses its lock before the next ho
       return JSON.parse((await promisify(execFile)(process.execPath, words)).stdout);
     };
     await using other = await connect({ endpoints });
-    await using victim = await (await release.client()).connect({ endpoints, sessionTtl: '4s' });
+    await using victim = await (await release.client()).connect({ endpoints, sessionTtl: '8s' });
     const { signal, session } = await victim.acquire('job');
     const reasonAtGrant = other.acquire('job').then((): unknown => signal.reason);
     const ended = await lockd('sessions', 'end', String(session));
@@ -26,4 +26,4 @@ test('a client of 0.2.0 whose session is ended loses its lock before the next ho
     const { holds } = (await lockd('history', 'job')) as LockHistory;
     expect(holds).toMatchObject([{ session, cause: 'session-ended' }]);
   });
-}, 60_000);
+}, 120_000);

@@ -14,7 +14,7 @@ describe('real processes: kill -9', () => {
       for (let kill = 0; kill < KILLS; kill++) {
         const before = load.ledger.grants;
         expect(await waitFor(() => load.ledger.grants > before + 50, 20_000), 'the load gets grants').toBe(true);
-        const leader = cluster.leader();
+        const leader = await waitFor(() => cluster.leader(), 20_000);
         if (leader === undefined) throw new Error('no leader');
         const startNs = monotonicNs();
         await cluster.node(leader.name).kill();

@@ -6,7 +6,7 @@ import { Session } from '../src/session/session.ts';
 
 test('giving back very many locks without a connection takes no time that grows with their square', () => {
   const session = new Session('nonce', 15_000);
-  const startedMs = performance.now();
+  const before = process.cpuUsage();
   let isAwaited = false;
   for (let handle = 1; handle <= 100_000; handle++) {
     session.submitUrgent(new Discard(handle, true));
@@ -14,7 +14,8 @@ test('giving back very many locks without a connection takes no time that grows 
     isAwaited ||= session.isAwaited;
   }
   expect(isAwaited).toBe(false);
-  expect(performance.now() - startedMs).toBeLessThan(5000);
+  // CPU time, in microseconds: a stall of the machine does not count.
+  expect(process.cpuUsage(before).user).toBeLessThan(5_000_000);
 });
 
 test('as many lost locks with a lockDelay as a session can hold are asked about on the next connection, few at first', () => {

@@ -100,7 +100,7 @@ describe.each(['SQLite', ...SERVERS] as const)('in %s', (name) => {
     await Promise.all([fence.guard(older, query), (async () => fence.guard(older, query))()]);
     expect(warnings).toEqual([]);
     const unawaited = [fence.guard(older, query), fence.guard(older, query)];
-    await expect.poll(() => warnings).not.toEqual([]);
+    await expect.poll(() => warnings, { timeout: 20_000 }).not.toEqual([]);
     await Promise.all(unawaited);
     expect(warnings).toEqual([expect.stringContaining('"seat" was not awaited')]);
     await shop.one.query('ROLLBACK');

@@ -109,22 +109,19 @@ describe('over real WebSockets', () => {
 
   test('another kind of server, a closed port and a wrong address fail with the reason', async () => {
     const { endpoint } = await listen(() => false);
-    for (const [address, reason] of [
-      [endpoint, /subprotocol/i],
-      ['ws://127.0.0.1:1', /ECONNREFUSED/],
-    ] as const) {
-      await expect(connect({ endpoints: [address], connectTimeout: 300 })).rejects.toMatchObject({
+    const expectFailure = (address: string, reason: RegExp): Promise<void> =>
+      expect(connect({ endpoints: [address], connectTimeout: '4s' })).rejects.toMatchObject({
         code: 'LOCKD_NO_QUORUM',
+        message: expect.stringMatching(reason),
       });
-      await expect(connect({ endpoints: [address], connectTimeout: 300 })).rejects.toThrow(reason);
-    }
+    await Promise.all([expectFailure(endpoint, /subprotocol/i), expectFailure('ws://127.0.0.1:1', /ECONNREFUSED/)]);
     await expect(connect({ endpoints: ['ftp://x'] })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
     await expect(connect({ endpoints: [] })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
   });
 
   test('wss:// to a node without a proxy for TLS fails with the reason', async () => {
     const { endpoint } = await listen();
-    await expect(connect({ endpoints: [endpoint.replace('ws:', 'wss:')], connectTimeout: 1000 })).rejects.toMatchObject(
+    await expect(connect({ endpoints: [endpoint.replace('ws:', 'wss:')], connectTimeout: '4s' })).rejects.toMatchObject(
       { code: 'LOCKD_NO_QUORUM', message: expect.stringMatching(/does not use TLS/) },
     );
   });
@@ -231,7 +228,7 @@ describe('over real WebSockets', () => {
       });
     });
     await closed;
-  }, 10_000);
+  }, 20_000);
 
   test('a listener holds nothing, whoever has set the timer that calls it', async () => {
     const { endpoint, received } = await listen();

@@ -192,7 +192,7 @@ test('a running node takes a generated credential, survives a broken file, and d
     endpoints: [endpoint],
     credentials,
     onReleaseError: () => {},
-    sessionTtl: '3s',
+    sessionTtl: '8s',
   });
   const { signal } = await billing.acquire('mail/1');
   await write(`{\n${entry.replace('"use"', '"usee"')}\n}`, '"line":2');
@@ -209,4 +209,4 @@ test('a running node takes a generated credential, survives a broken file, and d
   expect(await until('the loss', () => signal.reason as unknown)).toMatchObject({ reason: 'session-expired' });
   for (const prefix of ['a/*', '--admin'])
     expect(await lockd('credential', 'a', '--force', prefix)).toMatchObject({ code: 64, stdout: '' });
-}, 60_000);
+}, 120_000);

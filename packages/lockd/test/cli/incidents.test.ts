@@ -9,11 +9,13 @@ import { pause } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 
+const POLL = { timeout: 20_000 };
+
 let cluster: TestNodes;
 const clients: LockClient[] = [];
 
 beforeAll(async () => {
-  cluster = await TestNodes.start(3, { electionTimeoutMs: 500 });
+  cluster = await TestNodes.start(3);
   await until('the latest level', () =>
     [...cluster.nodes.values()].every((node) => node.status().level === LATEST_LEVEL),
   );
@@ -53,7 +55,7 @@ async function json<Row>(...args: string[]): Promise<Row[]> {
 }
 
 test('sessions shows who leaks locks, and sessions end frees them', async () => {
-  const [quiet, leaker] = [await client('quiet', { identity: false }), await client('leaker', { sessionTtl: '4s' })];
+  const [quiet, leaker] = [await client('quiet', { identity: false }), await client('leaker', { sessionTtl: '8s' })];
   await quiet.acquire('one');
   const leaked = await Promise.all(Array.from({ length: 300 }, (_, place) => leaker.acquire(`leak:${place}`)));
   const [first, second] = await json<SessionInfo>('sessions');
@@ -72,7 +74,7 @@ test('sessions shows who leaks locks, and sessions end frees them', async () => 
   expect(await lockd('sessions', 'end', '7')).toEqual([1, expect.stringContaining('there is no session 7')]);
   expect(await lockd('sessions', 'end', String(first?.session), '--reason', 'leaks')).toEqual([
     0,
-    expect.stringMatching(/app=leaker.*300 held.*within 5 s.*can open a new session/s),
+    expect.stringMatching(/app=leaker.*300 held.*within (9|10) s.*can open a new session/s),
   ]);
   await next;
   expect(leaked.some((lock) => lock.held)).toBe(false);
@@ -89,7 +91,7 @@ test('top shows the hottest locks and prefixes, including a queue that does not 
   for (let count = 0; count < 20; count++) await holder.withLock('counter', () => {});
   await crowd.tryAcquire('stuck');
   await expect
-    .poll(async () => (await json<TopReport>('top'))[0]?.names[0])
+    .poll(async () => (await json<TopReport>('top'))[0]?.names[0], POLL)
     .toMatchObject({ name: 'stuck', waiting: 200, busy: 1, holder: { metadata: { app: 'holder' } } });
   const [byGrants] = await json<TopReport>('top', '--sort', 'grants');
   expect(byGrants?.names[0]).toMatchObject({ name: 'counter', grants: 20 });
@@ -104,7 +106,9 @@ test('a pattern, a pasted name or a leading dash gets a hint, and a long cell do
   expect((await lockd('top', 'odd*'))[1]).toContain('give the part before the *');
   expect((await lockd('history', 'odd*'))[1]).toContain('not a pattern');
   expect(await lockd('history', '-dash')).toEqual([64, expect.stringContaining('Put -- before a name')]);
-  await expect.poll(async () => (await lockd('history', String.raw`odd\u0009name`))[1]).toContain("write it as $'odd");
+  await expect
+    .poll(async () => (await lockd('history', String.raw`odd\u0009name`))[1], POLL)
+    .toContain("write it as $'odd");
   const longLines = async (...args: string[]) => (await lockd(...args))[1].match(/^.{200,}$/gm) ?? [];
   expect(await longLines('top', 'odd')).toEqual([expect.stringContaining('oddxxx')]);
   expect(await longLines('sessions')).toEqual([]);
@@ -137,7 +141,7 @@ test('history shows who held a lock at a time, after a failover and a restart of
   const downAt = Date.now();
   await Promise.all(['n1', 'n2', 'n3'].map((name) => cluster.startNode(name)));
   await (await client('cat')).acquire('report');
-  await expect.poll(async () => (await json<LockHistory>('history', 'report'))[0]?.current.length).toBe(1);
+  await expect.poll(async () => (await json<LockHistory>('history', 'report'))[0]?.current.length, POLL).toBe(1);
   const [after] = await json<LockHistory>('history', 'report');
   expect(after?.holds).toMatchObject(expected);
   expect(after?.gaps.some(({ since, until }) => since > 0 && since <= downAt && downAt <= until)).toBe(true);

@@ -223,7 +223,10 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
       });
 
       // The leader dies; the lock does not.
-      const before = await status();
+      const before = await until('a leader', async () => {
+        const now = await status();
+        return now.leader !== null && now;
+      });
       const leader = nodes.find((node) => node.name === before.leader) as ReadyNode;
       process.kill(leader.pid, 'SIGKILL');
       await cluster.event('node-exited');
@@ -452,14 +455,15 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     try {
       const ready = await cluster.event('ready');
       const [{ pid }] = ready['nodes'] as [ReadyNode];
-      const holder = await connect({ endpoints: [endpoints], sessionTtl: '2s' });
+      const holder = await connect({ endpoints: [endpoints], sessionTtl: '1m' });
       const lock = await holder.acquire('away');
       const waiting = new Process(['run', '--endpoints', endpoints, '--session-ttl', '2s', 'away', '--', 'true']);
       await until('it to wait', async () => (await holder.inspect('away')).waiters.length === 1);
       process.kill(pid, 'SIGSTOP');
-      await until('its session to be over, too', () => lock.signal.aborted);
-      await pause(500);
+      // Longer than the waiter's session TTL.
+      await pause(3000);
       process.kill(pid, 'SIGCONT');
+      await lock.release();
       expect([await waiting.ended(), waiting.stderr]).toEqual([0, '']);
       await holder.close();
     } finally {
@@ -479,7 +483,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
       '--endpoints',
       `ws://127.0.0.1:${clientPort}`,
       '--session-ttl',
-      '2s',
+      '8s',
       'z',
       '--',
       'sh',

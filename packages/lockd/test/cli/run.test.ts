@@ -130,10 +130,10 @@ describe('lockd run, as built', { timeout: 90_000 }, () => {
   test('when paused, has its command killed before another client gets the lock', async () => {
     const { text, pid } = sleeper('frozen');
     // The command ignores SIGTERM.
-    const holder = start('--session-ttl', '2', 'frozen', '--', 'sh', '-c', `trap '' TERM; ${text}; wait`);
+    const holder = start('--session-ttl', '8', 'frozen', '--', 'sh', '-c', `trap '' TERM; ${text}; wait`);
     const command = await pid();
     // The watchdog is told of the command in the moment after its start.
-    await pause(300);
+    await pause(1000);
     holder.child.kill('SIGSTOP');
     const next = await run('frozen', '--', 'sh', '-c', `ps -o stat= -p ${command}`);
     // Gone, or dead and still in the list.

@@ -30,7 +30,7 @@ async function delayingProxy(port: number, target: number, delay: { readonly ms:
 }
 
 test('status tells a slow disk from a slow network', async () => {
-  const cluster = await TestNodes.start(3, { electionTimeoutMs: 1000 });
+  const cluster = await TestNodes.start(3);
   onTestFinished(() => cluster.stop());
   onTestFinished(() => void vi.restoreAllMocks());
 

@@ -52,9 +52,9 @@ const reasonOf = (client: EmbeddedClient, pattern: RegExp): Promise<InstanceStat
     return pattern.test(status.reason ?? '') ? status : undefined;
   });
 
-describe('two instances', { timeout: 60_000 }, () => {
+describe('two instances', { timeout: 120_000 }, () => {
   test('name the command that helps before init and after a lost quorum, and need no restart', async () => {
-    const first = await embed(0, { sessionTtl: '2s' });
+    const first = await embed(0, { sessionTtl: '8s' });
     await reasonOf(first, /no cluster exists/);
     const command = `lockd init --peers 127.0.0.1:${port},127.0.0.1:${port + 1}`;
     await expect(first.acquire('name', { wait: 100 })).rejects.toMatchObject({
@@ -65,7 +65,7 @@ describe('two instances', { timeout: 60_000 }, () => {
     await expect(first.cluster.init()).rejects.toMatchObject({ name: 'InitError', code: 'unreachable' });
     await expect(first.cluster.init({ replace: 'x' } as never)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
     const { clusterId } = await first.cluster.init({ force: true });
-    const second = await embed(1, { sessionTtl: '2s' });
+    const second = await embed(1, { sessionTtl: '8s' });
     expect(await second.cluster.settled()).toBe('ready');
     expect((await second.cluster.status()).warnings).toEqual([expect.stringContaining('only one voter')]);
     const job = vi.fn<() => void>();
@@ -79,7 +79,7 @@ describe('two instances', { timeout: 60_000 }, () => {
     const status = await lockd(['status', ...replace.slice(1, 3)]);
     expect(status.output).toContain(`--replaces ${clusterId}`);
     expect(status.output).not.toMatch(/lockd recover|lockd member/);
-    expect(await lockd([...replace, '--force', '--pause', '2.5s'])).toMatchObject({ code: 0 });
+    expect(await lockd([...replace, '--force', '--pause', '10s'])).toMatchObject({ code: 0 });
     await until('a new session', async () => (await second.cluster.status()).state === 'ready', 30_000);
     expect((await second.acquire('name')).token).toBeGreaterThan(token);
     await second.once('job', { key: 'today' }, job);
@@ -158,13 +158,14 @@ describe('local faults', () => {
       const dns = await startDnsServer();
       cleanups.push(() => dns.close());
       const client = await embed(0, { peers });
+      await reasonOf(client, /ENOTFOUND/);
       const message = expect.stringContaining('ENOTFOUND shop.test');
       await expect(client.acquire('name', { wait: 50 })).rejects.toMatchObject({ message });
     },
   );
 
   test('with background: false, embed rejects unless it gets a session', async () => {
-    const embedding = embed(0, { peers: () => [], background: false, connectTimeout: 100 });
+    const embedding = embed(0, { peers: () => [], background: false, connectTimeout: '4s' });
     await expect(embedding).rejects.toThrow('discovery returned no address');
   });
 

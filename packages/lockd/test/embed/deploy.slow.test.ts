@@ -132,7 +132,7 @@ async function hold(name = 'held throughout', secret = SECRET): Promise<() => Pr
 }
 
 // macOS has only one loopback address.
-describe.runIf(process.platform === 'linux')('instances that find each other through DNS', { timeout: 120_000 }, () => {
+describe.runIf(process.platform === 'linux')('instances that find each other through DNS', { timeout: 300_000 }, () => {
   test('keep a lock through a rolling deploy and kill -9 of the leader, and refuse a second init', async () => {
     const old = await createCluster();
     const expectHeld = await hold();

@@ -65,7 +65,7 @@ async function checkSecret() {
   await client.withLock('name', () => {});
   await client.close();
 
-  const atFirst = { endpoints: [nodes[0].clientUrl], connectTimeout: '3s' };
+  const atFirst = { endpoints: [nodes[0].clientUrl], connectTimeout: '6s' };
   await assert.rejects(connect({ ...atFirst, secret: wrong }), /another secret/);
   await assert.rejects(connect({ ...atFirst, secret: [wrong, one] }), { code: 'LOCKD_UNAUTHORIZED' });
   await assert.rejects(connect({ ...atFirst, tls: { rejectUnauthorized: false } }), { code: 'LOCKD_UNAUTHORIZED' });

@@ -36,7 +36,7 @@ beforeEach(async () => {
     NODE_NO_WARNINGS: '1',
     LOCKD_MODULE: PACKAGE,
     HISTORY: join(directory, 'history'),
-    EMBED_OPTIONS: JSON.stringify({ peers: 'this-machine', port, dataDir: join(directory, 'data'), sessionTtl: '8s' }),
+    EMBED_OPTIONS: JSON.stringify({ peers: 'this-machine', port, dataDir: join(directory, 'data') }),
   };
   writeFileSync(join(directory, 'history'), '');
 });

@@ -46,7 +46,7 @@ describe('a cluster with a secret', { timeout: 60_000 }, () => {
     const { cert, key } = secretTls([NEW]);
     const anonymous = { ca: own.ca, servername: own.servername };
     await open({ endpoints: [node.clientUrl.replace('wss://', '')], secret: ` ${OLD}\n` });
-    await expect(connect({ endpoints, secret: NEW, connectTimeout: '1s' })).rejects.toThrow('another secret');
+    await expect(connect({ endpoints, secret: NEW, connectTimeout: '4s' })).rejects.toThrow('another secret');
     await expect(connect({ endpoints, secret: [NEW, OLD] })).rejects.toMatchObject({ code: 'LOCKD_UNAUTHORIZED' });
     await expect(connect({ endpoints, tls: anonymous })).rejects.toThrow('requires its shared secret');
 

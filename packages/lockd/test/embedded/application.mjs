@@ -3,7 +3,8 @@ const [lockd] = process.argv.slice(2);
 const { createNode } = await import(lockd);
 const { connect } = await import(new URL('client.js', lockd));
 
-const BLOCKED_MS = 3000;
+/** The shortest session TTL that the test's cluster allows: four election timeouts. */
+const BLOCKED_MS = 14_000;
 
 const configuration = await new Promise((resolve) => {
   process.once('message', resolve);
@@ -15,12 +16,11 @@ const commands = {
   /** Holds two locks while nothing else runs here, and says what it believes of them at its first look. */
   async block() {
     const [brief, patient] = await Promise.all(
-      ['2800ms', '60s'].map((sessionTtl) => connect({ transport, sessionTtl })),
+      [BLOCKED_MS, '5m'].map((sessionTtl) => connect({ transport, sessionTtl })),
     );
     const locks = [await brief.acquire('brief'), await patient.acquire('patient')];
     process.send('blocked');
-    const endMs = performance.now() + BLOCKED_MS;
-    while (performance.now() < endMs);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, BLOCKED_MS + 200);
     process.send(locks.map(({ held, signal }) => ({ held, aborted: signal.aborted })));
   },
 

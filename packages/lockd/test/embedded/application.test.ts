@@ -18,9 +18,10 @@ function start(...given: ConstructorParameters<typeof Application>): Application
   return application;
 }
 
-describe('an application with a node inside, as built', { timeout: 90_000 }, () => {
-  test('blocked for three seconds on the leader, it detects the loss of its own lock and affects no other client', async () => {
-    const { members, remove } = await configurations(3, { electionTimeoutMs: 700 });
+describe('an application with a node inside, as built', { timeout: 120_000 }, () => {
+  test('blocked on the leader for longer than its session TTL, it detects the loss of its own lock and affects no other client', async () => {
+    // The leader must not change, so the election timeout outlasts a stall of the machine.
+    const { members, remove } = await configurations(3, { electionTimeoutMs: 3500 });
     cleanups.push(remove);
     const [own, ...others] = members as [(typeof members)[0], ...typeof members];
     const application = start(own);
@@ -51,7 +52,7 @@ describe('an application with a node inside, as built', { timeout: 90_000 }, () 
     while (isBlocked) {
       await client.withLock('of another', () => undefined);
       cycles++;
-      await pause(20);
+      await pause(100);
     }
     expect(await truth).toEqual([
       { held: false, aborted: true },

@@ -40,8 +40,8 @@ describe.each(['own', 'caller'] as const)(
         for (const other of clients) expect(await other.tryAcquire('name')).toMatchObject({ ok: false });
         await lock.release();
       }
-      const roles = (await Promise.all(nodes.map((node) => node.status()))).map((status) => status.role);
-      expect(roles.sort()).toEqual(['follower', 'follower', 'leader']);
+      const roles = async () => (await Promise.all(nodes.map((node) => node.status()))).map(({ role }) => role).sort();
+      await expect.poll(roles, { timeout: 20_000 }).toEqual(['follower', 'follower', 'leader']);
     });
 
     test('a client whose node stops keeps its locks, and fails over to the others', async () => {

@@ -68,7 +68,7 @@ describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
     const folder = mkdtempSync(join(tmpdir(), 'lockd-prometheus-'));
     const authority = new TestAuthority();
     const files = authority.sign('node');
-    const cluster = await TestNodes.start(3, { clientTls: files, peerTls: files, electionTimeoutMs: 1000 });
+    const cluster = await TestNodes.start(3, { clientTls: files, peerTls: files });
     const endpoints = [...cluster.nodes.values()].map(({ clientUrl }) => clientUrl);
     const client = await connect({ endpoints, tls: pemIn(files) });
     onTestFinished(async () => {

@@ -67,9 +67,9 @@ test('a background client with a wrong auth token warns, and its calls name the 
     endpoints: [url],
     credentials: 'wrong',
     background: true,
-    connectTimeout: 1500,
+    connectTimeout: '4s',
   });
-  for (const call of [client.tryLock('a', { timeout: '2s' }), client.inspect('a', { timeout: '2s' })].map((each) =>
+  for (const call of [client.tryLock('a', { timeout: '5s' }), client.inspect('a', { timeout: '5s' })].map((each) =>
     each.catch((error: unknown) => error),
   ))
     expect(await call).toMatchObject({ code: 'LOCKD_UNAUTHORIZED' });
@@ -89,7 +89,7 @@ test('`agent` opens the connections', async () => {
 describe('headers', () => {
   test('are sent by the SDK, from the option or the environment', async () => {
     const { endpoint, seen } = await webServer(403);
-    const connectTimeout = 1000;
+    const connectTimeout = 4000;
     vi.stubEnv('LOCKD_ENDPOINTS', endpoint);
     vi.stubEnv('LOCKD_HEADER', 'X-Key: a:b, c\nX-Other: 2');
     await Promise.allSettled([connect({ headers: { 'X-Key': 'given' }, connectTimeout }), connect({ connectTimeout })]);

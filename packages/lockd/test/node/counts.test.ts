@@ -1,9 +1,9 @@
 import { msgpackCodec } from '@lockd/client/protocol';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { StoppableClock } from '../../../raft/test/driver/stoppable-clock.ts';
 import type { LockNode } from '../../src/node/lock-node.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { RawClient } from '../support/raw-client.ts';
-import { StoppableClock } from '../support/stoppable-clock.ts';
 import { until } from '../support/until.ts';
 
 /*
@@ -39,7 +39,7 @@ describe('counts per operation, with time standing still', () => {
   let followers: LockNode[];
 
   beforeAll(async () => {
-    cluster = await TestNodes.start(3, {}, { clock });
+    cluster = await TestNodes.start(3, { electionTimeoutMs: 500 }, { clock });
     leader = await cluster.leader();
     followers = [...cluster.nodes.values()].filter((node) => node !== leader);
   }, 60_000);

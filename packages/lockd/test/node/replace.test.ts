@@ -17,7 +17,7 @@ test('a damaged node that keeps running is not mistaken for its replacement', as
 
   const said = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(() => said.mockRestore());
-  const replaced = replaceMember(name, new Settings({ endpoints, timeout: '10' }, {}));
+  const replaced = replaceMember(name, new Settings({ endpoints, timeout: '40' }, {}));
   await until('its place to be free', () => said.mock.calls.some(([line]) => String(line).includes('to connect')));
   // Time in which the damaged node could be registered.
   await delay(500);
@@ -26,4 +26,4 @@ test('a damaged node that keeps running is not mistaken for its replacement', as
   rmSync(cluster.dataDirOf(name), { recursive: true, force: true });
   await cluster.startNode(name);
   expect(await replaced).toBe(0);
-}, 40_000);
+}, 90_000);

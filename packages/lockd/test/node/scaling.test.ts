@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { AdminAnswer } from '@lockd/client/protocol';
 import { afterEach, expect, test } from 'vitest';
+import { StoppableClock } from '../../../raft/test/driver/stoppable-clock.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
 import { freePorts } from '../support/ports.ts';
 import { RawClient } from '../support/raw-client.ts';
@@ -18,15 +19,18 @@ afterEach(async () => {
 /** `members`: what stands in this node's own list. */
 async function start(name: string, members: ReadonlyMap<string, string>): Promise<LockNode> {
   const port = Number(members.get(name)?.split(':')[1]);
-  const node = await LockNode.start({
-    name,
-    dataDir: join(directory, name),
-    listenClient: { host: '127.0.0.1', port: 0 },
-    listenPeer: { host: '127.0.0.1', port },
-    initialCluster: members,
-    electionTimeoutMs: 300,
-    heartbeatMs: 50,
-  });
+  const node = await LockNode.start(
+    {
+      name,
+      dataDir: join(directory, name),
+      listenClient: { host: '127.0.0.1', port: 0 },
+      listenPeer: { host: '127.0.0.1', port },
+      initialCluster: members,
+      electionTimeoutMs: 300,
+      heartbeatMs: 50,
+    },
+    { clock: new StoppableClock() },
+  );
   nodes.push(node);
   return node;
 }

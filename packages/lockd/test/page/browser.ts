@@ -42,7 +42,7 @@ export function useBrowser(): { open(node: { readonly clientUrl: string }, optio
   const problems: string[] = [];
   beforeAll(async () => {
     browser = await (await import('playwright-core')).chromium.launch({ executablePath: CHROMIUM as string });
-  });
+  }, 120_000);
   afterEach(async () => {
     for (const cleanup of cleanups.splice(0)) await cleanup();
     expect(problems.splice(0)).toEqual([]);

@@ -117,7 +117,7 @@ describe.for(PROXIES)('behind $program', (proxy) => {
       const { cert, key } = authority.sign('proxy');
       writeFileSync(join(folder, 'example.com.pem'), Buffer.concat([readFileSync(cert), readFileSync(key)]));
       [port = 0, ...nodePorts] = await freePorts(4);
-      cluster = await TestNodes.start(3, { electionTimeoutMs: 1000 });
+      cluster = await TestNodes.start(3);
       for (const name of NAMES) await cluster.stopNode(name);
       await Promise.all(NAMES.map(startNode));
       await until('all nodes to be ready', () =>
@@ -165,20 +165,20 @@ describe.for(PROXIES)('behind $program', (proxy) => {
     test('without Upgrade, the errors of the SDK and of commands name that header', async () => {
       const url = urlAt(await startVariant(proxy.withoutUpgrade));
       const cause = /HTTP 200 instead of a WebSocket upgrade.*Upgrade/;
-      await expect(connectTo(url, { connectTimeout: '2s' })).rejects.toThrow(cause);
+      await expect(connectTo(url, { connectTimeout: '4s' })).rejects.toThrow(cause);
       expect(await command(url, 'member list')).toMatchObject({ code: 69, stderr: expect.stringMatching(cause) });
     });
 
     test('a proxy that requires a header admits the SDK and commands that send it', async () => {
       const url = urlAt(await startVariant(proxy.withKey));
-      await expect(connectTo(url, { connectTimeout: '2s' })).rejects.toThrow(/HTTP 403.*`headers`/);
+      await expect(connectTo(url, { connectTimeout: '4s' })).rejects.toThrow(/HTTP 403.*`headers`/);
       await connectTo(url, { headers: { 'X-Key': 'open' } });
       for (const name of ['status', 'ls'])
         expect(await command(url, name, '--header', 'X-Key: open')).toMatchObject({ code: 0 });
     });
 
     test('without the final slash, the error names the redirect or the wrong path', async () => {
-      const connecting = connectTo(urlAt(port, '/locks'), { connectTimeout: '2s' });
+      const connecting = connectTo(urlAt(port, '/locks'), { connectTimeout: '4s' });
       await expect(connecting).rejects.toThrow(
         proxy.program === 'nginx' ? `a redirect to https://localhost:${port}/locks/` : 'the path is wrong',
       );

@@ -1,8 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { syncBuiltinESMExports } from 'node:module';
+import timers, { setTimeout as sleep } from 'node:timers/promises';
 import { registerStoreTestSuite } from '@verrou/core/test_suite';
 import type { Redis } from 'ioredis';
 import { redisForLocks } from 'lockd/redis';
-import { afterAll, assert, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, assert, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { testCluster } from '../../src/testing/index.ts';
 import { RedisStore, Redlock5 } from './libraries.ts';
 import { SCENARIOS } from './scenarios.ts';
 import { LACKS_REDIS, LockdProcesses, type RedisServer, startRedis } from './servers.ts';
@@ -37,7 +39,7 @@ describe.skipIf(LACKS_REDIS)('beside a real Redis', () => {
 
   const undisturbed = async (): Promise<void> => {};
 
-  test.each(Object.entries(SCENARIOS))('%s', { timeout: 90_000 }, async (_, scenario) => {
+  test.each(Object.entries(SCENARIOS))('%s', { timeout: 180_000 }, async (_, scenario) => {
     await server.connect().flushall();
     const run = async (connect: () => Redis | Promise<Redis>, disturb = undisturbed): Promise<unknown> =>
       await scenario({ one: await connect(), two: await connect(), disturb });
@@ -112,8 +114,25 @@ describe.skipIf(LACKS_REDIS)('beside a real Redis', () => {
 });
 
 describe('the conformance suite of Verrou', () => {
-  /** These cases allow at most 10 ms for an expiry, which needs a commit here. */
-  const TIGHT = new Set(['custom ttl should be used', 'extend extends the lock ttl']);
+  /** These cases sleep until just before or after an expiry, so they run in virtual time. */
+  const TIMED = /expire|ttl/;
+  /** A real sleep also ends late, and one case relies on that. */
+  const OVERSLEEP_MS = 5;
+
+  async function inVirtualTime(): Promise<Redis> {
+    const cluster = await testCluster();
+    const sleeps = vi.spyOn(timers, 'setTimeout').mockImplementation((ms = 0) => cluster.advance(ms + OVERSLEEP_MS));
+    syncBuiltinESMExports();
+    const errors: unknown[] = [];
+    onTestFinished(async () => {
+      sleeps.mockRestore();
+      syncBuiltinESMExports();
+      await cluster.close();
+      assert.deepEqual(errors, []);
+    });
+    return redisForLocks<Redis>(await cluster.connect(), { onError: (error) => errors.push(error) });
+  }
+
   const japaAssert = {
     ...assert,
     rejects: (call: () => Promise<unknown>, message: string) => expect(call()).rejects.toThrow(message),
@@ -122,8 +141,8 @@ describe('the conformance suite of Verrou', () => {
   /** The part of Japa's `test` that the suite uses. */
   const japaTest = (title: string, body: (context: object) => Promise<void>) => {
     let expectedError: string | undefined;
-    test(`Verrou: ${title}`, { retry: TIGHT.has(title) ? 20 : 0 }, async () => {
-      connection = await adapters()();
+    test(`Verrou: ${title}`, async () => {
+      connection = await (TIMED.test(title) ? inVirtualTime() : adapters()());
       const error = await body({ assert: japaAssert }).catch((thrown: Error) => thrown);
       expect(error?.message).toBe(expectedError);
       // Some cases leave a release behind.

@@ -12,6 +12,8 @@ export interface Setting {
 }
 
 const LONG_MS = 60_000;
+/** The TTL of a lock that is extended while it is held. It outlasts a failover on a machine that stalls. */
+const EXTENDED_MS = 8000;
 const ONCE = { retryCount: 0 };
 
 /** Resolves with `ok`, or with the kind of the library's error. */
@@ -60,10 +62,10 @@ function redlockScenarios(what: string, Redlock: typeof SesameRedlock): Record<s
     },
 
     [`${what}: using() extends its lock, and aborts after a loss`]: async ({ one, two, disturb }) => {
-      const redlock = new Redlock([one], { ...ONCE, automaticExtensionThreshold: 4000 });
-      const kept = await redlock.using(['a'], 5000, async (signal) => {
+      const redlock = new Redlock([one], { ...ONCE, automaticExtensionThreshold: EXTENDED_MS - 1000 });
+      const kept = await redlock.using(['a'], EXTENDED_MS, async (signal) => {
         await disturb();
-        await sleep(5500);
+        await sleep(EXTENDED_MS + 500);
         return [signal.aborted, await two.exists('a')];
       });
       const lost = redlock.using(['a'], 1500, { automaticExtensionThreshold: 500 }, async (signal) => {
@@ -118,13 +120,13 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'Mutex: it refreshes itself, and can be handed over by its identifier': async ({ one, two, disturb }) => {
     const lost: unknown[] = [];
     const mutex = new Mutex(one, 'a', {
-      lockTimeout: 5000,
+      lockTimeout: EXTENDED_MS,
       refreshInterval: 500,
       onLockLost: (error) => lost.push(error),
     });
     await mutex.acquire();
     await disturb();
-    await sleep(5500);
+    await sleep(EXTENDED_MS + 500);
     const isTaken = await new Mutex(two, 'a', { acquireAttemptsLimit: 1 }).tryAcquire();
     mutex.stopRefresh();
     const heir = new Mutex(two, 'a', { identifier: mutex.identifier, acquiredExternally: true });

@@ -1,12 +1,19 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { StoppableClock } from '../../../raft/test/driver/stoppable-clock.ts';
 import type { NodeConfiguration } from '../../src/index.ts';
 import { LockNode, type NodeEnvironment } from '../../src/node/lock-node.ts';
 import { freePorts } from './ports.ts';
 import { until } from './until.ts';
 
-/** Nodes in this process, with real sockets and LevelDB in a temporary folder. */
+/** A disk write that outlasts the election timeout deposes a leader, so several nodes get a longer one. */
+const TIMING = {
+  alone: { electionTimeoutMs: 300, heartbeatMs: 50 },
+  several: { electionTimeoutMs: 1000, heartbeatMs: 50 },
+};
+
+/** Nodes in this process, with real sockets and LevelDB in a temporary folder. Their clock skips stalls of the process. */
 export class TestNodes {
   readonly nodes = new Map<string, LockNode>();
   readonly #directory = mkdtempSync(join(tmpdir(), 'lockd-test-'));
@@ -38,11 +45,10 @@ export class TestNodes {
           listenClient: { host: '127.0.0.1', port: 0 },
           listenPeer: { host: '127.0.0.1', port: peerPorts[position] as number },
           initialCluster,
-          electionTimeoutMs: 300,
-          heartbeatMs: 50,
+          ...(count === 1 ? TIMING.alone : TIMING.several),
           ...more,
         })),
-      environment,
+      { clock: new StoppableClock(), ...environment },
     );
     await Promise.all(names.map((name) => cluster.startNode(name)));
     await cluster.leader();

@@ -22,8 +22,8 @@ export async function neighbouringPorts(count: number): Promise<number> {
 }
 
 /**
- * Claims all of these ports for 30 s, or none, so that tests in other processes do not choose them before their servers
- * listen. A claim is a UDP socket with the same number, as in the fault harness.
+ * Claims all of these ports for three minutes, or none, so that tests in other processes do not choose them while their
+ * servers start or restart. A claim is a UDP socket with the same number, as in the fault harness.
  */
 async function claim(ports: readonly number[]): Promise<boolean> {
   const sockets: Socket[] = [];
@@ -40,7 +40,7 @@ async function claim(ports: readonly number[]): Promise<boolean> {
     release();
     return false;
   }
-  setTimeout(release, 30_000).unref();
+  setTimeout(release, 180_000).unref();
   return true;
 }
 

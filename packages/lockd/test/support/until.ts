@@ -2,7 +2,7 @@
 export async function until<Value>(
   what: string,
   look: () => Value | undefined | false | Promise<Value | undefined | false>,
-  timeoutMs = 15_000,
+  timeoutMs = 25_000,
 ): Promise<Value> {
   const endMs = performance.now() + timeoutMs;
   for (;;) {

@@ -147,7 +147,7 @@ export function leaderOf(nodes: readonly TestNode[]): TestNode | undefined {
 }
 
 /** Waits in real time, for tests on real disks. */
-export async function until(condition: () => boolean, withinMs = 10_000): Promise<void> {
+export async function until(condition: () => boolean, withinMs = 25_000): Promise<void> {
   const deadline = performance.now() + withinMs;
   while (!condition()) {
     if (performance.now() > deadline) throw new Error('condition not met in time');

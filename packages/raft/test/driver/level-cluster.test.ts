@@ -4,22 +4,28 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { nodeId } from '../../src/core/ids.ts';
 import { levelStorage } from '../../src/log/level-storage.ts';
-import { realClock } from '../../src/node/clock.ts';
 import type { DriverOptions } from '../../src/node/driver-options.ts';
 import { MemoryNetwork } from '../../src/testing/memory-network.ts';
 import { IDS, leaderOf, openNode, propose, type TestNode, until } from './harness.ts';
+import { StoppableClock } from './stoppable-clock.ts';
 
+/** A disk write that outlasts the election timeout deposes the leader. */
+const RAFT = { electionTimeoutMs: 1000 };
+
+let clock: StoppableClock;
 let root: string;
 let network: MemoryNetwork;
 let nodes: TestNode[];
 
 beforeEach(async () => {
   root = await mkdtemp(path.join(tmpdir(), 'lockd-raft-'));
-  network = new MemoryNetwork(realClock);
+  clock = new StoppableClock();
+  network = new MemoryNetwork(clock);
   nodes = [];
 });
 
 afterEach(async () => {
+  clock.go();
   await Promise.all(nodes.map(({ driver }) => driver.stop().catch(() => undefined)));
   await rm(root, { recursive: true, force: true });
 });
@@ -29,8 +35,8 @@ async function start(
   options: Partial<DriverOptions> = {},
   directory = id as string,
 ): Promise<TestNode> {
-  const storage = levelStorage(path.join(root, directory), realClock);
-  const node = await openNode(id, { storage, clock: realClock, network }, options);
+  const storage = levelStorage(path.join(root, directory), clock);
+  const node = await openNode(id, { storage, clock, network }, { raft: RAFT, ...options });
   nodes.push(node);
   return node;
 }
@@ -95,14 +101,14 @@ describe('three nodes on LevelDB', () => {
   });
 
   test('leadership is handed over on stop, without an election time-out', async () => {
-    const leader = await startAll({ raft: { electionTimeoutMs: 2000, heartbeatMs: 100 } });
+    const leader = await startAll();
     await until(() => nodes.every(({ driver }) => driver.status().commitIndex === leader.driver.status().commitIndex));
-    const startedMs = performance.now();
+    // From now on, no timeout can cause an election.
+    clock.stop();
     await leader.driver.stop();
     network.detach(leader.id);
     nodes = nodes.filter((node) => node !== leader);
     await until(() => leaderOf(nodes) !== undefined);
-    expect(performance.now() - startedMs).toBeLessThan(1500);
   });
 
   test('an emptied directory under the name of a member is refused', async () => {
