@@ -18,8 +18,10 @@ afterEach(() => void vi.useRealTimers());
 
 /** Advances virtual time until `work` is done. */
 async function finished<Result>(work: Promise<Result>): Promise<Result> {
-  await vi.runAllTimersAsync();
-  return work;
+  const state = { isDone: false };
+  const result = work.finally(() => (state.isDone = true));
+  while (!state.isDone) await vi.advanceTimersByTimeAsync(10);
+  return result;
 }
 
 /** A service that stops answering `fromMs` after its first request, for `forMs`. */

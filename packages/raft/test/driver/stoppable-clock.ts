@@ -4,6 +4,9 @@ import { type Clock, realClock } from '../../src/node/clock.ts';
 const READ_INTERVAL_MS = 50;
 const MAX_STEP_MS = 100;
 
+// A timer may outlive its test, and must not pick up the fake timers of a later one.
+const { setTimeout, clearTimeout, performance } = globalThis;
+
 /**
  * Real time for nodes that run in the test's process. It skips stalls of that process, so a busy machine causes no
  * election and no expiry. A test can also stop it. The nodes then act only on messages and writes, which can be counted
@@ -35,11 +38,11 @@ export class StoppableClock implements Clock {
     const dueMs = this.nowMs() + delayMs;
     const check = (): void => {
       const restMs = this.#isStopped ? READ_INTERVAL_MS : dueMs - this.nowMs();
-      if (restMs > 0) cancel = realClock.after(Math.min(restMs, READ_INTERVAL_MS), check);
+      if (restMs > 0) timer = setTimeout(check, Math.min(restMs, READ_INTERVAL_MS)).unref();
       else callback();
     };
-    let cancel = realClock.after(Math.min(delayMs, READ_INTERVAL_MS), check);
-    return () => cancel();
+    let timer = setTimeout(check, Math.min(delayMs, READ_INTERVAL_MS)).unref();
+    return () => clearTimeout(timer);
   }
 
   endOfTurn(callback: () => void): void {
