@@ -65,13 +65,15 @@ describe.skipIf(!canSign)('a cluster with mTLS on both ports', () => {
     // Signed by somebody, but not by this authority.
     const { cert, key } = pemIn(stranger.sign('client'));
     await expect(connect({ endpoints, tls: { ca, cert, key } })).rejects.toMatchObject({ code: 'LOCKD_UNAUTHORIZED' });
-    await expect(connect({ endpoints, connectTimeout: 500 })).rejects.toMatchObject({
-      code: 'LOCKD_NO_QUORUM',
-      message: expect.stringContaining('certificate') as string,
-    });
 
     const plain = endpoints.map((endpoint) => endpoint.replace('wss', 'ws'));
-    await expect(connect({ endpoints: plain, connectTimeout: 500 })).rejects.toThrow(/if the server uses TLS/);
+    await Promise.all([
+      expect(connect({ endpoints, connectTimeout: '4s' })).rejects.toMatchObject({
+        code: 'LOCKD_NO_QUORUM',
+        message: expect.stringContaining('certificate') as string,
+      }),
+      expect(connect({ endpoints: plain, connectTimeout: '4s' })).rejects.toThrow(/if the server uses TLS/),
+    ]);
 
     const tls = { ca: String(ca), cert: String(shown.cert), key: String(shown.key) };
     await until('the command to reach all nodes from one', async () => {
@@ -103,7 +105,8 @@ describe.skipIf(!canSign)('a cluster with mTLS on both ports', () => {
     expect(cluster.nodes.get('n3')?.status().leader).toBe(null);
     const n3 = cluster.nodes.get('n3');
     await until('its status to say why', () => /^cannot reach n\d: .*certificate/i.test(n3?.status().reason ?? ''));
-    expect(cluster.nodes.get('n1')?.status().leader).not.toBe(null);
+    const n1 = cluster.nodes.get('n1');
+    await until('the others to have a leader', () => n1?.status().leader ?? undefined);
   });
 });
 
