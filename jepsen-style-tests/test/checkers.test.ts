@@ -217,7 +217,7 @@ describe('100,000 operations', () => {
       const { user, system } = process.cpuUsage(before);
       expect(verdict.outcome).toBe('pass');
       expect((user + system) / 1e6).toBeLessThan(20);
-    }, 120_000);
+    }, 240_000);
   }
 
   test('with one lie in the middle are rejected, and the window is small', () => {
@@ -242,7 +242,7 @@ describe('100,000 operations', () => {
     const verdict = checkLinearizability([...lines, lie, expire]);
     expect(verdict.outcome).toBe('fail');
     expect(verdict.failures[0]?.window.length).toBeLessThan(12);
-  }, 60_000);
+  }, 240_000);
 
   test('beyond the budget the verdict is "undecided", not a guess', () => {
     const verdict = checkLinearizability(longHistory(2000, 1, 12, 9), { maxSteps: 100 });

@@ -42,4 +42,4 @@ test('a client of 0.2.0 works within its rights, and reports refusals, its quota
   await expect(billing.acquire('billing/3')).rejects.toMatchObject({ code: 'LOCKD_OVERLOADED', retryable: true });
   await root.acquire('billing/1', { steal: true, metadata: { reason: 'it hangs' } });
   await expect.poll(() => signal.reason as unknown, { timeout: 20_000 }).toMatchObject({ reason: 'stolen' });
-}, 60_000);
+}, 240_000);

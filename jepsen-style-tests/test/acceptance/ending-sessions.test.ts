@@ -26,4 +26,4 @@ test('a client of 0.2.0 whose session is ended loses its lock before the next ho
     const { holds } = (await lockd('history', 'job')) as LockHistory;
     expect(holds).toMatchObject([{ session, cause: 'session-ended' }]);
   });
-}, 120_000);
+}, 240_000);

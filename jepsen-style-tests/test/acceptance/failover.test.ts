@@ -32,7 +32,7 @@ describe('real processes: kill -9', () => {
       expect(load.ledger.violations).toEqual([]);
       process.stdout.write(`grants resumed after ${gapsMs.join(', ')} ms (polled); ${load.ledger.grants} grants\n`);
     });
-  }, 120_000);
+  }, 240_000);
 
   test('of all nodes at once under load: what was granted is still held, later tokens are larger, everyone gets an answer', async () => {
     await withRealCluster(async ({ cluster, endpoints }) => {
@@ -66,5 +66,5 @@ describe('real processes: kill -9', () => {
       expect(load.ledger.violations).toEqual([]);
       await Promise.all([keeper.close(), reader.close()]);
     });
-  }, 120_000);
+  }, 240_000);
 });

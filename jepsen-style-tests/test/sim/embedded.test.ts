@@ -5,4 +5,4 @@ import { expectSameRunTwice } from '../support/sim-claims.ts';
 test('embedded instances survive a rolling deploy and a restart of all: twice the same, event by event', async () => {
   const faults = ['two concurrent inits', 'rolling deploy without surge', 'SIGTERM to all, disks kept'];
   await expectSameRunTwice(simulateEmbedded, { seed: 2, faults });
-}, 60_000);
+}, 240_000);

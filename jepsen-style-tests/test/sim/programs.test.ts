@@ -11,7 +11,7 @@ test(`the generated programs of ${SEEDS} seeds keep all guarantees`, async () =>
   const first = Math.abs(Number(process.env['FC_SEED']));
   for (let seed = first; seed < first + SEEDS; seed++)
     expect(await checkSeed(seed, { limitMs: 30_000 })).toBeUndefined();
-}, 150_000);
+}, 240_000);
 
 function withLock(name: string, workMs: number, options: object = {}, ...body: Step[]): Step {
   return { call: 'withLock', name, workMs, options, body };

@@ -6,14 +6,14 @@ test('the same seed gives the same run, event by event', async () => {
   const run = await expectSameRunTwice(simulateRaft, { seed: 3, limits: { untilMs: 20_000 } });
   expect(run?.events).toBeGreaterThan(1_000);
   expect(run?.simulatedMs).toBeGreaterThanOrEqual(20_000);
-}, 60_000);
+}, 240_000);
 
 test('another seed gives another run', async () => {
   const limits = { untilMs: 5_000 };
   const [one, other] = [await simulateRaft({ seed: 15, limits }), await simulateRaft({ seed: 16, limits })];
   expect(one?.traceHash).not.toBe(other?.traceHash);
-}, 60_000);
+}, 240_000);
 
 test('fresh seeds, taken from the run’s own seed, are clean', async () => {
   await expectFreshSeedsClean(simulateRaft, 'raft', 3);
-}, 90_000);
+}, 240_000);

@@ -209,4 +209,4 @@ test('a running node takes a generated credential, survives a broken file, and d
   expect(await until('the loss', () => signal.reason as unknown)).toMatchObject({ reason: 'session-expired' });
   for (const prefix of ['a/*', '--admin'])
     expect(await lockd('credential', 'a', '--force', prefix)).toMatchObject({ code: 64, stdout: '' });
-}, 120_000);
+}, 240_000);

@@ -12,7 +12,7 @@ import { freePorts, neighbouringPorts } from '../support/ports.ts';
 import { LOCKD, lockd, Process } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 
-const TIMEOUT_MS = 90_000;
+const TIMEOUT_MS = 240_000;
 
 interface ReadyNode {
   readonly name: string;

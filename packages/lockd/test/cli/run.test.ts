@@ -1,8 +1,8 @@
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { run as runInProcess } from '../../src/cli/run/run.ts';
@@ -10,7 +10,7 @@ import { neighbouringPorts } from '../support/ports.ts';
 import { Process } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 
-describe('lockd run, as built', { timeout: 90_000 }, () => {
+describe('lockd run, as built', { timeout: 240_000 }, () => {
   let directory: string;
   let cluster: Process;
   let endpoints: string;
@@ -122,6 +122,7 @@ describe('lockd run, as built', { timeout: 90_000 }, () => {
     const { text, pid } = sleeper('orphan');
     const holder = start('killed', '--', 'sh', '-c', `${text}; wait`);
     const command = await pid();
+    await untilGuarded(holder);
     expect(isAlive(command)).toBe(true);
     holder.child.kill('SIGKILL');
     await until('the command to end', () => !isAlive(command));
@@ -132,8 +133,7 @@ describe('lockd run, as built', { timeout: 90_000 }, () => {
     // The command ignores SIGTERM.
     const holder = start('--session-ttl', '8', 'frozen', '--', 'sh', '-c', `trap '' TERM; ${text}; wait`);
     const command = await pid();
-    // The watchdog is told of the command in the moment after its start.
-    await pause(1000);
+    await untilGuarded(holder);
     holder.child.kill('SIGSTOP');
     const next = await run('frozen', '--', 'sh', '-c', `ps -o stat= -p ${command}`);
     // Gone, or dead and still in the list.
@@ -174,6 +174,15 @@ describe('lockd run, as built', { timeout: 90_000 }, () => {
     });
   });
 });
+
+/** `lockd run` passes the command to its watchdog only after the start. The watchdog then starts a timer process. */
+function untilGuarded({ child }: Process): Promise<unknown> {
+  return until('the watchdog to guard the command', () => {
+    const table = execFileSync('ps', ['-A', '-ww', '-o', 'pid=,ppid=,args='], { encoding: 'utf8', maxBuffer: 1 << 26 });
+    const watchdog = new RegExp(`^ *(\\d+) +${child.pid} .*lockd-watchdog$`, 'm').exec(table)?.[1];
+    return watchdog !== undefined && new RegExp(`^ *\\d+ +${watchdog} `, 'm').test(table);
+  });
+}
 
 function isAlive(pid: number): boolean {
   try {

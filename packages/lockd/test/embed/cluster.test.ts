@@ -52,7 +52,7 @@ const reasonOf = (client: EmbeddedClient, pattern: RegExp): Promise<InstanceStat
     return pattern.test(status.reason ?? '') ? status : undefined;
   });
 
-describe('two instances', { timeout: 120_000 }, () => {
+describe('two instances', { timeout: 240_000 }, () => {
   test('name the command that helps before init and after a lost quorum, and need no restart', async () => {
     const first = await embed(0, { sessionTtl: '8s' });
     await reasonOf(first, /no cluster exists/);

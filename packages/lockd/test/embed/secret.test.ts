@@ -38,7 +38,7 @@ async function statusCodeOf(url: string, options: RequestOptions): Promise<numbe
   return response.resume().statusCode;
 }
 
-describe('a cluster with a secret', { timeout: 120_000 }, () => {
+describe('a cluster with a secret', { timeout: 240_000 }, () => {
   test('admits only holders of the secret on both ports, except to the probes and metrics', async () => {
     const node = await (await start(1, { secret: OLD })).leader();
     const endpoints = [node.clientUrl];

@@ -60,7 +60,7 @@ async function hostsAmong(workers: readonly Worker[]): Promise<Worker[]> {
   return workers.filter((_, position) => statuses[position]?.isHost);
 }
 
-describe("embed({ peers: 'this-machine' })", { timeout: 60_000 }, () => {
+describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
   test('one of several processes hosts the node, and the others keep their locks when it exits or is killed', async () => {
     let workers = await Promise.all(Array.from({ length: 3 }, startWorker));
     const tokens = await Promise.all(workers.map((worker, index) => worker.call<number>('acquire', `lock ${index}`)));

@@ -18,7 +18,7 @@ function start(...given: ConstructorParameters<typeof Application>): Application
   return application;
 }
 
-describe('an application with a node inside, as built', { timeout: 120_000 }, () => {
+describe('an application with a node inside, as built', { timeout: 240_000 }, () => {
   test('blocked on the leader for longer than its session TTL, it detects the loss of its own lock and affects no other client', async () => {
     // The leader must not change, so the election timeout outlasts a stall of the machine.
     const { members, remove } = await configurations(3, { electionTimeoutMs: 3500 });

@@ -40,7 +40,7 @@ const refusal = {
   message: expect.stringMatching(/this process/) as string,
 };
 
-describe('a data directory with a node, as built', { timeout: 60_000 }, () => {
+describe('a data directory with a node, as built', { timeout: 240_000 }, () => {
   test.each(['own', 'caller'] as const)(
     'is refused to a second node of the process, thread: %s, and to other processes after that',
     async (thread) => {

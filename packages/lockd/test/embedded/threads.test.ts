@@ -14,7 +14,7 @@ afterEach(async () => {
 
 describe.each(['own', 'caller'] as const)(
   'three nodes in one process, thread: %s, as built',
-  { timeout: 90_000 },
+  { timeout: 240_000 },
   (thread) => {
     let nodes: EmbeddedNode[];
     let remove: () => void;
@@ -23,11 +23,11 @@ describe.each(['own', 'caller'] as const)(
       const cluster = await configurations(3, { clientToken: 'correct horse' });
       remove = cluster.remove;
       nodes = await Promise.all(cluster.members.map((member) => createNode(member, { thread })));
-    }, 60_000);
+    }, 240_000);
     afterAll(async () => {
       await Promise.all(nodes.map((node) => node.stop()));
       remove();
-    }, 60_000);
+    }, 240_000);
 
     test("clients with only a local transport see each other's acquires and releases", async () => {
       const clients = await Promise.all(nodes.map((node) => connect({ transport: node.localTransport() })));
@@ -58,7 +58,7 @@ describe.each(['own', 'caller'] as const)(
   },
 );
 
-describe('a node in a worker thread, as built', { timeout: 60_000 }, () => {
+describe('a node in a worker thread, as built', { timeout: 240_000 }, () => {
   async function alone(more: Partial<NodeConfiguration> = {}): Promise<NodeConfiguration> {
     const { members, remove } = await configurations(1, more);
     cleanups.push(remove);

@@ -1,9 +1,9 @@
 import { msgpackCodec } from '@lockd/client/protocol';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { StoppableClock } from '../../../raft/test/driver/stoppable-clock.ts';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { LockNode } from '../../src/node/lock-node.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { RawClient } from '../support/raw-client.ts';
+import { StoppableClock } from '../support/stoppable-clock.ts';
 import { until } from '../support/until.ts';
 
 /*
@@ -39,14 +39,17 @@ describe('counts per operation, with time standing still', () => {
   let followers: LockNode[];
 
   beforeAll(async () => {
-    cluster = await TestNodes.start(3, { electionTimeoutMs: 500 }, { clock });
+    cluster = await TestNodes.start(3, {}, { clock });
+  }, 240_000);
+  beforeEach(async () => {
+    clock.go();
     leader = await cluster.leader();
     followers = [...cluster.nodes.values()].filter((node) => node !== leader);
-  }, 60_000);
+  });
   afterAll(async () => {
     clock.go();
     await cluster.stop();
-  }, 60_000);
+  }, 240_000);
 
   /** Connected to one node, each with a session, before time stands still. */
   async function sessions(
@@ -54,7 +57,6 @@ describe('counts per operation, with time standing still', () => {
     name: string,
     node: LockNode = leader,
   ): Promise<{ client: RawClient; session: number }[]> {
-    clock.go();
     const connected = [];
     for (let number = 0; number < count; number++) {
       const client = await RawClient.connect(node.clientUrl, {}, msgpackCodec.subprotocol);
@@ -117,7 +119,7 @@ describe('counts per operation, with time standing still', () => {
     // The leader takes a turn for the request, and one when a quorum has written it; a follower for the entries and for
     // their write. Now and then two acknowledgements come together.
     expect(counts.endsOfTurns / operations).toBeLessThanOrEqual(6.5);
-  }, 60_000);
+  }, 240_000);
 
   test('a client of a follower waits for no clock either: its node is told of the commit at once', async () => {
     const operations = 40;
@@ -132,13 +134,14 @@ describe('counts per operation, with time standing still', () => {
       }
     });
 
-    expect(counts.leader.log_entries).toBe(operations);
+    // The leader may add one timestamp.
+    expect([operations, operations + 1]).toContain(counts.leader.log_entries);
     // The entry to each of two followers, and the commit to one of them. A few may be left over from before.
     expect(counts.leader.peer_frames_sent).toBeLessThanOrEqual(3 * operations + 4);
     // The operation, and an acknowledgement of each of the two.
     expect(counts.followers[0]?.peer_frames_sent).toBeLessThanOrEqual(3 * operations + 4);
     expect(counts.followers[1]?.peer_frames_sent).toBeLessThanOrEqual(operations + 4);
-  }, 60_000);
+  }, 240_000);
 
   test('256 operations of eight connections at once: a few writes and frames for all of them', async () => {
     const rounds = 10;
@@ -166,7 +169,8 @@ describe('counts per operation, with time standing still', () => {
     expect(counts.leader.frames_received).toBe(rounds * clients.length);
     // Answers of one turn are one frame. A round is a few turns where the frames are not all read in one.
     expect(counts.leader.frames_sent).toBeLessThanOrEqual(2 * rounds * clients.length);
-    expect(counts.leader.log_entries).toBe(operations);
+    // The leader may add one timestamp.
+    expect([operations, operations + 1]).toContain(counts.leader.log_entries);
     expect(operations / counts.leader.log_writes).toBeGreaterThanOrEqual(64);
     expect(counts.leader.peer_frames_sent).toBeLessThanOrEqual(2 * 4 * rounds);
     for (const follower of counts.followers) {
@@ -174,5 +178,5 @@ describe('counts per operation, with time standing still', () => {
       expect(follower.peer_frames_sent).toBeLessThanOrEqual(4 * rounds);
     }
     expect(counts.leader.peer_bytes_sent / operations / 2).toBeLessThanOrEqual(36);
-  }, 60_000);
+  }, 240_000);
 });

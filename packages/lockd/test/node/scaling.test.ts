@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { AdminAnswer } from '@lockd/client/protocol';
 import { afterEach, expect, test } from 'vitest';
-import { StoppableClock } from '../../../raft/test/driver/stoppable-clock.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
 import { freePorts } from '../support/ports.ts';
 import { RawClient } from '../support/raw-client.ts';
+import { StoppableClock } from '../support/stoppable-clock.ts';
 import { until } from '../support/until.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'lockd-scaling-'));

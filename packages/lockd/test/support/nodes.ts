@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { StoppableClock } from '../../../raft/test/driver/stoppable-clock.ts';
 import type { NodeConfiguration } from '../../src/index.ts';
 import { LockNode, type NodeEnvironment } from '../../src/node/lock-node.ts';
 import { freePorts } from './ports.ts';
+import { StoppableClock } from './stoppable-clock.ts';
 import { until } from './until.ts';
 
 /** A disk write that outlasts the election timeout deposes a leader, so several nodes get a longer one. */

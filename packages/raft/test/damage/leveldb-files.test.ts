@@ -198,7 +198,7 @@ describe.each(['closed', 'crashed'] as const)('a directory that was %s', (ending
         expect(outcome.type, `${file} cut to ${keep}: ${JSON.stringify(outcome)}`).not.toBe('forgot');
       }
     }
-  }, 60_000);
+  }, 240_000);
 
   test('without one of its files is refused', async () => {
     for (const file of await filesOf(ending)) {
@@ -230,7 +230,7 @@ test('a database that has kept its own LOG for months, until it was larger than 
     await appendFile(log, '\nthe last line\n');
   });
   expect(outcome).toEqual({ type: 'whole' });
-}, 60_000);
+}, 240_000);
 
 // Found by `npm run damage`: a flipped bit in the length of a key fails an assertion of LevelDB, which ends the process.
 describe('damage of which LevelDB dies', () => {

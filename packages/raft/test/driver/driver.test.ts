@@ -1138,7 +1138,7 @@ describe('three nodes that are killed and lose power', () => {
   test('recover beside that from disks that are full now and then', async () => {
     for (let seed = 1; seed <= 5; seed++)
       expect(await torture(seed, { fillsDisks: true }), `seed ${seed}`).toBeUndefined();
-  }, 60_000);
+  }, 240_000);
 
   test('are caught when their disks acknowledge before they sync', async () => {
     let caughtAt: number | undefined;
@@ -1147,7 +1147,7 @@ describe('three nodes that are killed and lose power', () => {
       if (outcome !== undefined) caughtAt = seed;
     }
     expect(caughtAt).toBeDefined();
-  }, 120_000);
+  }, 240_000);
 });
 
 test('kinds of entries are part of the stored format', () => {

@@ -4,31 +4,54 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { nodeId } from '../../src/core/ids.ts';
 import { levelStorage } from '../../src/log/level-storage.ts';
+import { type Clock, realClock } from '../../src/node/clock.ts';
 import type { DriverOptions } from '../../src/node/driver-options.ts';
+import { ManualClock } from '../../src/testing/clock.ts';
 import { MemoryNetwork } from '../../src/testing/memory-network.ts';
 import { IDS, leaderOf, openNode, propose, type TestNode, until } from './harness.ts';
-import { StoppableClock } from './stoppable-clock.ts';
 
 /** A disk write that outlasts the election timeout deposes the leader. */
 const RAFT = { electionTimeoutMs: 1000 };
 
-let clock: StoppableClock;
+const TICK_MS = 20;
+
+let clock: Clock;
+let isTimeStopped: boolean;
+let ticker: NodeJS.Timeout;
 let root: string;
 let network: MemoryNetwork;
 let nodes: TestNode[];
 
 beforeEach(async () => {
   root = await mkdtemp(path.join(tmpdir(), 'lockd-raft-'));
-  clock = new StoppableClock();
+  // Time advances in ticks, so a stall of this process causes no election.
+  const time = new ManualClock();
+  clock = {
+    nowMs: () => time.nowMs(),
+    after: (delayMs, callback) => time.after(delayMs, callback),
+    endOfTurn: (callback) => realClock.endOfTurn(callback),
+  };
+  isTimeStopped = false;
+  let isAdvancing = false;
+  ticker = setInterval(() => {
+    if (isTimeStopped || isAdvancing) return;
+    isAdvancing = true;
+    void time.advance(TICK_MS).finally(() => (isAdvancing = false));
+  }, TICK_MS);
   network = new MemoryNetwork(clock);
   nodes = [];
 });
 
 afterEach(async () => {
-  clock.go();
+  isTimeStopped = false;
   await Promise.all(nodes.map(({ driver }) => driver.stop().catch(() => undefined)));
+  clearInterval(ticker);
   await rm(root, { recursive: true, force: true });
 });
+
+function pass(ms: number): Promise<void> {
+  return new Promise((resolve) => void clock.after(ms, resolve));
+}
 
 async function start(
   id: (typeof IDS)[number],
@@ -104,7 +127,7 @@ describe('three nodes on LevelDB', () => {
     const leader = await startAll();
     await until(() => nodes.every(({ driver }) => driver.status().commitIndex === leader.driver.status().commitIndex));
     // From now on, no timeout can cause an election.
-    clock.stop();
+    isTimeStopped = true;
     await leader.driver.stop();
     network.detach(leader.id);
     nodes = nodes.filter((node) => node !== leader);
@@ -116,13 +139,13 @@ describe('three nodes on LevelDB', () => {
     const follower = nodes.find((node) => node !== leader)!;
     propose(leader, 'a');
     await until(() => nodes.every(({ machine }) => machine.commands.length === 1));
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await pass(100);
     await follower.driver.stop();
     network.detach(follower.id);
     nodes = nodes.filter((node) => node !== follower);
     const impostor = await start(follower.id, {}, 'elsewhere');
     await until(() => /another data directory|is registered with/.test(impostor.driver.conditionReason() ?? ''));
-    await new Promise((resolve) => setTimeout(resolve, 1500));
+    await pass(3 * RAFT.electionTimeoutMs);
     expect(impostor.driver.condition()).toBe('joining');
     expect(impostor.driver.status().lastIndex).toBe(0);
   });
@@ -166,7 +189,7 @@ describe('three nodes on LevelDB', () => {
       propose(leader, `${number} ${filler}`);
       if (number % 10 === 9) await until(() => leader.machine.commands.length === number + 1);
     }
-    await new Promise((resolve) => setTimeout(resolve, 300));
+    await until(() => (leader.driver.progressOf(follower.id)?.baseIndex ?? 0) > follower.driver.status().lastIndex);
     const again = await start(follower.id, options);
     await until(() => again.machine.commands.length === 500);
     expect(again.machine.restores).toBe(1);

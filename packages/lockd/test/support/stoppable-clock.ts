@@ -1,4 +1,4 @@
-import { type Clock, realClock } from '../../src/node/clock.ts';
+import { type Clock, realClock } from '../../src/support/clock.ts';
 
 /** Timers read the clock at least this often, so a much longer gap between two readings is a stall. */
 const READ_INTERVAL_MS = 50;
@@ -31,7 +31,7 @@ export class StoppableClock implements Clock {
   }
 
   wallMs(): number {
-    return Date.now();
+    return realClock.wallMs();
   }
 
   after(delayMs: number, callback: () => void): () => void {
