@@ -117,6 +117,12 @@ export class NodeConnection {
     return Array.isArray(members) ? members.filter(isMember).flatMap(({ client }) => client ?? []) : [];
   }
 
+  /** ID of the node's cluster. Undefined if it has none, and until its `welcome` has arrived. */
+  get clusterId(): string | undefined {
+    const clusterId: unknown = this.#welcome?.clusterId;
+    return typeof clusterId === 'string' && clusterId !== '' ? clusterId : undefined;
+  }
+
   /** Sends an admin request. Resolves to the response, even a refusal. Rejects if the connection fails. */
   async admin(op: string, args: Readonly<Record<string, unknown>>): Promise<AdminAnswer> {
     const answer = await this.#request(['admin', this.#id, op, args], ADMIN_TIMEOUT_MS);

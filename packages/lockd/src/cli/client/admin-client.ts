@@ -1,11 +1,12 @@
 import { hostname, userInfo } from 'node:os';
-import { type AdminAnswer, allowedBeside, shortened, withoutSecrets } from '@lockd/client/protocol';
+import { type AdminAnswer, shortened, withoutSecrets } from '@lockd/client/protocol';
 import { QUORUM_LOSS_REMEDY } from '../../node/remedies.ts';
 import { type Clock, realClock } from '../../support/clock.ts';
 import { askNode, NodeConnection } from '../../support/node-connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import type { Settings } from '../common/settings.ts';
 import { type Access, accessOf } from './access.ts';
+import { KnownNodes } from './known-nodes.ts';
 import { endpointsOf, peersOf } from './target.ts';
 
 const ANSWER_TIMEOUT_MS = 1200;
@@ -13,6 +14,15 @@ const ANSWER_TIMEOUT_MS = 1200;
 const MAX_REASON_LENGTH = 200;
 const TOO_OLD =
   'the leader or the contacted node runs an earlier version that does not support this command: upgrade all nodes first';
+
+/** Embedded instances report their own remedy for a lost quorum. */
+export const EMBEDDED_REMEDY = 'For the remedy, run lockd status';
+
+/** Rejects with a {@link CommandFailure} if the endpoints cannot be resolved, or belong to several clusters. */
+export async function knownNodesOf(settings: Settings): Promise<KnownNodes> {
+  const endpoints = await endpointsOf(settings);
+  return new KnownNodes(endpoints, await toOneCluster(endpoints, accessOf(settings), realClock));
+}
 
 /**
  * Sends an admin request to one node after another until one responds. Any node forwards it to the leader. Rejects with
@@ -27,10 +37,8 @@ export async function askCluster(
   const stated = { ...statementOf(settings), ...args };
   let request: Readonly<Record<string, unknown>> = stated;
   let noLeader: AdminAnswer | undefined;
-  const given = await endpointsOf(settings);
-  const access = await toOneCluster(given, accessOf(settings), realClock);
-  const urls = [...given];
-  for (const url of urls) {
+  const nodes = await knownNodesOf(settings);
+  for (const [url, access] of nodes) {
     let connection: NodeConnection | undefined;
     let answer: AdminAnswer | undefined;
     try {
@@ -49,12 +57,13 @@ export async function askCluster(
     // On `no-leader`, this node is not serving or is isolated, and another one may know a leader.
     if (answer !== undefined && answer.reason !== 'no-leader') return answer;
     noLeader = answer ?? noLeader;
-    urls.push(...(connection?.memberUrls ?? []).filter(allowedBeside(given)).filter((other) => !urls.includes(other)));
+    nodes.addMembers(connection);
   }
-  const remedy = peersOf(settings) === undefined ? QUORUM_LOSS_REMEDY : 'For the remedy, run lockd status';
+  const isEmbedded = peersOf(settings) !== undefined;
+  const remedy = isEmbedded ? EMBEDDED_REMEDY : QUORUM_LOSS_REMEDY;
   if (noLeader?.ok === false) return { ...noLeader, message: `${noLeader.message}. ${remedy}` };
   throw new CommandFailure(
-    `no node responds (${reasons.join('; ')}): check --endpoints and LOCKD_CREDENTIALS`,
+    `no node responds (${reasons.join('; ')}): check ${isEmbedded ? '--peers and --port' : '--endpoints and LOCKD_CREDENTIALS'}`,
     EXIT.unavailable,
   );
 }

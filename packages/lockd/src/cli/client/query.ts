@@ -1,11 +1,8 @@
 import { type ClientMessage, withoutSecrets } from '@lockd/client/protocol';
-import { realClock } from '../../support/clock.ts';
 import { NodeConnection } from '../../support/node-connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
 import { type Settings, usage } from '../common/settings.ts';
-import { accessOf } from './access.ts';
-import { throwIfDenied, toOneCluster } from './admin-client.ts';
-import { endpointsOf } from './target.ts';
+import { knownNodesOf, throwIfDenied } from './admin-client.ts';
 
 /** Longer than a node waits for its peers or for a leader, with the default election timeout. */
 const TIMEOUT_MS = 10_000;
@@ -14,23 +11,22 @@ const TIMEOUT_MS = 10_000;
 export type Query = <Value>(build: (id: number) => ClientMessage, isGood?: (value: Value) => boolean) => Promise<Value>;
 
 /**
- * Returns a function for requests that any node can answer, and that are safe to repeat. It tries one endpoint after
+ * Returns a function for requests that any node can answer, and that are safe to repeat. It tries one node after
  * another, beginning with the last one that answered. A value that is not `isGood` is used only if no node has a better one.
  */
 export async function queryFor(settings: Settings): Promise<Query> {
-  let urls = [...(await endpointsOf(settings))];
-  const access = await toOneCluster(urls, accessOf(settings), realClock);
+  const nodes = await knownNodesOf(settings);
   return async <Value>(build: (id: number) => ClientMessage, isGood: (value: Value) => boolean = () => true) => {
     const reasons: string[] = [];
     let fallback: { readonly value: Value } | undefined;
-    for (const url of urls) {
+    for (const [url, access] of nodes) {
       let connection: NodeConnection | undefined;
       try {
         connection = await NodeConnection.open(url, access);
         const value = (await connection.query(build, TIMEOUT_MS)) as Value;
         fallback ??= { value };
         if (!isGood(value)) continue;
-        urls = [url, ...urls.filter((other) => other !== url)];
+        nodes.startWith(url);
         return value;
       } catch (error) {
         throwIfDenied(error);
@@ -42,6 +38,7 @@ export async function queryFor(settings: Settings): Promise<Query> {
           `${withoutSecrets(url)}: ${isOld ? 'this command needs lockd 0.3.0 or later on the node' : message}`,
         );
       } finally {
+        nodes.addMembers(connection);
         connection?.close();
       }
     }

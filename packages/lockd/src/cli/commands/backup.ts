@@ -10,9 +10,8 @@ import { isoTime, realClock } from '../../support/clock.ts';
 import { durationText } from '../../support/duration-text.ts';
 import { NodeConnection } from '../../support/node-connection.ts';
 import { shellWord } from '../../support/shell-word.ts';
-import { accessOf } from '../client/access.ts';
-import { statementOf, throwIfDenied, toOneCluster } from '../client/admin-client.ts';
-import { endpointsOf } from '../client/target.ts';
+import { EMBEDDED_REMEDY, knownNodesOf, statementOf, throwIfDenied } from '../client/admin-client.ts';
+import { peersOf } from '../client/target.ts';
 import { CommandFailure, EXIT, exitCodeFor, INTERRUPTIONS } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
@@ -33,10 +32,9 @@ export async function backup(path: string | undefined, settings: Settings): Prom
   const problem = newPathProblem(path, 'file');
   // Only warn: a backup with an odd name is better than none.
   if (problem !== undefined) printError(`lockd: ${problem}`);
-  const endpoints = await endpointsOf(settings);
-  const access = await toOneCluster(endpoints, accessOf(settings), realClock);
+  const nodes = await knownNodesOf(settings);
   const reasons: string[] = [];
-  for (const url of endpoints) {
+  for (const [url, access] of nodes) {
     let connection: NodeConnection | undefined;
     try {
       connection = await NodeConnection.open(url, access);
@@ -51,14 +49,16 @@ export async function backup(path: string | undefined, settings: Settings): Prom
       if (error instanceof CommandFailure) throw error;
       throwIfDenied(error);
       reasons.push(`${withoutSecrets(url)}: ${(error as Error).message}`);
+      nodes.addMembers(connection);
     } finally {
       connection?.close();
     }
   }
-  throw new CommandFailure(
-    `no node returned a backup (${reasons.join('; ')}). If a majority is lost, use the data directory of a surviving node: lockd recover --help`,
-    EXIT.unavailable,
-  );
+  const remedy =
+    peersOf(settings) === undefined
+      ? 'If a majority is lost, use the data directory of a surviving node: lockd recover --help'
+      : EMBEDDED_REMEDY;
+  throw new CommandFailure(`no node returned a backup (${reasons.join('; ')}). ${remedy}`, EXIT.unavailable);
 }
 
 /** Downloads a backup from one node. Rejects with a {@link CommandFailure} if another node would do no better. */

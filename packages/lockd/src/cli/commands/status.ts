@@ -32,13 +32,14 @@ export async function showStatus(settings: Settings): Promise<number> {
     : { check: undefined, exitCode: statusExitCode(status) };
   if (settings.isJson) printJson({ ...status, warnings: warningsOf(status), check });
   else {
-    process.stdout.write(describeStatus(status));
+    process.stdout.write(describeStatus(status, peersOf(settings) !== undefined));
     if (check !== undefined) print(check.message);
   }
   return exitCode;
 }
 
-export function describeStatus(status: ClusterStatus): string {
+/** `usesPeers` means that the command was given --peers instead of --endpoints. */
+export function describeStatus(status: ClusterStatus, usesPeers = false): string {
   const lines = status.nodes.map((node) => [
     printable(node.name, 'name'),
     node.reachable ? (node.role ?? '?') : 'unreachable',
@@ -54,13 +55,14 @@ export function describeStatus(status: ClusterStatus): string {
   ]);
   const clusters = clustersIn(status);
   const reachable = status.nodes.filter((node) => node.reachable).length;
+  const settingsToCheck = usesPeers ? '--peers and --port' : '--endpoints, and the auth token in LOCKD_CREDENTIALS';
   const verdict =
     clusters.size > 1
       ? `Error: ${describeClusters(clusters)}.`
       : status.leader !== null
         ? `${status.leader} is the leader in term ${status.term}.`
         : reachable === 0
-          ? 'No node returned its status; see the NOTE column. Check --endpoints, and the auth token in LOCKD_CREDENTIALS.'
+          ? `No node returned its status; see the NOTE column. Check ${settingsToCheck}.`
           : reachable * 2 > status.nodes.length
             ? 'No leader: locks cannot be granted or renewed.'
             : 'The reachable nodes know of no leader. The unreachable nodes may have one.';

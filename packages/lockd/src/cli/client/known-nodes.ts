@@ -1,0 +1,35 @@
+import { allowedBeside } from '@lockd/client/protocol';
+import type { Access, NodeConnection } from '../../support/node-connection.ts';
+
+/**
+ * The nodes that a command tries one after another: its endpoints, and then the members that these have named. An endpoint may be
+ * unable to answer, such as an embedded instance that runs no node. Members that are added during an iteration are included in it.
+ */
+export class KnownNodes implements Iterable<[url: string, access: Access]> {
+  readonly #endpoints: readonly string[];
+  readonly #access: Access;
+  #nodes: Map<string, Access>;
+
+  constructor(endpoints: readonly string[], access: Access) {
+    this.#endpoints = endpoints;
+    this.#access = access;
+    this.#nodes = new Map(endpoints.map((url) => [url, access]));
+  }
+
+  [Symbol.iterator](): Iterator<[string, Access]> {
+    return this.#nodes.entries();
+  }
+
+  /** Adds the members that a node has named. They must belong to its cluster, because an address such as 127.0.0.1 may lead elsewhere from here. */
+  addMembers(connection: NodeConnection | undefined): void {
+    const access = { ...this.#access, clusterId: this.#access.clusterId ?? connection?.clusterId };
+    for (const url of connection?.memberUrls.filter(allowedBeside(this.#endpoints)) ?? [])
+      if (!this.#nodes.has(url)) this.#nodes.set(url, access);
+  }
+
+  /** Makes the next iteration begin with this node. Forgets all other members, which may have left the cluster. */
+  startWith(url: string): void {
+    const urls = [url, ...this.#endpoints];
+    this.#nodes = new Map(urls.map((each) => [each, this.#nodes.get(each) ?? this.#access]));
+  }
+}
