@@ -2,6 +2,7 @@ import { type HoldInfo, LIMITS, type LockHistory, type Period } from '@lockd/cli
 import type { NodeId } from '@lockd/raft';
 import { isCount } from '../lock-table/commands/shape.ts';
 import { type AppSender, type HistoryPayload, payloadContent } from '../peers/app-payload.ts';
+import type { NodeVersion } from '../peers/node-version.ts';
 import { type Clock, within } from '../support/clock.ts';
 import type { History, NodeHistory } from './history.ts';
 import { type HistoryQuery, union } from './history-lines.ts';
@@ -17,7 +18,7 @@ export interface ClusterHistoryDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly own: Pick<History, 'read'>;
-  readonly peers: AppSender & { versionOf(peer: NodeId): { readonly level: number } | undefined };
+  readonly peers: AppSender & { versionOf(peer: NodeId): Pick<NodeVersion, 'level' | 'tableBudgetBytes'> | undefined };
 }
 
 /** Collects the history of a name from all members, and answers their requests for this node's part. */
@@ -53,8 +54,9 @@ export class ClusterHistory {
 
   async #ask(peer: NodeId, query: HistoryQuery): Promise<NodeHistory | undefined> {
     const { peers, clock } = this.#dependencies;
-    // Earlier versions close the link on an unknown message.
-    if ((peers.versionOf(peer)?.level ?? 0) < HISTORY_LEVEL) return undefined;
+    const { level = 0, tableBudgetBytes } = peers.versionOf(peer) ?? {};
+    // Earlier versions close the link on an unknown message. A later one whose level is pinned still advertises its budget.
+    if (level < HISTORY_LEVEL && tableBudgetBytes === undefined) return undefined;
     const id = this.#nextId++;
     if (!peers.sendApp(peer, { type: 'history', id, json: JSON.stringify(query) })) return undefined;
     const answer = await within(
