@@ -107,6 +107,8 @@ export class LockTable {
   #workRounds = 0;
   /** Whether sessions have sent operations since the last `noteTime` command. */
   #hasNewOperations = false;
+  /** Whether a session or a grant has begun since then. That needs no operation: an expiry grants the lock to the next waiter. */
+  #hasNewStarts = false;
   #sum: StateSum | undefined;
 
   /** Only tests pass `limits`. Every replica must have the same ones. */
@@ -173,6 +175,7 @@ export class LockTable {
     state.budget = state.limits.maxWorkPerEntry;
     state.overtakingBudget = MAX_OVERTAKING_STEPS;
     const hadWork = state.work.length > 0;
+    const { grantCount } = state;
     this.#dispatch(state, command);
     if (state.due.length > 0) settleDue(state);
     if (state.work.length > 0) {
@@ -180,6 +183,7 @@ export class LockTable {
       if (!hadWork || command[OPCODE] === OP.continueWork) continueWork(state);
       if (state.work.length > 0) sink.workLeft();
     }
+    if (state.grantCount !== grantCount) this.#hasNewStarts = true;
     // Drop the sink, so that the table does not keep its owner in memory.
     state.sink = SILENT_SINK;
   }
@@ -187,6 +191,7 @@ export class LockTable {
   #dispatch(state: TableState, command: Command): void {
     switch (command[OPCODE]) {
       case OP.open:
+        this.#hasNewStarts = true;
         open(state, command);
         return;
       case OP.attach:
@@ -294,6 +299,7 @@ export class LockTable {
         return;
       case OP.noteTime:
         this.#hasNewOperations = false;
+        this.#hasNewStarts = false;
         state.times.add(state.index, command[COMMAND.noteTime.wallMs]);
         return;
       case OP.compareState:
@@ -331,6 +337,11 @@ export class LockTable {
   /** True if the leader should propose a `noteTime` command. From these notes people learn since when a lock is held. */
   get wantsTimeNote(): boolean {
     return this.#hasNewOperations && this.#state.level >= 2;
+  }
+
+  /** True if a session or a grant is newer than the last `noteTime` command, so that it has no age yet. */
+  get lacksTimeNote(): boolean {
+    return this.#hasNewStarts && this.#state.level >= 2;
   }
 
   /** True if there are waits that `searchDeadlocks` would examine. */
@@ -656,7 +667,9 @@ export class LockTable {
 
 function operate(state: TableState, session: Session, command: SessionCommand): void {
   const seq = command[SESSION_COMMAND.seq];
-  if (!session.isEligible && command[OPCODE] <= OP.acquireAll) {
+  // The client of an ending session has given up its pending operations, so nobody would release such a Redis lock.
+  const isAbandoned = command[OPCODE] === OP.redisAcquire && session.ending !== undefined;
+  if (isAbandoned || (!session.isEligible && command[OPCODE] <= OP.acquireAll)) {
     const why = session.ending === undefined ? 'the connection to which this session belongs is closed' : ENDING;
     state.refuse(session, seq, 'LOCKD_SESSION_EXPIRED', why);
     return;

@@ -16,6 +16,8 @@ export interface TimeKeeperDependencies {
 export class TimeKeeper {
   readonly #dependencies: TimeKeeperDependencies;
   #nextMs = 0;
+  /** When a session or a grant without a timestamp gets one of its own, unless an operation causes one earlier. */
+  #overdueMs: number | undefined;
 
   constructor(dependencies: TimeKeeperDependencies) {
     this.#dependencies = dependencies;
@@ -24,10 +26,13 @@ export class TimeKeeper {
   /** Proposes a timestamp if one is due. Call this at the end of each turn. */
   tick(): void {
     const { clock, table, driver } = this.#dependencies;
-    if (!table.wantsTimeNote || clock.nowMs() < this.#nextMs) return;
+    this.#overdueMs = table.lacksTimeNote ? (this.#overdueMs ?? clock.nowMs() + INTERVAL_MS) : undefined;
+    const dueMs = table.wantsTimeNote ? 0 : this.#overdueMs;
+    if (dueMs === undefined || clock.nowMs() < Math.max(dueMs, this.#nextMs)) return;
     const { role, isReady } = driver.status();
     if (role !== 'leader' || !isReady) return;
     this.#nextMs = clock.nowMs() + INTERVAL_MS;
+    this.#overdueMs = undefined;
     proposeCommand(driver, [OP.noteTime, Math.max(0, clock.wallMs())]);
   }
 }

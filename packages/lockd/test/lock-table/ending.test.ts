@@ -34,3 +34,15 @@ test('an ending session loses its waits and gets no grants, but keeps its locks 
   bench.finishWork();
   expect([bench.table.firstHolder('held')?.session, bench.holders('permits')]).toEqual([other.id, []]);
 });
+
+test('an ending session gets no lock of the Redis adapter, but can release one', () => {
+  const bench = new Bench();
+  const victim = bench.open('victim');
+  const head = () => [victim.id, victim.epoch, ++victim.seq, 0] as const;
+  bench.apply([OP.redisAcquire, ...head(), ['earlier'], 'value', 0]);
+  bench.apply([OP.beginEnding, victim.id, []]);
+  bench.apply([OP.redisAcquire, ...head(), ['later'], 'value', 0]);
+  expect(bench.said(victim.id, victim.seq)).toMatchObject({ refused: 'LOCKD_SESSION_EXPIRED' });
+  bench.apply([OP.redisRelease, ...head(), ['earlier'], 'value', 0]);
+  expect(bench.table.counters().held).toBe(0);
+});

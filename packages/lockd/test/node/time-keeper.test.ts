@@ -1,0 +1,55 @@
+import type { RaftStatus } from '@lockd/raft';
+import { expect, test } from 'vitest';
+import { decodeCommand } from '../../src/lock-table/commands/command.ts';
+import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
+import { TimeKeeper } from '../../src/node/time-keeper.ts';
+import type { Proposer } from '../../src/support/proposer.ts';
+import { Bench } from '../lock-table/bench-client.ts';
+import { FakeClock } from '../support/fake-clock.ts';
+
+const MINUTE_MS = 60_000;
+
+/** A leader that applies its proposals at once. `idle` lets a minute pass, and returns the number of new entries. */
+function leader() {
+  const [bench, clock] = [new Bench(), new FakeClock()];
+  const driver: Proposer = {
+    status: () => ({ role: 'leader', isReady: true }) as RaftStatus,
+    propose: (bytes) => {
+      bench.apply(decodeCommand(bytes, 1, bytes.length) as Command);
+      return { type: 'accepted' } as ReturnType<Proposer['propose']>;
+    },
+  };
+  const keeper = new TimeKeeper({ clock, table: bench.table, driver });
+  const idle = (): number => {
+    const before = bench.index;
+    for (let second = 0; second < MINUTE_MS / 1000; second++) {
+      keeper.tick();
+      clock.advance(1000);
+    }
+    return bench.index - before;
+  };
+  // The table hides the age of anything before its first note.
+  bench.apply([OP.noteTime, clock.wallMs()]);
+  return { bench, clock, idle };
+}
+
+test.each(['session', 'keyed lock'])('in an idle cluster, the grant of a %s after an expiry ages', (kind) => {
+  const { bench, clock, idle } = leader();
+  const [dead, next] = [bench.open('dead'), bench.open('next')];
+  dead.acquire('job');
+  if (kind === 'session') next.acquire('job');
+  else bench.apply([OP.keyedAcquire, 'key', 1, ['job'], MINUTE_MS, MINUTE_MS, MODE.exclusive, 0, []]);
+  idle();
+  dead.expire();
+  const grantedAt = clock.wallMs();
+  expect([idle(), idle()]).toEqual([1, 0]);
+  expect(bench.table.firstHolder('job', clock.wallMs())?.since).toBe(grantedAt + 5000);
+});
+
+test('in an idle cluster, a session without operations ages', () => {
+  const { bench, clock, idle } = leader();
+  const { id } = bench.open('idle');
+  const openedAt = clock.wallMs();
+  expect([idle(), idle()]).toEqual([1, 0]);
+  expect(bench.table.sessionInfo(id, clock.wallMs())?.since).toBe(openedAt + 5000);
+});
