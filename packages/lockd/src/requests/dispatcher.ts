@@ -67,6 +67,15 @@ function namesAddedBy(command: Command, table: Services['table']): number {
   }
 }
 
+/** Whether the command takes a lock from its holder, as `lockd release --force` does. */
+function isForcedRelease(command: Command, table: Services['table']): command is CommandOf<'acquire'> {
+  return (
+    command[OPCODE] === OP.acquire &&
+    command[COMMAND.acquire.options]?.[OPTION.steal] === 1 &&
+    table.firstHolder(command[COMMAND.acquire.name]) !== undefined
+  );
+}
+
 function lacks({ name }: Credential, right: PrefixRight, lock: string): string {
   const shown = JSON.stringify(originalName(shortened(lock, LIMITS.maxNameBytes)));
   return `credential "${name}" lacks the right "${right}" for lock ${shown}: add a prefix of that name to "${right}" in the access file`;
@@ -245,6 +254,10 @@ export class Dispatcher {
   #quotaRefusal({ caller }: Responder, command: Command): string | undefined {
     if (caller.credential?.quota === undefined) return undefined;
     const { quotas, table, audit } = this.#dependencies;
+    // A forced release is how a credential at its quota frees leaked locks. Without a notice period, it adds no waiter.
+    const options =
+      isOperator(caller) && isForcedRelease(command, table) ? command[COMMAND.acquire.options] : undefined;
+    if (options !== undefined && (options[OPTION.stealAfterMs] ?? 0) === 0) return undefined;
     const names = namesAddedBy(command, table);
     const problem = names > 0 || command[OPCODE] === OP.acquire ? quotas.refusal(caller.credential, names) : undefined;
     if (problem !== undefined) audit.denied(caller, problem);
@@ -336,11 +349,7 @@ export class Dispatcher {
   ): string | undefined {
     const { memory, table } = this.#dependencies;
     if (bytes === 0 || memory.hasRoomFor(bytes, ceiling)) return undefined;
-    const isForcedRelease =
-      command[OPCODE] === OP.acquire &&
-      command[COMMAND.acquire.options]?.[OPTION.steal] === 1 &&
-      table.firstHolder(command[COMMAND.acquire.name]) !== undefined;
-    const mayUseReserve = isForcedRelease || isOperator(caller);
+    const mayUseReserve = isForcedRelease(command, table) || isOperator(caller);
     return mayUseReserve && memory.hasRoomFor(bytes, CEILING.operator) ? undefined : memory.refusal();
   }
 }

@@ -44,10 +44,17 @@ export class Client {
   #epoch = 1;
   #id = 1;
 
-  constructor(bench: AccessBench, name: string, node: string, nonce: string, metadata?: Record<string, string>) {
+  constructor(
+    bench: AccessBench,
+    name: string,
+    node: string,
+    nonce: string,
+    metadata?: Record<string, string>,
+    client = 'test',
+  ) {
     this.#bench = bench;
     this.#nonce = nonce;
-    this.connection = bench.connect(node, { address: '10.0.0.9' }, { credentials: tokenOf(name) });
+    this.connection = bench.connect(node, { address: '10.0.0.9' }, { credentials: tokenOf(name), client });
     this.send(['open', 1, nonce, 600_000, 0, metadata === undefined ? null : { metadata }]);
     this.session = this.connection.all('opened')[0]?.[REPLY.opened.session] as number;
   }

@@ -8,7 +8,7 @@ import { chunksOf, restored, tableAt } from '../lock-table/bench-client.ts';
 import { LeaderBooks } from '../lock-table/leader-books.ts';
 import { CREDENTIALS, keyedScript, script, story } from '../lock-table/scripts.ts';
 import { keyOf } from '../support/http-client.ts';
-import { AccessBench, kindOf, messageOf } from './access-bench.ts';
+import { AccessBench, Client, kindOf, messageOf } from './access-bench.ts';
 
 const ENTRIES = { a: { use: '', quota: 5 }, b: { use: '', quota: 5 } };
 
@@ -74,6 +74,20 @@ test('at the quota, a re-entry and a repeated acquire succeed, and a lock that o
   expect(kindOf(client.operate('acquire', 'y', 0, null, { reenter: [2] }))).toBe('LOCKD_OVERLOADED');
   client.operate('release', 2);
   expect(kindOf(client.operate('acquire', 'y', 0))).toBe('granted');
+});
+
+test('at the quota, the lockd command can still take a lock from its holder, but gets no other lock', () => {
+  const bench = new AccessBench({ a: { force: '', quota: 1 } });
+  const [application, command] = [bench.client('a'), new Client(bench, 'a', 'n1', 'nonce', undefined, 'lockd-cli')];
+  application.operate('redis-acquire', ['leaked'], 'value', null);
+  const refused = [
+    application.operate('acquire', 'leaked', 0, null, { steal: true }),
+    command.operate('acquire', 'free', 0, null, { steal: true }),
+    command.operate('acquire', 'leaked', 1000, null, { steal: true, stealAfterMs: 1000 }),
+    command.operate('acquire', 'leaked', 1000),
+  ];
+  expect(refused.map(kindOf)).toEqual(Array(4).fill('LOCKD_OVERLOADED'));
+  expect(kindOf(command.operate('acquire', 'leaked', 0, null, { steal: true }))).toBe('granted');
 });
 
 test('re-entries of a hold that is released before them cannot exceed the quota without limit', () => {
