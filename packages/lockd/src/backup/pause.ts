@@ -1,4 +1,4 @@
-import { withGrace } from '@lockd/client/protocol';
+import { printable, withGrace } from '@lockd/client/protocol';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { durationText } from '../support/duration-text.ts';
 
@@ -37,6 +37,19 @@ export function pauseCoverage(table: LockTable, pauseMs: number): PauseCoverage 
 /** Returns the lines that tell an operator what the pause assumes, and how to extend it if the source knows a longer TTL or lease. */
 export function pauseAssumptions(coverage: PauseCoverage): readonly string[] {
   return [...sessionAssumptions(coverage), ...keyedAssumptions(coverage)];
+}
+
+/** Returns the lines that tell an operator which keyed locks stay reserved. `withoutExpiry` has names as their owners wrote them. */
+export function keyedReservations(
+  { longestKeyedLeaseMs }: PauseCoverage,
+  withoutExpiry: readonly string[],
+): readonly string[] {
+  return [
+    ...(longestKeyedLeaseMs === undefined ? [] : ['Each keyed lock stays reserved for its full lease.']),
+    ...withoutExpiry.map(
+      (name) => `This lock had no expiry, and is reserved until lockd release --force: ${printable(name, 'name')}`,
+    ),
+  ];
 }
 
 function keyedAssumptions({ coveredTtlMs, longestKeyedLeaseMs }: PauseCoverage): readonly string[] {

@@ -1,4 +1,4 @@
-import type { AdminAnswer } from '@lockd/client/protocol';
+import { type AdminAnswer, originalName } from '@lockd/client/protocol';
 import { refused } from '../admin/operation.ts';
 import { pauseAfter, pauseCoverage } from '../backup/pause.ts';
 import type { Connection } from '../gateway/connection.ts';
@@ -18,6 +18,9 @@ export interface InitHandlerDependencies {
   /** Called when the reservation has ended. */
   readonly onReleased: () => void;
 }
+
+/** Keeps the answer to `quarantine` small. */
+const MAX_NAMES_REPORTED = 20;
 
 type Arguments = Readonly<Record<string, unknown>>;
 
@@ -55,7 +58,17 @@ export class InitHandler {
     if (member.record !== undefined) await member.quarantine(member.record.cluster.id, reason);
     const { index = 0, term = 0, table = new LockTable() } = (await member.readLog()) ?? {};
     const pauseMs = isCount(given) ? given : pauseAfter(table);
-    const remains: Remains = { index, term, pauseMs, ...pauseCoverage(table, pauseMs) };
+    const names = table.namesWithoutExpiry();
+    const remains: Remains = {
+      index,
+      term,
+      pauseMs,
+      ...pauseCoverage(table, pauseMs),
+      ...(names.length > 0 && {
+        withoutExpiry: names.slice(0, MAX_NAMES_REPORTED).map(originalName),
+        withoutExpiryCount: names.length,
+      }),
+    };
     return { ok: true, ...remains };
   }
 

@@ -1,6 +1,6 @@
 /** Creates a cluster of embedded instances, or the successor of a lost one. Used by `lockd init` and `cluster.init()`. */
 import type { AdminAnswer } from '@lockd/client/protocol';
-import { pauseAssumptions } from '../backup/pause.ts';
+import { keyedReservations, type PauseCoverage, pauseAssumptions } from '../backup/pause.ts';
 import { within } from '../support/clock.ts';
 import { durationText } from '../support/duration-text.ts';
 import { ControlConnection, type ControlError, type Dialer } from './control-connection.ts';
@@ -276,7 +276,7 @@ class Init {
 
   /** Returns the longest pause that any surviving log calls for. */
   #announcePause(): number {
-    const largest = (field: keyof Remains): number =>
+    const largest = (field: keyof PauseCoverage | 'pauseMs'): number =>
       Math.max(...[...this.#instances.values()].map(({ remains }) => remains?.[field] ?? 0));
     const longestKeyedLeaseMs = largest('longestKeyedLeaseMs');
     const coverage = {
@@ -286,6 +286,14 @@ class Init {
     };
     for (const line of pauseAssumptions(coverage)) this.#environment.notify(line);
     return largest('pauseMs');
+  }
+
+  #announceReservations(remains: Remains): void {
+    const { notify } = this.#environment;
+    const { withoutExpiry = [], withoutExpiryCount = 0 } = remains;
+    for (const line of keyedReservations(remains, withoutExpiry)) notify(line);
+    const more = withoutExpiryCount - withoutExpiry.length;
+    if (more > 0) notify(`${more} more locks had no expiry: lockd ls shows them as "reserved without expiry".`);
   }
 
   /** Asks exactly one instance. Another attempt could create a second cluster, because the first may have succeeded. */
@@ -302,6 +310,7 @@ class Init {
           ? 'No log has survived. All `once` records are lost, so completed work may run again.'
           : `Recovering from the log of ${address}. \`once\` jobs that were completed after entry ${index} of that log may run again.`,
       );
+    if (founder.remains !== undefined) this.#announceReservations(founder.remains);
     const above = Math.max(...instances.flatMap(({ report, remains }) => [report.index, remains?.index ?? 0]));
     const family = this.#lostCluster(instances.map(({ report }) => report))?.family ?? replaces;
     const { cluster } = await ask(founder, 'bootstrap', { replaces, family, above }, DISK_TIMEOUT_MS);

@@ -71,6 +71,9 @@ export interface Remains extends PauseCoverage {
   readonly term: number;
   /** The pause that this log calls for, or the one in the request. */
   readonly pauseMs: number;
+  /** The first names of the keyed locks without expiry in this log, and the number of all. Absent if there are none. */
+  readonly withoutExpiry?: readonly string[];
+  readonly withoutExpiryCount?: number;
 }
 
 /** Returns the peer address of the instance with this client URL. */
@@ -117,7 +120,14 @@ export function isSeatAnswer(fields: Fields): fields is Fields & SeatAnswer {
 
 export function isRemains(fields: Fields): fields is Fields & Remains {
   const { index, term, pauseMs, coveredTtlMs, longestTtlMs, longestKeyedLeaseMs = 0 } = fields;
-  return [index, term, pauseMs, coveredTtlMs, longestTtlMs, longestKeyedLeaseMs].every(Number.isFinite);
+  const { withoutExpiry = [], withoutExpiryCount = 0 } = fields;
+  return (
+    [index, term, pauseMs, coveredTtlMs, longestTtlMs, longestKeyedLeaseMs, withoutExpiryCount].every(
+      Number.isFinite,
+    ) &&
+    Array.isArray(withoutExpiry) &&
+    withoutExpiry.every(isText)
+  );
 }
 
 function hasProgress({ term, index, members }: Fields): boolean {

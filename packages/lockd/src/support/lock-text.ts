@@ -140,7 +140,7 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
       holder.isDisconnected === true
         ? ' Its client is disconnected. Unless it reconnects, the lock is released when the session expires.'
         : '';
-    return `${name} is held${held === '' ? '' : ` for ${held}`}${permits} by ${ownerText(holder)}${others}.${limit}${gone}${leaseOf(holder)}${revoked}`;
+    return `${name} is held${held === '' ? '' : ` for ${held}`}${permits} by ${ownerText(holder)}${others}.${limit}${gone}${leaseOf(holder)}${revoked}${reservationsBeside(info)}`;
   }
   if (forced !== undefined)
     return `Nobody holds ${name}. It is in ${forced}. The lock is not granted during this break, because the former holder may still be working. Wait for it to end.`;
@@ -148,16 +148,27 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
   // Other reservations protect against a holder that has not detected its loss, so they matter more than a minHold.
   const reservation = reservations.find(({ why }) => why !== 'minHold') ?? reservations[0];
   if (reservation !== undefined) {
-    const option = { minHold: 'minHold', delay: 'lockDelay', break: 'a steal of another name in its acquireAll' }[
-      reservation.why
-    ];
-    const words = metadataWords(reservation.metadata);
-    const what = reservation.isRecovered === true ? RECOVERED : option;
-    const cause = words.length === 0 ? what : `${what} (${words.join(', ')})`;
     // Always warn: below level 3, the break of a forced release looks like any other minHold.
-    return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${cause}; lockd release --force ${operandOf(info.name)} removes the reservation. Do that only if the former holder has stopped working.`;
+    return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${causeOf(reservation)}; lockd release --force ${operandOf(info.name)} removes the reservation. Do that only if the former holder has stopped working.`;
   }
   return info.waiterCount > 0 ? `Nobody holds ${name}.` : `${name} is free.`;
+}
+
+function causeOf({ why, metadata, isRecovered }: ReservationInfo): string {
+  const option = { minHold: 'minHold', delay: 'lockDelay', break: 'a steal of another name in its acquireAll' }[why];
+  const words = metadataWords(metadata);
+  const what = isRecovered === true ? RECOVERED : option;
+  return words.length === 0 ? what : `${what} (${words.join(', ')})`;
+}
+
+/** A semaphore or a shared lock can have both holders and reservations. The break of a forced release has a sentence of its own. */
+function reservationsBeside({ reservations = [], reservationCount = reservations.length }: NameInfo): string {
+  const first = reservations.find((reservation) => !isBreak(reservation));
+  if (first === undefined) return '';
+  const count = reservationCount - reservations.filter(isBreak).length;
+  const subject =
+    count === 1 ? 'a reservation of a former holder. It' : `${count} reservations of former holders. The first`;
+  return ` It also has ${subject} stays ${reservedText(first)} because of ${causeOf(first)}.`;
 }
 
 /** Returns the name as the last argument of a command line. */

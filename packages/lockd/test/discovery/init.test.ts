@@ -13,10 +13,10 @@ import { FakeClock } from '../support/fake-clock.ts';
 
 const MINUTE = 60_000;
 
-/** Returns a control connection to an instance without a leader, whose log consists of `command`. */
-function survivor(client: string, command: Command): FrameSocket {
+/** Returns a control connection to an instance without a leader, whose log consists of `log`. */
+function survivor(client: string, log: readonly Command[]): FrameSocket {
   const bench = new Bench();
-  bench.apply(command);
+  for (const command of log) bench.apply(command);
   const report: Report = {
     ...{ id: client, client, directory: '.', level: 3, state: 'no-quorum', reason: null, warnings: [] },
     ...{ cluster: null, name: null, leader: null, term: 1, leaderlessMs: 0, members: [], index: 1 },
@@ -41,19 +41,19 @@ function survivor(client: string, command: Command): FrameSocket {
   return Object.assign(socket, { send: respond, terminate: () => {} }) as unknown as FrameSocket;
 }
 
-/** Starts `init --replaces` with one instance for each command. Resolves to its output once the pause begins. */
-function outputUntilPause(...commands: Command[]): Promise<string> {
+/** Starts `init --replaces` with one instance for each log. Resolves to its output up to the line that begins with `last`. */
+function outputUntil(last: string, logs: readonly Command[][], pauseMs?: number): Promise<string> {
   const lines: string[] = [];
   return new Promise((resolve, reject) => {
     initCluster(
-      { replaces: 'lost', force: true },
+      { replaces: 'lost', force: true, pauseMs },
       {
         clock: new FakeClock(),
-        discover: async () => commands.map((_, place) => `${place}`),
-        dial: (client) => survivor(client, commands[Number(client)] as Command),
+        discover: async () => logs.map((_, place) => `${place}`),
+        dial: (client) => survivor(client, logs[Number(client)] ?? []),
         notify: (line) => {
           lines.push(line);
-          if (line.startsWith('Waiting')) resolve(lines.join('\n'));
+          if (line.startsWith(last)) resolve(lines.join('\n'));
         },
       },
     ).catch(reject);
@@ -63,12 +63,21 @@ function outputUntilPause(...commands: Command[]): Promise<string> {
 const open = (ttlMs: number): Command => [OP.open, 'nonce', ttlMs, 0, 0, []];
 
 test('the pause is the longest that any surviving log calls for', async () => {
-  const output = await outputUntilPause(open(15_000), open(6 * MINUTE), open(30_000));
+  const output = await outputUntil('Waiting', [[open(15_000)], [open(6 * MINUTE)], [open(30_000)]]);
   expect(output).toContain('Waiting 7 min');
   expect(output).not.toMatch(/Warning|keyed/);
 });
 
 test('the operator is warned of a keyed lease that the pause does not cover', async () => {
   const keyed: Command = [OP.keyedAcquire, 'key', 1, ['a'], 0, 60 * MINUTE, MODE.exclusive, 0, []];
-  expect(await outputUntilPause(open(15_000), keyed)).toMatch(/Warning: .*keyed lease of 60 min.*--pause 4200s/);
+  expect(await outputUntil('Waiting', [[open(15_000)], [keyed]])).toMatch(
+    /Warning: .*keyed lease of 60 min.*--pause 4200s/,
+  );
+});
+
+test('the operator is told which locks had no expiry, and stay reserved', async () => {
+  const redis: Command = [OP.redisAcquire, 1, 1, 1, 0, ['forever'], 'value', 0];
+  expect(await outputUntil('This lock', [[open(15_000), redis]], 0)).toContain(
+    'This lock had no expiry, and is reserved until lockd release --force: forever',
+  );
 });

@@ -1,11 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
-import { originalName, printable, tlsProblem, withoutSecrets } from '@lockd/client/protocol';
+import { originalName, tlsProblem, withoutSecrets } from '@lockd/client/protocol';
 import { StorageError } from '@lockd/raft/node';
 import { firstIndex } from '../../backup/first-index.ts';
 import { livingPeers, type NamedAddress } from '../../backup/living-peers.ts';
 import { makeNewCluster, recoveredCluster } from '../../backup/new-cluster.ts';
-import { pauseAfter, pauseAssumptions, pauseCoverage } from '../../backup/pause.ts';
+import { keyedReservations, pauseAfter, pauseAssumptions, pauseCoverage } from '../../backup/pause.ts';
 import { type RecoverySource, readSource } from '../../backup/recovery-source.ts';
 import { dataDirectory, parseInitialCluster } from '../../config/config.ts';
 import { dialPeer, speaksTls } from '../../peers/dial.ts';
@@ -191,10 +191,7 @@ function printLosses(path: string, source: RecoverySource, pauseMs: number, sett
     `Lost: all sessions (${sessions} are known), all locks (${held} held) and all waiting requests (${waiting}).`,
     `Kept: ${completions} records of completed \`once\` jobs, and all reservations (periods in which a lock is not granted, such as minHold and lockDelay).`,
     ...(header === undefined ? [] : ['`once` jobs that were completed after the backup will run again.']),
-    ...(coverage.longestKeyedLeaseMs === undefined ? [] : ['Each keyed lock stays reserved for its full lease.']),
-    ...withoutExpiry.map(
-      (name) => `This lock had no expiry, and is reserved until lockd release --force: ${printable(name, 'name')}`,
-    ),
+    ...keyedReservations(coverage, withoutExpiry),
     ...pauseAssumptions(coverage),
   );
   if (pauseMs > 0)

@@ -1,6 +1,6 @@
 import type { HolderInfo, NameInfo } from '@lockd/client';
 import { LIMITS, printable, withGrace } from '@lockd/client/protocol';
-import { BREAK_MARK, describeBreak } from '../../support/lock-text.ts';
+import { BREAK_MARK, describeBreak, RECOVERED } from '../../support/lock-text.ts';
 import { ownerText } from '../../support/owner-text.ts';
 import { statementOf } from '../client/admin-client.ts';
 import { withClient } from '../client/connection.ts';
@@ -49,7 +49,8 @@ export async function release(name: string, settings: Settings): Promise<number>
     }
     if (holders.length === 0 && reservationCount > 0) {
       await client.unreserve(name, { metadata });
-      const ended = describeBreak(info);
+      const isRecovered = info.reservations?.some((reservation) => reservation.isRecovered === true) === true;
+      const ended = describeBreak(info) ?? (isRecovered ? `a reservation from ${RECOVERED}` : undefined);
       const warning = ended === undefined ? '' : `. This ended ${ended}: the former holder may still be working`;
       return conclude(`${printable(name, 'name')} was reserved, and is free now${warning}`);
     }
