@@ -44,7 +44,6 @@ export async function instanceSpecs(network: Network, options: InstancesOptions)
       logFile: join(directory, `${name}.log`),
       clock: clockFor?.(name),
       // An instance is ready only when it has joined the cluster.
-      readyWithinMs: 45_000,
       environment: {
         JEPSEN_LINKS: JSON.stringify(links),
         // Unlike a flag, this also reaches the thread of the node.

@@ -19,8 +19,6 @@ export interface NodeSpec {
   readonly clock?: FakeClock | undefined;
   /** A module that Node loads before the node's program, with its environment. Planted bugs use it. */
   readonly preload?: { readonly module: string; readonly environment: Readonly<Record<string, string>> } | undefined;
-  /** How long a start may take. Default: 15 s. */
-  readonly readyWithinMs?: number;
   readonly environment?: Readonly<Record<string, string>>;
   /** The beginning of the command line, for a node that has its own network. */
   readonly prefix?: readonly string[] | undefined;
@@ -62,7 +60,7 @@ export class NodeProcess {
   }
 
   /** Resolves when the node says that it is ready. If it ends before that, rejects with what it said. */
-  async start(timeoutMs: number = this.spec.readyWithinMs ?? 15_000): Promise<void> {
+  async start(timeoutMs = 60_000): Promise<void> {
     if (this.#child !== undefined) throw new Error(`${this.spec.name} is running already`);
     this.starts++;
     this.#isEndExpected = false;

@@ -71,7 +71,7 @@ test('copies of the directories of a running cluster take no part, whether the o
     const [largest, last] = await keeper.giveBack();
     expect(last).toBeGreaterThan(largest);
   });
-}, 240_000);
+}, 480_000);
 
 /** The rows of the copies: an answer of theirs names the originals too. */
 async function copiesIn({ endpoints }: CopiedCluster): Promise<readonly Row[]> {

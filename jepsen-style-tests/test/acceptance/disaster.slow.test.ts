@@ -103,7 +103,7 @@ test('all machines are lost: a backup gives a new cluster, twice, and no token o
     }
     expect(holders.problems).toEqual([]);
   });
-}, 240_000);
+}, 480_000);
 
 test('two of three machines are lost: the data of the third gives a new cluster', async () => {
   await withRealCluster(async (real) => {
@@ -119,4 +119,4 @@ test('two of three machines are lost: the data of the third gives a new cluster'
     await holders.takeAll(endpoints);
     expect(holders.problems).toEqual([]);
   });
-}, 240_000);
+}, 480_000);

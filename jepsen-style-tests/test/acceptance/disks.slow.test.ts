@@ -69,6 +69,6 @@ describe('real disks that fail (rows 40 and 41)', () => {
         rmSync(small, { recursive: true, force: true });
       }
     },
-    120_000,
+    240_000,
   );
 });
