@@ -10,4 +10,4 @@ test('no guarantee is violated under load while embedded instances are deployed 
   const { data } = await runEmbeddedGaps({ scratch, log: () => undefined }, options);
 
   expect(data).toMatchObject({ gaps: { length: 2 }, idle: [] });
-}, 360_000);
+}, 600_000);

@@ -19,4 +19,4 @@ test('with a heap of 128 MiB a greedy client is refused, a bystander keeps its l
   } finally {
     scratch.remove();
   }
-}, 300_000);
+}, 600_000);

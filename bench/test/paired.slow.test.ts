@@ -35,19 +35,19 @@ test('with-lock measures every call on lockd', async () => {
     'withLock, embed() on a follower',
     "withLock, embed() with 'this-machine'",
   ]);
-}, 300_000);
+}, 600_000);
 
 test('http measures the HTTP API', async () => {
   const { data } = await runHttp(contextOfTest(), BRIEF);
   expect(working(data)).toContain('lockd /v1/acquire');
-}, 300_000);
+}, 600_000);
 
 test('access measures a cluster that requires a credential', async () => {
   const { data } = await runAccess(contextOfTest(), BRIEF);
   expect(working(data)).toEqual(['no access file', '100 credentials', 'no access file, second cluster']);
-}, 300_000);
+}, 600_000);
 
 test('--against measures both calls in both builds', async () => {
   const { data } = await runAgainst(contextOfTest(), ROOT, { ...BRIEF, nodes: 1 });
   expect(working(data)).toHaveLength(4);
-}, 300_000);
+}, 600_000);

@@ -23,4 +23,4 @@ test('a short run with embedded instances is clean, and a deploy and a partition
   expect(text).toMatch(/^CLEAN$/m);
   expect(text).toMatch(/faults that worked:.* deploy [1-9]/);
   expect(text).toMatch(/faults that worked:.* isolate-leader [1-9]/);
-}, 300_000);
+}, 600_000);

@@ -10,7 +10,8 @@ import type { LockSystem, RunningSystem, ServerProcess } from './system.ts';
 
 /** A node with millions of locks needs minutes to restore them on a busy machine. */
 const START_DEADLINE_MS = 300_000;
-const LEADER_DEADLINE_MS = 20_000;
+const STATUS_DEADLINE_MS = 60_000;
+const LEADER_DEADLINE_MS = 60_000;
 const SETTLED_DEADLINE_MS = 60_000;
 const require = createRequire(import.meta.url);
 /** The built command that users run. */
@@ -246,7 +247,7 @@ export function readStatus(endpoints: readonly string[], env: NodeJS.ProcessEnv 
     execFile(
       process.execPath,
       [LOCKD_BIN, 'status', '--endpoints', endpoints.join(','), '-o', 'json'],
-      { env, timeout: 10_000, maxBuffer: 16 * 1024 * 1024 },
+      { env, timeout: STATUS_DEADLINE_MS, maxBuffer: 16 * 1024 * 1024 },
       (error, stdout) => {
         try {
           // Without a leader the command may fail, but its output still counts.

@@ -43,7 +43,6 @@ export async function instanceSpecs(network: Network, options: InstancesOptions)
       peerPort: clientPort + PEER_PORT_OFFSET,
       logFile: join(directory, `${name}.log`),
       clock: clockFor?.(name),
-      // An instance is ready only when it has joined the cluster.
       environment: {
         JEPSEN_LINKS: JSON.stringify(links),
         // Unlike a flag, this also reaches the thread of the node.

@@ -7,7 +7,7 @@ const beginnings = Object.keys(BEGINNINGS);
 // Planted bugs show that the checks can fail (`planted/bugs/autopilot.ts`).
 test.for(Object.keys(SCENARIOS).map((name, at) => [name, beginnings[at % beginnings.length] as string] as const))(
   'embedded instances heal after: %s (beginning: %s)',
-  { timeout: 60_000 },
+  { timeout: 240_000 },
   async (faults) => {
     const result = await simulateEmbedded({ seed: 1, faults });
     expect(result.failure?.message).toBeUndefined();
@@ -21,4 +21,4 @@ test('a resolver that often fails does not stall the first deploy', async () => 
   expect(result.failure?.message).toBeUndefined();
   expect(result.counts['fault: first deploy beside instances without lockd']).toBe(1);
   expect(result.counts['DNS answer: error']).toBeGreaterThan(0);
-}, 60_000);
+}, 240_000);

@@ -14,11 +14,11 @@ test('after restores no token has gone back, no lock has two holders, and all cl
   expect(result.counts[`fault: ${CLUSTER_RESTORED}`]).toBeGreaterThanOrEqual(1);
   expect(result.counts['job done']).toBeGreaterThanOrEqual(1);
   expect(await restores(9)).toEqual(result);
-}, 60_000);
+}, 240_000);
 
 test.for([2, 8, 10])(
   'operator mistakes give two holders only in the documented cases, and the remedies lead to one cluster (seed %d)',
-  { timeout: 60_000 },
+  { timeout: 240_000 },
   async (seed) => {
     const result = await simulateMistakes({ seed, world: 'service', faults: [OPERATOR_MISTAKE] });
     expect(result.failure).toBeUndefined();

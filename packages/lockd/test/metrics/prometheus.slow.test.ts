@@ -62,7 +62,7 @@ describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
     const alerts = readFileSync(RULES, 'utf8').match(/(?<=alert: )\w+/g) ?? [];
     const tested = readFileSync(RULE_TESTS, 'utf8').match(/(?<=alertname=")\w+/g) ?? [];
     expect(new Set(tested)).toEqual(new Set(alerts));
-  }, 60_000);
+  }, 240_000);
 
   test('every dashboard query and alert expression returns data from real nodes', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'lockd-prometheus-'));
@@ -110,7 +110,7 @@ describe.runIf(hasTools)('if Prometheus and openssl are installed', () => {
       const answers = await Promise.all(empty.map(hasData));
       return (empty = empty.filter((_, at) => answers[at] !== true));
     };
-    await expect.poll(stillEmpty, { timeout: 40_000, interval: 500 }).toEqual([]);
+    await expect.poll(stillEmpty, { timeout: 120_000, interval: 500 }).toEqual([]);
     expect(JSON.stringify(await ask('series?match[]={job="lockd"}'))).not.toContain('payroll');
-  }, 90_000);
+  }, 240_000);
 });

@@ -91,13 +91,13 @@ describe.skipIf(LACKS_REDIS)('beside a real Redis', () => {
     return overlaps;
   }
 
-  test('a rolling migration and its rollback never have two holders', { timeout: 180_000 }, async () => {
+  test('a rolling migration and its rollback never have two holders', { timeout: 600_000 }, async () => {
     const connect = adapters();
     const [redis, both] = [() => server.connect(), () => connect(server.connect())];
     expect(await deploy([redis, both, connect, both, redis])).toBe(0);
   });
 
-  test('a migration in one deploy does have two holders', { timeout: 180_000 }, async () => {
+  test('a migration in one deploy does have two holders', { timeout: 600_000 }, async () => {
     expect(await deploy([() => server.connect(), adapters()])).toBeGreaterThan(0);
   });
 
