@@ -186,3 +186,20 @@ describe('one cluster', () => {
     expect(clusters[0].dials).toEqual(['fake://n1']);
   });
 });
+
+test('a reset reaches neither of two clusters', async () => {
+  const { world, clusters, start } = twoClusters();
+  // The node of the second cluster responds after the session is open.
+  clusters[1].stop('fake://m1');
+  const connecting = start({ random: { ...fixedRandom(), next: () => 0 } });
+  await world.advance(100);
+  const client = connecting.value as LockClient;
+  const early = outcome(client.resetCompletion('job', 'key'));
+  await world.advance(100);
+  clusters[1].resume('fake://m1');
+  await world.advance(100);
+  const late = outcome(client.resetCompletion('job', 'key'));
+  await world.advance(100);
+  expect([early.error, late.error]).toMatchObject([{ code: 'LOCKD_PROTOCOL' }, { code: 'LOCKD_PROTOCOL' }]);
+  expect(clusters.flatMap((cluster) => cluster.sent('reset-completion'))).toEqual([]);
+});

@@ -97,3 +97,10 @@ test('dns:NAME gets the default port, and addresses of a host named dns keep the
   for (const wrong of ['dns://locks', 'dns:locks/path', 'dns:locks:99999', 'dns:a..b', 'dns:[::1]', 'dns:locks:'])
     expect(readEndpoints(wrong).isUsable).toBe(false);
 });
+
+test('the password in a URL that a function returns is the auth token', async () => {
+  const { world, cluster, routes } = setUp(async () => ['ws://:secret@host']);
+  routes.set('ws://:secret@host', cluster);
+  await world.advance(100);
+  expect(cluster.sent('hello')[0]?.[1].credentials).toBe('secret');
+});

@@ -45,6 +45,13 @@ export class CriticalSections {
     return !this.#holding.isKnown || this.enclosing().length > 0;
   }
 
+  /** Like `isInside`, but false in the body of an elected leader, which `close()` asks to stop without draining. */
+  get mayDrain(): boolean {
+    if (!this.#holding.isKnown) return this.#running.size > this.#leading.size;
+    const enclosing = this.enclosing();
+    return enclosing.length > 0 && !enclosing.some((lock) => this.#leading.has(lock));
+  }
+
   /** The running bodies that enclose the current call, if the runtime tracks async context. */
   enclosing(): readonly HeldLock[] {
     return this.#holding.enclosing().filter((lock) => this.#running.get(lock) !== undefined);
@@ -226,8 +233,8 @@ function lossBehind(error: unknown, loss: LockLost | undefined): LockLost | unde
 const MIN_PRUNE_SIZE = 64;
 
 /**
- * The locks whose `signal` the body of a `once` may be following. If `close()` aborts one of them, the body may return
- * with its work half done while its own lock is still held, and the job must not be recorded.
+ * The locks whose `signal` the body of a `once` may be following, and its watches. If `close()` aborts or ends one of
+ * them, the body may return with its work half done while its own lock is still held, and the job must not be recorded.
  */
 class JobSignals {
   readonly #own: Hold;

@@ -34,7 +34,7 @@ type Build = (
 
 /**
  * Sends a forced operation, and resolves with whether its target existed. It is not repeated in a new session: a second
- * reset could remove a newer completion.
+ * reset could remove a newer completion. For the same reason, it is not sent after the call has timed out or was aborted.
  */
 export async function forcedCall(
   core: ClientCore,
@@ -43,11 +43,18 @@ export async function forcedCall(
   build: Build,
 ): Promise<boolean> {
   const metadata = options?.metadata === undefined ? null : checkMetadata(options.metadata);
-  const send = (): Promise<unknown> => {
+  const ended = new AbortController();
+  const send = async (): Promise<unknown> => {
+    if (!core.isOneCluster) await core.checkCluster();
+    ended.signal.throwIfAborted();
     core.requireLevel(3, what);
-    return core.operate((session, seq, acked) => build(session, seq, acked, metadata));
+    return await core.operate((session, seq, acked) => build(session, seq, acked, metadata), ended.signal);
   };
   const bounds = { timeout: options?.timeout, signal: options?.signal };
-  const response = await boundedCall(core, bounds, 'unknown', send, core.requestTimeoutMs);
-  return (response as { readonly existed: boolean }).existed;
+  try {
+    const response = await boundedCall(core, bounds, 'unknown', send, core.requestTimeoutMs);
+    return (response as { readonly existed: boolean }).existed;
+  } finally {
+    ended.abort();
+  }
 }

@@ -2,7 +2,7 @@ import type { ClientCore } from '../core/client-core.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
 import { type Duration, type ErrorDetail, type KeyedGrant, type KeyedOptions, LIMITS } from '../protocol/index.ts';
 import { describeBlocker } from '../requests/blockers.ts';
-import type { KeyedResponse } from '../requests/keyed-calls.ts';
+import type { KeyedCallSpec, KeyedResponse } from '../requests/keyed-calls.ts';
 import { CALL_OPTIONS, type CallOptions } from './bounded-call.ts';
 import { checkDuration, checkSignal } from './checks.ts';
 import type { Names } from './names.ts';
@@ -13,6 +13,11 @@ import { checkLimit } from './semaphore.ts';
 
 /** The node ends a wait. The client allows this much longer for that response, or `requestTimeout` if it is shorter. */
 const RESPONSE_MS = 1000;
+
+type Bounds = Omit<KeyedCallSpec, 'build'>;
+
+/** The release after a failed acquire has no timeout, because that acquire may be committed when an outage ends. */
+const CLEANUP: Bounds = { waitMs: 0, timeoutMs: Number.POSITIVE_INFINITY, signal: undefined, isCleanup: true };
 
 /** Options of `keyed.acquire`. */
 export interface KeyedAcquireOptions {
@@ -136,9 +141,10 @@ export class KeyedLocks {
         acquire: {
           isInside,
           isHeldBack: core.backgroundReleases.barrier(wireName),
+          isReleasing: core.backgroundReleases.barrier(),
           onUncertain: () => {
             // A caller with its own key may repeat the call.
-            if (isOwnKey || signal?.aborted === true) this.#release(wireName, key, undefined).catch(() => {});
+            if (isOwnKey || signal?.aborted === true) this.#release(wireName, key, CLEANUP).catch(() => {});
           },
         },
       });
@@ -175,18 +181,15 @@ export class KeyedLocks {
    * ```
    */
   async release(name: string, key: string, options?: CallOptions): Promise<boolean> {
-    const { value } = await this.#release(this.#parts.names.wire(name), checkKey(key), options);
+    const { value } = await this.#release(this.#parts.names.wire(name), checkKey(key), this.#boundsOf(options));
     return (value as { readonly released: boolean }).released;
   }
 
-  #release(wireName: string, key: string, options: CallOptions | undefined): Promise<KeyedResponse> {
-    return this.#parts.core.callKeyed({
-      build: (id) => ['keyed-release', id, [wireName], key],
-      ...this.#boundsOf(options),
-    });
+  #release(wireName: string, key: string, bounds: Bounds): Promise<KeyedResponse> {
+    return this.#parts.core.callKeyed({ build: (id) => ['keyed-release', id, [wireName], key], ...bounds });
   }
 
-  #boundsOf(options: CallOptions | undefined): { waitMs: 0; timeoutMs: number; signal: AbortSignal | undefined } {
+  #boundsOf(options: CallOptions | undefined): Bounds {
     checkNames(undefined, CALL_OPTIONS, options, true);
     const { timeout = this.#parts.core.requestTimeoutMs, signal } = options ?? {};
     return { waitMs: 0, timeoutMs: checkDuration(timeout, '`timeout`', 1), signal: checkSignal(signal) };

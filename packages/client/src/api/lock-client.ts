@@ -104,7 +104,8 @@ export class LockClient implements AsyncDisposable {
         return this.#sections.isInside;
       },
     });
-    Object.defineProperty(this, REDIS_PORT, { value: new RedisPort(core, this.#names) });
+    const redisPort = new RedisPort(core, this.#names, () => this.#shutdown.refuseFromOutside());
+    Object.defineProperty(this, REDIS_PORT, { value: redisPort });
     this.locks = new WebLocks({
       timers: core.timers,
       acquire: (name, options, onWaiting) =>
@@ -369,8 +370,9 @@ export class LockClient implements AsyncDisposable {
    * parallel, put the key in the name.
    *
    * The job is not recorded as done if `body` throws. It is also not recorded if `close()` interrupts it. A job counts
-   * as interrupted if `body` uses the `signal` of a lock, and `close()` aborts that signal before `body` returns.
-   * After such an interruption, `once` rejects with a `LockLost`.
+   * as interrupted if `body` uses the `signal` of a lock, and `close()` aborts that signal before `body` returns,
+   * or if `close()` ends a `watch` that `body` iterates over. After such an interruption, `once` rejects with a
+   * `LockLost`.
    *
    * @example
    * ```ts
@@ -523,7 +525,7 @@ export class LockClient implements AsyncDisposable {
    * Yields the state of a name as `inspect` returns it: first the current one, then a newer one after each change. The
    * iterator never yields an older state after a newer one. If several changes happen while your loop is handling a
    * state, they are merged into one new state. The iterator waits through failovers and outages, and ends when the
-   * client is closed.
+   * client is closed. In a callback that runs under a lock, it continues during the `drain` time of `close()`.
    *
    * If `signal` aborts, the iteration rejects with the signal's reason. It rejects with LOCKD_UNSUPPORTED below
    * cluster level 3 (the feature version that all members have agreed on). It rejects with LOCKD_LIMIT if this client
@@ -552,7 +554,8 @@ export class LockClient implements AsyncDisposable {
       name: this.#names.wire(name),
       scope,
       signal: checkSignal(options?.signal),
-      isTooLate: this.#shutdown.hasBegun,
+      mayDrain: () => this.#sections.mayDrain,
+      addToJobs: (watch) => this.#sections.addSignalToJobs(watch),
       convert: (state) => select(this.#names.info(state)),
     });
   }

@@ -22,11 +22,14 @@ type Build = (session: number, seq: number, acked: number) => ClientMessage;
 export class RedisPort {
   readonly #core: ClientCore;
   readonly #names: Names;
+  readonly #admit: () => void;
   #pendingCount = 0;
   /** Settles after the latest operation. Reads wait for it, because they would overtake it. */
   #latest: Promise<unknown> = Promise.resolve();
 
-  constructor(core: ClientCore, names: Names) {
+  /** `admit` throws LOCKD_CLOSED if the client accepts no new acquire. */
+  constructor(core: ClientCore, names: Names, admit: () => void) {
+    this.#admit = admit;
     this.#core = core;
     this.#names = names;
   }
@@ -58,6 +61,7 @@ export class RedisPort {
   /** Resolves with the fencing token, or with 0 if a name is taken. A grant that arrives after the timeout is released. */
   async acquire(names: readonly string[], value: string, leaseMs: number | null): Promise<number> {
     const [wireNames, wireValue] = [this.#wire(names), checkValue(value)];
+    this.#admit();
     const { token = 0 } = await this.#run(
       (session, seq, acked) => ['redis-acquire', session, seq, acked, wireNames, wireValue, leaseMs],
       this.requestTimeoutMs,
@@ -66,6 +70,7 @@ export class RedisPort {
           if (late.token !== undefined && late.token > 0) this.release(names, value, late.token).catch(() => {});
         },
         isReleasing: this.#core.backgroundReleases.barrier(wireNames),
+        isReleasingAny: this.#core.backgroundReleases.barrier(),
       },
     );
     this.#core.connector.saw(token);
@@ -129,7 +134,7 @@ export class RedisPort {
     return distinct.map((name) => this.#names.wire(name));
   }
 
-  #run(build: Build, timeoutMs: number, { onLate, isReleasing }: AcquireHooks = {}): Promise<Result> {
+  #run(build: Build, timeoutMs: number, { onLate, isReleasing, isReleasingAny }: AcquireHooks = {}): Promise<Result> {
     const core = this.#core;
     if (this.#pendingCount >= core.maxPending)
       throw overloadedError(`${core.maxPending} commands of the Redis adapter are pending: wait for earlier ones`);
@@ -142,6 +147,7 @@ export class RedisPort {
         core.requireLevel(KEYED_LEVEL, 'the Redis adapter');
         // The operation cannot be held back like other acquires, because it would block the queue of the release.
         const mayOvertakeRelease = isReleasing?.() === true;
+        const followsRelease = isReleasingAny?.() === true;
         const operation = new RedisOperation(build);
         sent = { session: core.session, operation };
         core.session.submit(operation);
@@ -151,7 +157,7 @@ export class RedisPort {
           if (isOver) onLate?.(result);
           if (!mayOvertakeRelease || (result.token ?? 0) > 0) return result;
         } catch (error) {
-          if (!operation.maySendAgainAfter(error)) throw error;
+          if (!operation.maySendAgainAfter(error, followsRelease)) throw error;
         }
         sent = undefined;
         await core.pause(RETRY_MS);
@@ -179,6 +185,8 @@ interface AcquireHooks {
   readonly onLate?: (result: Result) => void;
   /** Whether a background release of one of the names is pending. A busy acquire is then sent again. */
   readonly isReleasing?: (() => boolean) | undefined;
+  /** The same for any name, because that lock still counts for the quota. */
+  readonly isReleasingAny?: (() => boolean) | undefined;
 }
 
 class RedisOperation extends AwaitedOperation<Result> {
@@ -194,9 +202,10 @@ class RedisOperation extends AwaitedOperation<Result> {
   }
 
   /** Whether the operation failed for a moment, and certainly had no effect. */
-  maySendAgainAfter(error: unknown): boolean {
+  maySendAgainAfter(error: unknown, followsRelease: boolean): boolean {
     if (!(error instanceof LockdError)) return false;
-    if (error.code !== 'LOCKD_NO_QUORUM' && error.code !== 'LOCKD_SESSION_EXPIRED') return false;
+    const mayHaveRoom = followsRelease && error.code === 'LOCKD_OVERLOADED';
+    if (!mayHaveRoom && error.code !== 'LOCKD_NO_QUORUM' && error.code !== 'LOCKD_SESSION_EXPIRED') return false;
     return this.seq === 0 || (error.outcome === 'not-applied' && !this.isRepeated);
   }
 }

@@ -97,7 +97,7 @@ export class Shutdown {
     for (const request of this.#core.requests())
       if (!request.spec.isInside) request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
     this.#core.keyed.cancelAcquires(true);
-    this.#core.watches.end();
+    this.#core.watches.end(true);
     // Leaders run until they are asked to stop, so waiting for them would use up the whole drain time.
     for (const lock of this.#sections.leading) HeldLock.holdOf(lock).askToStop();
   }
@@ -124,6 +124,7 @@ export class Shutdown {
     this.#endStage();
     this.#stage = 'stopping';
     this.#stoppedAtMs = now.monotonicMs;
+    this.#core.watches.end(false);
     if (this.#isForced || !this.#isBusy(now)) {
       this.#finish(now);
       return;

@@ -64,11 +64,20 @@ export function targetOf(options: TargetOptions): Target {
   if (typeof transport.open !== 'function')
     throw invalid('`transport` must have an `open` method, like the result of webSocketTransport()');
   const credentials = credentialsOf(isGiven ? options : variables);
+  let resolved: readonly string[] = [];
+  const { resolveEndpoints } = parsed;
   return {
     ...parsed,
+    resolveEndpoints:
+      resolveEndpoints &&
+      (async () => {
+        resolved = await resolveEndpoints();
+        return resolved;
+      }),
     clusterId,
     transport,
-    credentials: credentials ?? (() => defaults?.credentials ?? passwordIn(parsed.endpoints) ?? null),
+    credentials:
+      credentials ?? (() => defaults?.credentials ?? passwordIn(parsed.endpoints) ?? passwordIn(resolved) ?? null),
   };
 }
 

@@ -3,6 +3,7 @@ import { Deferred } from '../errors/deferred.ts';
 import { closedError } from '../errors/errors.ts';
 import { countAsHandled } from '../errors/expected-errors.ts';
 import type { NameInfo, WatchScope } from '../protocol/index.ts';
+import type { SignalSource } from '../requests/request-host.ts';
 import type { Watches } from '../requests/watches.ts';
 import { realClock } from '../time/clock.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
@@ -24,8 +25,10 @@ export interface WatchParts<Value> {
   readonly name: string;
   readonly scope: WatchScope;
   readonly signal: AbortSignal | undefined;
-  /** Whether the client had begun to close when the iterator was created. */
-  readonly isTooLate: boolean;
+  /** Whether the current call comes from a body that may continue while the client drains. */
+  mayDrain(): boolean;
+  /** Records that the jobs enclosing the current call use this watch. */
+  addToJobs(watch: SignalSource): void;
   convert(state: NameInfo): Value;
 }
 
@@ -41,10 +44,15 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
   readonly #calls: Deferred<IteratorResult<Value, undefined>>[] = [];
   #version: string | null = null;
   #cancelRequest: (() => void) | undefined;
-  #isDone = false;
+  /** Whether `close()` had ended such watches when the iterator was created. */
+  readonly #isTooLate: boolean;
+  /** Whether the latest call of `next` may continue while the client drains. */
+  #isInside = false;
+  readonly #source = { isOver: false, isInterrupted: false };
 
   constructor(parts: WatchParts<Value>) {
     this.#parts = parts;
+    this.#isTooLate = parts.watches.hasEnded(parts.mayDrain());
   }
 
   [Symbol.asyncIterator](): this {
@@ -53,7 +61,9 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
 
   next(): Promise<IteratorResult<Value, undefined>> {
     this.#parts.timers.enforceNow();
-    if (this.#isDone) return Promise.resolve(DONE);
+    if (this.#source.isOver) return Promise.resolve(DONE);
+    this.#isInside = this.#parts.mayDrain();
+    this.#parts.addToJobs(this.#source);
     const call = new Deferred<IteratorResult<Value, undefined>>();
     if (this.#calls.push(call) === 1) this.#request();
     return call.promise;
@@ -66,19 +76,23 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
   }
 
   #request(): void {
-    const { watches, name, scope, signal, isTooLate } = this.#parts;
+    const { watches, name, scope, signal } = this.#parts;
     if (signal?.aborted === true) this.#abortTarget.onAbort();
     // As in `Election.run`: a catch-and-retry loop must not starve timers and sockets.
-    else if (isTooLate) realClock.endOfTurn(() => this.#fail(closedError('not-applied')));
+    else if (this.#isTooLate) realClock.endOfTurn(() => this.#fail(closedError('not-applied')));
     else {
       if (signal !== undefined) onAbort(signal, this.#abortTarget);
       this.#cancelRequest = watches.add({
         name,
         scope,
         version: this.#version,
+        isInside: this.#isInside,
         answered: ({ version, state }) => this.#deliver(version, state),
         failed: (error) => this.#fail(error),
-        ended: () => this.#end(),
+        ended: () => {
+          this.#source.isInterrupted = true;
+          this.#end();
+        },
       });
     }
   }
@@ -110,7 +124,7 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
   }
 
   #end(): void {
-    this.#isDone = true;
+    this.#source.isOver = true;
     this.#cancelRequest?.();
     offAbort(this.#parts.signal, this.#abortTarget);
     for (const call of this.#calls.splice(0)) call.resolve(DONE);

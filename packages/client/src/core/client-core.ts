@@ -211,16 +211,19 @@ export class ClientCore implements RequestHost {
   /** Resumes the early calls if the client has become ready. */
   #checkReady(): void {
     const { earlyCalls } = this;
-    const check = this.#clusterIdCheck;
-    if (earlyCalls === undefined || !this.hasSession || check?.isDecided === false || check?.refusal !== undefined)
-      return;
+    if (earlyCalls === undefined || !this.hasSession || !this.isOneCluster) return;
     this.earlyCalls = undefined;
+    this.#failUnsupported();
+    earlyCalls.end();
+  }
+
+  /** Fails the calls that were made before the level of this cluster was known, and need a higher one. */
+  #failUnsupported(): void {
     for (const request of this.requests()) {
       const error = this.#unsupportedIn(request.spec);
       if (error !== undefined) request.cancel(error);
     }
     if (this.level < KEYED_LEVEL) this.keyed.failAll(this.#keyedUnsupported());
-    earlyCalls.end();
   }
 
   #unsupportedIn(spec: RequestSpec): unknown {
@@ -285,11 +288,16 @@ export class ClientCore implements RequestHost {
     return unsupportedError('a keyed lock', KEYED_LEVEL, this.level);
   }
 
-  /** Sends an operation of the session that is not a request for a lock. */
-  operate(build: (session: number, seq: number, acked: number) => ClientMessage): Promise<unknown> {
+  /** Sends an operation of the session that is not a request for a lock. Once `until` aborts, it is dropped if unsent. */
+  operate(
+    build: (session: number, seq: number, acked: number) => ClientMessage,
+    until?: AbortSignal,
+  ): Promise<unknown> {
     if (this.#isClosing) return rejection(closedError('not-applied'));
     const operation = new PlainOperation(build);
-    this.session.submitUrgent(operation);
+    const { session } = this;
+    session.submitUrgent(operation);
+    until?.addEventListener('abort', () => session.withdraw(operation));
     this.flushSoon();
     return operation.deferred.promise;
   }
@@ -313,6 +321,12 @@ export class ClientCore implements RequestHost {
     const isHeldBack = this.backgroundReleases.barrier();
     await this.checkCluster();
     return this.query(build, isHeldBack);
+  }
+
+  /** Whether `checkCluster` has nothing to wait for or to reject. */
+  get isOneCluster(): boolean {
+    const check = this.#clusterIdCheck;
+    return check === undefined || (check.isDecided && check.refusal === undefined);
   }
 
   /** Rejects if the endpoints belong to two clusters. */
@@ -442,7 +456,7 @@ export class ClientCore implements RequestHost {
     this.#isClosing = true;
     this.#sessionManager.stop(isClean ? closedError() : unacknowledgedError());
     this.keyed.failAll();
-    this.watches.end();
+    this.watches.end(false);
     this.#isStopped = true;
     this.#cancelConnectWarning?.();
     this.earlyCalls?.end(closedError('not-applied'));
@@ -463,7 +477,7 @@ export class ClientCore implements RequestHost {
   }
 
   get isAwaited(): boolean {
-    return this.session.isAwaited || this.keyed.size > 0 || this.watches.size > 0 || this.#hasRunningBodies();
+    return this.session.isAwaited || this.keyed.isAwaited || this.watches.size > 0 || this.#hasRunningBodies();
   }
 
   get hasRequests(): boolean {
@@ -625,6 +639,8 @@ export class ClientCore implements RequestHost {
     this.#opening?.resolve();
     this.#opening = undefined;
     this.#cancelConnectWarning?.();
+    // The session may be the first one in a successor cluster.
+    if (this.earlyCalls === undefined) this.#failUnsupported();
     this.#clusterIdCheck?.sessionOpened(now);
     this.#checkReady();
   }

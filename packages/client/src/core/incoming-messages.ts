@@ -58,6 +58,8 @@ export class IncomingMessages {
   /** The link for which `connected` was emitted. */
   #announced: Link | undefined;
   #level = 1;
+  /** The cluster in which the latest session was opened. */
+  #clusterId: string | undefined;
 
   constructor(owner: MessageOwner, parts: MessageParts) {
     this.#owner = owner;
@@ -195,6 +197,7 @@ export class IncomingMessages {
         this.#connector.membersChanged(link, message[REPLY.members.members]);
         return;
       case 'level':
+        if (link.welcome !== undefined) link.welcome = { ...link.welcome, level: message[REPLY.level.level] };
         this.#level = Math.max(this.#level, message[REPLY.level.level]);
         return;
       case 'lease-grace':
@@ -228,6 +231,10 @@ export class IncomingMessages {
   #opened(link: Link, requestId: number, id: number, ttlMs: number): void {
     const now = this.#timers.now();
     if (!this.#sessionManager.opened(requestId, id, ttlMs, now)) return;
+    // The level of a cluster only rises, but a successor that was recovered from an older backup may have a lower one.
+    if (this.#clusterId !== undefined && this.#clusterId !== link.welcome?.clusterId)
+      this.#level = link.welcome?.level ?? 1;
+    this.#clusterId = link.welcome?.clusterId;
     this.#connector.saw(id);
     this.#connector.ttlMs = ttlMs;
     this.#connector.succeeded(link);

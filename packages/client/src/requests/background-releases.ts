@@ -12,6 +12,10 @@ export class BackgroundReleases {
   readonly #countByName = new Map<string, number>();
   #lastNumber = 0;
 
+  get isEmpty(): boolean {
+    return this.#pending.size === 0;
+  }
+
   /** Returns the number to pass to `settled`. */
   add(names: Names): number {
     this.#pending.set(++this.#lastNumber, names);

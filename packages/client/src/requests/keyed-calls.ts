@@ -34,12 +34,16 @@ export interface KeyedCallSpec {
   /** How long the whole call may take. It may be infinite. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
+  /** Whether no caller waits for the call, so that it does not keep the process alive. */
+  readonly isCleanup?: boolean;
   /** For an acquire. Closing the client ends acquires, and lets other calls finish. */
   readonly acquire?: {
     /** Whether a running body made the call. */
     readonly isInside: boolean;
     /** While this returns true, the request is not sent. */
     readonly isHeldBack: (() => boolean) | undefined;
+    /** Whether a background release from before the call is pending. Its lock still counts for the quota. */
+    readonly isReleasing: (() => boolean) | undefined;
     /** Called if the call fails, and a request that it sent may be granted anyway. */
     onUncertain(): void;
   };
@@ -59,6 +63,8 @@ interface Call {
   id: number;
   sentMs: number;
   sentWaitMs: number;
+  /** The result of `isReleasing` when the latest request was sent. */
+  followsRelease: boolean;
   /** Requests whose effect is unknown. */
   uncertainCount: number;
   lastRefusal: Refusal | undefined;
@@ -73,6 +79,7 @@ export class KeyedCalls {
   readonly #calls = new Set<Call>();
   readonly #unsent = new Set<Call>();
   readonly #sent = new Map<number, Call>();
+  #cleanupCount = 0;
   #idle: Deferred<void> | undefined;
 
   constructor(host: KeyedCallsHost) {
@@ -81,6 +88,11 @@ export class KeyedCalls {
 
   get size(): number {
     return this.#calls.size;
+  }
+
+  /** Whether a caller waits for a response. */
+  get isAwaited(): boolean {
+    return this.#calls.size > this.#cleanupCount;
   }
 
   get hasUnsent(): boolean {
@@ -98,6 +110,7 @@ export class KeyedCalls {
       id: 0,
       sentMs: 0,
       sentWaitMs: 0,
+      followsRelease: false,
       uncertainCount: 0,
       lastRefusal: undefined,
       timeout: undefined,
@@ -110,6 +123,7 @@ export class KeyedCalls {
     if (Number.isFinite(spec.timeoutMs)) call.timeout = timers.alarmIn(spec.timeoutMs, now, () => this.#timeOut(call));
     if (spec.signal !== undefined) onAbort(spec.signal, call);
     this.#calls.add(call);
+    if (spec.isCleanup === true) this.#cleanupCount++;
     this.#sendSoon(call);
     return call.deferred.promise;
   }
@@ -135,6 +149,7 @@ export class KeyedCalls {
       call.id = this.#host.nextId();
       call.sentMs = now.monotonicMs;
       call.sentWaitMs = Math.min(restMs, LONGEST_WAIT_MS);
+      call.followsRelease = spec.acquire?.isReleasing?.() === true;
       call.uncertainCount++;
       call.lastRefusal = undefined;
       if (restMs > LONGEST_WAIT_MS) call.repeat = timers.alarmIn(REPEAT_WAIT_MS, now, () => this.#sendSoon(call));
@@ -161,8 +176,7 @@ export class KeyedCalls {
     if (call === undefined) return false;
     const { timers } = this.#host;
     if (refusal.outcome === 'not-applied') call.uncertainCount--;
-    const isWaitLeft = call.sentMs + call.sentWaitMs < call.startMs + call.spec.waitMs - 1;
-    if (!isWorthRetrying(refusal) && !(refusal.code === 'LOCKD_BUSY' && isWaitLeft)) {
+    if (!isRepeatedAfter(call, refusal)) {
       this.#fail(call, refusalError(refusal));
       return true;
     }
@@ -228,11 +242,20 @@ export class KeyedCalls {
   #remove(call: Call): void {
     this.#forgetRequest(call);
     this.#unsent.delete(call);
-    this.#calls.delete(call);
+    if (this.#calls.delete(call) && call.spec.isCleanup === true) this.#cleanupCount--;
     if (call.timeout !== undefined) this.#host.timers.waits.remove(call.timeout);
     offAbort(call.spec.signal, call);
     if (this.#calls.size === 0) this.#idle?.resolve();
   }
+}
+
+function isRepeatedAfter(call: Call, refusal: Refusal): boolean {
+  const { spec } = call;
+  if (refusal.code === 'LOCKD_BUSY') return call.sentMs + call.sentWaitMs < call.startMs + spec.waitMs - 1;
+  // Like other acquires, a new one fails at a quota or limit. One that may be queued already keeps its place.
+  const isNewAcquire = spec.acquire !== undefined && call.uncertainCount === 0;
+  if (refusal.code === 'LOCKD_OVERLOADED' && isNewAcquire && !call.followsRelease) return false;
+  return isWorthRetrying(refusal);
 }
 
 function outcomeOf({ uncertainCount }: Call): Outcome {

@@ -80,6 +80,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   /** The semaphore's current limit, if it is smaller than the requested one. */
   #limit: number | undefined;
   #limitsTried = 0;
+  /** Whether a background release was pending at the call. Its lock counts for the quota until it is applied. */
+  #followsRelease = false;
   #isCancelled = false;
   #isDiscarded = false;
   /** Whether the wait has timed out, and the response to the cancel will decide the outcome. */
@@ -139,6 +141,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     const { options, wireNames } = this.spec;
     const onlyWaits = waitMs > 0 && options?.steal === undefined && options?.skipIfRunning === undefined;
     if (!onlyWaits && !this.isReentry) this.isHeldBack = this.host.backgroundReleases.barrier(wireNames);
+    this.#followsRelease = !this.host.backgroundReleases.isEmpty && !this.isReentry;
   }
 
   moveTo(session: Session, error: LockdError): boolean {
@@ -309,6 +312,13 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (!this.#isCancelled && this.spec.waitMs > 0 && refusal.code === 'LOCKD_NO_QUORUM' && refusal.retryable) {
       this.#state = 'pending';
       return 'retry';
+    }
+    if (!this.#isCancelled && this.#followsRelease && refusal.code === 'LOCKD_OVERLOADED' && refusal.retryable) {
+      // Once is enough, because later acquires of this client queue behind this one.
+      this.#followsRelease = false;
+      this.isHeldBack = this.host.backgroundReleases.barrier();
+      this.#askAnew();
+      return undefined;
     }
     const limit = refusal.detail?.limit;
     if (!this.#isCancelled && refusal.code === 'LOCKD_CONFLICT' && limit !== undefined) return this.#agreeOn(limit);

@@ -7,11 +7,11 @@ import type { Blockers } from './blockers.ts';
 import type { EarlyCalls } from './early-calls.ts';
 import type { ReleaseTimeout } from './release-timeout.ts';
 
-/** A lock as the source of a `signal`. */
+/** A lock as the source of a `signal`, or a watch. `close()` can make a job return early through either. */
 export interface SignalSource {
-  /** Whether the lock is lost or released. */
+  /** Whether the lock is lost or released, or the watch has ended. */
   readonly isOver: boolean;
-  /** Whether the program has read the signal, and `close()` has aborted it. */
+  /** Whether the program has read the signal, and `close()` has aborted it, or `close()` has ended the watch. */
   readonly isInterrupted: boolean;
 }
 

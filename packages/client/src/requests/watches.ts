@@ -15,6 +15,8 @@ export interface WatchRequest {
   readonly scope: WatchScope;
   /** Version of the last state, or null for the first request. */
   readonly version: string | null;
+  /** Whether the request continues while the client drains. */
+  readonly isInside: boolean;
   answered(result: WatchResult): void;
   failed(error: LockdError): void;
   /** The client is closing. */
@@ -45,7 +47,7 @@ export class Watches {
   readonly #unsent = new Set<number>();
   /** Requests that the node must drop. */
   #cancelled: number[] = [];
-  #hasEnded = false;
+  #state: 'open' | 'draining' | 'ended' = 'open';
   #refusal: LockdError | undefined;
 
   constructor(host: WatchHost) {
@@ -60,10 +62,15 @@ export class Watches {
     return this.#unsent.size > 0 || this.#cancelled.length > 0;
   }
 
+  /** Whether `end` applies to a request with this `isInside`. */
+  hasEnded(isInside: boolean): boolean {
+    return this.#state === 'ended' || (this.#state === 'draining' && !isInside);
+  }
+
   /** Returns a function that cancels the request. May settle the request before it returns. */
   add(request: WatchRequest): () => void {
     const id = this.#host.nextId();
-    if (this.#hasEnded) request.ended();
+    if (this.hasEnded(request.isInside)) request.ended();
     else if (this.#refusal !== undefined) request.failed(this.#refusal);
     else if (this.#pending.size >= LIMITS.maxWatches) {
       const message = `this client already has ${LIMITS.maxWatches} watches: end some of them, or use another client`;
@@ -134,10 +141,10 @@ export class Watches {
     this.failAll(error);
   }
 
-  /** Ends all requests, and all later ones. */
-  end(): void {
-    this.#hasEnded = true;
-    for (const id of [...this.#pending.keys()]) this.#cancel(id)?.ended();
+  /** Ends all requests and all later ones, except those of running bodies if `keepsInside`. */
+  end(keepsInside: boolean): void {
+    if (this.#state !== 'ended') this.#state = keepsInside ? 'draining' : 'ended';
+    for (const [id, { request }] of [...this.#pending]) if (this.hasEnded(request.isInside)) this.#cancel(id)?.ended();
   }
 
   #send(id: number): void {

@@ -171,3 +171,25 @@ test('a cluster below level 3 is refused', async () => {
   await expect((await old.connect()).keyed.acquire('doc', { lease: '1s' })).rejects.toMatchObject(refusal);
   await old.close();
 });
+
+test('an acquire that is committed after a long outage does not keep the lock for a key that nobody knows', async () => {
+  await cluster.close();
+  const opened = await TestCluster.open();
+  ({ cluster } = opened);
+  client = await cluster.connect();
+  const { name: leader } = await client.status();
+  // The leader appends the acquire, and cannot commit it.
+  for (const from of opened.nodes) for (const to of opened.nodes) if (from !== to) opened.internet.cut(from, to);
+  expect(await failureOf(client.keyed.acquire('doc', { lease: '1h', wait: 0 }))).toMatchObject({ outcome: 'unknown' });
+  await cluster.advance('1m');
+  // Without one follower, only the former leader can be elected.
+  const follower = opened.nodes.find((node) => node !== leader) as string;
+  opened.internet.mendAll();
+  for (const node of opened.nodes.filter((each) => each !== follower)) {
+    opened.internet.cut(node, follower);
+    opened.internet.cut(follower, node);
+  }
+  await cluster.advance('30s');
+  expect((await cluster.advanceUntil(client.inspect('doc'))).holderCount).toBe(0);
+  opened.internet.mendAll();
+});

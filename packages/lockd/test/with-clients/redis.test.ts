@@ -206,3 +206,13 @@ test('the result of a callback is ignored, so that a promise from it causes no u
   await cluster.advance(1);
   expect([results, then.mock.calls]).toEqual([['LOCKD_UNSUPPORTED', 1], []]);
 });
+
+test('while the client drains, only a running body can acquire, and everybody can release', async () => {
+  await redis.setnx('held', 'v');
+  const body = client.withLock('work', () => cluster.sleep('1s').then(() => redis.setnx('inside', 'v')));
+  await cluster.advance(100);
+  const closed = client.close({ drain: '10s' });
+  await expect(redis.setnx('outside', 'v')).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
+  expect([await redis.eval(RELEASE, 1, 'held', 'v'), await cluster.advanceUntil(body)]).toEqual([1, 1]);
+  await cluster.advanceUntil(closed);
+});

@@ -199,3 +199,37 @@ test.each([false, true])(
     expect(lock.held).toBe(true);
   },
 );
+
+/** Resolves with true when the name is free, and with false if the watch ends first. */
+async function untilFree(name: string): Promise<boolean> {
+  for await (const { holderCount } of client.watch(name)) if (holderCount === 0) return true;
+  return false;
+}
+
+test.each([0, '2s'] as const)('a job whose watch close() ends is not recorded (drain: %s)', async (drain) => {
+  await other.acquire('migration');
+  const job = client.once('job', { key: 'k' }, () => untilFree('migration')).catch((error: unknown) => error);
+  await cluster.advance('1s');
+  await cluster.advanceUntil(client.close({ drain }));
+  expect(await job).toMatchObject({ code: 'LOCKD_LOST', reason: 'client-closed' });
+  expect(await other.once('job', { key: 'k' }, () => {})).toMatchObject({ ran: true });
+});
+
+test('a running body can watch while the client drains', async () => {
+  const [first, second] = [await other.acquire('first'), await other.acquire('second')];
+  const job = client.once('job', { key: 'k' }, async () => [await untilFree('first'), await untilFree('second')]);
+  await cluster.advance('1s');
+  const closed = client.close({ drain: '10s' });
+  for (const lock of [first, second]) await cluster.advance('1s').then(() => lock.release());
+  expect(await cluster.advanceUntil(job)).toEqual({ ran: true, value: [true, true] });
+  await cluster.advanceUntil(closed);
+});
+
+test("a leader's watch does not use up the drain time", async () => {
+  await other.acquire('migration');
+  const term = client.election('scheduler').run(() => untilFree('migration'));
+  await cluster.advance('1s');
+  const startMs = opened.nowMs();
+  await cluster.advanceUntil(client.close({ drain: '10s' }));
+  expect([await term, opened.nowMs() - startMs]).toEqual([false, 0]);
+});

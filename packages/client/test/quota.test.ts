@@ -1,0 +1,61 @@
+import { createHash } from 'node:crypto';
+import type { ConnectOptions, LockClient } from '@lockd/client';
+import { expect, test } from 'vitest';
+import { redisForLocks } from '../src/redis/index.ts';
+import { ScriptedCluster } from './support/scripted-cluster.ts';
+import { connecting, outcome, type Scene } from './support/setup.ts';
+import { World } from './support/world.ts';
+
+async function withQuota(quota: number, options: Partial<ConnectOptions> = {}): Promise<Scene> {
+  const world = new World();
+  const cluster = new ScriptedCluster(world);
+  const credentials = 'token of app';
+  const sha256 = createHash('sha256').update(credentials).digest('hex');
+  cluster.accessText = JSON.stringify({ app: { sha256, use: '', quota } });
+  cluster.restore([]);
+  return { world, cluster, client: await connecting(world, cluster, { credentials, ...options }) };
+}
+
+const ACQUIRES: [string, (client: LockClient, name: string) => Promise<unknown>][] = [
+  ['acquire', (client, name) => client.acquire(name)],
+  ['tryLock', (client, name) => client.tryLock(name)],
+  ['acquireAll', (client, name) => client.acquireAll([name])],
+  ['a keyed try', (client, name) => client.keyed.acquire(name, { lease: '1m', wait: 0 })],
+  ['a keyed wait', (client, name) => client.keyed.acquire(name, { lease: '1m', wait: Number.POSITIVE_INFINITY })],
+  ['the Redis adapter', (client, name) => redisForLocks(client, { onError: () => {} }).setnx(name, 'value')],
+];
+
+test.each(ACQUIRES)('%s fails at once beyond the quota', async (_name, acquire) => {
+  const { world, client } = await withQuota(1);
+  const result = outcome(client.acquire('a').then(() => acquire(client, 'b')));
+  await world.settle();
+  expect(result.error).toMatchObject({ code: 'LOCKD_OVERLOADED', retryable: true, outcome: 'not-applied' });
+});
+
+test.each(ACQUIRES)('%s can use the quota that a background release frees', async (_name, acquire) => {
+  const { world, cluster, client } = await withQuota(1, { awaitRelease: false });
+  const result = outcome(client.withLock('a', () => {}).then(() => acquire(client, 'b')));
+  await world.advance(500);
+  expect([result.error, cluster.holder('b')]).toEqual([undefined, expect.anything()]);
+});
+
+test.each(ACQUIRES)('%s still fails if a background release frees too little', async (_name, acquire) => {
+  const { world, client } = await withQuota(1, { awaitRelease: false });
+  const results = outcome(
+    client.withLock('a', () => {}).then(() => Promise.allSettled([acquire(client, 'b'), acquire(client, 'c')])),
+  );
+  await world.advance(500);
+  expect(results.value).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'LOCKD_OVERLOADED' } }]);
+});
+
+test('as many workers as the quota allows never fail with background releases', async () => {
+  const { world, client } = await withQuota(4, { awaitRelease: false });
+  world.delayMs = 1;
+  const work = async (worker: number): Promise<void> => {
+    for (let round = 0; round < 10; round++)
+      await client.withLock(`${worker}`, () => new Promise<void>((done) => world.clock.after(worker, done)));
+  };
+  const result = outcome(Promise.all([0, 1, 2, 3].map(work)));
+  await world.advance(1000);
+  expect(result).toMatchObject({ state: 'fulfilled' });
+});
