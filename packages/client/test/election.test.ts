@@ -1,6 +1,8 @@
+import { readFileSync } from 'node:fs';
+import { createContext, runInContext } from 'node:vm';
 import type { HeldLock } from '@lockd/client';
 import { expect, test } from 'vitest';
-import { connected, outcome, soon } from './support/setup.ts';
+import { connected, connecting, outcome, soon } from './support/setup.ts';
 
 /** Leads until it is told that somebody else does. */
 const untilTold = (term: HeldLock): Promise<void> =>
@@ -100,4 +102,24 @@ test('a loop that retries after close() lets the event loop run', async () => {
       .run(untilTold)
       .catch(() => {});
   expect(loop.runs).toBe(1);
+});
+
+test('with the hot reloading recipe of the guide, the newest code leads, and only after the old code has stopped', async () => {
+  const guide = readFileSync(new URL('../../../docs/guides/leader-election.md', import.meta.url), 'utf8');
+  const [, recipe] = /## Hot reloading.*?```js\n(.*?)```/s.exec(guide) ?? [];
+  const { world, cluster } = await connected();
+  const events: string[] = [];
+  const application = createContext({ connect: () => connecting(world, cluster) });
+  for (const version of [1, 2, 3]) {
+    const tick = async (term: HeldLock) => {
+      events.push(`${version} leads`);
+      await untilTold(term);
+      await new Promise<void>((resolve) => world.clock.after(500, resolve));
+      events.push(`${version} stops`);
+    };
+    const loading = outcome(runInContext(`async (tick) => {${recipe}}`, application)(tick));
+    await world.advance(1000);
+    expect(loading.state).toBe('fulfilled');
+  }
+  expect(events).toEqual(['1 leads', '1 stops', '2 leads', '2 stops', '3 leads']);
 });
