@@ -38,7 +38,7 @@ const MAX_METADATA_SHOWN = 200;
 const RESERVED_BY: Readonly<Partial<Record<NonNullable<ErrorDetail['because']>, string>>> = {
   minHold: '`minHold`',
   delay: '`lockDelay`',
-  break: 'a steal of another name in its acquireAll',
+  break: 'a steal from its former holder',
 };
 
 /** Looks up what blocks requests. Concurrent lookups of one name share a single read. */

@@ -155,7 +155,7 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
 }
 
 function causeOf({ why, metadata, isRecovered }: ReservationInfo): string {
-  const option = { minHold: 'minHold', delay: 'lockDelay', break: 'a steal of another name in its acquireAll' }[why];
+  const option = { minHold: 'minHold', delay: 'lockDelay', break: 'a steal from its former holder' }[why];
   const words = metadataWords(metadata);
   const what = isRecovered === true ? RECOVERED : option;
   return words.length === 0 ? what : `${what} (${words.join(', ')})`;
