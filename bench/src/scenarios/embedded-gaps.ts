@@ -52,13 +52,16 @@ export async function runEmbeddedGaps(context: Context, { short, only }: Embedde
   const chosen = eventsOf(size.deploys).filter(({ name }) => isChosen(name));
   const events = hasPm2() ? chosen : chosen.filter(({ needsPm2 }) => needsPm2 !== true);
   const notes = events.length < chosen.length ? ['PM2 left out: `pm2` is not on the PATH (npm install -g pm2)'] : [];
+  const library = await bundleLibrary();
   const rows: Row[] = [];
   for (const { name, targetMs, run } of events) {
-    const measured = await withApplication(context, run);
+    const measured = await withApplication(context, library, run);
     context.log(`${name}: ${formatCount(measured.longestMs)} ms without a grant`);
     rows.push({ name, targetMs, ...measured });
   }
-  const idle = isChosen(IDLE) ? await withApplication(context, (application) => idleCosts(application, size)) : [];
+  const idle = isChosen(IDLE)
+    ? await withApplication(context, library, (application) => idleCosts(application, size))
+    : [];
   const tables = [gapTable(rows), idleTable(idle, size)].filter((table) => table.rows.length > 0);
   return { title: 'Embedded instances', systems: [], tables, charts: [], notes, data: { gaps: rows, idle } };
 }
@@ -93,11 +96,11 @@ function eventsOf(deploys: number): readonly Event[] {
   return [
     deploy(true),
     deploy(false),
-    { name: 'scale 3 → 12', targetMs: 500, run: onFleet(3, (fleet) => fleet.add(9)) },
     {
-      name: 'scale 12 → 3, stopping all voters',
+      name: 'scale 3 → 12 → 3, stopping all voters',
       targetMs: 500,
-      run: onFleet(12, async (fleet) => {
+      run: onFleet(3, async (fleet) => {
+        await fleet.add(9);
         const voters = await fleet.withRole('leader', 'follower');
         // The newest go first, as in Kubernetes.
         const others = fleet.instances.filter((instance) => !voters.includes(instance)).slice(3);
@@ -124,9 +127,10 @@ function eventsOf(deploys: number): readonly Event[] {
 
 async function withApplication<Result>(
   { scratch }: Context,
+  library: string,
   use: (application: Application) => Promise<Result>,
 ): Promise<Result> {
-  const application = new Application(scratch.make('embedded'), await bundleLibrary());
+  const application = new Application(scratch.make('embedded'), library);
   try {
     return await use(application);
   } finally {
