@@ -52,6 +52,8 @@ interface Room {
   readonly wallMs: number | undefined;
 }
 
+type WaiterInfo = NameInfo['waiters'][number];
+
 const WHOLE_ROOM = { metadata: SHOWN_METADATA_LENGTH, identity: SHOWN_IDENTITY_LENGTH } as const;
 
 export function inspectName(
@@ -188,17 +190,7 @@ function nameInfo(state: TableState, record: NameRecord, shown: number, room: Ro
   const limit = state.level < 2 ? record.limit || undefined : limitInUse(record);
   const waiters = [];
   for (let waiter = record.queue?.head; waiter !== undefined && waiters.length < shown; waiter = waiter.next) {
-    const { session, handle } = waiter;
-    waiters.push({
-      session: session.id,
-      handle,
-      mode: modeName(waiter.mode),
-      position: waiters.length + 1,
-      ...keyedMark(waiter),
-      ...shownMetadata(waiter, room),
-      ...(waiters.length === 0 || !room.isList ? shownIdentity(waiter, room) : {}),
-      ...(waiters.length === 0 || !room.isList ? shownSince(state, Math.abs(waiter.order), room) : {}),
-    });
+    waiters.push(shownWaiter(state, waiter, room, waiters.length + 1));
   }
   return {
     name: record.name,
@@ -232,14 +224,34 @@ function reservationsOn(
   return { reservations, reservationCount };
 }
 
+/**
+ * Whether a row has none of the optional fields. A list has up to 40,000 rows, and nearly all of them are bare. Building
+ * them without spreads keeps it from blocking the node.
+ */
+function isBare({ session, extra }: LockRequest, room: Room, isFirst: boolean): boolean {
+  if (isFirst || !room.isList || session instanceof KeyedLock || (extra?.count ?? 1) > 1) return false;
+  return room.metadata < 0 || session.metadata.length + (extra?.metadata.length ?? 0) === 0;
+}
+
+function shownWaiter(state: TableState, waiter: LockRequest, room: Room, position: number): WaiterInfo {
+  const bare = { session: waiter.session.id, handle: waiter.handle, mode: modeName(waiter.mode), position };
+  const isFirst = position === 1;
+  if (isBare(waiter, room, isFirst)) return bare;
+  return {
+    ...bare,
+    ...keyedMark(waiter),
+    ...shownMetadata(waiter, room),
+    ...(isFirst || !room.isList ? shownIdentity(waiter, room) : {}),
+    ...(isFirst || !room.isList ? shownSince(state, Math.abs(waiter.order), room) : {}),
+  };
+}
+
 function shownHolder(state: TableState, holder: LockRequest, room: Room, isFirst: boolean): HolderInfo {
-  const { session, handle, token, mode } = holder;
+  const bare = { session: holder.session.id, handle: holder.handle, token: holder.token, mode: modeName(holder.mode) };
+  if (isBare(holder, room, isFirst)) return bare;
   const waitsFor = room.waits-- > 0 ? waitsOf(holder) : [];
   return {
-    session: session.id,
-    handle,
-    token,
-    mode: modeName(mode),
+    ...bare,
     ...keyedMark(holder),
     ...shownLease(state, holder),
     ...shownMetadata(holder, room),
