@@ -32,7 +32,7 @@ export function movedRemedy(name: string): string {
 
 /** For an empty node that waits for other members of the initial cluster. */
 export const BOOTSTRAP_REMEDY =
-  'Start the missing members, or start one node with --found to bootstrap the cluster with a majority. Never use --found if the cluster has existed before';
+  'Start the missing members. To bootstrap the cluster as soon as a majority of the members is running, restart one node with --found. Never use --found if the cluster has existed before';
 
 /** What a member reports about copies that have connected to it. */
 export function describeCopy({ name, client, isOriginalThere }: SeenCopy): string {
