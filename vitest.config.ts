@@ -18,6 +18,9 @@ const isolated = [
 /** Tests that take too long for `npm test`. CI runs them afterwards, with `npm run test:slow`. */
 const slow = '{packages/*,bench,jepsen-style-tests}/test/**/*.slow.test.ts';
 
+/** Each slow test and each example runs a cluster of real processes. With more than one for each core, they starve each other. */
+const oneClusterPerCore = { maxWorkers: availableParallelism(), sequence: { groupOrder: 1 } };
+
 export default defineConfig({
   resolve: { conditions },
   ssr: { resolve: { conditions } },
@@ -55,7 +58,12 @@ export default defineConfig({
       },
       {
         extends: true,
-        test: { name: 'examples', globalSetup: ['./test/setup/command.ts'], include: ['examples/*/test/**/*.test.ts'] },
+        test: {
+          name: 'examples',
+          globalSetup: ['./test/setup/command.ts'],
+          include: ['examples/*/test/**/*.test.ts'],
+          ...oneClusterPerCore,
+        },
       },
       {
         extends: true,
@@ -68,7 +76,7 @@ export default defineConfig({
       },
       {
         extends: true,
-        test: { name: 'slow', globalSetup: ['./test/setup/command.ts'], include: [slow] },
+        test: { name: 'slow', globalSetup: ['./test/setup/command.ts'], include: [slow], ...oneClusterPerCore },
       },
     ],
   },
