@@ -32,9 +32,9 @@ export default defineConfig({
     unstubEnvs: true,
     unstubGlobals: true,
     env: { FC_SEED: String(propertySeed()) },
-    // Two shared cores: what takes longer than this hangs.
-    testTimeout: 30_000,
-    hookTimeout: 30_000,
+    // These only detect a hang. On a busy machine, a test can take ten times as long as usual.
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
     // By default a machine with two cores runs one file at a time, although many tests only wait for a real cluster.
     maxWorkers: Math.max(availableParallelism() - 1, 4),
     // Concurrent tests of one file start processes that keep a core busy.
