@@ -78,7 +78,7 @@ describe('finding the leader', () => {
     const lock = await soon(world, client.acquire('a'));
     const old = cluster.session.connection;
     cluster.elect('fake://n2');
-    await world.settle();
+    await world.advance(100);
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
     expect(old?.saidGoodbye).toBe(true);
     expect(cluster.session.epoch).toBe(2);
@@ -86,11 +86,22 @@ describe('finding the leader', () => {
     await soon(world, lock.release());
   });
 
+  test('the old node forwards the first operations after an election, before the client dials the new leader', async () => {
+    const { world, cluster, client } = await connected();
+    const dials = cluster.dials.length;
+    cluster.elect('fake://n2');
+    await world.advance(99);
+    expect((await soon(world, client.acquire('a'))).held).toBe(true);
+    expect(cluster.dials).toHaveLength(dials);
+    await world.advance(1);
+    expect(cluster.session.connection?.endpoint).toBe('fake://n2');
+  });
+
   test('a new leader that cannot be reached changes nothing', async () => {
     const { world, cluster, client } = await connected();
     cluster.unreachable.add('fake://n2');
     cluster.elect('fake://n2');
-    await world.settle();
+    await world.advance(100);
     const lock = await soon(world, client.acquire('a'));
     expect(lock.held).toBe(true);
     expect(cluster.session.epoch).toBe(1);
@@ -100,12 +111,12 @@ describe('finding the leader', () => {
     const { world, cluster } = await connected();
     cluster.unreachable.add('fake://n2');
     cluster.elect('fake://n2');
-    await world.settle();
+    await world.advance(100);
     cluster.elect('fake://n1');
-    await world.settle();
+    await world.advance(100);
     cluster.unreachable.clear();
     cluster.elect('fake://n2');
-    await world.settle();
+    await world.advance(100);
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
@@ -718,7 +729,7 @@ describe("with onDisconnect: 'release'", () => {
       const { world, cluster, client } = await connected({ onDisconnect: 'release' });
       client.on(event, () => void client.close());
       cluster.elect('fake://n2');
-      await world.settle();
+      await world.advance(100);
       expect(cluster.connections.size).toBe(0);
     },
   );

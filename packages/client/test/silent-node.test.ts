@@ -12,7 +12,7 @@ describe('a leader that is stopped', () => {
     await world.advance(800);
     expect(acquiring.state).toBe('pending');
     cluster.elect('fake://n2');
-    await world.settle();
+    await world.advance(100);
     expect(acquiring.value?.held).toBe(true);
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
@@ -36,7 +36,7 @@ describe('a leader that is stopped', () => {
     for (const [, hello] of cluster.sent('hello')) expect(hello.sessions).toEqual([]);
     expect(cluster.sent('attach')).toEqual([]);
     cluster.elect('fake://n2');
-    await world.settle();
+    await world.advance(100);
     expect(cluster.sent('attach').map((message) => message[4])).toEqual([2]);
   });
 
@@ -269,7 +269,7 @@ describe('a node that is cut off from the others', () => {
   test('a probe that finds an old leader while the link speaks again is not followed', async () => {
     const { world, cluster, client } = await connected();
     cluster.elect('fake://n2');
-    await world.settle();
+    await world.advance(100);
     cluster.believe('fake://n1', 'fake://n1');
     cluster.believe('fake://n3', 'fake://n1');
     cluster.stop('fake://n2');

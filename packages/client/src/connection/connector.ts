@@ -61,6 +61,11 @@ const MAX_DIAL_TIMEOUT_MS = 8000;
  */
 const MOVE_BASE_MS = 5000;
 const MOVE_MAX_MS = 60_000;
+/**
+ * Time before the client dials a new leader, while its node forwards requests. The handshakes of all clients would
+ * otherwise delay the leader's first commits, and the move would interrupt the operations that were just resent.
+ */
+const MOVE_AFTER_ELECTION_MS = 100;
 /** Dials that may be pending at once. */
 const MAX_DIALS = 3;
 /** Longest chain of nodes that each name another one as leader. */
@@ -613,8 +618,9 @@ export class Connector implements LinkOwner {
     this.#hops = 0;
     // The sessions stay here until the new leader has answered, and are attached there then.
     const dial = this.#dials.find((candidate) => candidate.endpoint === endpoint);
-    if (dial === undefined) this.#dial(endpoint, now, false);
+    if (dial === undefined) this.#moveAtMs = now.monotonicMs + MOVE_AFTER_ELECTION_MS;
     else dial.isProbe = false;
+    this.#owner.arm(now);
   }
 
   /** Removes the leader's address if it may not be used. The node that names it then forwards. */
