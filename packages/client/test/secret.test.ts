@@ -23,6 +23,17 @@ test('secrets are trimmed, and a list is an array or has commas', () => {
     expect(readSecrets(given)).toEqual({ secrets: [one, two] });
 });
 
+test('quotes from an env file are not part of a secret, as in the CLI', () => {
+  const [one, two] = ['a'.repeat(32), 'b'.repeat(32)];
+  for (const given of [`"${one},${two}"`, `'${one}', '${two}'\n`, [`"${one}"`, two]])
+    expect(readSecrets(given)).toEqual({ secrets: [one, two] });
+});
+
+test('a secret may contain spaces and line breaks', () => {
+  for (const given of ['a few words that are long enough together', `${SECRET}\nthe+second/line+of+base64`])
+    expect(readSecrets(given)).toEqual({ secrets: [given] });
+});
+
 test('eight secrets are accepted', () => {
   const secrets = Array.from('12345678', (digit) => digit.repeat(32));
   expect(readSecrets(secrets)).toEqual({ secrets });
@@ -33,6 +44,8 @@ test.each<[unknown, string]>([
   [[], 'is empty'],
   [`${'x'.repeat(31)}\n`, 'has 31 characters, but needs 32'],
   [`${SECRET},`, 'its entry 2 has 0 characters'],
+  [`${SECRET} ${SECRET}`, 'separate them with commas'],
+  [`${SECRET}\r\n${SECRET}\r\n`, 'separate them with commas'],
   [[SECRET, undefined], 'must be a string'],
   [Array.from('123456789', (digit) => digit.repeat(32)), 'more than 8'],
 ])('the secret %j is refused', (given, problem) => {

@@ -24,7 +24,8 @@ const GENERATE = 'generate one with: openssl rand -hex 32';
 export function readSecrets(given: unknown): { readonly secrets: readonly string[] } | { readonly problem: string } {
   const list: readonly unknown[] = Array.isArray(given) ? [...(given as unknown[])] : [given];
   if (!list.every((each) => typeof each === 'string')) return { problem: 'must be a string or an array of strings' };
-  const parts = list.flatMap((each) => each.split(',')).map((part) => part.trim());
+  // `docker run --env-file` keeps the quotes around a value, and the CLI removes them from LOCKD_SECRET.
+  const parts = list.flatMap((each) => each.split(',')).map((part) => part.replace(/^["'\s]+|["'\s]+$/g, ''));
   // An empty part is usually an unset variable in `$NEW,$OLD`. Skipping it could change which secret signs.
   const short = parts.findIndex((part) => part.length < MIN_SECRET_LENGTH);
   if (parts.every((part) => part === '')) return { problem: `is empty: ${GENERATE}` };
@@ -32,6 +33,8 @@ export function readSecrets(given: unknown): { readonly secrets: readonly string
     const which = parts.length === 1 ? 'has' : `is a comma-separated list, and its entry ${short + 1} has`;
     return { problem: `${which} ${parts[short]?.length} characters, but needs ${MIN_SECRET_LENGTH}: ${GENERATE}` };
   }
+  if (parts.some((part) => part.split(/\s+/).filter((word) => word.length >= MIN_SECRET_LENGTH).length > 1))
+    return { problem: 'has several secrets with spaces or line breaks between them: separate them with commas' };
   const secrets = [...new Set(parts)];
   return secrets.length > MAX_SECRETS ? { problem: `lists more than ${MAX_SECRETS} secrets` } : { secrets };
 }
