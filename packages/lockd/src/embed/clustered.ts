@@ -17,7 +17,7 @@ import { type ClusterPeers, clientUrlOf, discoveryOf, findOwnHost, initCommandOf
 import type { InstanceSettings } from './options.ts';
 import { StartTurn } from './start-turn.ts';
 
-/** The client's only endpoint stands for this machine's instance, whose address may not be known yet. */
+/** The client's only endpoint is this machine's instance. This one stands for it if its address is not known yet. */
 const OWN_INSTANCE = 'wss://this-instance.invalid';
 /** Interval at which the state of the instance is read, for error messages and to replace its host. */
 const CHECK_MS = 1000;
@@ -32,11 +32,11 @@ const RESPONSE_MS = 2000;
  * chosen, whatever else discovery returns.
  */
 export class Clustered implements Instance {
-  readonly target: Instance['target'];
   readonly #settings: InstanceSettings;
   readonly #peers: ClusterPeers;
   readonly #clock: Clock;
   readonly #dialer: Dialer;
+  readonly #sockets: Transport;
   readonly #turn: StartTurn;
   #address: HostPort | undefined;
   /** The instance, while this process hosts it. */
@@ -62,7 +62,7 @@ export class Clustered implements Instance {
     // Only pending calls keep the process alive.
     this.#dialer = { clock, dial: (client) => dialControl(client, tls).on('upgrade', ({ socket }) => socket.unref()) };
     this.#turn = new StartTurn(settings.dataDir, clock);
-    this.target = { transport: this.#transport(webSocketTransport({ secret: settings.secrets })) };
+    this.#sockets = webSocketTransport({ secret: settings.secrets });
   }
 
   /** Hosts the instance unless another process does. Rejects for a local fault, but not if discovery fails. */
@@ -140,21 +140,26 @@ export class Clustered implements Instance {
     return typeof this.#state === 'string' ? this.#state : (this.#state.reason ?? undefined);
   }
 
-  #transport(sockets: Transport): Transport {
-    return {
+  get #ownUrl(): string | undefined {
+    return this.#address === undefined ? undefined : clientUrlOf(this.#address);
+  }
+
+  get target(): Instance['target'] {
+    const transport: Transport = {
       takesUrls: true,
-      defaults: { endpoints: [OWN_INSTANCE], credentials: undefined },
+      defaults: { endpoints: [this.#ownUrl ?? OWN_INSTANCE], credentials: undefined },
       diagnose: () => (typeof this.#state === 'string' || this.#state.leader === null ? this.#problem : undefined),
       open: (endpoint, handler) => {
-        const own = this.#address === undefined ? undefined : clientUrlOf(this.#address);
+        const own = this.#ownUrl;
         const url = endpoint === OWN_INSTANCE ? own : endpoint;
         const end = url === own ? this.#thread?.connect() : undefined;
         if (end !== undefined) return openPort(end, handler);
-        if (url !== undefined) return sockets.open(url, handler);
+        if (url !== undefined) return this.#sockets.open(url, handler);
         queueMicrotask(() => handler.onClose(this.#problem ?? ''));
         return { send() {}, close() {} };
       },
     };
+    return { transport };
   }
 
   #checkLater(): void {

@@ -10,6 +10,7 @@ import { clusterOf, type EmbeddedCluster, parseDuration } from './cluster.ts';
 import { Clustered } from './clustered.ts';
 import { type Instance, type InstanceReference, referenceInstance } from './instance.ts';
 import { refuseOrchestrator } from './local-checks.ts';
+import { OpenConnections } from './open-connections.ts';
 import { type EmbedOptions, type InstanceSettings, parseOptions } from './options.ts';
 import { ThisMachine } from './this-machine.ts';
 
@@ -18,7 +19,7 @@ const HANDOVER_MS = 10_000;
 export interface EmbeddedCloseOptions extends CloseOptions {
   /**
    * How long to wait until other instances of the application have taken over this instance's role as a cluster
-   * member. This wait runs at the same time as `drain`.
+   * member. This wait runs at the same time as `drain`, or after it with `onDisconnect: 'release'`.
    *
    * @default '10s'
    */
@@ -55,8 +56,11 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
     if (given.peers.type === 'this-machine') refuseOrchestrator(given);
     const settings = { ...given, dataDir: await makeDirectory(given.dataDir) };
     reference = await referenceInstance(settings, () => startInstance(settings));
-    const client = await connect({ ...session, background: session.background ?? true, ...reference.instance.target });
-    return withCluster(client, reference, settings.log);
+    const { target } = reference.instance;
+    const bound = session.onDisconnect === 'release' ? new OpenConnections(target.transport) : undefined;
+    const { transport } = bound ?? target;
+    const client = await connect({ ...session, background: session.background ?? true, ...target, transport });
+    return withCluster(client, reference, settings.log, bound);
   } catch (error) {
     await reference?.release();
     throw error instanceof ConfigurationError ? new NodeStartError('configuration', error.message, error) : error;
@@ -82,7 +86,16 @@ async function makeDirectory(dataDir: string): Promise<string> {
   }
 }
 
-function withCluster(client: LockClient, reference: InstanceReference, log: Logger | undefined): EmbeddedClient {
+/**
+ * `bound` is set if the client's locks end with its connection. A handover and a stop of the node both close that
+ * connection, so they wait until the client has closed it. The client keeps it open for bodies that outlast `close`.
+ */
+function withCluster(
+  client: LockClient,
+  reference: InstanceReference,
+  log: Logger | undefined,
+  bound: OpenConnections | undefined,
+): EmbeddedClient {
   const closeClient = client.close.bind(client);
   // Inside a lock's body, `close` resolves before that body has ended. The node must run until the body's lock is released.
   const closeOutsideBodies = AsyncResource.bind((options: CloseOptions | undefined) => closeClient(options));
@@ -92,11 +105,15 @@ function withCluster(client: LockClient, reference: InstanceReference, log: Logg
     const closing = closeClient(options);
     // Invalid options reject at once, and must not make the instance leave.
     await Promise.race([closing, Promise.resolve()]);
-    reference.beginRelease(handoverMs);
+    if (bound === undefined) reference.beginRelease(handoverMs);
     await closing;
     isClosing = true;
     let isClosed = false;
-    const released = closeOutsideBodies(options).then(() => {
+    const released = closeOutsideBodies(options).then(async () => {
+      if (bound !== undefined) {
+        await bound.closed();
+        reference.beginRelease(handoverMs);
+      }
       isClosed = true;
       return reference.release();
     });

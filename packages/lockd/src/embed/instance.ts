@@ -1,4 +1,4 @@
-import type { ConnectOptions, LockClient, NodeStatus } from '@lockd/client';
+import type { ConnectOptions, LockClient, NodeStatus, Transport } from '@lockd/client';
 import { ConfigurationError } from '../config/config.ts';
 import type { InitRequest, InitResult } from '../discovery/init.ts';
 import type { InstanceSettings } from './options.ts';
@@ -31,7 +31,7 @@ export interface InstanceStatus {
 /** A process's part in a cluster. Each mode of `peers` implements this. All clients of one data directory share it. */
 export interface Instance {
   /** Options with which `connect` reaches the cluster. */
-  readonly target: Pick<ConnectOptions, 'endpoints' | 'clusterId' | 'transport'>;
+  readonly target: Pick<ConnectOptions, 'clusterId'> & { readonly transport: Transport };
   /** Resolves within a bounded time, and never rejects. */
   status(client: LockClient): Promise<InstanceStatus>;
   /** Rejects with an `InitError`. */

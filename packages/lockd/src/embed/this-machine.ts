@@ -133,6 +133,7 @@ export class ThisMachine implements Instance {
   #open(handler: ConnectionHandler): Connection {
     let connection: Connection | undefined;
     let isClosed = false;
+    let isUnreferenced = false;
     this.#search ??= this.#findOrHost(() => isListening(this.#settings.port)).finally(() => {
       this.#search = undefined;
     });
@@ -140,6 +141,7 @@ export class ThisMachine implements Instance {
       () => {
         if (isClosed) handler.onClose('the connection was closed');
         else connection = (this.#node?.localTransport() ?? this.#sockets).open(this.#url, handler);
+        if (isUnreferenced) connection?.unref?.();
       },
       (error: unknown) => handler.onClose((error as Error).message),
     );
@@ -149,7 +151,10 @@ export class ThisMachine implements Instance {
         isClosed = true;
         connection?.close();
       },
-      unref: () => connection?.unref?.(),
+      unref() {
+        isUnreferenced = true;
+        connection?.unref?.();
+      },
     };
   }
 

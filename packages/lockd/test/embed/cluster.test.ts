@@ -91,6 +91,21 @@ describe('two instances', { timeout: 240_000 }, () => {
     expect((await returned.inspect('name')).holders).toHaveLength(1);
   });
 
+  test("hand over only after the drain if the closing client has onDisconnect: 'release'", async () => {
+    const first = await embed(0, { onDisconnect: 'release', sessionTtl: '10m', releaseTimeout: '1m' });
+    await first.cluster.init({ force: true });
+    const second = await embed(1);
+    await Promise.all([first.cluster.settled(), second.cluster.settled()]);
+    const lock = await first.acquire('name');
+    const closing = first.close({ drain: '10m', handover: '10m' });
+    await second.withLock('other', () => {});
+    expect((await first.cluster.status()).reason).not.toContain('shutting down');
+    expect(lock.held).toBe(true);
+    await lock.release();
+    await closing;
+    expect((await second.inspect('name', { timeout: '1m' })).holders).toEqual([]);
+  });
+
   test('refuse a control connection without a certificate', async () => {
     await embed(0);
     const dial = (client: string) => new WebSocket(client, SUBPROTOCOL_CONTROL, { rejectUnauthorized: false });
@@ -167,6 +182,11 @@ describe('local faults', () => {
   test('with background: false, embed rejects unless it gets a session', async () => {
     const embedding = embed(0, { peers: () => [], background: false, connectTimeout: '4s' });
     await expect(embedding).rejects.toThrow('discovery returned no address');
+  });
+
+  test('an error names the address of the instance', async () => {
+    const embedding = embed(0, { background: false, connectTimeout: 100 });
+    await expect(embedding).rejects.toThrow(`no session within 100 ms at wss://127.0.0.1:${port}:`);
   });
 
   test('the own address is the local one with the own port, or else the source of the route', async () => {

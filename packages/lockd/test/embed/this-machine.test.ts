@@ -145,6 +145,29 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect(await (await embed()).tryAcquire('name')).toMatchObject({ ok: true });
   });
 
+  test('unref() also applies to the connection after a takeover', async () => {
+    const host = await embed();
+    const worker = await startWorker();
+    await worker.call('unref');
+    await host.close();
+    await worker.call('cycle', 'name');
+    worker.child.disconnect();
+    expect(await until('the process to exit', () => worker.child.exitCode ?? undefined)).toBe(0);
+  });
+
+  test("with onDisconnect: 'release', close() keeps the node for a body that ignores its signal", async () => {
+    const host = await embed({ onDisconnect: 'release', sessionTtl: '10m' });
+    const worker = await startWorker();
+    const endBody = await new Promise<() => void>((resolve) => {
+      host.withLock('name', () => new Promise<void>((end) => resolve(end))).catch(() => {});
+    });
+    await host.close();
+    expect(await worker.call('isFree', 'name')).toBe(false);
+    endBody();
+    await until('a takeover', async () => (await hostsAmong([worker])).length === 1);
+    expect(await worker.call('isFree', 'name')).toBe(true);
+  });
+
   test('rejects if another program, or an application with another directory, has the port', async () => {
     const server = createServer((_request, response) => response.end()).listen(options.port, '127.0.0.1');
     await once(server, 'listening');

@@ -15,6 +15,7 @@ const commands = {
   cycle: (name) => locks.withLock(name, (lock) => lock.token),
   isFree: async (name) => (await locks.inspect(name)).holders.length === 0,
   hasLevelDb: () => process.report.getReport().sharedObjects.some((file) => file.includes('classic-level')),
+  unref: () => void locks.unref(),
   close: () => locks.close(),
 };
 
