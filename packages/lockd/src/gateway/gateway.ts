@@ -160,7 +160,8 @@ export class Gateway {
       hasRoomFor: (bytes) => this.memory.hasRoomFor(bytes, CEILING.normal),
       lowestTtlMs: Math.max(LIMITS.minTtlMs, 4 * electionTimeoutMs),
     });
-    this.#reads = new Reads({ ...common, table, timeoutMs: electionTimeoutMs * 2 });
+    const onOverloaded = (): void => this.#dispatcher.noteOverloaded();
+    this.#reads = new Reads({ ...common, table, onOverloaded, timeoutMs: electionTimeoutMs * 2 });
     const quotas = new Quotas(table);
     this.keyed = new KeyedRequests({
       quotas,
@@ -174,6 +175,7 @@ export class Gateway {
       // Long enough for a failover with a split vote.
       timeoutMs: electionTimeoutMs * 6,
       refusalOf: (responder, command, bytes) => this.#dispatcher.keyedRefusal(responder, command, bytes),
+      onOverloaded,
     });
     this.#renewals = new Renewals({ ...common, leases, sessions: this.sessions });
     this.#cluster = new ClusterView(driver.status(), {
@@ -193,7 +195,7 @@ export class Gateway {
       reports: dependencies.reports,
       audit,
     });
-    this.#watches = new Watches({ turns, clock, table, reads: this.#reads });
+    this.#watches = new Watches({ turns, clock, table, reads: this.#reads, onOverloaded });
     this.#dispatcher = new Dispatcher({
       quotas,
       self,

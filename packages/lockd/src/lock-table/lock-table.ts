@@ -404,6 +404,11 @@ export class LockTable {
     return this.#state.ownerOf(owner)?.identity ?? [];
   }
 
+  /** The metadata of a session or keyed lock, as commands have it. */
+  metadataOf(owner: number): readonly string[] {
+    return this.#state.ownerOf(owner)?.metadata ?? [];
+  }
+
   ttlOf(session: number): number | undefined {
     return liveSession(this.#state, session)?.ttlMs;
   }

@@ -13,7 +13,7 @@ import {
   type Options,
   SESSION_COMMAND,
 } from '../lock-table/commands/definitions.ts';
-import { BYTES, commandBytes, completionBytes } from '../lock-table/state/footprint.ts';
+import { BYTES, commandBytes, completionBytes, identityBytes, textsBytes } from '../lock-table/state/footprint.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import { isOperator } from './audit.ts';
 import type { CommandRoute } from './command-route.ts';
@@ -191,6 +191,11 @@ export class Dispatcher {
     this.#overload = isBehind ? `${self} has too many requests in flight` : undefined;
   }
 
+  /** Counts a request that was refused at a limit which is checked elsewhere. */
+  noteOverloaded(): void {
+    this.#overloaded.add();
+  }
+
   /** Returns why a session cannot be opened now, or undefined. */
   openRefusal(responder: Responder, command: CommandOf<'open'>): string | undefined {
     const { driver, route, sessions, table } = this.#dependencies;
@@ -270,7 +275,7 @@ export class Dispatcher {
     const { responder, sentSeq } = session;
     // A lower number may be in the log already, or may never have been sent.
     const isNew = seq > sentSeq;
-    const stateBytes = commandBytes(command);
+    const stateBytes = commandBytes(command) + this.#ownerBytes(command);
     const bytes = stateBytes + this.#completionBytes(command);
     const answerBytes = bytes > 0 ? 0 : answerBytesOf(command, seq - acked, seq - Math.max(sentSeq, acked));
     const isCharged = responder.caller.credential?.quota !== undefined && session.mayRefuse(seq);
@@ -298,6 +303,14 @@ export class Dispatcher {
     // The answer to a lower number does not move `answeredSeq`, so its bytes count until the next operation is answered.
     if (bytes + answerBytes > 0) memory.notePending(session, isNew ? seq : sentSeq + 1, bytes + answerBytes);
     return true;
+  }
+
+  /** Size of the metadata and identity that a lock of the Redis adapter takes from its session, which it outlives. */
+  #ownerBytes(command: Command): number {
+    if (command[OPCODE] !== OP.redisAcquire) return 0;
+    const { table } = this.#dependencies;
+    const session = command[SESSION_COMMAND.session];
+    return textsBytes(table.metadataOf(session), BYTES.metadataEntry) + identityBytes(table.identityOf(session));
   }
 
   /** Size of the record that a `complete` adds, unless it was counted with the acquire. */

@@ -44,6 +44,8 @@ export interface KeyedDependencies {
   readonly timeoutMs: number;
   /** Returns why a new lock cannot be acquired now, or undefined. */
   readonly refusalOf: (responder: Responder, command: Command, bytes: number) => string | undefined;
+  /** Called for each request that is refused because too many are pending. */
+  readonly onOverloaded: () => void;
 }
 
 /** Number of a request's attempts that are detached when its connection closes. Usually there is only one. */
@@ -183,6 +185,7 @@ export class KeyedRequests {
     const isFull =
       own.size >= factor * GATEWAY_LIMITS.maxKeyedPerConnection ||
       this.#count >= factor * GATEWAY_LIMITS.maxKeyedPerNode;
+    if (isFull) this.#dependencies.onOverloaded();
     let problem = isFull ? 'too many keyed requests are pending: wait for earlier ones' : undefined;
     let bytes = 0;
     // A repeat adds nothing to the table, and its lock may depend on it.

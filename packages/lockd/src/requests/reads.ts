@@ -22,6 +22,8 @@ export interface ReadDependencies {
   readonly peers: AppSender;
   /** `index` is that of the last entry applied here. */
   readonly table: { readonly index: number };
+  /** Called for each request that is refused because too many are pending. */
+  readonly onOverloaded: () => void;
 }
 
 interface Queued {
@@ -69,6 +71,7 @@ export class Reads {
 
   add(read: PendingRead): void {
     if (this.#count >= GATEWAY_LIMITS.maxWaitingReads) {
+      this.#dependencies.onOverloaded();
       read.fail('overloaded');
       return;
     }

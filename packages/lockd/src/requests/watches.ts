@@ -22,6 +22,8 @@ export interface WatchDependencies {
   readonly clock: Clock;
   readonly table: LockTable;
   readonly reads: Pick<Reads, 'add'>;
+  /** Called for each request that is refused because too many are pending. */
+  readonly onOverloaded: () => void;
 }
 
 /** A `watch` request without an answer. */
@@ -68,6 +70,7 @@ export class Watches implements ChangeListener {
       return;
     }
     if (own.size >= LIMITS.maxWatches || this.#count >= GATEWAY_LIMITS.maxWatchesPerNode) {
+      this.#dependencies.onOverloaded();
       const text = `too many watches are pending on this ${own.size >= LIMITS.maxWatches ? 'connection' : 'node'}`;
       responder.sendError(0, id, 'LOCKD_OVERLOADED', text, 'not-applied', true);
       return;

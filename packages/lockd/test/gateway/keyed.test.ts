@@ -268,12 +268,13 @@ describe('keyed requests', () => {
   });
 
   test('the waits of a connection are bounded, and do not block its releases', () => {
-    const { leader } = setUp();
+    const { bench, leader } = setUp();
     leader.acquire('first');
     const limit = vi.spyOn(GATEWAY_LIMITS, 'maxKeyedPerConnection', 'get').mockReturnValue(2 as never);
     onTestFinished(() => limit.mockRestore());
     for (const key of ['1', '2']) leader.acquire(key, 1000);
     expect(leader.acquire('more', 1000)()).toMatchObject({ code: 'LOCKD_OVERLOADED' });
+    expect(bench.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
     expect(leader.release('first')()).toEqual({ released: true });
   });
 });

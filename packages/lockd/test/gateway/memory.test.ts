@@ -214,6 +214,18 @@ describe('requests in flight', () => {
     expect(bench.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
   });
 
+  test("include the session's metadata that a lock of the Redis adapter keeps", () => {
+    const bench = benchWith({ n1: BUDGET });
+    const connection = bench.connect('n1');
+    connection.say(['open', 1, 'nonce', 15_000, 0, { metadata: { note: 'x'.repeat(4000) } }]);
+    bench.turn();
+    const session = connection.all('opened')[0]?.[2];
+    for (let seq = 1; seq <= 250; seq++) connection.say(['redis-acquire', session, seq, 0, [`${seq}`], 'v', 60_000]);
+    bench.turn();
+    expect(bench.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET / 4);
+    expect(bench.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
+  });
+
   test('stop counting when they are answered, also if their session always has another one', () => {
     const bench = benchWith({ n1: BUDGET });
     const caller = new Caller(bench, 'busy');

@@ -16,11 +16,20 @@ function readsOf(given: Partial<ReadDependencies>): Reads {
     driver: { requestRead: () => ({ type: 'refused' }) },
     peers: { sendApp: () => true },
     table: { index: 5 },
+    onOverloaded: () => {},
     ...given,
   });
 }
 
 describe('reads', () => {
+  test("a refusal at the node's limit is counted", () => {
+    const bench = new GatewayBench();
+    const limit = vi.spyOn(GATEWAY_LIMITS, 'maxWaitingReads', 'get').mockReturnValue(1 as never);
+    bench.connect('n1').say(['inspect', 1, 'a'], ['inspect', 2, 'a']);
+    limit.mockRestore();
+    expect(bench.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
+  });
+
   test('a leader does not answer what a node asked before its link closed: its numbers may mean other reads by then', () => {
     const sent: AppPayload[] = [];
     let round = 0;

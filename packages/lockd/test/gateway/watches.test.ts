@@ -78,6 +78,7 @@ test('the watches of all connections of a node are bounded', () => {
     undefined,
     expect.stringContaining('on this node'),
   ]);
+  expect(bench.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
 });
 
 test('a downgrade answers a watch', () => {

@@ -199,6 +199,7 @@ export class HttpApi {
     if (message[TYPE] === 'keyed-acquire') {
       const isWait = message[REQUEST['keyed-acquire'].waitMs] > 0;
       if (isVisitor === true || (isWait && this.#waits.size >= GATEWAY_LIMITS.maxHttpWaits)) {
+        this.#dependencies.dispatcher.noteOverloaded();
         const limit = isVisitor === true ? 'connection limit' : `limit of ${GATEWAY_LIMITS.maxHttpWaits} open waits`;
         exchange.refuse(
           503,

@@ -184,7 +184,7 @@ describe('a wait', () => {
 
   test('is refused at the limit, while other requests are served', async () => {
     lower('maxHttpWaits', 1);
-    const { waiters, leader } = await setUp();
+    const { bench, waiters, leader } = await setUp();
     await leader.acquire('a', 'holder');
     const waiting = leader.acquire('a', 'first', { waitMs: 9000 });
     await waiters(1);
@@ -196,6 +196,7 @@ describe('a wait', () => {
     await leader.release('a', 'holder');
     await waiting;
     expect((await leader.acquire('c', 'k', { waitMs: 9000 })).status).toBe(200);
+    expect(bench.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
   });
 });
 
