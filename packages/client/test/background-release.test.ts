@@ -80,6 +80,52 @@ describe('awaitRelease: false', () => {
     expect([result.value, scene.cluster.sent('release').length]).toEqual([true, 2]);
   });
 
+  test.each<[string, (client: LockClient) => Promise<unknown>]>([
+    [
+      'upgrade',
+      async (client) => {
+        const lock = await client.acquire('a', { mode: 'shared' });
+        await client.withLock('a', { mode: 'shared' }, () => {});
+        await lock.upgrade();
+      },
+    ],
+    [
+      'downgrade',
+      (client) =>
+        client.withLock('a', async (lock) => {
+          await client.withLock('a', { reentrant: true }, () => {});
+          await lock.downgrade();
+        }),
+    ],
+    [
+      'unreserve',
+      async (client) => {
+        await client.withLock('a', { minHold: '1m' }, () => {});
+        expect(await client.unreserve('a')).toBe(1);
+      },
+    ],
+  ])('%s takes effect after a release that was retried', async (_name, work) => {
+    const scene = await inBackground({ prefix: 'app:' });
+    refuseOneRelease(scene);
+    const result = outcome(work(scene.client));
+    await scene.world.advance(2000);
+    expect([result.state, result.error]).toEqual(['fulfilled', undefined]);
+  });
+
+  test('upgrade still fails if another holder shares the lock', async () => {
+    const scene = await inBackground();
+    const { client } = scene;
+    refuseOneRelease(scene);
+    const shared = () => client.acquire('a', { mode: 'shared' });
+    const result = outcome(
+      Promise.all([shared(), shared(), client.withLock('a', { mode: 'shared' }, () => {})]).then(([lock]) =>
+        lock.upgrade(),
+      ),
+    );
+    await scene.world.advance(2000);
+    expect(result.error).toMatchObject({ code: 'LOCKD_CONFLICT' });
+  });
+
   test('a call waits for the last of several releases of one name', async () => {
     const scene = await inBackground();
     const { client } = scene;

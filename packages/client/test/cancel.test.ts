@@ -316,3 +316,23 @@ describe('the wait deadline', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 });
+
+test('a repeat of an aborted keyed acquire is not granted a lock that the cleanup then releases', async () => {
+  const { world, cluster, client } = await connected();
+  const options = { lease: '1m', key: 'k'.repeat(16) } as const;
+  const controller = new AbortController();
+  cluster.isDeaf = true;
+  outcome(client.keyed.acquire('a', { ...options, signal: controller.signal }));
+  await world.settle();
+  controller.abort();
+  await world.settle();
+  for (const endpoint of cluster.endpoints) cluster.unreachable.add(endpoint);
+  cluster.breakConnections();
+  await world.settle();
+  const repeated = outcome(client.keyed.acquire('a', options));
+  cluster.isDeaf = false;
+  cluster.unreachable.clear();
+  await world.advance(3000);
+  expect([repeated.value, cluster.holder('a')]).toEqual([undefined, undefined]);
+  expect(repeated.error).toMatchObject({ code: 'LOCKD_NOT_HELD' });
+});

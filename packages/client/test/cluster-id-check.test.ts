@@ -187,19 +187,37 @@ describe('one cluster', () => {
   });
 });
 
-test('a reset reaches neither of two clusters', async () => {
+const OPERATIONS = [
+  ['reset-completion', (client: LockClient) => client.resetCompletion('job', 'key')],
+  ['unreserve', (client: LockClient) => client.unreserve('a')],
+  ['set-limit', (client: LockClient) => client.semaphore('a', { limit: 1 }).setLimit(2)],
+  ['count-down', (client: LockClient) => client.latch('a', { count: 1 }).countDown('key')],
+] as const;
+
+test.each(OPERATIONS)('close() waits for a %s that waits for the check', async (type, call) => {
+  const { world, clusters, start } = twoClusters();
+  clusters[1].stop('fake://m1');
+  const connecting = start({ random: { ...fixedRandom(), next: () => 0 } });
+  await world.advance(100);
+  const client = connecting.value as LockClient;
+  const results = outcome(Promise.all([call(client), client.close()]));
+  await world.advance(1000);
+  expect([results.state, clusters[0].sent(type).length, clusters[0].sessions.size]).toEqual(['fulfilled', 1, 0]);
+});
+
+test.each(OPERATIONS)('%s reaches neither of two clusters', async (type, call) => {
   const { world, clusters, start } = twoClusters();
   // The node of the second cluster responds after the session is open.
   clusters[1].stop('fake://m1');
   const connecting = start({ random: { ...fixedRandom(), next: () => 0 } });
   await world.advance(100);
   const client = connecting.value as LockClient;
-  const early = outcome(client.resetCompletion('job', 'key'));
+  const early = outcome<unknown>(call(client));
   await world.advance(100);
   clusters[1].resume('fake://m1');
   await world.advance(100);
-  const late = outcome(client.resetCompletion('job', 'key'));
+  const late = outcome<unknown>(call(client));
   await world.advance(100);
   expect([early.error, late.error]).toMatchObject([{ code: 'LOCKD_PROTOCOL' }, { code: 'LOCKD_PROTOCOL' }]);
-  expect(clusters.flatMap((cluster) => cluster.sent('reset-completion'))).toEqual([]);
+  expect(clusters.flatMap((cluster) => cluster.sent(type))).toEqual([]);
 });

@@ -9,6 +9,9 @@ describe.each([
     'revoke-permit',
     (client: LockClient, options: CallOptions) => client.revokePermit('a', { session: 1, handle: 1 }, options),
   ],
+  ['unreserve', (client: LockClient, options: CallOptions) => client.unreserve('a', options)],
+  ['set-limit', (client: LockClient, options: CallOptions) => client.semaphore('a', { limit: 1 }).setLimit(2, options)],
+  ['count-down', (client: LockClient, options: CallOptions) => client.latch('a', { count: 1 }).countDown('k', options)],
 ] as const)('%s', (type, call) => {
   test.each(['timed out', 'was aborted'])('is dropped if it %s before it could be sent', async (how) => {
     const { world, cluster, client } = await connected();
@@ -16,7 +19,7 @@ describe.each([
     cluster.breakConnections();
     await world.advance(20_000);
     const controller = new AbortController();
-    const result = outcome(call(client, { timeout: '1s', signal: controller.signal }));
+    const result = outcome<unknown>(call(client, { timeout: '1s', signal: controller.signal }));
     await world.settle();
     if (how === 'was aborted') controller.abort();
     await world.advance(5000);

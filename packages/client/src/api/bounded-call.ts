@@ -1,6 +1,6 @@
 import { offAbort, onAbort } from '../errors/abort-relay.ts';
 import { Deferred, rejection } from '../errors/deferred.ts';
-import { LockdError, noQuorumError, unauthorizedError } from '../errors/errors.ts';
+import { type LockdError, noQuorumError, unauthorizedError } from '../errors/errors.ts';
 import { countAsHandled } from '../errors/expected-errors.ts';
 import type { Duration, Outcome } from '../protocol/index.ts';
 import type { RequestHost } from '../requests/request-host.ts';
@@ -108,31 +108,4 @@ export function boundedOrRejected<Value>(...call: Parameters<typeof boundedCall<
   } catch (error) {
     return rejection(error);
   }
-}
-
-/**
- * Runs an idempotent operation, and repeats it if the session is lost before the response. The timeout defaults to
- * `requestTimeout`, because without a session the call would wait forever.
- */
-export function repeatableCall<Value>(
-  host: CallHost & { readonly requestTimeoutMs: number },
-  options: CallOptions | undefined,
-  ask: () => Promise<Value>,
-): Promise<Value> {
-  let isOver = false;
-  const askAgain = async (): Promise<Value> => {
-    for (;;) {
-      try {
-        return await ask();
-      } catch (error) {
-        if (isOver || !(error instanceof LockdError && error.code === 'LOCKD_SESSION_EXPIRED')) throw error;
-      }
-    }
-  };
-  const answer = boundedCall(host, options, 'unknown', askAgain, host.requestTimeoutMs);
-  const end = (): void => {
-    isOver = true;
-  };
-  answer.then(end, end);
-  return answer;
 }

@@ -1,7 +1,8 @@
 import type { ClientCore } from '../core/client-core.ts';
 import type { ClientMessage, Duration } from '../protocol/index.ts';
-import { boundedCall, type CallOptions } from './bounded-call.ts';
+import type { CallOptions } from './bounded-call.ts';
 import { checkMetadata } from './checks.ts';
+import { operationCall } from './operation-call.ts';
 
 /** Options of calls that override other clients: resets and revocations. */
 export interface ForceOptions extends CallOptions {
@@ -34,7 +35,7 @@ type Build = (
 
 /**
  * Sends a forced operation, and resolves with whether its target existed. It is not repeated in a new session: a second
- * reset could remove a newer completion. For the same reason, it is not sent after the call has timed out or was aborted.
+ * reset could remove a newer completion.
  */
 export async function forcedCall(
   core: ClientCore,
@@ -43,18 +44,14 @@ export async function forcedCall(
   build: Build,
 ): Promise<boolean> {
   const metadata = options?.metadata === undefined ? null : checkMetadata(options.metadata);
-  const ended = new AbortController();
-  const send = async (): Promise<unknown> => {
-    if (!core.isOneCluster) await core.checkCluster();
-    ended.signal.throwIfAborted();
-    core.requireLevel(3, what);
-    return await core.operate((session, seq, acked) => build(session, seq, acked, metadata), ended.signal);
-  };
-  const bounds = { timeout: options?.timeout, signal: options?.signal };
-  try {
-    const response = await boundedCall(core, bounds, 'unknown', send, core.requestTimeoutMs);
-    return (response as { readonly existed: boolean }).existed;
-  } finally {
-    ended.abort();
-  }
+  const response = await operationCall(
+    core,
+    { timeout: options?.timeout, signal: options?.signal },
+    (operate) => {
+      core.requireLevel(3, what);
+      return operate((session, seq, acked) => build(session, seq, acked, metadata));
+    },
+    core.requestTimeoutMs,
+  );
+  return (response as { readonly existed: boolean }).existed;
 }

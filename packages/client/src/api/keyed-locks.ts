@@ -91,6 +91,8 @@ export interface KeyedParts {
  */
 export class KeyedLocks {
   readonly #parts: KeyedParts;
+  /** The number of pending cleanups of each key. */
+  readonly #cleanups = new Map<string, number>();
 
   static {
     lossesFirst(KeyedLocks, (keyed) => keyed.#parts.core.timers);
@@ -109,7 +111,7 @@ export class KeyedLocks {
    * LOCKD_NOT_HELD if the key was already used for a lock that has since ended.
    *
    * If you pass your own `key` and the call fails, the lock may still have been granted. Repeat the call with the same
-   * key, or call `keyed.release` with it.
+   * key, or call `keyed.release` with it. After an abort, use a new key, because the client releases the old one.
    *
    * @example
    * ```ts
@@ -132,6 +134,7 @@ export class KeyedLocks {
     const isOwnKey = options.key === undefined;
     const key = isOwnKey ? core.random.secret() : checkKey(options.key);
     const isInside = admit();
+    const isNameReleasing = core.backgroundReleases.barrier(wireName);
     try {
       const response = await core.callKeyed({
         build: (id, restMs) => ['keyed-acquire', id, [wireName], key, restMs, leaseMs, wire],
@@ -140,11 +143,12 @@ export class KeyedLocks {
         signal,
         acquire: {
           isInside,
-          isHeldBack: core.backgroundReleases.barrier(wireName),
+          // If a repeat overtook the cleanup of its key, that would release the lock which the caller has received.
+          isHeldBack: () => isNameReleasing?.() === true || this.#cleanups.has(key),
           isReleasing: core.backgroundReleases.barrier(),
           onUncertain: () => {
             // A caller with its own key may repeat the call.
-            if (isOwnKey || signal?.aborted === true) this.#release(wireName, key, CLEANUP).catch(() => {});
+            if (isOwnKey || signal?.aborted === true) void this.#cleanUp(wireName, key);
           },
         },
       });
@@ -183,6 +187,18 @@ export class KeyedLocks {
   async release(name: string, key: string, options?: CallOptions): Promise<boolean> {
     const { value } = await this.#release(this.#parts.names.wire(name), checkKey(key), this.#boundsOf(options));
     return (value as { readonly released: boolean }).released;
+  }
+
+  /** Releases what a failed acquire may have been granted. Never rejects. */
+  async #cleanUp(wireName: string, key: string): Promise<void> {
+    const cleanups = this.#cleanups;
+    cleanups.set(key, (cleanups.get(key) ?? 0) + 1);
+    await this.#release(wireName, key, CLEANUP).catch(() => {});
+    const count = (cleanups.get(key) ?? 0) - 1;
+    if (count > 0) cleanups.set(key, count);
+    else cleanups.delete(key);
+    const { core } = this.#parts;
+    if (core.keyed.hasUnsent) core.flushSoon();
   }
 
   #release(wireName: string, key: string, bounds: Bounds): Promise<KeyedResponse> {

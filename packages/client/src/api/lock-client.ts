@@ -12,7 +12,7 @@ import {
 } from '../protocol/index.ts';
 import type { ClientEvents } from '../session/events.ts';
 import { Acquiring } from './acquiring.ts';
-import { boundedCall, type CallOptions, repeatableCall } from './bounded-call.ts';
+import { boundedCall, type CallOptions } from './bounded-call.ts';
 import { checkDuration, checkIsObject, checkMetadata, checkName, checkSignal } from './checks.ts';
 import { CriticalSections } from './critical-sections.ts';
 import { type CronJobOptions, rememberedFor, warnOfKey } from './cron-job.ts';
@@ -25,6 +25,7 @@ import { KeyedLocks } from './keyed-locks.ts';
 import { checkOptions } from './known-options.ts';
 import { Latch } from './latch.ts';
 import { Names } from './names.ts';
+import { operationCall, repeatableCall } from './operation-call.ts';
 import { type AcquireLockOptions, DEFAULT_SESSION_TTL_MS, type OnceOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { REDIS_PORT, RedisPort } from './redis-port.ts';
@@ -45,6 +46,7 @@ export type OnceResult<Value> =
 /** Covers a holder with the default session TTL. */
 const DEFAULT_REVOKE_DELAY_MS = withGrace(DEFAULT_SESSION_TTL_MS);
 const DEFAULT_KEEP_MS = 24 * 3600 * 1000;
+const RELEASE_POLL_MS = 50;
 
 function checkKeep(keep: Duration | undefined): number {
   return keep === undefined ? DEFAULT_KEEP_MS : checkDuration(keep, '`keep`', 1, LIMITS.maxKeepMs);
@@ -257,8 +259,8 @@ export class LockClient implements AsyncDisposable {
       run: (acquired, body) => this.#sections.run(acquired, body, this.#awaitsRelease),
       setLimit: async (newLimit, callOptions) => {
         this.#shutdown.refuseFromOutside();
-        await boundedCall(this.#core, callOptions, 'unknown', () =>
-          this.#core.operate((session, seq, acked) => ['set-limit', session, seq, acked, canonical, newLimit]),
+        await operationCall(this.#core, callOptions, (operate) =>
+          operate((session, seq, acked) => ['set-limit', session, seq, acked, canonical, newLimit]),
         );
       },
     });
@@ -293,17 +295,9 @@ export class LockClient implements AsyncDisposable {
       count: async (given, options) => {
         const key = checkName(given, 'a key');
         this.#shutdown.refuseFromOutside();
-        const answer = await repeatableCall(this.#core, options, () => {
+        const answer = await repeatableCall(this.#core, options, (operate) => {
           this.#core.requireLevel(2, 'a latch');
-          return this.#core.operate((session, seq, acked) => [
-            'count-down',
-            session,
-            seq,
-            acked,
-            canonical,
-            key,
-            keepMs,
-          ]);
+          return operate((session, seq, acked) => ['count-down', session, seq, acked, canonical, key, keepMs]);
         });
         return (answer as { readonly counted: number }).counted;
       },
@@ -613,20 +607,16 @@ export class LockClient implements AsyncDisposable {
     const metadata = options?.metadata === undefined ? null : checkMetadata(options.metadata);
     this.#shutdown.refuseFromOutside();
     let total = 0;
-    return repeatableCall(this.#core, { timeout: options?.timeout, signal: options?.signal }, async () => {
+    const isReleasing = this.#core.backgroundReleases.barrier(canonical);
+    return repeatableCall(this.#core, { timeout: options?.timeout, signal: options?.signal }, async (operate) => {
       this.#core.requireLevel(2, 'unreserve');
       for (;;) {
-        const answer = await this.#core.operate((session, seq, acked) => [
-          'unreserve',
-          session,
-          seq,
-          acked,
-          canonical,
-          metadata,
-        ]);
+        const answer = await operate((session, seq, acked) => ['unreserve', session, seq, acked, canonical, metadata]);
         const { ended, isMore } = answer as { readonly ended: number; readonly isMore: boolean };
         total += ended;
-        if (!isMore) return total;
+        if (!isMore && isReleasing?.() !== true) return total;
+        // A background release is being retried, and may leave a reservation.
+        while (isReleasing?.() === true) await this.#core.pause(RELEASE_POLL_MS);
       }
     });
   }

@@ -49,13 +49,19 @@ export class RedisPort {
     return this.#core.pause(ms);
   }
 
-  /** Settles like `promise`, or rejects with the result of `onTimeout` after `timeoutMs`. */
+  /** Settles like `promise`, or rejects with the result of `onTimeout` after `timeoutMs`, even if the client is closed. */
   within<Value>(timeoutMs: number, promise: Promise<Value>, onTimeout: () => Error): Promise<Value> {
-    const { timers } = this.#core;
     const result = new Deferred<Value>();
-    const alarm = timers.alarmIn(timeoutMs, timers.now(), () => result.reject(onTimeout()));
-    void promise.finally(() => timers.waits.remove(alarm)).then(result.resolve, result.reject);
+    // The timeout of an extend may be days, and must not keep the process alive after `close()`.
+    const keepsAlive = timeoutMs <= this.requestTimeoutMs;
+    const cancel = this.#core.timers.lastingAlarmIn(timeoutMs, () => result.reject(onTimeout()), keepsAlive);
+    void promise.finally(cancel).then(result.resolve, result.reject);
     return result.promise;
+  }
+
+  /** Keeps a closing client open until the end of this turn, in which a lock library may send a release. */
+  expectCommand(): void {
+    if (!this.#core.isClosing) void this.#core.delayClose(this.#core.timers.endOfTurn());
   }
 
   /** Resolves with the fencing token, or with 0 if a name is taken. A grant that arrives after the timeout is released. */
@@ -97,13 +103,16 @@ export class RedisPort {
   async release(names: readonly string[], value: string | null, token: number | null): Promise<number> {
     const wireNames = this.#wire(names);
     const wireValue = value === null ? null : checkValue(value);
-    const { count = 0 } = await this.#run(
+    const released = this.#run(
       (session, seq, acked) =>
         wireValue === null
           ? ['redis-delete', session, seq, acked, wireNames]
           : ['redis-release', session, seq, acked, wireNames, wireValue, token],
       this.requestTimeoutMs,
+      { isRelease: true },
     );
+    // The end of the session does not release these locks.
+    const { count = 0 } = await this.#core.delayClose(released);
     return count;
   }
 
@@ -134,7 +143,8 @@ export class RedisPort {
     return distinct.map((name) => this.#names.wire(name));
   }
 
-  #run(build: Build, timeoutMs: number, { onLate, isReleasing, isReleasingAny }: AcquireHooks = {}): Promise<Result> {
+  #run(build: Build, timeoutMs: number, options: RunOptions = {}): Promise<Result> {
+    const { isRelease = false, onLate, isReleasing, isReleasingAny } = options;
     const core = this.#core;
     if (this.#pendingCount >= core.maxPending)
       throw overloadedError(`${core.maxPending} commands of the Redis adapter are pending: wait for earlier ones`);
@@ -143,7 +153,7 @@ export class RedisPort {
     const send = async (): Promise<Result> => {
       await this.#whenReady();
       for (;;) {
-        if (core.isClosing || isOver) throw closedError('not-applied');
+        if ((isRelease ? !core.acceptsOperations : core.isClosing) || isOver) throw closedError('not-applied');
         core.requireLevel(KEYED_LEVEL, 'the Redis adapter');
         // The operation cannot be held back like other acquires, because it would block the queue of the release.
         const mayOvertakeRelease = isReleasing?.() === true;
@@ -164,14 +174,19 @@ export class RedisPort {
       }
     };
     this.#pendingCount++;
-    const result = this.within(timeoutMs, send(), () => {
+    const result = new Deferred<Result>();
+    const { timers } = core;
+    const response = send();
+    const alarm = timers.alarmIn(timeoutMs, timers.now(), () => {
       isOver = true;
       if (sent?.operation.seq === 0) sent.session.withdraw(sent.operation);
-      return core.noResponse(Math.ceil(timeoutMs), (sent?.operation.seq ?? 0) === 0 ? 'not-applied' : 'unknown');
+      const outcome = (sent?.operation.seq ?? 0) === 0 ? 'not-applied' : 'unknown';
+      result.reject(core.noResponse(Math.ceil(timeoutMs), outcome));
     });
+    void response.finally(() => timers.waits.remove(alarm)).then(result.resolve, result.reject);
     const onEnd = (): void => void this.#pendingCount--;
-    this.#latest = result.then(onEnd, onEnd);
-    return result;
+    this.#latest = result.promise.then(onEnd, onEnd);
+    return result.promise;
   }
 }
 
@@ -180,7 +195,9 @@ interface Result {
   readonly count?: number;
 }
 
-interface AcquireHooks {
+interface RunOptions {
+  /** Whether the operation is still sent while the client closes. */
+  readonly isRelease?: boolean;
   /** Receives a response that arrives after the timeout. */
   readonly onLate?: (result: Result) => void;
   /** Whether a background release of one of the names is pending. A busy acquire is then sent again. */

@@ -107,6 +107,7 @@ export class ClientCore implements RequestHost {
   /** Settles when the first session is open, or `connect` fails. */
   #opening: Deferred<void> | undefined;
   #closed: Promise<void> | undefined;
+  readonly #closeDelays = new Set<Promise<unknown>>();
   #isClosing = false;
   #isStopped = false;
   #cancelConnectWarning: (() => void) | undefined;
@@ -288,18 +289,49 @@ export class ClientCore implements RequestHost {
     return unsupportedError('a keyed lock', KEYED_LEVEL, this.level);
   }
 
-  /** Sends an operation of the session that is not a request for a lock. Once `until` aborts, it is dropped if unsent. */
-  operate(
-    build: (session: number, seq: number, acked: number) => ClientMessage,
-    until?: AbortSignal,
-  ): Promise<unknown> {
+  /** Sends an operation of the session that is not a request for a lock. */
+  operate(build: (session: number, seq: number, acked: number) => ClientMessage): Promise<unknown> {
     if (this.#isClosing) return rejection(closedError('not-applied'));
     const operation = new PlainOperation(build);
-    const { session } = this;
-    session.submitUrgent(operation);
-    until?.addEventListener('abort', () => session.withdraw(operation));
+    this.session.submitUrgent(operation);
     this.flushSoon();
     return operation.deferred.promise;
+  }
+
+  /**
+   * Like `operate`, but rejects if the endpoints belong to two clusters. Once `ended` aborts, the operation is dropped
+   * if it is unsent. A signal serves one operation at a time.
+   */
+  operateUntil(ended: AbortSignal, build: Parameters<ClientCore['operate']>[0]): Promise<unknown> {
+    if (this.#isClosing) return rejection(closedError('not-applied'));
+    const send = async (): Promise<unknown> => {
+      if (!this.isOneCluster) await this.checkCluster();
+      ended.throwIfAborted();
+      if (!this.acceptsOperations) throw closedError('not-applied');
+      const operation = new PlainOperation(build);
+      const { session } = this;
+      session.submitUrgent(operation);
+      this.flushSoon();
+      ended.onabort = () => {
+        session.withdraw(operation);
+        operation.deferred.reject(ended.reason);
+      };
+      return await operation.deferred.promise;
+    };
+    return this.isOneCluster ? send() : this.delayClose(send());
+  }
+
+  /** Makes `close` keep the session open until `work` has settled, within its timeout. Returns `work`. */
+  delayClose<Value>(work: Promise<Value>): Promise<Value> {
+    const forget = (): void => void this.#closeDelays.delete(work);
+    this.#closeDelays.add(work);
+    work.then(forget, forget);
+    return work;
+  }
+
+  /** Whether an operation would be sent before the end of the session. This stays true while `close` is delayed. */
+  get acceptsOperations(): boolean {
+    return !this.#isClosing || !(this.#isStopped || this.session.isOver || this.session.closing !== undefined);
   }
 
   /** The cluster level, as far as this client knows it. */
@@ -418,15 +450,20 @@ export class ClientCore implements RequestHost {
     let ended = this.#sessionManager.closeEnding();
     if (session.id !== 0 && !session.isOver) {
       // Queued after pending releases, so that their callers get the real outcome.
-      const finish = (): Promise<void> => this.#sessionManager.finish();
-      // Keyed calls are sent only while the session is attached.
-      const own = this.keyed.size === 0 ? finish() : this.keyed.whenIdle().then(finish);
+      const finish = (): Promise<void> => (this.session.isOver ? Promise.resolve() : this.#sessionManager.finish());
+      const own = this.keyed.size === 0 && this.#closeDelays.size === 0 ? finish() : this.#whenIdle().then(finish);
       ended = ended?.then(() => own) ?? own;
     }
     const what = 'the end of the session was not acknowledged';
     this.#stop(
       ended === undefined || (await this.releaseTimeout.wait(ended, now, what, 'it expires after its TTL', timeoutMs)),
     );
+  }
+
+  async #whenIdle(): Promise<void> {
+    // Keyed calls are sent only while the session is attached.
+    await this.keyed.whenIdle();
+    while (this.#closeDelays.size > 0) await Promise.allSettled(this.#closeDelays);
   }
 
   /** Frees the locks when the page is left. Sends at once, because an unloading page runs no later task. */

@@ -149,8 +149,9 @@ function adapterFor(store: LockStore, port: RedisPort, report: (error: unknown) 
     eval: command(async ([lua = '', ...args]) => await evaluate(lua, args)),
     evalsha: command(async ([sha = '', ...args]) => {
       const script = scripts.get(sha.toLowerCase());
-      if (script === undefined) throw new NoScript('NOSCRIPT lockd/redis does not know this hash: use EVAL');
-      return await runScript(store, script, args);
+      if (script !== undefined) return await runScript(store, script, args);
+      port.expectCommand();
+      throw new NoScript('NOSCRIPT lockd/redis does not know this hash: use EVAL');
     }),
     defineCommand(name: string, { lua, numberOfKeys }: { readonly lua: string; readonly numberOfKeys?: number }): void {
       const script = recognize(lua);

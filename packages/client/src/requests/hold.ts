@@ -208,7 +208,7 @@ export class Hold implements Deadline, SignalSource {
   }
 
   upgrade(): Promise<void> {
-    return this.#submit(new Upgrade(this));
+    return this.#submit(new Upgrade(this, this.host.backgroundReleases.barrier(this.root.spec.wireNames)));
   }
 
   upgraded(token: number): void {
@@ -222,7 +222,7 @@ export class Hold implements Deadline, SignalSource {
   }
 
   downgrade(): Promise<void> {
-    return this.#submit(new Downgrade(this));
+    return this.#submit(new Downgrade(this, this.host.backgroundReleases.barrier(this.root.spec.wireNames)));
   }
 
   #submit(operation: AwaitedOperation<void>): Promise<void> {

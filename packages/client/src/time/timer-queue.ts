@@ -141,6 +141,16 @@ export class TimerQueue {
     return alarm;
   }
 
+  /** Like `alarmIn`, but with a timer of its own, which `stop` does not cancel. Returns a function that does. */
+  lastingAlarmIn(delayMs: number, callback: () => void, keepsAlive: boolean): () => void {
+    return this.#clock.after(delayMs, () => this.#clock.endOfTurn(callback), keepsAlive);
+  }
+
+  /** Resolves at the end of the current event loop turn. */
+  endOfTurn(): Promise<void> {
+    return new Promise((resolve) => this.#clock.endOfTurn(resolve));
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#cancelTimer?.();

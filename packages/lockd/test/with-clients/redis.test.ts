@@ -184,6 +184,32 @@ test('quit() lets a release finish that nobody awaits', async () => {
   expect([await other.list(), errors]).toEqual([[], []]);
 });
 
+test.each<[string, () => Promise<unknown>]>([
+  ['DEL', () => redis.del('job')],
+  ['EVAL', () => redis.eval(RELEASE, 1, 'job', 'v')],
+  [
+    'EVAL after an unknown hash',
+    () => redis.evalsha('0'.repeat(40), 1, 'job', 'v').catch(() => redis.eval(RELEASE, 1, 'job', 'v')),
+  ],
+])('close() lets a release by %s finish that nobody awaits', async (_name, release) => {
+  await redis.setnx('job', 'v');
+  expect(await Promise.all([release(), client.close()])).toEqual([1, undefined]);
+  expect([await other.list(), errors]).toEqual([[], []]);
+  await expect(release()).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
+});
+
+test('with `also`, commands time out although the client is closed', async () => {
+  const hung = adapterOf(client, { eval: () => {} });
+  const failureOf = (command: Promise<unknown>) => command.catch((error: unknown) => error);
+  const before = failureOf(hung.setnx('job', 'v'));
+  await client.close();
+  const failure = { message: expect.stringContaining('`also` did not respond') };
+  expect(await cluster.advanceUntil(Promise.all([before, failureOf(hung.del('job'))]))).toMatchObject([
+    failure,
+    failure,
+  ]);
+});
+
 test('a lock outlives its session, and is extended in the next one', async () => {
   await redis.set('job', 'v', 'EX', 60, 'NX');
   const { session } = client;
