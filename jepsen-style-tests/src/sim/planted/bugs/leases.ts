@@ -93,6 +93,6 @@ export const LEASES_BUGS: readonly PlantedBug[] = [
         replace: 'const proposals = leases.due(firedAtMs - (this.pausedMs ?? 0));',
       },
     ],
-    shownBy: { world: 'service', seed: 42, faults: ['leader with a CPU limit'], limits: { untilMs: 5000 } },
+    shownBy: { world: 'service', seed: 42, faults: ['leader with a CPU limit'], limits: { untilMs: 10_000 } },
   },
 ];
