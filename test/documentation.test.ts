@@ -34,20 +34,24 @@ describe('flags of the command', () => {
   const flagsOn = (page: string): string[] =>
     found(textOf(page), /(?<![\w-])--[a-z][a-z-]+/g).filter((flag) => !flagsOfOthers.includes(flag));
 
-  // docs/testing.md is about the flags of the test tools.
-  test.each([...pages.keys()].filter((page) => page.startsWith('docs/') && page !== 'docs/testing.md'))(
-    '%s names none that does not exist',
-    (page) => {
-      expect(flagsOn(page).filter((flag) => !flags.includes(flag))).toEqual([]);
-    },
-  );
+  // docs/internals/fault-injection.md is about the flags of the test tools.
+  test.each(
+    [...pages.keys()].filter((page) => page.startsWith('docs/') && page !== 'docs/internals/fault-injection.md'),
+  )('%s names none that does not exist', (page) => {
+    expect(flagsOn(page).filter((flag) => !flags.includes(flag))).toEqual([]);
+  });
 });
 
 test('the manual and the files in deploy/ name no metric that does not exist', () => {
   const sources = [...texts].flatMap(([path, text]) => (path.startsWith('packages/lockd/src/') ? [text] : []));
   const declared = found(sources.join('\n'), /(?:counter|gauge|histogram)\(\s*'(lockd_\w+)'/gi);
-  const files = ['docs/operate.md', 'deploy/prometheus-alerts.yaml', 'deploy/grafana-dashboard.json'];
-  const named = found(files.map(textOf).join('\n'), /\b(lockd_\w+?)(?:_bucket)?\b/g);
+  const files = [
+    'docs/operate.md',
+    'docs/troubleshooting.md',
+    'deploy/prometheus-alerts.yaml',
+    'deploy/grafana-dashboard.json',
+  ];
+  const named = found(files.map(textOf).join('\n'), /(?<![\w#])(lockd_\w+?)(?:_bucket)?\b/g);
   expect(named.length).toBeGreaterThan(20);
   expect(named.filter((name) => !declared.includes(name))).toEqual([]);
 });
@@ -75,9 +79,10 @@ test('the figures in the README are saved benchmark results', () => {
   expect(figures.filter((figure) => !saved.includes(figure))).toEqual([]);
 });
 
-test('the README links to every page under docs/', () => {
+test('the index links to every page under docs/', () => {
+  const index = 'docs/README.md';
   const unlisted = [...pages.keys()].filter(
-    (page) => page.startsWith('docs/') && !textOf('README.md').includes(`](${page})`),
+    (page) => page.startsWith('docs/') && page !== index && !textOf(index).includes(`](${page.slice('docs/'.length)})`),
   );
   expect(unlisted).toEqual([]);
 });
@@ -90,14 +95,14 @@ test.each([
   ['environment variable', 'docs/cli.md'],
   ['FIFO', 'docs/guarantees.md'],
   ['graceful', 'docs/guides/graceful-shutdown.md'],
-  ['group commit', 'docs/decisions.md'],
+  ['group commit', 'docs/internals/decisions.md'],
   ['high availability', 'docs/operate.md'],
   ['leader election', 'docs/guides/leader-election.md'],
   ['liveness', 'docs/operate.md'],
-  ['mTLS', 'docs/operate.md'],
+  ['mTLS', 'docs/security.md'],
   ['readiness', 'docs/operate.md'],
   ['rolling', 'docs/upgrade.md'],
-  ['rotate', 'docs/operate.md'],
+  ['rotate', 'docs/security.md'],
   ['split brain', 'docs/guarantees.md'],
 ])('a search for "%s" finds %s', (term, page) => {
   expect(textOf(page).toLowerCase()).toContain(term.toLowerCase());

@@ -1,4 +1,4 @@
-// The pages of commands, metrics and error codes. They are read from the built packages.
+// The pages of commands and metrics. They are read from the built packages.
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +6,8 @@ import { pathToFileURL } from 'node:url';
 import { root } from '../../scripts/lib/root.mjs';
 import { anchorOf, code, fenced, table } from './markdown.mjs';
 
-const built = (folder, module) => import(pathToFileURL(join(root, 'packages', folder, 'dist', `${module}.js`)).href);
+export const built = (folder, module) =>
+  import(pathToFileURL(join(root, 'packages', folder, 'dist', `${module}.js`)).href);
 const capitalized = (text) => text.replace(/^[a-z]/, (letter) => letter.toUpperCase());
 /** Help texts are plain text. */
 const prose = (text) => text.replaceAll(/(?<![\w`-])(--[a-z-]+|LOCKD_\w+)/g, '`$1`').replaceAll('<', '\\<');
@@ -117,21 +118,4 @@ async function declaredMetrics() {
     await node?.stop();
     rmSync(dataDir, { recursive: true, force: true });
   }
-}
-
-export async function errorsPage() {
-  const { ERROR_CODES } = await built('client', 'protocol/error-codes');
-  const protocol = readFileSync(join(root, 'docs/protocol.md'), 'utf8');
-  const rows = ERROR_CODES.map((name) => {
-    const [, isLocal, meaning] =
-      new RegExp(`^### ${name}\\n\\n(\\*SDK only(?:\\.\\*|;\\*.*?\\.) )?(.*?\\.)(?= |$)`, 'm').exec(protocol) ?? [];
-    if (meaning === undefined) throw new Error(`docs/protocol.md does not describe ${name}`);
-    const linked = meaning.replaceAll('](#', '](protocol.md#').replaceAll('](', '](../');
-    return [`[${code(name)}](../protocol.md${anchorOf(name)})`, isLocal ? 'SDK' : 'Node or SDK', linked];
-  });
-  return [
-    '# Error codes',
-    'Each is a `code` of a [`LockdError`](client.md#lockderror), and links to its causes and remedies. [`NodeStartError`](modules.md#nodestarterror) and [`InitError`](modules.md#initerror) have codes of their own, and the CLI has [exit codes](../cli.md#exit-codes).',
-    table(['Code', 'Raised by', 'Meaning'], rows),
-  ];
 }

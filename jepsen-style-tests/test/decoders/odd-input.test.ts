@@ -1,7 +1,7 @@
 /**
  * Every decoder, on messages as they should be and on changed ones. It returns a value or throws its own kind of error, and
  * what it makes of the bytes is what the first release makes of them: replicas of both run side by side during an upgrade.
- * `FC_RUNS` sets the number of runs (docs/testing.md).
+ * `FC_RUNS` sets the number of runs (docs/internals/fault-injection.md).
  */
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as Protocol from '@lockd/client/protocol';

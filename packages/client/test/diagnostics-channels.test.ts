@@ -75,7 +75,7 @@ test('a failure that is watched rejects as ever, and the end of a client is no l
 });
 
 test('the example for OpenTelemetry measures what it says', async () => {
-  const page = readFileSync(new URL('../../../docs/guides/metrics.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../docs/guides/sdk-metrics.md', import.meta.url), 'utf8');
   const [, example = ''] = /```js\n(import \{ subscribe \}.*?)```/s.exec(page) ?? [];
   const measured: unknown[] = [];
   const instrument = (name: string) => ({

@@ -20,7 +20,7 @@ export interface LockdErrorOptions {
 }
 
 /**
- * The base class of SDK errors. Branch on `code`, because messages may change. docs/protocol.md describes each code.
+ * The base class of SDK errors. Branch on `code` (docs/reference/errors.md), because messages may change.
  *
  * @example
  * ```ts

@@ -14,10 +14,11 @@ test('the types say how each message of a client is answered', () => {
 });
 
 describe('docs/protocol.md', () => {
-  test('has one heading for every error code, and none for others', () => {
-    const headings = [...page.matchAll(/^### (LOCKD_\w+)$/gm)].map((match) => match[1]);
-    expect(headings).toHaveLength(ERROR_CODES.length);
-    expect(new Set(headings)).toEqual(new Set(ERROR_CODES));
+  test('describes every error code that a node sends, and no other', () => {
+    const section = page.slice(page.indexOf('## Error codes'));
+    const described = [...section.matchAll(/^\| `(LOCKD_\w+)` \|/gm)].map(([, code]) => code);
+    const sdkOnly = ['LOCKD_WAIT_TIMEOUT', 'LOCKD_LOST', 'LOCKD_STALE_TOKEN', 'LOCKD_OUTCOME_UNKNOWN', 'LOCKD_CLOSED'];
+    expect(new Set([...described, ...sdkOnly])).toEqual(new Set(ERROR_CODES));
   });
 
   test('shows every message, end reason and acquire option', () => {

@@ -39,9 +39,9 @@ export interface SessionsDependencies {
  * The sessions of clients that are connected to this node. Handles open and attach, passes on what the table reports,
  * and proposes a detach when a connection has closed.
  *
- * The node that has the session's connection answers the client when it applies the entry itself (docs/decisions.md,
- * 3). So the table calls the methods from `TableSink` on every node, and a node without a connection for the session
- * does nothing.
+ * The node that has the session's connection answers the client when it applies the entry itself
+ * (docs/internals/decisions.md, 3). So the table calls the methods from `TableSink` on every node, and a node without a
+ * connection for the session does nothing.
  */
 export class Sessions {
   readonly #dependencies: SessionsDependencies;
