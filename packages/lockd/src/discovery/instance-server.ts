@@ -2,6 +2,7 @@ import { randomBytes, randomInt, randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { createSecureContext } from 'node:tls';
 import { secretTls } from '@lockd/client/node';
 import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { lockDirectory } from '@lockd/raft/node';
@@ -64,10 +65,12 @@ export async function startInstanceServer(
     await mkdir(join(dataDir, 'lock'), { recursive: true, mode: 0o700 });
     unlock = await lockDirectory(join(dataDir, 'lock'));
     const pem = secretTls(secrets);
+    // Loading the certificates is most of the cost of starting a connection, and a probe starts eight at once.
+    const dialing = { ...pem, secureContext: createSecureContext(pem) };
     const controller: Controller = await openController({
       client: `wss://${formatHostPort(advertise)}`,
       store: new MemberDirectory(dataDir, clock),
-      dial: (client) => dialControl(client, pem),
+      dial: (client) => dialControl(client, dialing),
       newName,
       initCommand,
       processes: {
@@ -79,7 +82,7 @@ export async function startInstanceServer(
         log,
         clock,
         random: (bound) => randomInt(bound),
-        dialPeer: (peer) => dialPeer(peer, pem),
+        dialPeer: (peer) => dialPeer(peer, dialing),
         newClusterId: randomUUID,
         firstIndexMin: FIRST_INDEX_MIN,
         pid: process.pid,
