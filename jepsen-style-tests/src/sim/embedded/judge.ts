@@ -43,6 +43,7 @@ export class Judge {
   /** Set if no disk is left of any cluster, so that a plain `lockd init` is right. */
   isDataLost = false;
   #isForked = false;
+  readonly #vanished = new Set<Cluster>();
 
   constructor(parts: RunParts) {
     this.#parts = parts;
@@ -54,8 +55,15 @@ export class Judge {
     return this.#isForked;
   }
 
+  /** The cluster in which all instances must end up. */
   get newest(): Cluster | undefined {
-    return this.clusters.at(-1);
+    return this.clusters.findLast((cluster) => !this.#vanished.has(cluster));
+  }
+
+  /** Records that no disk and no instance knows the newest cluster. The one that it replaced may then serve again. */
+  newestVanished(): void {
+    this.#parts.counters.add('successor vanished');
+    this.#vanished.add(this.newest as Cluster);
   }
 
   clusterOf(id: string): Cluster | undefined {
@@ -89,7 +97,8 @@ export class Judge {
   }
 
   founded({ name, cluster: record }: MemberRecord, source: Cluster['source']): void {
-    const { newest, confirmedUs } = this;
+    const { confirmedUs } = this;
+    const newest = this.clusters.at(-1);
     if (newest !== undefined) {
       if (record.replaces === null && !this.isDataLost) this.fail('two clusters', `${record.id} is the second`);
       if (record.firstIndex <= newest.lastIndex)

@@ -88,6 +88,7 @@ class Machines {
     }
     const isUnited = (): boolean => {
       if (judge.isForked) this.#restartAfterRollback();
+      if (judge.newest !== judge.clusters[0] && !this.#isKnown(fleet.clusterId)) judge.newestVanished();
       const names = fleet.pods.flatMap(({ controller }) => controller?.service?.name ?? []);
       if (fleet.pods.filter(({ leads }) => leads).length !== 1 || new Set(names).size < names.length) return false;
       return fleet.pods.every((pod) => pod.isReadyIn(fleet.clusterId));
@@ -101,6 +102,12 @@ class Machines {
     witness.reconnect();
     await fleet.expectGrants(fleet.pods);
     dns.list = undefined;
+  }
+
+  #isKnown(clusterId: string): boolean {
+    return this.all.some(
+      ({ volume, controller }) => volume.clusterIds.has(clusterId) || controller?.report().cluster?.id === clusterId,
+    );
   }
 
   /** The clients of the side of a fork that has stopped may have seen higher tokens than the other side has issued. */
