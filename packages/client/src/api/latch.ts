@@ -69,8 +69,7 @@ export class Latch {
 
   /**
    * Undoes all `countDown` calls, so that the latch is closed. Current waiters keep waiting. Resolves with true if the
-   * latch had counted anything. Rejects with LOCKD_UNSUPPORTED below cluster level 3 (the feature version that all
-   * members have agreed on).
+   * latch had counted anything. Since 0.3.
    */
   reset(options?: ForceOptions): Promise<boolean> {
     return this.#parts.reset(options);
