@@ -43,7 +43,7 @@ describe('the README and the guides, as written', () => {
     });
   }, 60_000);
 
-  test('its embed() snippet works without a cluster', async () => {
+  test('its first example prints the documented output, with rising fencing tokens', async () => {
     const dataDir = mkdtempSync(join(tmpdir(), 'lockd-embedded-'));
     const [port] = await freePorts(1, new Random(process.pid * 37));
     const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
@@ -53,7 +53,11 @@ describe('the README and the guides, as written', () => {
     );
     try {
       const { stdout } = await execute(process.execPath, [file]);
-      expect(stdout).toMatch(/^holding invoice:7 with fencing token \d+$/m);
+      const token = /\d{16}/g;
+      const documented = block(README, 'text', 'fencing token');
+      expect(stdout.replaceAll(token, 'TOKEN').trim()).toBe(documented.replaceAll(token, 'TOKEN').trim());
+      const [first = 0, second = 0] = (stdout.match(token) ?? []).map(Number);
+      expect(second).toBeGreaterThan(first);
     } finally {
       rmSync(file);
       rmSync(dataDir, { recursive: true });
