@@ -120,7 +120,8 @@ export class Acquiring {
     extra: Extra | undefined,
     onWaiting?: () => void,
   ): Promise<Answer | undefined> {
-    this.#shutdown.refuseFromOutside();
+    // A re-entry continues the work under a held lock.
+    if (!(options?.reentrant instanceof HeldLock && options.reentrant.held)) this.#shutdown.refuseFromOutside();
     const isInside = this.#sections.isInside;
     const isTry = answers.busy !== undefined;
     if (options === undefined && extra === undefined && this.#holding.isEmpty) {

@@ -1,36 +1,28 @@
 import { Deferred } from '../errors/deferred.ts';
 import { LockLost } from '../errors/errors.ts';
-import type { Hold } from '../requests/hold.ts';
 import type { ReleaseTimeout } from '../requests/release-timeout.ts';
-import type { SignalSource } from '../requests/request-host.ts';
 import { ChurnMap } from '../session/churn-map.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
+import { Jobs } from './jobs.ts';
 
 /** Names of the errors that the platform and common libraries throw for an aborted signal. */
 const ABORTED: ReadonlySet<string> = new Set(['AbortError', 'CanceledError']);
-
-/** A `close()` call made from inside running bodies. */
-interface CloseWaiter {
-  readonly enclosing: readonly HeldLock[];
-  readonly deferred: Deferred<void>;
-}
-
-/** The running `once` bodies, by lock. Shared by all clients, because a job may use locks of several clients. */
-const jobs = new WeakMap<HeldLock, JobSignals>();
 
 /** Tracks the bodies that run under one client's locks. Each is identified by its lock. */
 export class CriticalSections {
   /** Called when a body has returned and its lock is released. */
   onEnd: () => void = () => {};
+  readonly jobs: Jobs;
   readonly #holding: HoldingContext;
   readonly #releaseTimeout: ReleaseTimeout;
   readonly #running = new ChurnMap<HeldLock, HeldLock>();
-  readonly #jobs = new Set<HeldLock>();
   readonly #leading = new Set<HeldLock>();
-  #closeWaiters: readonly CloseWaiter[] = [];
+  /** The running bodies from which `close()` was called, and the promise that those calls wait for. */
+  #closers: { readonly locks: Set<HeldLock>; readonly done: Deferred<void> } | undefined;
 
   constructor(holding: HoldingContext, releaseTimeout: ReleaseTimeout) {
+    this.jobs = new Jobs(holding);
     this.#holding = holding;
     this.#releaseTimeout = releaseTimeout;
   }
@@ -117,10 +109,11 @@ export class CriticalSections {
     // The client may have been closed just as the lock was granted.
     const loss = hold.loss();
     if (loss !== undefined) throw loss;
-    this.addSignalToJobs(hold);
+    this.jobs.use(hold);
+    hold.hasBody = true;
     this.#running.set(lock, lock);
     // Query builders do their work in `then`, which must run in the body's async context too.
-    return this.#holding.run(lock, () => Promise.resolve(body(lock)), isDeclared);
+    return this.#holding.run(lock, () => Promise.resolve(body(lock)), isDeclared, HeldLock.hasBody);
   }
 
   /** Releases the lock of a body that has thrown `error`. Rejects with the error for its caller. */
@@ -143,49 +136,20 @@ export class CriticalSections {
     if (loss !== undefined && loss.reason !== 'client-closed') this.#releaseTimeout.report(loss);
   };
 
-  /**
-   * Runs a `once` body under `lock`. Rejects with a `LockLost` if the lock was lost, or if the body may have returned
-   * early because `close()` aborted a signal.
-   */
-  async job<Value>(lock: HeldLock, body: LockBody<Value>): Promise<Value> {
-    const signals = new JobSignals(HeldLock.holdOf(lock));
-    // The body may use a signal that an enclosing body has read for it.
-    for (const outer of this.#holding.isKnown ? this.#holding.enclosing() : this.#running.values())
-      signals.add(HeldLock.holdOf(outer));
-    jobs.set(lock, signals);
-    this.#jobs.add(lock);
-    try {
-      const value = await body(lock);
-      lock.assertHeld();
-      const { interruption } = signals;
-      if (interruption !== undefined) throw interruption;
-      return value;
-    } finally {
-      jobs.delete(lock);
-      this.#jobs.delete(lock);
-    }
-  }
-
-  /**
-   * Records that the jobs enclosing the current call use `hold`. Without async context tracking, that means all running
-   * jobs.
-   */
-  addSignalToJobs(hold: SignalSource): void {
-    if (this.#holding.isKnown && this.#holding.isEmpty) return;
-    for (const lock of this.#holding.isKnown ? this.#holding.enclosing() : this.#jobs) jobs.get(lock)?.add(hold);
-  }
-
   /** Called when the body has returned, and its lock is released or being released in the background. */
   #end(lock: HeldLock): void {
     if (!this.#running.delete(lock)) return;
+    HeldLock.holdOf(lock).hasBody = false;
     if (this.#leading.size > 0) this.#leading.delete(lock);
-    this.#notifyCloseWaiters();
+    this.#closers?.locks.delete(lock);
+    this.#notifyClosers();
     this.onEnd();
   }
 
   /** Marks the body under this lock as the leader of an election. */
   lead(lock: HeldLock): void {
     this.#leading.add(lock);
+    this.jobs.lead(lock);
   }
 
   get leading(): readonly HeldLock[] {
@@ -205,18 +169,17 @@ export class CriticalSections {
    * deadlock.
    */
   othersReturned(enclosing: readonly HeldLock[]): Promise<void> {
-    const deferred = new Deferred<void>();
-    this.#closeWaiters = [...this.#closeWaiters, { enclosing, deferred }];
-    this.#notifyCloseWaiters();
-    return deferred.promise;
+    this.#closers ??= { locks: new Set(), done: new Deferred<void>() };
+    const { locks, done } = this.#closers;
+    for (const lock of enclosing) if (HeldLock.hasBody(lock)) locks.add(lock);
+    this.#notifyClosers();
+    return done.promise;
   }
 
-  #notifyCloseWaiters(): void {
-    if (this.#closeWaiters.length === 0) return;
-    const waiting = new Set(this.#closeWaiters.flatMap(({ enclosing }) => enclosing));
-    if (!this.running.every((lock) => waiting.has(lock))) return;
-    for (const { deferred } of this.#closeWaiters) deferred.resolve();
-    this.#closeWaiters = [];
+  #notifyClosers(): void {
+    if (this.#closers?.locks.size !== this.#running.size) return;
+    this.#closers.done.resolve();
+    this.#closers = undefined;
   }
 }
 
@@ -228,35 +191,4 @@ function lossBehind(error: unknown, loss: LockLost | undefined): LockLost | unde
   if (error instanceof LockLost) return error;
   if (!(error instanceof Error) || !ABORTED.has(error.name)) return undefined;
   return error.cause instanceof LockLost ? error.cause : loss;
-}
-
-const MIN_PRUNE_SIZE = 64;
-
-/**
- * The locks whose `signal` the body of a `once` may be following, and its watches. If `close()` aborts or ends one of
- * them, the body may return with its work half done while its own lock is still held, and the job must not be recorded.
- */
-class JobSignals {
-  readonly #own: Hold;
-  readonly #holds = new Set<SignalSource>();
-  #pruneSize = MIN_PRUNE_SIZE;
-
-  constructor(own: Hold) {
-    this.#own = own;
-    this.add(own);
-  }
-
-  add(hold: SignalSource): void {
-    this.#holds.add(hold);
-    if (this.#holds.size < this.#pruneSize) return;
-    // A long job may take any number of locks, one after another.
-    for (const each of this.#holds) if (each.isOver && !each.isInterrupted) this.#holds.delete(each);
-    this.#pruneSize = Math.max(MIN_PRUNE_SIZE, 2 * this.#holds.size);
-  }
-
-  /** The error for a job that `close()` has interrupted; otherwise undefined. */
-  get interruption(): LockLost | undefined {
-    for (const hold of this.#holds) if (hold.isInterrupted) return this.#own.closedLoss();
-    return undefined;
-  }
 }

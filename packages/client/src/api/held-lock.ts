@@ -314,8 +314,13 @@ export class HeldLock implements AsyncDisposable {
   }
 
   /** @internal */
-  static holdOf(lock: HeldLock): Hold {
+  static holdOf(this: void, lock: HeldLock): Hold {
     return lock.#hold;
+  }
+
+  /** @internal */
+  static hasBody(this: void, lock: HeldLock): boolean {
+    return lock.#hold.hasBody;
   }
 
   #bounded(options: CallOptions | undefined, call: () => Promise<void>): Promise<void> {

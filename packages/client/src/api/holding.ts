@@ -85,14 +85,17 @@ export class HoldingContext {
     return this.#storage?.getStore() === undefined;
   }
 
-  run<Value>(lock: HeldLock, action: () => Value, isDeclared = true): Value {
+  /** `isRunning` tells whether the body under an enclosing lock still runs. */
+  run<Value>(lock: HeldLock, action: () => Value, isDeclared = true, isRunning?: (lock: HeldLock) => boolean): Value {
     const storage = this.#storage;
     if (storage === undefined) return action();
-    // Keep only locks that are still held. If a task starts the next one from within its lock, the chain would
-    // otherwise grow with each round.
+    // Keep only locks that are held, or were lost under a running body. If a task starts the next one from within its
+    // lock, the chain would otherwise grow with each round.
     let outer: Holding | undefined;
     if (!this.isEmpty)
-      for (const enclosing of this.#holdings().toReversed()) if (enclosing.lock.held) outer = { ...enclosing, outer };
+      for (const each of this.#holdings().toReversed())
+        if (each.lock.held || (each.lock.state === 'lost' && isRunning?.(each.lock) === true))
+          outer = { ...each, outer };
     return storage.run({ lock, isDeclared, outer }, action);
   }
 

@@ -89,7 +89,7 @@ export class LockClient implements AsyncDisposable {
     this.#awaitsRelease = settings.awaitsRelease;
     this.#names = new Names(core.prefix);
     this.#sections = new CriticalSections(holding, core.releaseTimeout);
-    core.onSignalRead = (hold) => this.#sections.addSignalToJobs(hold);
+    core.onSignalRead = (hold) => this.#sections.jobs.use(hold);
     this.#shutdown = new Shutdown(core, this.#sections, settings.releaseTimeoutMs);
     this.#acquiring = new Acquiring({
       core,
@@ -365,10 +365,9 @@ export class LockClient implements AsyncDisposable {
    * Jobs with the same name share one lock, so they run one at a time even if their keys differ. To run them in
    * parallel, put the key in the name.
    *
-   * The job is not recorded as done if `body` throws. It is also not recorded if `close()` interrupts it. A job counts
-   * as interrupted if `body` uses the `signal` of a lock, and `close()` aborts that signal before `body` returns,
-   * or if `close()` ends a `watch` that `body` iterates over. After such an interruption, `once` rejects with a
-   * `LockLost`.
+   * The job is not recorded as done if `body` throws. It is also not recorded, and `once` rejects with a `LockLost`, if
+   * the job is interrupted: its lock is lost, an enclosing lock whose `signal` was read is lost, or `close()` aborts a
+   * `signal` or ends a `watch` that `body` may be following. If `body` stops early for any other reason, it must throw.
    *
    * @example
    * ```ts
@@ -394,15 +393,15 @@ export class LockClient implements AsyncDisposable {
     const key = checkName(options.key, '`key`');
     warnOfKey(key, false);
     const keepMs = checkKeep(options.keep);
-    const lock = await this.#acquiring.acquire(JOB, name, options, {
-      onceKey: key,
-      ...(skipIfRunning && { skipIfRunning }),
-    });
+    const { jobs } = this.#sections;
+    const enclosing = jobs.enclosing();
+    const extra = { onceKey: key, ...(skipIfRunning && { skipIfRunning }) };
+    const lock = await jobs.admit(enclosing, () => this.#acquiring.acquire(JOB, name, options, extra));
     if (lock === undefined) return { ran: false };
     if (lock === 'skipped') return { ran: false, skipped: true };
     // Once the completion is recorded, the job counts as done, even if the lock is lost right afterwards.
     const value = await this.#sections.within(lock, async () => {
-      const result = await this.#sections.job(lock, body);
+      const result = await jobs.run(enclosing, lock, body);
       try {
         await this.#core.operate((session, seq, acked) => ['complete', session, seq, acked, lock.handle, key, keepMs]);
       } catch (error) {
@@ -551,7 +550,7 @@ export class LockClient implements AsyncDisposable {
       scope,
       signal: checkSignal(options?.signal),
       mayDrain: () => this.#sections.mayDrain,
-      addToJobs: (watch) => this.#sections.addSignalToJobs(watch),
+      interrupter: () => this.#sections.jobs.interrupter(),
       convert: (state) => select(this.#names.info(state)),
     });
   }

@@ -11,7 +11,7 @@ import { HeldLock } from './held-lock.ts';
 export interface CloseOptions {
   /**
    * How long callbacks that are running under a lock, as in `withLock`, may continue before the lock's `signal`
-   * aborts. Election leaders are asked to stop immediately.
+   * aborts. An election's leader is asked to stop as soon as its running `once` and `cronJob` jobs have ended.
    *
    * @defaultValue 0
    */
@@ -78,7 +78,7 @@ export class Shutdown {
     const enclosing = this.#sections.enclosing();
     const now = this.#core.timers.now();
     this.#isForced ||= isForced;
-    if (this.#stage === 'open') this.#begin();
+    if (this.#stage === 'open') this.#begin(drainMs > 0);
     if (this.#stage === 'stopping' && isForced) this.#finish(now);
     if (this.#stage === 'draining') {
       this.#isDrained = drainMs > 0;
@@ -92,14 +92,15 @@ export class Shutdown {
       : Promise.race([this.#done.promise, this.#sections.othersReturned(enclosing)]);
   }
 
-  #begin(): void {
+  #begin(isDrained: boolean): void {
     this.#stage = 'draining';
     for (const request of this.#core.requests())
-      if (!request.spec.isInside) request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
+      if (!request.spec.isInside && !(isDrained && request.isReentry))
+        request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
     this.#core.keyed.cancelAcquires(true);
     this.#core.watches.end(true);
     // Leaders run until they are asked to stop, so waiting for them would use up the whole drain time.
-    for (const lock of this.#sections.leading) HeldLock.holdOf(lock).askToStop();
+    this.#sections.jobs.stopTerms(this.#sections.leading, isDrained);
   }
 
   /** Sets the deadline of the current stage. A later call can only bring it forward. */
@@ -125,6 +126,7 @@ export class Shutdown {
     this.#stage = 'stopping';
     this.#stoppedAtMs = now.monotonicMs;
     this.#core.watches.end(false);
+    this.#sections.jobs.endDrain();
     if (this.#isForced || !this.#isBusy(now)) {
       this.#finish(now);
       return;
@@ -138,6 +140,7 @@ export class Shutdown {
         hold.lose('client-closed');
         hold.discard();
       }
+      this.#sections.jobs.aborted(hold);
     }
   }
 
@@ -173,12 +176,11 @@ export class Shutdown {
     const names = held.slice(0, MAX_NAMES_SHOWN).map((hold) => JSON.stringify(hold.spec.name));
     const others = held.length > names.length ? ` and ${held.length - names.length} others` : '';
     const message = `work under ${names.join(', ')}${others} did not finish within ${this.#releaseTimeoutMs} ms after close() aborted its signals: the locks stay held until the session TTL expires`;
-    const bodies = new Set(this.#sections.running.map((lock) => HeldLock.holdOf(lock)));
     const disconnect = this.#core.leave(
       new LockdError('LOCKD_CLOSED', message, { retryable: false, outcome: 'unknown' }),
     );
     // For a drained lock without a body, the end of the work cannot be detected.
-    if (!this.#isDrained || held.every((hold) => bodies.has(hold))) this.#disconnect = disconnect;
+    if (!this.#isDrained || held.every((hold) => hold.hasBody)) this.#disconnect = disconnect;
     this.#done.resolve();
   }
 }

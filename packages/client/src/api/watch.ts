@@ -3,7 +3,6 @@ import { Deferred } from '../errors/deferred.ts';
 import { closedError } from '../errors/errors.ts';
 import { countAsHandled } from '../errors/expected-errors.ts';
 import type { NameInfo, WatchScope } from '../protocol/index.ts';
-import type { SignalSource } from '../requests/request-host.ts';
 import type { Watches } from '../requests/watches.ts';
 import { realClock } from '../time/clock.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
@@ -27,8 +26,8 @@ export interface WatchParts<Value> {
   readonly signal: AbortSignal | undefined;
   /** Whether the current call comes from a body that may continue while the client drains. */
   mayDrain(): boolean;
-  /** Records that the jobs enclosing the current call use this watch. */
-  addToJobs(watch: SignalSource): void;
+  /** Returns a function that interrupts the jobs enclosing the current call. */
+  interrupter(): () => void;
   convert(state: NameInfo): Value;
 }
 
@@ -41,14 +40,14 @@ const DONE = { done: true, value: undefined } as const;
 export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
   readonly #parts: WatchParts<Value>;
   /** Pending calls of `next`, oldest first. */
-  readonly #calls: Deferred<IteratorResult<Value, undefined>>[] = [];
+  readonly #calls: (Deferred<IteratorResult<Value, undefined>> & { interruptJobs(): void })[] = [];
   #version: string | null = null;
   #cancelRequest: (() => void) | undefined;
   /** Whether `close()` had ended such watches when the iterator was created. */
   readonly #isTooLate: boolean;
   /** Whether the latest call of `next` may continue while the client drains. */
   #isInside = false;
-  readonly #source = { isOver: false, isInterrupted: false };
+  #isOver = false;
 
   constructor(parts: WatchParts<Value>) {
     this.#parts = parts;
@@ -61,10 +60,10 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
 
   next(): Promise<IteratorResult<Value, undefined>> {
     this.#parts.timers.enforceNow();
-    if (this.#source.isOver) return Promise.resolve(DONE);
+    if (this.#isOver) return Promise.resolve(DONE);
     this.#isInside = this.#parts.mayDrain();
-    this.#parts.addToJobs(this.#source);
-    const call = new Deferred<IteratorResult<Value, undefined>>();
+    const interruptJobs = this.#parts.interrupter();
+    const call = Object.assign(new Deferred<IteratorResult<Value, undefined>>(), { interruptJobs });
     if (this.#calls.push(call) === 1) this.#request();
     return call.promise;
   }
@@ -90,7 +89,7 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
         answered: ({ version, state }) => this.#deliver(version, state),
         failed: (error) => this.#fail(error),
         ended: () => {
-          this.#source.isInterrupted = true;
+          for (const call of this.#calls) call.interruptJobs();
           this.#end();
         },
       });
@@ -124,7 +123,7 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
   }
 
   #end(): void {
-    this.#source.isOver = true;
+    this.#isOver = true;
     this.#cancelRequest?.();
     offAbort(this.#parts.signal, this.#abortTarget);
     for (const call of this.#calls.splice(0)) call.resolve(DONE);

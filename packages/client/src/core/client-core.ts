@@ -398,10 +398,11 @@ export class ClientCore implements RequestHost {
     return this.#sessionManager.requests().filter((request) => request instanceof LockRequest);
   }
 
-  /** Lazily yields the locks that are held now. */
+  /** Lazily yields the locks under which work may run: held ones, and unreleased ones of a session that an operator is ending. */
   *holds(now: Instant): Generator<Hold, undefined> {
     for (const request of this.session.requests.values())
       if (request instanceof LockRequest && request.hold?.isHeld(now) === true) yield request.hold;
+    yield* this.#sessionManager.lingering() as Iterable<Hold>;
   }
 
   /**
@@ -636,7 +637,7 @@ export class ClientCore implements RequestHost {
   get mayMove(): boolean {
     return (
       this.#options.openOptions?.releaseOnDisconnect !== true ||
-      !(this.hasRequests || this.#sessionManager.hasLingering)
+      !(this.hasRequests || this.#sessionManager.lingering().next().done !== true)
     );
   }
 

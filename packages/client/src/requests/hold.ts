@@ -12,7 +12,7 @@ import type { GrantDeadline } from './grant-deadline.ts';
 import { Downgrade, Extension, Upgrade } from './hold-operations.ts';
 import { ListenedSignal } from './listened-signal.ts';
 import { Discard, Release, TimedRelease } from './release-operations.ts';
-import type { RequestHost, SignalSource } from './request-host.ts';
+import type { RequestHost } from './request-host.ts';
 import type { RequestSpec } from './request-spec.ts';
 
 /** The request that was granted. */
@@ -33,7 +33,7 @@ type State = 'granted' | 'held' | 'over';
  * A granted lock: its validity, signals, loss and release. Whether it is held is computed on access. As a heap entry,
  * it represents the grant's deadline.
  */
-export class Hold implements Deadline, SignalSource {
+export class Hold implements Deadline {
   dueMs = 0;
   heapIndex = -1;
 
@@ -51,6 +51,8 @@ export class Hold implements Deadline, SignalSource {
   isReleased = false;
   /** Whether the program has read the signal, and so is notified of a loss. */
   isSignalGiven = false;
+  /** Whether the SDK is running a body under this lock, as in `withLock`. */
+  hasBody = false;
   /**
    * Called when the lock is lost. The signal is not enough, because `close()` aborts it while the lock is still held.
    */
@@ -441,6 +443,7 @@ export class Hold implements Deadline, SignalSource {
     this.#abort('client-closed');
   }
 
+  /** Whether the program has read the signal, and `close()` has aborted it. */
   get isInterrupted(): boolean {
     return this.isSignalGiven && (this.#isAskedToStop || this.#lossReason === 'client-closed');
   }

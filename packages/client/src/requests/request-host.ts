@@ -5,15 +5,8 @@ import type { TimerQueue } from '../time/timer-queue.ts';
 import type { BackgroundReleases } from './background-releases.ts';
 import type { Blockers } from './blockers.ts';
 import type { EarlyCalls } from './early-calls.ts';
+import type { Hold } from './hold.ts';
 import type { ReleaseTimeout } from './release-timeout.ts';
-
-/** A lock as the source of a `signal`, or a watch. `close()` can make a job return early through either. */
-export interface SignalSource {
-  /** Whether the lock is lost or released, or the watch has ended. */
-  readonly isOver: boolean;
-  /** Whether the program has read the signal, and `close()` has aborted it, or `close()` has ended the watch. */
-  readonly isInterrupted: boolean;
-}
 
 /** The parts of a client that its requests and locks work with. */
 export interface RequestHost {
@@ -33,7 +26,7 @@ export interface RequestHost {
   /** Text in front of each name in the cluster. */
   readonly prefix: string;
   /** Called whenever the program reads the `signal` of a lock. */
-  onSignalRead(source: SignalSource): void;
+  onSignalRead(hold: Hold): void;
   /** Sends everything that was submitted at the end of this turn. */
   flushSoon(): void;
   /** Sends a read. Rejects if it has no response in time. */

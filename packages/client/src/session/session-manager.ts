@@ -80,9 +80,9 @@ export class SessionManager {
     return this.#current.id !== 0 && !this.#current.isOver;
   }
 
-  /** Whether work may still run under the locks of a session that an operator is ending. */
-  get hasLingering(): boolean {
-    return this.#closing.some(({ lingering }) => (lingering?.size ?? 0) > 0);
+  /** Yields the unreleased locks of sessions that an operator is ending. Work may still run under them. */
+  *lingering(): Generator<object, undefined> {
+    for (const session of this.#closing) yield* session.lingering ?? [];
   }
 
   get #isLinked(): boolean {

@@ -112,3 +112,34 @@ test('a cluster at level 2 refuses, and names the remedy', async () => {
   expect((await other.inspect('job')).holders[0]).not.toHaveProperty('identity');
   await lock.release();
 });
+
+test.each(['before', 'during'])(
+  'a drain waits for a lock from acquire() whose session is ended %s it',
+  async (when) => {
+    const { client, end, other } = await setUp(1);
+    const victim = await client();
+    const lock = await victim.acquire('job');
+    let isClosed = false;
+    const drain = (): void => void victim.close({ drain: '5m' }).then(() => (isClosed = true));
+    if (when === 'during') drain();
+    await end(lock.session);
+    await until('the loss', () => !lock.held);
+    if (when === 'before') drain();
+    expect([await other.tryLock('job', { wait: 300 }), isClosed]).toEqual([undefined, false]);
+    await lock[Symbol.asyncDispose]();
+    await other.acquire('job');
+    await until('the end of close()', () => isClosed);
+  },
+);
+
+test('a drain that times out keeps the lock of an ended session, and reports it', async () => {
+  const { client, end, other } = await setUp(1);
+  const errors: unknown[] = [];
+  const victim = await client({ releaseTimeout: 50, onReleaseError: (error) => errors.push(error) });
+  const lock = await victim.acquire('job');
+  await end(lock.session);
+  await until('the loss', () => !lock.held);
+  await victim.close({ drain: 50 });
+  expect(errors).toMatchObject([{ code: 'LOCKD_CLOSED', message: expect.stringContaining('"job"') }]);
+  expect(await other.tryLock('job', { wait: 100 })).toBeUndefined();
+});

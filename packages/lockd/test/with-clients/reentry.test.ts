@@ -55,3 +55,27 @@ test('a shared re-entry that outlives its exclusive lock lets a nested shared lo
   });
   expect(await cluster.advanceUntil(Promise.all([read, written]))).toEqual(['read', 'written']);
 });
+
+test('a lock that is being drained can be re-entered, and the drain waits for the re-entry', async () => {
+  const other = await cluster.connect();
+  const outer = await client.acquire('x');
+  const pending = client.acquire('x', { reentrant: outer });
+  const closed = client.close({ drain: '20s' });
+  await (await pending).release();
+  const inner = await client.acquire('x', { reentrant: outer });
+  await expect(client.acquire('y')).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
+  await outer.release();
+  await expect(client.acquire('x', { reentrant: outer })).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
+  await cluster.advance('10s');
+  expect([inner.held, await other.tryLock('x')]).toEqual([true, undefined]);
+  await inner.release();
+  await cluster.advanceUntil(closed);
+});
+
+test('after close() without a drain, a lock from acquire() cannot be re-entered', async () => {
+  const outer = await client.acquire('x');
+  const pending = client.acquire('x', { reentrant: outer });
+  void client.close();
+  for (const call of [pending, client.acquire('x', { reentrant: outer })])
+    await expect(call).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
+});
