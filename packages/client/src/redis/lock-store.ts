@@ -126,6 +126,32 @@ export class LockStore {
     return entry?.value ?? inRedis ?? (entry === null ? null : PLACEHOLDER);
   }
 
+  /**
+   * `PEXPIRE`: gives the lock a new duration, or releases it if `durationMs` is not positive. Resolves with false if the
+   * name is free. Rejects with LOCKD_CONFLICT for a lock of the SDK or of another credential.
+   */
+  async expire(key: string, durationMs: number): Promise<boolean> {
+    const entry = await this.#port.get(key);
+    if (entry === null) return false;
+    if (entry.value === null) {
+      const message = `${JSON.stringify(key)} is not a lock that the Redis adapter took with this credential`;
+      throw new LockdError('LOCKD_CONFLICT', message, { retryable: false, outcome: 'not-applied' });
+    }
+    const keys = { keys: [key], database: undefined };
+    if (durationMs <= 0) return (await this.release(keys, entry.value)) > 0;
+    return await this.extend(keys, entry.value, durationMs);
+  }
+
+  /** `PTTL`: resolves with whole milliseconds, with -1 if the lock has no known expiry, or with -2 if the name is free. */
+  async ttl(key: string): Promise<number> {
+    const value = await this.get(key);
+    if (value === null) return -2;
+    const lease = this.#leases.get(idOf([key], value));
+    return lease === undefined || lease.durationMs === 0
+      ? -1
+      : Math.max(0, Math.floor(lease.durationMs - lease.ageMs()));
+  }
+
   async tokenOf(name: string, value: string): Promise<number | undefined> {
     const entry = await this.#port.get(name);
     return entry?.value === value ? entry.token : undefined;

@@ -1,13 +1,8 @@
 import type { RedisPort } from '../api/redis-port.ts';
 import { LockdError } from '../errors/errors.ts';
 
-/**
- * The interface of the Redis client in the `also` option, which is used during a migration from Redis to lockd.
- * Clients of ioredis, and of node-redis up to version 3, implement it.
- */
-export interface RedisClient {
-  eval(...args: never[]): unknown;
-}
+/** Runs a script in Redis. It sends the command before it returns, and never throws. */
+export type Evaluate = (lua: string, keys: readonly string[], args: readonly string[]) => Promise<unknown>;
 
 /** The keys of a command as Redis knows them. `database` is undefined for that of the connection. */
 export interface RedisKeys {
@@ -40,11 +35,11 @@ const SCRIPTS = {
 
 /** The Redis that a migration still locks in. Every call settles within its timeout. */
 export class OldRedis {
-  readonly #client: RedisClient;
+  readonly #evaluate: Evaluate;
   readonly #port: RedisPort;
 
-  constructor(client: RedisClient, port: RedisPort) {
-    this.#client = client;
+  constructor(evaluate: Evaluate, port: RedisPort) {
+    this.#evaluate = evaluate;
     this.#port = port;
   }
 
@@ -78,12 +73,7 @@ export class OldRedis {
     { keys, database }: RedisKeys,
     args: readonly (string | number)[],
   ): Promise<unknown> {
-    const response = new Promise<unknown>((resolve, reject) => {
-      const callback = (error: Error | null, result: unknown): void => (error ? reject(error) : resolve(result));
-      const all = [SCRIPTS[script], keys.length, ...keys, database ?? '', ...args, callback];
-      const returned = this.#client.eval(...(all as never[])) as Partial<PromiseLike<unknown>> | undefined;
-      returned?.then?.(resolve, reject);
-    });
+    const response = this.#evaluate(SCRIPTS[script], keys, [database ?? '', ...args].map(String));
     return response.catch((cause: unknown) => {
       throw failure(`failed: ${cause instanceof Error ? cause.message : String(cause)}`, cause);
     });

@@ -4,7 +4,8 @@ import { REDIS_PORT, type RedisPort } from '../api/redis-port.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
 import { printable } from '../protocol/index.ts';
 import { LockStore } from './lock-store.ts';
-import { OldRedis, type RedisClient, type RedisKeys } from './old-redis.ts';
+import { OldRedis, type RedisKeys } from './old-redis.ts';
+import { evaluatorOf, type RedisClient } from './redis-client.ts';
 import { recognize, type Script, shaOf } from './scripts.ts';
 
 /** Options of `redisForLocks`. */
@@ -80,7 +81,7 @@ export function redisForLocks<Redis = any>(client: LockClient, options?: RedisFo
       process.emitWarning(`onError of redisForLocks threw ${printable(String(hookError))}`, { type: 'LockdWarning' });
     }
   };
-  const store = new LockStore(port, also && new OldRedis(also, port), report);
+  const store = new LockStore(port, also && new OldRedis(evaluatorOf(also), port), report);
   return adapterFor(store, port, report) as Redis & RedisForLocks;
 }
 
