@@ -91,7 +91,14 @@ export {
   type TopReport,
   type TopRow,
 } from './reports.ts';
-export { type TickInfo, type TickRecord, tickKey, ticksOf } from './schedule-records.ts';
+export {
+  RECORDS_PER_RUN,
+  type TickInfo,
+  type TickRecord,
+  tickKey,
+  tickRecordType,
+  ticksOf,
+} from './schedule-records.ts';
 export { parseSettings, settingIn, variableName, withoutComments } from './settings-file.ts';
 export { type TokenLine, tokenLinesIn, tokensIn } from './tokens.ts';
 export { utf8ByteLength } from './utf8.ts';

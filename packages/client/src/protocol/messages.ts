@@ -652,10 +652,12 @@ export interface NodeStatus {
   /** Whether the node keeps up with a leader, its disk works, and it is not stopping. Absent before 0.3.0, as is `peers`. */
   readonly isReady?: boolean | undefined;
   /**
-   * Why the node refuses new locks, and what to do about it: for example a full or stalled disk, a full lock table, or
-   * quarantine. Absent if it accepts them or only lacks a leader, and before 0.4.0.
+   * Why the node refuses new locks or new jobs, and what to do about it: for example a full or stalled disk, a full
+   * lock table, or quarantine. Absent if it accepts them or only lacks a leader, and before 0.4.0.
    */
   readonly refusal?: string | undefined;
+  /** True if `refusal` concerns only new jobs (`once`, `cronJob`, `schedule`) and new latches. Locks still work. */
+  readonly refusesOnlyRecords?: true | undefined;
   /** Names of the members to which this node has a peer connection. */
   readonly peers?: readonly string[] | undefined;
   /**

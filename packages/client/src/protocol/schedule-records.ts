@@ -44,6 +44,15 @@ export interface TickInfo {
 const KEY = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.000Z)(?: (started|interrupted|failed|crashed|skipped)( .*)?)?$/s;
 const RUN = /^ attempt=(\d+)(?: next=(\S+))?(?: pid=(\d+))?(?: host=(.*))?/s;
 
+/** Most records that one run writes while it holds the lock: its start, a failure or interruption, the tick's end, and a skipped tick. */
+export const RECORDS_PER_RUN = 4;
+
+/** Returns the type of the record with this key, or undefined if the key has another form. */
+export function tickRecordType(key: string): TickRecord['type'] | undefined {
+  const match = KEY.exec(key);
+  return match === null ? undefined : ((match[2] ?? 'finished') as TickRecord['type']);
+}
+
 /** Returns the key of a record. */
 export function tickKey(scheduledAt: number, record: TickRecord): string {
   const tick = new Date(scheduledAt).toISOString();

@@ -226,7 +226,8 @@ export class ThisMachine implements Instance {
 }
 
 /** A host with lockd 0.3 reports no `refusal`, and is ready although its disk is full. */
-function refusalOf({ refusal, role, reason }: NodeStatus): string | undefined {
+function refusalOf({ refusal, refusesOnlyRecords, role, reason }: NodeStatus): string | undefined {
+  if (refusesOnlyRecords === true) return undefined;
   return refusal ?? (role === 'disk-full' || role === 'quarantined' ? `${role}: ${reason}` : undefined);
 }
 

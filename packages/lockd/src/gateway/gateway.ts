@@ -28,6 +28,7 @@ import { CEILING, MemoryGuard } from '../requests/memory-guard.ts';
 import { type OperatorRequests, Queries, type Reports, type StatusSource } from '../requests/queries.ts';
 import { Quotas } from '../requests/quotas.ts';
 import { Reads } from '../requests/reads.ts';
+import { RecordAdmission } from '../requests/record-admission.ts';
 import { Renewals } from '../requests/renewals.ts';
 import { entryOf } from '../requests/request-table.ts';
 import { SessionEndings } from '../requests/session-endings.ts';
@@ -104,6 +105,7 @@ export class Gateway {
   readonly keyed: KeyedRequests;
   readonly route: CommandRoute;
   readonly memory: MemoryGuard;
+  readonly records: RecordAdmission;
   readonly http: HttpApi;
   readonly #dependencies: GatewayDependencies;
   readonly #reads: Reads;
@@ -154,6 +156,14 @@ export class Gateway {
     });
     this.memory = new MemoryGuard({ self, clock, table, log: dependencies.log, budgetOf: dependencies.tableBudgetOf });
     this.memory.update(driver.status());
+    this.records = new RecordAdmission({
+      self,
+      clock,
+      table,
+      log: dependencies.log,
+      memory: this.memory,
+      route: this.route,
+    });
     this.sessions = new Sessions({
       metrics,
       table,
@@ -200,6 +210,7 @@ export class Gateway {
     this.#watches = new Watches({ turns, clock, table, reads: this.#reads, onOverloaded });
     this.#dispatcher = new Dispatcher({
       quotas,
+      records: this.records,
       self,
       driver,
       table,

@@ -97,6 +97,15 @@ export interface TableCounters {
   readonly unreadableCommands: number;
 }
 
+/** Numbers of records, which are completions and latches. */
+export interface RecordCounts {
+  readonly stored: number;
+  /** Records that running and waiting jobs may add. */
+  readonly reserved: number;
+  /** Beyond this, the table refuses to store another. */
+  readonly limit: number;
+}
+
 /**
  * The lock table: the sessions, locks and waiters that result from the log. It is deterministic and uses no clock and no random numbers. Two tables that
  * applied the same entries are equal, even if one of them was restored from a snapshot.
@@ -324,10 +333,19 @@ export class LockTable {
     return this.#state.work.length > 0;
   }
 
-  /** Returns false if the table has no room to record that the work of `onceKey` is done. */
-  mayRecord(name: string, onceKey: string): boolean {
-    const { completions, limits } = this.#state;
-    return onceKey === '' || completions.size < limits.maxCompletions || completions.has(completionKey(name, onceKey));
+  recordCounts(): RecordCounts {
+    const { completions, footprint, limits } = this.#state;
+    return { stored: completions.size, reserved: footprint.reservedRecords, limit: limits.maxCompletions };
+  }
+
+  /** Whether the job with this key is recorded as done. */
+  hasCompletion(name: string, onceKey: string): boolean {
+    return this.#state.completions.has(completionKey(name, onceKey));
+  }
+
+  /** Whether the latch has counted a key. */
+  hasLatch(name: string): boolean {
+    return this.#state.completions.has(latchKey(name));
   }
 
   /** True if there are completion records. Leaders count minutes while this is true, so that the next leader knows the records' age. */
@@ -590,9 +608,14 @@ export class LockTable {
     return this.#state.footprint.answerBytes;
   }
 
-  /** The key of `once` with which a request was made. Its completion record is already part of `estimatedBytes`. */
-  onceKeyOf(session: number, handle: number): string | undefined {
-    return liveSession(this.#state, session)?.requests.get(handle)?.extra?.onceKey;
+  /** The part of `estimatedBytes` that completions and latches take. */
+  get recordBytes(): number {
+    return this.#state.recordBytes;
+  }
+
+  /** Returns a grant or waiter of a live session. The caller must not change it. */
+  requestOf(session: number, handle: number): LockRequest | undefined {
+    return liveSession(this.#state, session)?.requests.get(handle);
   }
 
   /** Whether a live session has this nonce. An `open` with it adds nothing. */

@@ -12,6 +12,7 @@ import { quarantineRemedy } from '../peers/split-brain.ts';
 import type { SplitBrainGuard } from '../peers/split-brain-guard.ts';
 import type { MemoryGuard } from '../requests/memory-guard.ts';
 import type { StatusSource } from '../requests/queries.ts';
+import type { RecordAdmission } from '../requests/record-admission.ts';
 import { durationText } from '../support/duration-text.ts';
 import type { ServiceConfiguration } from './node-parts.ts';
 import {
@@ -36,6 +37,7 @@ export interface HealthDependencies {
   readonly software: NodeVersion;
   readonly vitals: Pick<Vitals, 'status'>;
   readonly memory: Pick<MemoryGuard, 'whyFull'>;
+  readonly records: Pick<RecordAdmission, 'whyFull'>;
   /** Process id to report in the status. */
   readonly pid: number;
   /** Returns an external problem, such as an expired certificate, or undefined. */
@@ -72,6 +74,7 @@ export class Health implements StatusSource {
     const { sessions, held, waiting } = table.counters();
     const succession = driver.succession();
     const refusal = this.whyNoLocks();
+    const noRecords = refusal === undefined ? this.#dependencies.records.whyFull() : undefined;
     return {
       name: configuration.name,
       pid,
@@ -92,10 +95,11 @@ export class Health implements StatusSource {
       latestLevel: software.level,
       isReady: this.whyNotReady() === undefined,
       peers: members.map(({ name }) => name).filter((name) => transport.isConnected(name as NodeId)),
-      warnings: this.#warnings(),
+      warnings: [...this.#warnings(), ...(noRecords === undefined ? [] : [noRecords])],
       ...vitals.status(members),
       ...(succession === undefined ? undefined : { succession }),
       ...(refusal === undefined ? undefined : { refusal }),
+      ...(noRecords === undefined ? undefined : { refusal: noRecords, refusesOnlyRecords: true }),
       ...(hasSeats ? { isInstance: true } : undefined),
       ...(accessFile && { accessFile: accessFile.status }),
     };

@@ -257,6 +257,7 @@ export async function openParts(
     software,
     vitals: new Vitals({ self, version, electionTimeoutMs, clock, metrics, driver, transport, timings }),
     memory: { whyFull: (): string | undefined => gateway.memory.whyFull() },
+    records: { whyFull: (): string | undefined => gateway.records.whyFull() },
     pid,
     problem,
     accessFile,

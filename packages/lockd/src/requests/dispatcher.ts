@@ -21,6 +21,7 @@ import { GATEWAY_LIMITS } from './limits.ts';
 import type { LocalSession } from './local-session.ts';
 import { CEILING, type MemoryGuard } from './memory-guard.ts';
 import type { Quotas } from './quotas.ts';
+import type { RecordAdmission, RecordRefusal } from './record-admission.ts';
 import {
   type Entry,
   entryOf,
@@ -46,6 +47,12 @@ function answerBytesOf(command: Command, unacknowledged: number, skipped: number
   if (command[OPCODE] === OP.setLimit) return BYTES.refusal + 2 * LIMITS.maxNameBytes;
   if (unacknowledged <= FEW_ANSWERS) return 0;
   return BYTES.refusal + 2 * BYTES.pointer * Math.min(Math.max(skipped, 0), LIMITS.window);
+}
+
+/** Size of the record that a `complete` adds, at most. */
+function completeBytes(command: Command): number {
+  if (command[OPCODE] !== OP.complete) return 0;
+  return completionBytes({ key: command[COMMAND.complete.key], keys: undefined }) + 2 * LIMITS.maxNameBytes;
 }
 
 /** Returns the number of names that a command may add to those that its session or key holds or waits for. */
@@ -87,6 +94,7 @@ export interface DispatcherDependencies extends Services {
   readonly route: CommandRoute;
   readonly memory: MemoryGuard;
   readonly quotas: Quotas;
+  readonly records: RecordAdmission;
   readonly metrics: MetricsRegistry;
 }
 
@@ -177,8 +185,9 @@ export class Dispatcher {
 
   /** Call this in each turn, after its entries are applied. */
   updateOverload(): void {
-    const { driver, route, self, quotas } = this.#dependencies;
+    const { driver, route, self, quotas, records } = this.#dependencies;
     quotas.onApplied();
+    records.onApplied();
     // Keep the rest of the disk for commands that give locks back.
     if (driver.condition() === 'disk-full') {
       this.#overload = `${self} has too little space on its disk: see lockd status`;
@@ -269,21 +278,32 @@ export class Dispatcher {
     return problem;
   }
 
-  /** Applies the load and memory limits, and the quota. Returns false if it has refused the operation. */
+  /** Applies the limits of load, records and memory, and the quota. Returns false if it has refused the operation. */
   #admit(session: LocalSession, seq: number, acked: number, command: Command): boolean {
-    const { memory } = this.#dependencies;
+    const { memory, records } = this.#dependencies;
     const { responder, sentSeq } = session;
     // A lower number may be in the log already, or may never have been sent.
     const isNew = seq > sentSeq;
+    const overload = isNew ? this.#refusal(session, seq, command) : undefined;
+    // Its work is done, and would run again. Only a client that ignores its window has an `overload` here.
+    if (overload === undefined && records.claimReserved(command)) return true;
     const stateBytes = commandBytes(command) + this.#ownerBytes(command);
-    const bytes = stateBytes + this.#completionBytes(command);
+    const bytes = stateBytes + completeBytes(command);
     const answerBytes = bytes > 0 ? 0 : answerBytesOf(command, seq - acked, seq - Math.max(sentSeq, acked));
     const isCharged = responder.caller.credential?.quota !== undefined && session.mayRefuse(seq);
-    const overload = isNew ? this.#refusal(session, seq, command) : undefined;
+    const recordCount = records.recordsAddedBy(command);
+    const isAdding = recordCount > 0 && session.mayRefuse(seq);
+    const noRoom = isAdding ? records.refusal({ records: recordCount, bytes }) : undefined;
+    if (noRoom !== undefined && !session.isWindowBlocked(seq, acked)) {
+      this.#refuseRecords(session, seq, command, noRoom);
+      return false;
+    }
+    const ceiling = isNew && stateBytes > 0 && !records.isDone(command) ? CEILING.normal : CEILING.lenient;
     const problem =
+      noRoom?.message ??
       overload ??
       (isCharged ? this.#quotaRefusal(responder, command) : undefined) ??
-      this.#memoryRefusal(responder, command, bytes, isNew && stateBytes > 0 ? CEILING.normal : CEILING.lenient) ??
+      this.#memoryRefusal(responder, command, bytes, ceiling) ??
       (answerBytes === 0 || memory.hasRoomForAnswers() ? undefined : TOO_MANY_ANSWERS);
     if (problem !== undefined && session.mayRefuse(seq)) {
       // A client repeats a resent operation until the answer is final. With a full window, it could never send the releases that make room.
@@ -302,6 +322,7 @@ export class Dispatcher {
     }
     // The answer to a lower number does not move `answeredSeq`, so its bytes count until the next operation is answered.
     if (bytes + answerBytes > 0) memory.notePending(session, isNew ? seq : sentSeq + 1, bytes + answerBytes);
+    if (isAdding) records.notePending(recordCount, () => session.mayBeInFlight(seq) && !session.isGone);
     return true;
   }
 
@@ -313,15 +334,18 @@ export class Dispatcher {
     return textsBytes(table.metadataOf(session), BYTES.metadataEntry) + identityBytes(table.identityOf(session));
   }
 
-  /** Size of the record that a `complete` adds, unless it was counted with the acquire. */
-  #completionBytes(command: Command): number {
-    if (command[OPCODE] !== OP.complete) return 0;
-    const key = command[COMMAND.complete.key];
-    const counted = this.#dependencies.table.onceKeyOf(
-      command[SESSION_COMMAND.session],
-      command[COMMAND.complete.handle],
-    );
-    return key === counted ? 0 : completionBytes({ key, keys: undefined }) + 2 * LIMITS.maxNameBytes;
+  /** Refuses a job or a latch for which there is no room. */
+  #refuseRecords(session: LocalSession, seq: number, command: Command, { cause, message }: RecordRefusal): void {
+    const { responder } = session;
+    const isLatch = command[OPCODE] === OP.countDown;
+    const mayBeInFlight = session.mayBeInFlight(seq);
+    // The table itself reports its limit to a latch with this code.
+    const code = isLatch && cause === 'count' && !mayBeInFlight ? 'LOCKD_LIMIT' : 'LOCKD_OVERLOADED';
+    session.noteRefused(seq);
+    this.#overloaded.add();
+    // SDKs repeat a retryable `count-down` until it succeeds, which could take days.
+    const isRetryable = mayBeInFlight || !isLatch;
+    responder.sendError(session.session, seq, code, message, mayBeInFlight ? 'unknown' : 'not-applied', isRetryable);
   }
 
   /** Returns why this operation should be sent again later, or undefined. The load of others delays only requests for more locks. */
@@ -347,10 +371,7 @@ export class Dispatcher {
       const count = table.holderCount(name);
       if (count >= GATEWAY_LIMITS.maxReservedShares) return `${count} shared grants hold this name or have reserved it`;
     }
-    // Refuse this before the work is done. Afterwards the table would refuse to record it, and it would be done again.
-    return table.mayRecord(name, options[OPTION.onceKey])
-      ? undefined
-      : 'the cluster has reached its limit of `once` completions (records of finished jobs): try again when some have expired, and use a shorter `keep`';
+    return undefined;
   }
 
   /** Returns why the table has no room for a command that adds `bytes`, or undefined. */

@@ -7,7 +7,7 @@ import type { LocalSession } from './local-session.ts';
 /** Multiples of the budget up to which a command is admitted. */
 export const CEILING: Readonly<Record<'normal' | 'lenient' | 'operator', number>> = {
   normal: 1,
-  /** For operations whose refusal would hold up their client: repeated ones, and completions. */
+  /** For operations whose refusal would hold up their client: repeated ones, jobs that are done, and completions without reserved room. */
   lenient: 1 + 1 / 32,
   /** For what an operator needs to free memory. */
   operator: 1 + 1 / 16,
@@ -15,18 +15,39 @@ export const CEILING: Readonly<Record<'normal' | 'lenient' | 'operator', number>
 
 /** Share of the budget that unacknowledged answers may take in a table that is full. */
 const ANSWERS_SHARE = 1 / 4;
-const WARN_EVERY_MS = 60_000;
+export const WARN_EVERY_MS = 60_000;
 /** Up to this many sessions are tracked without checking which of them have their answers. */
 const FEW_SESSIONS = 64;
 /** More than a session or a lock needs, unless it has large metadata. */
-const ORDINARY_BYTES = 8 * 1024;
+export const ORDINARY_BYTES: number = 8 * 1024;
 const MIB = 1024 * 1024;
+
+export interface MemoryUse {
+  readonly tableBytes: number;
+  /** The part of `tableBytes` that completions and latches take. */
+  readonly recordBytes: number;
+  /** Bytes of requests in flight, if every member has as many as this node. */
+  readonly inFlightBytes: number;
+  /** Budget of `member`, which has the smallest one. */
+  readonly budgetBytes: number;
+  readonly member: NodeId | undefined;
+}
+
+/** Describes what fills the table, and the remedy for the larger part of it. */
+export function memoryText({ tableBytes, recordBytes, budgetBytes, member }: MemoryUse): string {
+  const mib = (bytes: number): number => Math.round((10 * bytes) / MIB) / 10;
+  const remedy =
+    2 * recordBytes > tableBytes
+      ? `Completions (records of finished jobs) and latches take ${mib(recordBytes)} MiB until they expire. Use a shorter \`keep\``
+      : 'Release locks';
+  return `it uses ${mib(tableBytes)} of the ${mib(budgetBytes)} MiB that ${member} has for it, not counting requests in flight. ${remedy}, or raise --max-old-space-size in NODE_OPTIONS of ${member}`;
+}
 
 export interface MemoryGuardDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly log: Logger;
-  readonly table: Pick<LockTable, 'estimatedBytes' | 'answerBytes'>;
+  readonly table: Pick<LockTable, 'estimatedBytes' | 'answerBytes' | 'recordBytes'>;
   /** Returns the bytes that a member has for the lock table. Undefined if it is not connected, or does not report them. */
   readonly budgetOf: (member: NodeId) => number | undefined;
 }
@@ -66,6 +87,10 @@ export class MemoryGuard {
   /** Budget of the member with the smallest heap. Infinity if no budget is known. */
   get budgetBytes(): number {
     return this.#smallest?.bytes ?? Number.POSITIVE_INFINITY;
+  }
+
+  get memberCount(): number {
+    return this.#memberCount;
   }
 
   /** Call when the members have changed, or one has connected. */
@@ -117,10 +142,19 @@ export class MemoryGuard {
   }
 
   #message(): string {
-    const { table } = this.#dependencies;
-    const [usedMib, budgetMib] = [table.estimatedBytes, this.budgetBytes].map((bytes) => Math.round(bytes / MIB));
-    const member = this.#smallest?.member;
-    return `the lock table has no room: it uses ${usedMib} of the ${budgetMib} MiB that ${member} has for it, not counting requests in flight. Release locks, or raise --max-old-space-size in NODE_OPTIONS of ${member}`;
+    return `the lock table has no room: ${memoryText(this.use())}`;
+  }
+
+  use(): MemoryUse {
+    if (!this.#isSettled) this.#settle();
+    const { estimatedBytes, recordBytes } = this.#dependencies.table;
+    return {
+      tableBytes: estimatedBytes,
+      recordBytes,
+      inFlightBytes: this.#pendingBytes * this.#memberCount,
+      budgetBytes: this.budgetBytes,
+      member: this.#smallest?.member,
+    };
   }
 
   /** Returns the message for a refusal, and logs it at most once a minute. */

@@ -64,6 +64,29 @@ describe("status() of 'this-machine'", () => {
     expect(await client.cluster.settled()).toBe('ready');
   });
 
+  test('stays ready when completions fill the lock table, and reports that jobs are refused', async () => {
+    await startWorker(options, '--max-old-space-size=44');
+    const client = await embed();
+    await client.cluster.settled();
+    let jobs = 0;
+    let ran = 0;
+    let recorded = 0;
+    const run = (): Promise<unknown> =>
+      client.once(`${jobs++}`.padEnd(500, 'x'), { key: 'k'.repeat(500) }, () => ran++).then(() => recorded++);
+    await until('jobs to be refused', async () => {
+      const results = await Promise.allSettled(Array.from({ length: 200 }, run));
+      return results.every(({ status }) => status === 'rejected');
+    });
+    expect(recorded).toBe(ran);
+    const refusal = expect.stringMatching(/refuses new jobs and latches.* shorter `keep`/);
+    expect(await client.cluster.status()).toMatchObject({
+      ...{ state: 'ready', reason: null, warnings: [refusal] },
+      node: { isReady: true, refusal, refusesOnlyRecords: true },
+    });
+    for (let lock = 0; lock < 20; lock++) await client.acquire(`${lock}`.padEnd(500, 'y'));
+    await expect(client.latch('shards', { count: 2 }).countDown('a')).rejects.toMatchObject({ message: refusal });
+  });
+
   test('reports quarantine, with a remedy that needs no other node', async () => {
     const first = await embed();
     await first.cluster.settled();

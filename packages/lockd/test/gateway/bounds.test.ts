@@ -108,16 +108,6 @@ test('100,000 shared grants may leave a name reserved; who leaves nothing behind
   expect(client.all('granted').map((granted) => granted[2])).toEqual([3]);
 });
 
-test('where no more work of once can be recorded as done, none is begun: it would be done again', () => {
-  const { bench, client, session, refusals } = connected();
-  vi.spyOn(bench.node('n1').table, 'mayRecord').mockImplementation((_name, onceKey) => onceKey !== 'new');
-  const acquire = (seq: number, onceKey: string) => ['acquire', session, seq, 0, `x${seq}`, 0, null, { onceKey }];
-  client.say(acquire(1, 'new'), acquire(2, 'done'));
-  bench.turn();
-  expect(refusals()).toEqual([[1, 'LOCKD_OVERLOADED', 'not-applied', true]]);
-  expect(client.all('granted').map((granted) => granted[2])).toEqual([2]);
-});
-
 test('a node with too much on its way refuses who asks for locks, and takes renewals and what gives them back', () => {
   const { bench, client, session, refusals } = connected();
   client.say(['acquire', session, 1, 0, 'x', 0]);

@@ -1,43 +1,10 @@
 import { describe, expect, test, vi } from 'vitest';
 import { tableBudgetBytes } from '../../src/node/table-budget.ts';
-import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts';
+import { GatewayBench } from '../support/gateway-bench.ts';
+import { Caller, OPTIONS } from './caller.ts';
 
 const BUDGET = 200_000;
 const MIB = 1024 * 1024;
-const OPTIONS = { metadata: { note: 'x'.repeat(1000) } };
-
-class Caller {
-  readonly connection: BenchConnection;
-  readonly session: number | undefined;
-  seq = 0;
-  readonly #bench: GatewayBench;
-
-  constructor(bench: GatewayBench, nonce: string, node = 'n1', client = 'test') {
-    this.#bench = bench;
-    this.connection = bench.connect(node, undefined, { client });
-    this.connection.say(['open', 1, nonce, 15_000, 0, null]);
-    bench.turn();
-    this.session = this.connection.all('opened')[0]?.[2];
-  }
-
-  send(type: string, ...args: unknown[]): void {
-    this.connection.say([type, this.session, ++this.seq, 0, ...args]);
-  }
-
-  /** Returns the type of the answer, or the code of an error. */
-  call(type: string, ...args: unknown[]): unknown {
-    this.send(type, ...args);
-    this.#bench.turn();
-    const answer = this.connection.received.findLast((message) => message[2] === this.seq);
-    return answer?.[0] === 'error' ? answer[3] : answer?.[0];
-  }
-
-  /** Acquires until not even a plain lock fits. */
-  fill(): void {
-    for (const options of [OPTIONS, null])
-      while (this.seq < 1000 && this.call('acquire', `greedy ${this.seq + 1}`, 0, null, options) === 'granted');
-  }
-}
 
 function benchWith(budgets: Readonly<Record<string, number>>): GatewayBench {
   const bench = new GatewayBench();

@@ -23,7 +23,9 @@ test.each(LEVELS)('level %i: after each entry, the running estimate equals that 
         if (command === undefined) continue;
         table.applyEntry(encodeCommand(command), writer.index, writer.term, books.sink);
         books.note(books.sink.take());
-        expect(table.estimatedBytes).toBe(restored(chunksOf(table.beginSnapshot()), limits).estimatedBytes);
+        const copy = restored(chunksOf(table.beginSnapshot()), limits);
+        expect([table.estimatedBytes, table.recordBytes]).toEqual([copy.estimatedBytes, copy.recordBytes]);
+        expect(table.recordCounts()).toEqual(copy.recordCounts());
       }
     }),
     { numRuns: 100 },

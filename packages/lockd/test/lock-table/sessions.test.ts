@@ -363,7 +363,7 @@ describe('limits', () => {
     expect(a.acquire('y', 1000)).toMatchObject(limit);
     expect(a.complete(1, 'k')).toMatchObject({ ok: null });
     expect(a.complete(1, 'k2')).toMatchObject(limit);
-    expect(['k', 'k2', ''].map((key) => bench.table.mayRecord('x', key))).toEqual([true, false, true]);
+    expect(['k', 'k2'].map((key) => bench.table.hasCompletion('x', key))).toEqual([true, false]);
     expect(bench.table.counters()).toMatchObject({ names: 3, held: 4, waiting: 1, completions: 1 });
   });
 });

@@ -57,6 +57,7 @@ test('members report why they refuse a node that never connected, such as one wi
   const health = new Health({
     vitals: { status: () => ({}) },
     memory: { whyFull: () => undefined },
+    records: { whyFull: () => undefined },
     guard: { alarms: () => [], bootstrapWarning: () => undefined },
     ...{ driver, table: { counters: () => ({}) }, configuration: {}, software: {} },
     transport: { dialingWrongAddress: () => [], copies: () => [], refusals: () => refusals, isConnected: () => false },

@@ -17,6 +17,7 @@ import { LeaseDriver } from '../../src/leases/lease-driver.ts';
 import { LeaseManager } from '../../src/leases/lease-manager.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
+import type { TableLimits } from '../../src/lock-table/state/limits.ts';
 import type { TableSink } from '../../src/lock-table/state/sink.ts';
 import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import { NodeSink } from '../../src/node/node-sink.ts';
@@ -87,7 +88,7 @@ export class BenchNode {
   constructor(bench: GatewayBench, name: NodeId) {
     this.#bench = bench;
     this.#name = name;
-    this.table = tableAt(bench.level);
+    this.table = tableAt(bench.level, bench.limits);
     const { clock, table, leases } = this;
     const log = createLogger({ level: 'info', format: 'human', clock, write: (line) => this.lines.push(line) });
     const read = (): string | undefined => bench.accessText;
@@ -268,14 +269,21 @@ export class GatewayBench {
   accessText: string | undefined;
   readonly clientToken: string | undefined;
   readonly level: number;
+  readonly limits: TableLimits | undefined;
 
   constructor(
     names: readonly string[] = ['n1', 'n2'],
-    settings: { readonly accessText?: string; readonly clientToken?: string; readonly level?: number } = {},
+    settings: {
+      readonly accessText?: string;
+      readonly clientToken?: string;
+      readonly level?: number;
+      readonly limits?: TableLimits;
+    } = {},
   ) {
     this.accessText = settings.accessText;
     this.clientToken = settings.clientToken;
     this.level = settings.level ?? LATEST_LEVEL;
+    this.limits = settings.limits;
     this.names = names;
     this.leader = names[0] as NodeId;
     for (const name of names) this.start(name);

@@ -180,7 +180,7 @@ export class Restoration {
       older: undefined,
       newer: undefined,
     });
-    this.#state.footprint.bytes += completionBytes({ key, keys });
+    this.#state.recordBytes += completionBytes({ key, keys });
   }
 
   #addAnswer(session: Session, record: RecordOf<'answer'>): void {

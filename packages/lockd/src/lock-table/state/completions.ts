@@ -26,7 +26,7 @@ export function complete(state: TableState, key: string, keepMs: number, keys?: 
   } else if (state.completions.size >= state.limits.maxCompletions) {
     return undefined;
   } else {
-    state.footprint.bytes += completionBytes({ key, keys });
+    state.recordBytes += completionBytes({ key, keys });
   }
   const { index, minutes, freshStamp } = state;
   const completion: Completion = {
@@ -54,7 +54,7 @@ export function restMs(state: TableState, completion: Completion): number {
 }
 
 export function dropCompletion(state: TableState, completion: Completion): void {
-  state.footprint.bytes -= completionBytes(completion);
+  state.recordBytes -= completionBytes(completion);
   remove(state, completion);
 }
 

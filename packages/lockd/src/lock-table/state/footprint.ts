@@ -5,6 +5,7 @@
  * Objects of a fixed size are estimated from the table's counts (`TableState.estimatedBytes`). The rest is added to a `Footprint` when it enters the state, and
  * subtracted when it leaves. So the fields that these functions read must not change in between.
  */
+import { RECORDS_PER_RUN, tickRecordType } from '@lockd/client/protocol';
 import { COMMAND, type Command, MODE, OP, OPCODE, OPTION } from '../commands/definitions.ts';
 
 /** Running total of the parts of a state whose size varies. */
@@ -12,6 +13,8 @@ export interface Footprint {
   bytes: number;
   /** The part of `bytes` that unacknowledged answers take. */
   answerBytes: number;
+  /** Number of records that running and waiting jobs may add: see `recordsOfRequest`. */
+  reservedRecords: number;
 }
 
 /** The fields of a `LockRequest` that decide its size. */
@@ -82,6 +85,20 @@ function permitBytes(mode: number, count: number): number {
   return mode === MODE.permit ? BYTES.semaphore + (count - 1) * 2 * BYTES.pointer : 0;
 }
 
+/** Most records that a job with this key writes. A run of a schedule also records its start and its outcome. */
+export function recordsOfJob(onceKey: string): number {
+  return onceKey === '' ? 0 : tickRecordType(onceKey) === 'finished' ? RECORDS_PER_RUN : 1;
+}
+
+/** The same for a grant or waiter. The table does not store the key of a re-entry, so every re-entry counts as a job. */
+export function recordsOfRequest({ extra, nameCount }: SizedRequest & { readonly nameCount: number }): number {
+  return nameCount === 0 ? 1 : recordsOfJob(extra?.onceKey ?? '');
+}
+
+function jobBytes(onceKey: string): number {
+  return recordsOfJob(onceKey) * (BYTES.completion + 2 * textBytes(onceKey));
+}
+
 /** What a grant or waiter needs beyond a plain lock. For an acquire-all, pass the main part. */
 export function requestBytes({ extra, mode }: SizedRequest): number {
   if (extra === undefined) return 0;
@@ -98,7 +115,7 @@ export function requestBytes({ extra, mode }: SizedRequest): number {
     permitBytes(mode, count) +
     textsBytes(metadata, BYTES.metadataEntry) +
     holding.length * BYTES.pointer +
-    (onceKey === '' ? 0 : BYTES.completion + 2 * textBytes(onceKey))
+    jobBytes(onceKey)
   );
 }
 
@@ -215,7 +232,7 @@ export function commandBytes(command: Command): number {
         permitBytes(options[OPTION.mode], options[OPTION.count] ?? 1) +
         textsBytes(options[OPTION.metadata], BYTES.metadataEntry) +
         options[OPTION.holding].length * BYTES.pointer +
-        2 * textBytes(options[OPTION.onceKey])
+        jobBytes(options[OPTION.onceKey])
       );
     }
     default:

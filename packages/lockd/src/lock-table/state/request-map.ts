@@ -1,4 +1,4 @@
-import { type Footprint, requestBytes } from './footprint.ts';
+import { type Footprint, recordsOfRequest, requestBytes } from './footprint.ts';
 import { HandleTable } from './handle-table.ts';
 import type { LockRequest } from './lock-request.ts';
 
@@ -90,6 +90,7 @@ export class RequestMap {
     if (this.#usage !== undefined) this.#usage.names += sign;
     if (request.extra === undefined) return;
     this.#footprint.bytes += sign * requestBytes(request);
+    this.#footprint.reservedRecords += sign * recordsOfRequest(request);
     if (isTimed(request)) this.#timedCount += sign;
     if (request.nameCount !== 1) this.countNames(sign * (request.nameCount - 1));
   }

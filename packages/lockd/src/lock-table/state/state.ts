@@ -135,7 +135,9 @@ export class TableState {
   readonly returning: Set<Session> = new Set();
   /** How often a session was added to `returning` on this replica. */
   returnCount = 0;
-  readonly footprint: Footprint = { bytes: 0, answerBytes: 0 };
+  readonly footprint: Footprint = { bytes: 0, answerBytes: 0, reservedRecords: 0 };
+  /** Estimated heap bytes of completions and latches. */
+  recordBytes = 0;
   /** By the name of the credential. It derives from identities and requests, and never affects `apply`. */
   readonly usages: Map<string, Usage> = new Map();
   /** Grants made so far. Each grant is numbered with it. */
@@ -202,6 +204,7 @@ export class TableState {
   get estimatedBytes(): number {
     return (
       this.footprint.bytes +
+      this.recordBytes +
       this.names.nameBytes +
       this.names.size * BYTES.name +
       (this.heldCount + this.waitingCount + this.orphans.size) * BYTES.request +

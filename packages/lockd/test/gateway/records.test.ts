@@ -1,0 +1,186 @@
+import { tickKey } from '@lockd/client/protocol';
+import { describe, expect, test } from 'vitest';
+import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
+import { GatewayBench } from '../support/gateway-bench.ts';
+import { Caller } from './caller.ts';
+
+const BUDGET = 200_000;
+const KEEP_MS = 3_600_000;
+const TICK = Date.UTC(2026, 0, 1);
+const RUN_KEYS = [
+  tickKey(TICK, { type: 'started', attempt: 1, host: 'web-1' }),
+  tickKey(TICK, { type: 'failed' }),
+  tickKey(TICK, { type: 'finished' }),
+  tickKey(TICK + 60_000, { type: 'skipped' }),
+];
+const RUN = { onceKey: tickKey(TICK, { type: 'finished' }) };
+
+const start = (caller: Caller, name: string): unknown => caller.call('acquire', name, 0, null, { onceKey: 'key' });
+const lastError = ({ connection }: Caller) => connection.all('error').at(-1)?.slice(3, 7);
+
+/** Runs jobs until one is refused, or `count` have run. */
+function runJobs(caller: Caller, count = 1000): void {
+  for (let job = 0; job < count; job++) {
+    caller.acked = caller.seq;
+    if (start(caller, `job ${job}`) !== 'granted') return;
+    const handle = caller.seq;
+    expect([caller.call('complete', handle, 'key', KEEP_MS), caller.call('release', handle)]).toEqual(['ok', 'ok']);
+  }
+}
+
+describe('when records have filled the memory', () => {
+  function full() {
+    const bench = new GatewayBench();
+    bench.budgets.set('n2', BUDGET);
+    bench.elect('n1');
+    const [early, webhooks] = [new Caller(bench, 'early'), new Caller(bench, 'webhooks')];
+    early.call('acquire', 'nightly', 0, null, RUN);
+    early.call('count-down', 'shards', 'a', KEEP_MS);
+    runJobs(webhooks);
+    return { bench, early, webhooks, node: bench.node('n1') };
+  }
+
+  test('a tenth stays free for the sessions and locks of others', () => {
+    const { bench, node } = full();
+    expect(node.table.estimatedBytes).toBeGreaterThan(0.88 * BUDGET);
+    expect(node.table.estimatedBytes).toBeLessThanOrEqual(0.9 * BUDGET);
+    const other = new Caller(bench, 'other');
+    for (let lock = 0; lock < 50; lock++) expect(other.call('acquire', `order ${lock}`, 0)).toBe('granted');
+  });
+
+  test('the refusal of a job and the status name the records, and both remedies', () => {
+    const { webhooks, node } = full();
+    const cause = expect.stringMatching(/last tenth .* Completions .* take 0.2 MiB .* shorter `keep`.* of n2$/);
+    expect(lastError(webhooks)).toEqual(['LOCKD_OVERLOADED', cause, 'not-applied', true]);
+    expect([node.gateway.records.whyFull(), node.gateway.memory.whyFull()]).toEqual([cause, undefined]);
+    start(webhooks, 'another');
+    expect(node.lines.filter((line) => line.includes('refusing new jobs'))).toHaveLength(1);
+  });
+
+  test('a new latch gets a final refusal, and an existing one counts down', () => {
+    const { bench, early } = full();
+    new Caller(bench, 'other').call('acquire', 'order', 0);
+    expect(early.call('count-down', 'new', 'a', KEEP_MS)).toBe('LOCKD_OVERLOADED');
+    expect(lastError(early)?.slice(2)).toEqual(['not-applied', false]);
+    expect(early.call('count-down', 'shards', 'b', KEEP_MS)).toBe('ok');
+  });
+
+  test('a refused job that is sent again after later operations is refused again', () => {
+    const { bench, webhooks } = full();
+    const refused = webhooks.seq;
+    webhooks.call('acquire', 'order', 0);
+    webhooks.connection.say(['acquire', webhooks.session, refused, 0, 'again', 0, null, { onceKey: 'key' }]);
+    bench.turn();
+    expect(bench.node('n1').table.isTaken('again')).toBe(false);
+  });
+
+  test('a recorded job is answered with done, also after locks have taken the rest', () => {
+    const { bench, webhooks } = full();
+    new Caller(bench, 'greedy').fill();
+    expect(start(webhooks, 'job 0')).toBe('ok');
+    expect(webhooks.connection.all('ok').at(-1)?.[3]).toEqual({ done: true });
+  });
+
+  test('a run of a schedule stores its four records far beyond the budget, but no fifth', () => {
+    const { bench, early } = full();
+    bench.budgets.set('n2', BUDGET / 10);
+    bench.node('n1').follow();
+    for (const key of [...RUN_KEYS, ...RUN_KEYS]) expect(early.call('complete', 1, key, KEEP_MS)).toBe('ok');
+    expect(early.call('complete', 1, 'fifth', KEEP_MS)).toBe('LOCKD_OVERLOADED');
+  });
+
+  test('jobs are admitted again when records are gone', () => {
+    const { webhooks, node } = full();
+    for (let job = 0; job < 40; job++) webhooks.call('reset-completion', `job ${job}`, 'key', null);
+    expect(node.gateway.records.whyFull()).toBeUndefined();
+    expect(start(webhooks, 'new')).toBe('granted');
+  });
+});
+
+test('when locks have filled the memory, the refusal of a job does not blame records', () => {
+  const bench = new GatewayBench();
+  bench.budgets.set('n1', BUDGET);
+  bench.elect('n1');
+  const greedy = new Caller(bench, 'greedy');
+  greedy.fill();
+  start(greedy, 'job');
+  expect(lastError(greedy)?.[1]).toMatch(/new jobs .* in flight\. Release locks, or raise/);
+});
+
+describe('near the limit of completions', () => {
+  const NODES = ['n1', 'n2', 'n3'];
+  function withRoomFor(room: number, maxCompletions = 20) {
+    const bench = new GatewayBench(NODES, { limits: { ...TABLE_LIMITS, maxCompletions } });
+    const callers = NODES.map((node) => new Caller(bench, node, node)) as [Caller, Caller, Caller];
+    runJobs(new Caller(bench, 'filler'), maxCompletions - room);
+    return { bench, callers };
+  }
+
+  function burst(caller: Caller, count: number): void {
+    for (let job = 0; job < count; job++)
+      caller.send('acquire', `${caller.session}/${job}`, 0, null, { onceKey: 'key' });
+  }
+
+  /** Completes every job that has started, and returns the answers. */
+  function completeAll(callers: readonly Caller[]): unknown[] {
+    return callers.flatMap((caller) =>
+      caller.connection.all('granted').map((granted) => caller.call('complete', granted[2], 'key', KEEP_MS)),
+    );
+  }
+
+  test.each([0, 1, 2, 3, 10])('with room for %i, so many jobs of a burst at all nodes run and are recorded', (room) => {
+    const { bench, callers } = withRoomFor(room);
+    for (const caller of callers) burst(caller, 50);
+    bench.turn();
+    expect(completeAll(callers)).toEqual(Array(room).fill('ok'));
+    expect(lastError(callers[0])?.[1]).toMatch(/limit of 20 completions .* shorter `keep`$/);
+  });
+
+  test('jobs that a follower admits while it is behind the log are recorded', () => {
+    const { bench, callers } = withRoomFor(11, 400);
+    bench.node('n2').stop();
+    for (let job = 0; job < 20; job++) start(callers[0], `leader ${job}`);
+    burst(callers[1], 2);
+    bench.node('n2').resume();
+    bench.turn();
+    expect(completeAll(callers)).toEqual(Array(11).fill('ok'));
+  });
+
+  test('running and waiting jobs count on a restarted node that leads, until they end', () => {
+    const { bench, callers } = withRoomFor(2);
+    start(callers[0], 'shared');
+    expect(callers[0].call('acquire', 'shared', 60_000, null, { onceKey: 'other' })).toBe('waiting');
+    bench.start('n2');
+    bench.elect('n2');
+    const next = new Caller(bench, 'next', 'n2');
+    expect(start(next, 'third')).toBe('LOCKD_OVERLOADED');
+    expect(lastError(next)?.[1]).toContain('18 are stored, and 2 are reserved');
+    callers[0].call('cancel', 2);
+    expect(start(next, 'third')).toBe('granted');
+  });
+
+  test('a job that has re-entered its lock counts', () => {
+    const [caller] = withRoomFor(1).callers;
+    caller.call('acquire', 'outer', 0);
+    expect(caller.call('acquire', 'outer', 0, null, { onceKey: 'key', reenter: [1] })).toBe('granted');
+    expect(start(caller, 'other')).toBe('LOCKD_OVERLOADED');
+    expect(caller.call('complete', 2, 'key', KEEP_MS)).toBe('ok');
+  });
+
+  test('a new latch cannot take the room of a running job', () => {
+    const [caller] = withRoomFor(1).callers;
+    start(caller, 'last');
+    expect(caller.call('count-down', 'new', 'a', KEEP_MS)).toBe('LOCKD_LIMIT');
+    expect(caller.call('complete', 1, 'key', KEEP_MS)).toBe('ok');
+  });
+
+  test('a run of a schedule starts only if all its records fit', () => {
+    expect(withRoomFor(3).callers[0].call('acquire', 'nightly', 0, null, RUN)).toBe('LOCKD_OVERLOADED');
+    const [caller] = withRoomFor(12).callers;
+    expect(caller.call('acquire', 'nightly', 0, null, RUN)).toBe('granted');
+    for (let job = 0; job < 20; job++) start(caller, `other ${job}`);
+    for (const { 2: handle } of caller.connection.all('granted').slice(1))
+      caller.call('complete', handle, 'key', KEEP_MS);
+    for (const key of RUN_KEYS) expect(caller.call('complete', 1, key, KEEP_MS)).toBe('ok');
+  });
+});
