@@ -222,6 +222,7 @@ async function idleCosts(application: Application, { restMs, idleMs }: typeof FU
 }
 
 function gapTable(rows: readonly Row[]): Table {
+  const missed = rows.filter(({ longestMs, targetMs }) => longestMs > targetMs).map(({ name }) => name);
   return {
     title: 'Longest gap in grants',
     columns: ['event', 'longest gap ms', 'target ms', 'three voters after s', 'grants'],
@@ -234,6 +235,7 @@ function gapTable(rows: readonly Row[]): Table {
     ]),
     notes: [
       'Every process takes a lock of its own and one that all compete for, each with a pause of 20 ms between cycles. The gap is the longest time between two grants of any one name, so one stalled process is enough. A process stops using the shared name before it is killed.',
+      `The target is the longest gap that lockd aims for. It is no guarantee, and a miss does not fail the run. Missed: ${missed.join('; ') || 'none'}.`,
       'One more client held a lock throughout each event, and kept it. No two holders overlapped, and every fencing token was higher than the one before.',
       "Every instance starts with a new address and an empty data directory. A deploy replaces three, and waits for `cluster.settled()` and `close()`. Under PM2, `peers` is `'this-machine'`.",
       'All processes share this machine, so those that start compete with the voters for its cores. They load the bundle that users install.',
