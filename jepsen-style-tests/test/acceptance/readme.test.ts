@@ -69,7 +69,7 @@ describe('the README and the guides, as written', () => {
     const ports = await freePorts(6, new Random(process.pid * 31));
     // Only addresses and directory differ. Beside the package's own sources both imports mean what they mean to a user.
     const written = new Map(['7101', '7102', '7103', '7201', '7202', '7203'].map((port, at) => [port, `${ports[at]}`]));
-    const snippet = block(readPage('docs/guides/embedding.md'), 'js', 'createNode')
+    const snippet = block(readPage('docs/guides/create-node.md'), 'js', 'createNode')
       .replaceAll(/\b7[12]0[123]\b/g, (port) => written.get(port) as string)
       .replace('./data', directory);
     const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
