@@ -18,7 +18,7 @@ export interface CycleException {
 const cycleFilesMax = 3;
 
 /** Folders of the SDK. Each may import those after it. */
-const clientLayers = ['api', 'core', 'requests', 'session', 'connection', 'time', 'errors', 'protocol'].map(
+const clientLayers = ['api', 'core', 'requests', 'calls', 'session', 'connection', 'time', 'errors', 'protocol'].map(
   (name) => `packages/client/src/${name}/`,
 );
 

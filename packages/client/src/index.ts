@@ -1,13 +1,12 @@
 /** `@lockd/client`: the SDK. Start with {@link connect}. */
 // The declarations use AsyncDisposable, which the `lib` setting of many browser projects lacks.
 /// <reference lib="esnext.disposable" preserve="true" />
-export type { CallOptions } from './api/bounded-call.ts';
+export type { CallOptions, ForceOptions, RevokeOptions } from './api/call-options.ts';
 export { connect } from './api/connect.ts';
 export type { ConnectOptions } from './api/connect-options.ts';
 export type { CronJobOptions } from './api/cron-job.ts';
 export type { CandidateOptions, Election } from './api/election.ts';
 export { type EndpointsFunction, endpointsFrom } from './api/endpoints.ts';
-export type { ForceOptions, RevokeOptions } from './api/forced-call.ts';
 export type { HeldLock, HeldLockInfo, LockBody, LockState, ReleaseOptions } from './api/held-lock.ts';
 export type { KeyedAcquireOptions, KeyedLock, KeyedLocks } from './api/keyed-locks.ts';
 export type { Latch, LatchWaitOptions } from './api/latch.ts';

@@ -7,7 +7,7 @@ import type { Hold } from '../requests/hold.ts';
 import { firstWireName, type OwnHold, type RequestSpec } from '../requests/request-spec.ts';
 import { checkDuration, checkIsObject, checkSignal, shown } from './checks.ts';
 import type { CriticalSections } from './critical-sections.ts';
-import { askUntilAnswered } from './endless-wait.ts';
+import { askUntilAnswered, ResponseTimeout } from './endless-wait.ts';
 import { HeldLock } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
 import { checkOptions, warnOfLongWait } from './known-options.ts';
@@ -154,6 +154,10 @@ export class Acquiring {
         '`steal` with a duration waits for the holders: remove `wait: 0`, or use `steal: true` to steal immediately',
       );
     const isEndless = given.wait === Number.POSITIVE_INFINITY;
+    const timeout =
+      given.timeout === undefined
+        ? undefined
+        : new ResponseTimeout(this.#core.timers, checkDuration(given.timeout, '`timeout`', 1), onWaiting);
     let asked = given;
     const ask = (failure?: LockdError): Promise<Answer | undefined> => {
       // A request steals only once. Two clients that steal again after each loss would livelock.
@@ -171,17 +175,20 @@ export class Acquiring {
         wireNames,
         waitMs,
         isEndless,
-        answerMs: given.timeout === undefined ? undefined : checkDuration(given.timeout, '`timeout`', 1),
+        answerMs: timeout?.restMs,
         leaseMs: checkLease(given.lease),
         options: wireOptions(asked, extra === undefined && wire === undefined ? undefined : { ...extra, ...wire }),
         signal: checkSignal(given.signal),
         isInside,
         ownHold,
-        onWaiting,
+        onWaiting: timeout?.onWaiting ?? onWaiting,
       };
       return this.#core.request(spec, answers);
     };
-    return isEndless ? settledAs(askUntilAnswered(given.signal, ask), [given]) : ask();
+    // A try holds nothing once its session is lost, so it can use the rest of its timeout in the next one. A steal may
+    // have had an effect, and a re-entry has lost its lock.
+    const isRepeatable = waitMs === 0 && timeout !== undefined && given.steal !== true && !given.reentrant;
+    return isEndless || isRepeatable ? settledAs(askUntilAnswered(given.signal, ask, !isEndless), [given]) : ask();
   }
 
   /**
@@ -195,13 +202,14 @@ export class Acquiring {
     mayDeadlock: boolean,
     isPermit: boolean,
   ): CallerContext {
-    if (reentrant === undefined && (this.#holding.isEmpty || background === true)) return NO_CONTEXT;
+    const isReentrant = reentrant !== undefined && reentrant !== false;
+    if (!isReentrant && (this.#holding.isEmpty || background === true)) return NO_CONTEXT;
     const session = this.#core.session;
     const held = this.#holding.locks().flatMap((lock) => {
       const hold = HeldLock.holdOf(lock);
       return hold.session === session && lock.held ? [hold] : [];
     });
-    if (reentrant === undefined || reentrant === false) {
+    if (!isReentrant) {
       const deadlockAfterMs = this.#deadlockAfterMs;
       const names = typeof wireNames === 'string' ? [wireNames] : wireNames;
       const own = deadlockAfterMs === 0 ? [] : held.filter((hold) => names.some((each) => hold.isOn(each)));

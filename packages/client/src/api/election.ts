@@ -3,7 +3,7 @@ import { warnOnce } from '../errors/warnings.ts';
 import { type HolderInfo, LIMITS } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
-import type { CallOptions } from './bounded-call.ts';
+import type { CallOptions } from './call-options.ts';
 import type { LockBody } from './held-lock.ts';
 import type { AcquireLockOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
@@ -99,8 +99,8 @@ export class Election {
    */
   leader(options: CallOptions | undefined): Promise<HolderInfo | undefined>;
   leader(): Promise<HolderInfo | undefined>;
-  leader(options?: CallOptions): Promise<HolderInfo | undefined> {
-    return this.#parts.holder(options);
+  async leader(options?: CallOptions): Promise<HolderInfo | undefined> {
+    return await this.#parts.holder(options);
   }
 
   /**

@@ -11,13 +11,36 @@ const HAS_LEFT_QUEUE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'LOCKD_LOST',
 ]);
 
+/** The `timeout` of a call that may make several requests. It bounds only the first response to any of them. */
+export class ResponseTimeout {
+  /** Call this when a request has been queued. */
+  readonly onWaiting: () => void;
+  readonly #timers: Pick<TimerQueue, 'now'>;
+  #untilMs: number | undefined;
+
+  constructor(timers: Pick<TimerQueue, 'now'>, timeoutMs: number, onWaiting: (() => void) | undefined) {
+    this.#timers = timers;
+    this.#untilMs = timers.now().monotonicMs + timeoutMs;
+    this.onWaiting = () => {
+      this.#untilMs = undefined;
+      onWaiting?.();
+    };
+  }
+
+  /** The timeout of the next request. Undefined once there was a response. */
+  get restMs(): number | undefined {
+    return this.#untilMs === undefined ? undefined : Math.max(1, this.#untilMs - this.#timers.now().monotonicMs);
+  }
+}
+
 /**
  * Repeats the request, at the end of the queue, until it has a result or `signal` aborts. `ask` receives the last
- * failure.
+ * failure. A try is repeated only if its session was lost.
  */
 export async function askUntilAnswered<Result>(
   signal: AbortSignal | null | undefined,
   ask: (failure?: LockdError) => Promise<Result>,
+  isTry = false,
 ): Promise<Result> {
   for (let failure: LockdError | undefined; ; ) {
     try {
@@ -26,6 +49,7 @@ export async function askUntilAnswered<Result>(
       // The signal's reason may be the loss of another lock.
       if (signal?.aborted === true) throw signal.reason;
       if (!(error instanceof LockdError && error.retryable && HAS_LEFT_QUEUE.has(error.code))) throw error;
+      if (isTry && error.code !== 'LOCKD_SESSION_EXPIRED') throw error;
       failure = error;
     }
   }

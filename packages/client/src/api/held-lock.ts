@@ -1,3 +1,4 @@
+import type { CallType } from '../calls/table.ts';
 import { isReasonOf, rejection } from '../errors/deferred.ts';
 import { invalid, LockdError, type LockLost } from '../errors/errors.ts';
 import { isExpected } from '../errors/expected-errors.ts';
@@ -7,7 +8,7 @@ import type { Duration } from '../protocol/index.ts';
 import type { Hold } from '../requests/hold.ts';
 import type { Instant } from '../time/clock.ts';
 import { MIN_LEASE_MS } from '../time/lease-clock.ts';
-import { boundedOrRejected, type CallOptions } from './bounded-call.ts';
+import { type CallOptions, checkCallOptions } from './call-options.ts';
 import { checkDuration, shown } from './checks.ts';
 import { lossesFirst } from './public-calls.ts';
 
@@ -223,7 +224,8 @@ export class HeldLock implements AsyncDisposable {
       options = others;
     }
     this.#isLossReported = true;
-    const pending = this.#bounded(options, () => this.#hold.release());
+    const release = (): Promise<void> => this.#hold.release();
+    const pending = options === undefined ? release() : this.#call('release', options, release);
     const released: WatchedPromise<void> = new WatchedPromise((resolve, reject) => {
       pending.then(resolve, (error: unknown) => {
         this.#handleIfUnawaited(released, error, options);
@@ -263,7 +265,7 @@ export class HeldLock implements AsyncDisposable {
       throw invalid(
         `${JSON.stringify(this.name)} was acquired without \`lease\`: it is renewed automatically with its session, and there is nothing to extend`,
       );
-    return this.#whileHeld(options, (now) => this.#hold.extend(leaseMs, now));
+    return this.#whileHeld('extend', options, (now) => this.#hold.extend(leaseMs, now));
   }
 
   /**
@@ -273,7 +275,7 @@ export class HeldLock implements AsyncDisposable {
   upgrade(options: CallOptions | undefined): Promise<void>;
   upgrade(): Promise<void>;
   upgrade(options?: CallOptions): Promise<void> {
-    return this.#whileHeld(options, () => this.#hold.upgrade());
+    return this.#whileHeld('upgrade', options, () => this.#hold.upgrade());
   }
 
   /**
@@ -283,12 +285,14 @@ export class HeldLock implements AsyncDisposable {
    */
   downgrade(options: CallOptions | undefined): Promise<void>;
   downgrade(): Promise<void>;
-  async downgrade(options?: CallOptions): Promise<void> {
-    if (this.holdCount > 1) {
-      const message = `${JSON.stringify(this.name)} is shared by ${this.holdCount} acquires through \`reentrant\`: release all but one of them, then downgrade the lock`;
-      throw new LockdError('LOCKD_CONFLICT', message, { retryable: true, outcome: 'not-applied' });
-    }
-    return this.#whileHeld(options, () => this.#hold.downgrade());
+  downgrade(options?: CallOptions): Promise<void> {
+    return this.#whileHeld('downgrade', options, () => {
+      if (this.holdCount > 1) {
+        const message = `${JSON.stringify(this.name)} is shared by ${this.holdCount} acquires through \`reentrant\`: release all but one of them, then downgrade the lock`;
+        return rejection(new LockdError('LOCKD_CONFLICT', message, { retryable: true, outcome: 'not-applied' }));
+      }
+      return this.#hold.downgrade();
+    });
   }
 
   /**
@@ -323,14 +327,27 @@ export class HeldLock implements AsyncDisposable {
     return lock.#hold.hasBody;
   }
 
-  #bounded(options: CallOptions | undefined, call: () => Promise<void>): Promise<void> {
-    return options === undefined ? call() : boundedOrRejected(this.#hold.host, options, 'unknown', call);
+  /** Rejects instead of throwing if the options are invalid. */
+  #call(type: CallType, options: CallOptions | undefined, send: () => Promise<void>): Promise<void> {
+    const { host, root } = this.#hold;
+    try {
+      return host.calls.onHeldLock(type, send, {
+        ...checkCallOptions(options, host.isStrict),
+        names: root.spec.wireNames,
+      });
+    } catch (error) {
+      return rejection(error);
+    }
   }
 
-  #whileHeld(options: CallOptions | undefined, call: (now: Instant) => Promise<void>): Promise<void> {
-    const now = this.#hold.host.timers.now();
-    if (this.#hold.isHeld(now)) return this.#bounded(options, () => call(now));
-    this.#isLossReported = true;
-    return rejection(this.#hold.loss('not-applied', now) ?? this.#hold.releasedError());
+  #whileHeld(type: CallType, options: CallOptions | undefined, send: (now: Instant) => Promise<void>): Promise<void> {
+    // The lock may end while the call is held.
+    const sendIfHeld = (): Promise<void> => {
+      const now = this.#hold.host.timers.now();
+      if (this.#hold.isHeld(now)) return send(now);
+      this.#isLossReported = true;
+      return rejection(this.#hold.loss('not-applied', now) ?? this.#hold.releasedError());
+    };
+    return this.held ? this.#call(type, options, sendIfHeld) : sendIfHeld();
   }
 }

@@ -1,23 +1,16 @@
+import type { CallSpec } from '../calls/call.ts';
+import type { Fields } from '../calls/table.ts';
 import type { ClientCore } from '../core/client-core.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
 import { type Duration, type ErrorDetail, type KeyedGrant, type KeyedOptions, LIMITS } from '../protocol/index.ts';
 import { describeBlocker } from '../requests/blockers.ts';
-import type { KeyedCallSpec, KeyedResponse } from '../requests/keyed-calls.ts';
-import { CALL_OPTIONS, type CallOptions } from './bounded-call.ts';
+import { type CallOptions, checkCallOptions } from './call-options.ts';
 import { checkDuration, checkSignal } from './checks.ts';
 import type { Names } from './names.ts';
 import { checkNames, type Kinds } from './option-names.ts';
 import { checkWait, DEFAULT_WAIT_MS, wireOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { checkLimit } from './semaphore.ts';
-
-/** The node ends a wait. The client allows this much longer for that response, or `requestTimeout` if it is shorter. */
-const RESPONSE_MS = 1000;
-
-type Bounds = Omit<KeyedCallSpec, 'build'>;
-
-/** The release after a failed acquire has no timeout, because that acquire may be committed when an outage ends. */
-const CLEANUP: Bounds = { waitMs: 0, timeoutMs: Number.POSITIVE_INFINITY, signal: undefined, isCleanup: true };
 
 /** Options of `keyed.acquire`. */
 export interface KeyedAcquireOptions {
@@ -77,30 +70,24 @@ export interface KeyedLock {
   readonly slot?: number;
 }
 
-/** What keyed locks need of their client. */
-export interface KeyedParts {
-  readonly core: ClientCore;
-  readonly names: Names;
-  /** Throws LOCKD_CLOSED if the client accepts no new acquire. Otherwise returns whether a running body calls. */
-  readonly admit: () => boolean;
-}
-
 /**
  * Locks that belong to a secret key and a lease, not to this client. They outlive the client, and any client with the
  * key can extend or release them. Nothing renews them, and nothing notifies their holder of a loss.
  */
 export class KeyedLocks {
-  readonly #parts: KeyedParts;
+  readonly #core: ClientCore;
+  readonly #names: Names;
   /** The number of pending cleanups of each key. */
   readonly #cleanups = new Map<string, number>();
 
   static {
-    lossesFirst(KeyedLocks, (keyed) => keyed.#parts.core.timers);
+    lossesFirst(KeyedLocks, (keyed) => keyed.#core.timers);
   }
 
   /** @internal */
-  constructor(parts: KeyedParts) {
-    this.#parts = parts;
+  constructor(core: ClientCore, names: Names) {
+    this.#core = core;
+    this.#names = names;
   }
 
   /**
@@ -119,8 +106,8 @@ export class KeyedLocks {
    * ```
    */
   async acquire(name: string, options: KeyedAcquireOptions): Promise<KeyedLock> {
-    const { core, names, admit } = this.#parts;
-    const wireName = names.wire(name);
+    const core = this.#core;
+    const wireName = this.#names.wire(name);
     if (options?.lease === undefined)
       throw invalid("keyed.acquire(name, { lease }) needs a `lease`, like { lease: '10m' }");
     checkNames('keyed.acquire', ACQUIRE_OPTIONS, options, true);
@@ -133,26 +120,24 @@ export class KeyedLocks {
     const wire: KeyedOptions | null = wireOptions({ mode, metadata }, permits === undefined ? undefined : { permits });
     const isOwnKey = options.key === undefined;
     const key = isOwnKey ? core.random.secret() : checkKey(options.key);
-    const isInside = admit();
-    const isNameReleasing = core.backgroundReleases.barrier(wireName);
     try {
-      const response = await core.callKeyed({
-        build: (id, restMs) => ['keyed-acquire', id, [wireName], key, restMs, leaseMs, wire],
-        waitMs,
-        timeoutMs: waitMs === 0 ? core.requestTimeoutMs : waitMs + Math.min(core.requestTimeoutMs, RESPONSE_MS),
-        signal,
-        acquire: {
-          isInside,
+      return await this.#lock(
+        name,
+        key,
+        'keyed-acquire',
+        (restMs) => [[wireName], key, restMs, leaseMs, wire] as const,
+        {
+          names: wireName,
+          waitMs,
+          signal,
           // If a repeat overtook the cleanup of its key, that would release the lock which the caller has received.
-          isHeldBack: () => isNameReleasing?.() === true || this.#cleanups.has(key),
-          isReleasing: core.backgroundReleases.barrier(),
+          isHeldBack: () => this.#cleanups.has(key),
           onUncertain: () => {
             // A caller with its own key may repeat the call.
             if (isOwnKey || signal?.aborted === true) void this.#cleanUp(wireName, key);
           },
         },
-      });
-      return this.#lockOf(name, key, response);
+      );
     } catch (error) {
       if (!(error instanceof LockdError) || error.code !== 'LOCKD_BUSY' || error === signal?.reason) throw error;
       throw busyError(name, waitMs, error, core.session.id);
@@ -164,14 +149,16 @@ export class KeyedLocks {
    * that was acquired with this secret key has ended, or was never granted.
    */
   async extend(name: string, key: string, lease: Duration, options?: CallOptions): Promise<KeyedLock> {
-    const wireName = this.#parts.names.wire(name);
+    const wireName = this.#names.wire(name);
     checkKey(key);
     const leaseMs = checkKeyedLease(lease);
-    const response = await this.#parts.core.callKeyed({
-      build: (id) => ['keyed-extend', id, [wireName], key, leaseMs],
-      ...this.#boundsOf(options),
-    });
-    return this.#lockOf(name, key, response);
+    return await this.#lock(
+      name,
+      key,
+      'keyed-extend',
+      () => [[wireName], key, leaseMs] as const,
+      checkCallOptions(options, true),
+    );
   }
 
   /**
@@ -185,34 +172,42 @@ export class KeyedLocks {
    * ```
    */
   async release(name: string, key: string, options?: CallOptions): Promise<boolean> {
-    const { value } = await this.#release(this.#parts.names.wire(name), checkKey(key), this.#boundsOf(options));
+    const fields = [[this.#names.wire(name)], checkKey(key)] as const;
+    const value = await this.#core.calls.call('keyed-release', fields, checkCallOptions(options, true));
     return (value as { readonly released: boolean }).released;
   }
 
-  /** Releases what a failed acquire may have been granted. Never rejects. */
+  /**
+   * Releases what a failed acquire may have been granted. It has no timeout, because that acquire may be committed when
+   * an outage ends. Never rejects.
+   */
   async #cleanUp(wireName: string, key: string): Promise<void> {
     const cleanups = this.#cleanups;
     cleanups.set(key, (cleanups.get(key) ?? 0) + 1);
-    await this.#release(wireName, key, CLEANUP).catch(() => {});
+    await this.#core.calls.call('keyed-release', [[wireName], key], { isCleanup: true }).catch(() => {});
     const count = (cleanups.get(key) ?? 0) - 1;
     if (count > 0) cleanups.set(key, count);
     else cleanups.delete(key);
-    const { core } = this.#parts;
-    if (core.keyed.hasUnsent) core.flushSoon();
+    this.#core.calls.resume();
   }
 
-  #release(wireName: string, key: string, bounds: Bounds): Promise<KeyedResponse> {
-    return this.#parts.core.callKeyed({ build: (id) => ['keyed-release', id, [wireName], key], ...bounds });
-  }
-
-  #boundsOf(options: CallOptions | undefined): Bounds {
-    checkNames(undefined, CALL_OPTIONS, options, true);
-    const { timeout = this.#parts.core.requestTimeoutMs, signal } = options ?? {};
-    return { waitMs: 0, timeoutMs: checkDuration(timeout, '`timeout`', 1), signal: checkSignal(signal) };
-  }
-
-  #lockOf(name: string, key: string, { value, sentAfterMs }: KeyedResponse): KeyedLock {
-    const { prefix, connector } = this.#parts.core;
+  /** Makes a call whose response is a grant. */
+  async #lock<Type extends 'keyed-acquire' | 'keyed-extend'>(
+    name: string,
+    key: string,
+    type: Type,
+    fields: (restOfWaitMs: number) => Fields<Type>,
+    spec: CallSpec,
+  ): Promise<KeyedLock> {
+    const { prefix, connector, calls } = this.#core;
+    let sentAfterMs = 0;
+    const value = await calls.call(type, fields, {
+      ...spec,
+      onResponse: (_value, afterMs) => {
+        sentAfterMs = afterMs;
+        return undefined;
+      },
+    });
     const { token, validMs, slot } = value as KeyedGrant;
     connector.saw(token);
     return {

@@ -1,10 +1,10 @@
 /** The options that each call has. */
 
 import { warnOnce } from '../errors/warnings.ts';
-import { CALL_OPTIONS } from './bounded-call.ts';
+import type { ForceOptions, RevokeOptions } from './call-options.ts';
+import { CALL_OPTIONS } from './call-options.ts';
 import type { ConnectOptions } from './connect-options.ts';
 import type { CronJobOptions } from './cron-job.ts';
-import type { ForceOptions, RevokeOptions } from './forced-call.ts';
 import { checkNames, type Kind, type Kinds } from './option-names.ts';
 import type { AcquireLockOptions, OnceOptions } from './options.ts';
 import type { CloseOptions } from './shutdown.ts';

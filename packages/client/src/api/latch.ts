@@ -1,7 +1,6 @@
 import type { Duration } from '../protocol/index.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
-import type { CallOptions } from './bounded-call.ts';
-import type { ForceOptions } from './forced-call.ts';
+import type { CallOptions, ForceOptions } from './call-options.ts';
 import { lossesFirst } from './public-calls.ts';
 
 /** What a latch needs of its client. */
@@ -63,15 +62,15 @@ export class Latch {
   /**
    * Resolves when the latch is open. Rejects with LOCKD_WAIT_TIMEOUT after `wait`, or with LOCKD_BUSY if `wait` is 0.
    */
-  wait(options?: LatchWaitOptions): Promise<void> {
-    return this.#parts.wait(options);
+  async wait(options?: LatchWaitOptions): Promise<void> {
+    await this.#parts.wait(options);
   }
 
   /**
    * Undoes all `countDown` calls, so that the latch is closed. Current waiters keep waiting. Resolves with true if the
    * latch had counted anything. Since 0.3.
    */
-  reset(options?: ForceOptions): Promise<boolean> {
-    return this.#parts.reset(options);
+  async reset(options?: ForceOptions): Promise<boolean> {
+    return await this.#parts.reset(options);
   }
 }

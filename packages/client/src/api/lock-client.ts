@@ -13,20 +13,25 @@ import {
 } from '../protocol/index.ts';
 import type { ClientEvents } from '../session/events.ts';
 import { Acquiring } from './acquiring.ts';
-import { boundedCall, type CallOptions } from './bounded-call.ts';
-import { checkDuration, checkIsObject, checkMetadata, checkName, checkSignal } from './checks.ts';
+import {
+  auditMetadataOf,
+  boundsOf,
+  type CallOptions,
+  checkCallOptions,
+  type ForceOptions,
+  type RevokeOptions,
+} from './call-options.ts';
+import { checkDuration, checkIsObject, checkName, checkSignal } from './checks.ts';
 import { CriticalSections } from './critical-sections.ts';
 import { type CronJobOptions, rememberedFor, warnOfKey } from './cron-job.ts';
 import { Election } from './election.ts';
 import { withinWait } from './endless-wait.ts';
-import { type ForceOptions, forcedCall, type RevokeOptions } from './forced-call.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
 import { KeyedLocks } from './keyed-locks.ts';
 import { checkOptions } from './known-options.ts';
 import { Latch } from './latch.ts';
 import { Names } from './names.ts';
-import { operationCall, repeatableCall } from './operation-call.ts';
 import { type AcquireLockOptions, DEFAULT_SESSION_TTL_MS, type OnceOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { REDIS_PORT, RedisPort } from './redis-port.ts';
@@ -47,10 +52,14 @@ export type OnceResult<Value> =
 /** Covers a holder with the default session TTL. */
 const DEFAULT_REVOKE_DELAY_MS = withGrace(DEFAULT_SESSION_TTL_MS);
 const DEFAULT_KEEP_MS = 24 * 3600 * 1000;
-const RELEASE_POLL_MS = 50;
 
 function checkKeep(keep: Duration | undefined): number {
   return keep === undefined ? DEFAULT_KEEP_MS : checkDuration(keep, '`keep`', 1, LIMITS.maxKeepMs);
+}
+
+/** Returns whether the target of a forced operation existed. */
+function existed(response: unknown): boolean {
+  return (response as { readonly existed: boolean }).existed;
 }
 
 export interface LockClientSettings {
@@ -99,16 +108,12 @@ export class LockClient implements AsyncDisposable {
       shutdown: this.#shutdown,
       deadlockAfterMs: settings.deadlockAfterMs,
     });
-    this.keyed = new KeyedLocks({
-      core,
-      names: this.#names,
-      admit: () => {
-        this.#shutdown.refuseFromOutside();
-        return this.#sections.isInside;
-      },
-    });
-    const redisPort = new RedisPort(core, this.#names, () => this.#shutdown.refuseFromOutside());
-    Object.defineProperty(this, REDIS_PORT, { value: redisPort });
+    core.calls.checkCaller = () => {
+      this.#shutdown.refuseFromOutside();
+      return this.#sections.isInside;
+    };
+    this.keyed = new KeyedLocks(core, this.#names);
+    Object.defineProperty(this, REDIS_PORT, { value: new RedisPort(core, this.#names) });
     Object.defineProperty(this, MAY_MOVE, { value: () => core.mayMove });
     this.locks = new WebLocks({
       timers: core.timers,
@@ -260,10 +265,8 @@ export class LockClient implements AsyncDisposable {
         this.#acquiring.permits(TRY, name, permits, acquireOptions) as Promise<TryResult>,
       run: (acquired, body) => this.#sections.run(acquired, body, this.#awaitsRelease),
       setLimit: async (newLimit, callOptions) => {
-        this.#shutdown.refuseFromOutside();
-        await operationCall(this.#core, callOptions, (operate) =>
-          operate((session, seq, acked) => ['set-limit', session, seq, acked, canonical, newLimit]),
-        );
+        const bounds = checkCallOptions(callOptions, this.#core.isStrict);
+        await this.#core.calls.call('set-limit', [canonical, newLimit], { ...bounds, names: canonical });
       },
     });
   }
@@ -296,25 +299,16 @@ export class LockClient implements AsyncDisposable {
       timers: this.#core.timers,
       count: async (given, options) => {
         const key = checkName(given, 'a key');
-        this.#shutdown.refuseFromOutside();
-        const answer = await repeatableCall(this.#core, options, (operate) => {
-          this.#core.requireLevel(2, 'a latch');
-          return operate((session, seq, acked) => ['count-down', session, seq, acked, canonical, key, keepMs]);
-        });
+        const bounds = checkCallOptions(options, this.#core.isStrict);
+        const answer = await this.#core.calls.call('count-down', [canonical, key, keepMs], bounds);
         return (answer as { readonly counted: number }).counted;
       },
       reset: async (options) => {
         checkIsObject(options, "{ metadata: { reason: 'rerun' } }");
         checkOptions('latch.reset', options, true);
-        this.#shutdown.refuseFromOutside();
-        return forcedCall(this.#core, 'resetting a latch', options, (session, seq, acked, metadata) => [
-          'reset-latch',
-          session,
-          seq,
-          acked,
-          canonical,
-          metadata,
-        ]);
+        return existed(
+          await this.#core.calls.call('reset-latch', [canonical, auditMetadataOf(options)], boundsOf(options)),
+        );
       },
       wait: async (options) => {
         checkIsObject(options, "{ wait: '1h' }");
@@ -403,7 +397,7 @@ export class LockClient implements AsyncDisposable {
     const value = await this.#sections.within(lock, async () => {
       const result = await jobs.run(enclosing, lock, body);
       try {
-        await this.#core.operate((session, seq, acked) => ['complete', session, seq, acked, lock.handle, key, keepMs]);
+        await this.#core.calls.call('complete', [lock.handle, key, keepMs]);
       } catch (error) {
         // Report a loss, because a retryable error would make the caller run the job twice.
         if (error instanceof LockdError && error.code === 'LOCKD_NOT_HELD') HeldLock.holdOf(lock).lose('unknown');
@@ -448,17 +442,8 @@ export class LockClient implements AsyncDisposable {
   async resetCompletion(name: string, key: string, options?: ForceOptions): Promise<boolean> {
     checkIsObject(options, "{ metadata: { reason: 'rerun' } }");
     checkOptions('resetCompletion', options, true);
-    const [canonical, canonicalKey] = [this.#names.wire(name), checkName(key, 'a key')];
-    this.#shutdown.refuseFromOutside();
-    return forcedCall(this.#core, 'resetting a completion', options, (session, seq, acked, metadata) => [
-      'reset-completion',
-      session,
-      seq,
-      acked,
-      canonical,
-      canonicalKey,
-      metadata,
-    ]);
+    const fields = [this.#names.wire(name), checkName(key, 'a key'), auditMetadataOf(options)] as const;
+    return existed(await this.#core.calls.call('reset-completion', fields, boundsOf(options)));
   }
 
   /**
@@ -482,19 +467,9 @@ export class LockClient implements AsyncDisposable {
     const canonical = this.#names.wire(name);
     if (![holder?.session, holder?.handle].every((number) => Number.isSafeInteger(number) && number >= 0))
       throw invalid('revokePermit(name, holder) needs a holder from `inspect`, with its `session` and `handle`');
-    const target = [holder.session, holder.handle] as const;
     const delayMs = checkDuration(options?.lockDelay ?? DEFAULT_REVOKE_DELAY_MS, '`lockDelay`', 0);
-    this.#shutdown.refuseFromOutside();
-    return forcedCall(this.#core, 'revoking a permit', options, (session, seq, acked, metadata) => [
-      'revoke-permit',
-      session,
-      seq,
-      acked,
-      canonical,
-      ...target,
-      delayMs,
-      metadata,
-    ]);
+    const fields = [canonical, holder.session, holder.handle, delayMs, auditMetadataOf(options)] as const;
+    return existed(await this.#core.calls.call('revoke-permit', fields, { ...boundsOf(options), names: canonical }));
   }
 
   /**
@@ -510,7 +485,7 @@ export class LockClient implements AsyncDisposable {
   inspect(name: string): Promise<NameInfo>;
   async inspect(name: string, options?: CallOptions): Promise<NameInfo> {
     const canonical = this.#names.wire(name);
-    const value = await this.#read(options, (id) => ['inspect', id, canonical]);
+    const value = await this.#core.calls.call('inspect', [canonical], checkCallOptions(options, this.#core.isStrict));
     return value === null || value === undefined
       ? { name, kind: 'lock', limit: null, holders: [], waiters: [], holderCount: 0, waiterCount: 0, index: 0 }
       : this.#names.info(value);
@@ -544,8 +519,7 @@ export class LockClient implements AsyncDisposable {
     checkIsObject(options, '{ signal }');
     checkOptions(scope === 'all' ? 'watch' : 'observe', options, true);
     return new WatchIterator({
-      watches: this.#core.watches,
-      timers: this.#core.timers,
+      core: this.#core,
       name: this.#names.wire(name),
       scope,
       signal: checkSignal(options?.signal),
@@ -570,7 +544,7 @@ export class LockClient implements AsyncDisposable {
     options: { readonly limit?: number; readonly after?: string } & CallOptions = {},
   ): Promise<NameInfo[]> {
     checkOptions('list', options, this.#core.isStrict);
-    const { timeout, signal } = options;
+    const bounds = boundsOf(options);
     const limit = options.limit ?? LIMITS.maxRowsPerList;
     if (!Number.isSafeInteger(limit) || limit < 0) throw invalid('`limit` must be a non-negative integer');
     if (typeof prefix !== 'string')
@@ -580,8 +554,7 @@ export class LockClient implements AsyncDisposable {
     let after: string | null = options.after === undefined ? null : this.#names.wire(options.after);
     while (rows.length < limit) {
       const pageLimit: number = Math.min(limit - rows.length, LIMITS.maxRowsPerList);
-      const from: string | null = after;
-      const page = await this.#read({ timeout, signal }, (id) => ['list', id, canonicalPrefix, pageLimit, from]);
+      const page: unknown = await this.#core.calls.call('list', [canonicalPrefix, pageLimit, after], bounds);
       if (!Array.isArray(page))
         throw new LockdError('LOCKD_PROTOCOL', 'the response to `list` is not an array', {
           retryable: false,
@@ -605,30 +578,24 @@ export class LockClient implements AsyncDisposable {
   async unreserve(name: string, options?: ForceOptions): Promise<number> {
     checkOptions('unreserve', options, this.#core.isStrict);
     const canonical = this.#names.wire(name);
-    const metadata = options?.metadata === undefined ? null : checkMetadata(options.metadata);
-    this.#shutdown.refuseFromOutside();
     let total = 0;
-    const isReleasing = this.#core.backgroundReleases.barrier(canonical);
-    return repeatableCall(this.#core, { timeout: options?.timeout, signal: options?.signal }, async (operate) => {
-      this.#core.requireLevel(2, 'unreserve');
-      for (;;) {
-        const answer = await operate((session, seq, acked) => ['unreserve', session, seq, acked, canonical, metadata]);
-        const { ended, isMore } = answer as { readonly ended: number; readonly isMore: boolean };
+    await this.#core.calls.call('unreserve', [canonical, auditMetadataOf(options)], {
+      ...boundsOf(options),
+      names: canonical,
+      onResponse: (value) => {
+        const { ended, isMore } = value as { readonly ended: number; readonly isMore: boolean };
         total += ended;
-        if (!isMore && isReleasing?.() !== true) return total;
-        // A background release is being retried, and may leave a reservation.
-        while (isReleasing?.() === true) await this.#core.pause(RELEASE_POLL_MS);
-      }
+        return isMore ? 'more' : undefined;
+      },
     });
+    return total;
   }
 
   /** Resolves with the status of the connected node and its view of the cluster. */
   status(options: CallOptions | undefined): Promise<NodeStatus>;
   status(): Promise<NodeStatus>;
   async status(options?: CallOptions): Promise<NodeStatus> {
-    this.#shutdown.refuseFromOutside();
-    const answer = boundedCall(this.#core, options, 'not-applied', () => this.#core.query((id) => ['status', id]));
-    return (await answer) as NodeStatus;
+    return (await this.#core.calls.call('status', [], checkCallOptions(options, this.#core.isStrict))) as NodeStatus;
   }
 
   /**
@@ -687,10 +654,5 @@ export class LockClient implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
-  }
-
-  async #read(options: CallOptions | undefined, build: Parameters<ClientCore['read']>[0]): Promise<unknown> {
-    this.#shutdown.refuseFromOutside();
-    return boundedCall(this.#core, options, 'not-applied', () => this.#core.read(build));
   }
 }

@@ -1,7 +1,7 @@
 import { invalid, LockdError } from '../errors/errors.ts';
 import { LIMITS } from '../protocol/index.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
-import type { CallOptions } from './bounded-call.ts';
+import type { CallOptions } from './call-options.ts';
 import type { HeldLock } from './held-lock.ts';
 import type { AcquireLockOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';

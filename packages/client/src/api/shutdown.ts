@@ -97,8 +97,7 @@ export class Shutdown {
     for (const request of this.#core.requests())
       if (!request.spec.isInside && !(isDrained && request.isReentry))
         request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
-    this.#core.keyed.cancelAcquires(true);
-    this.#core.watches.end(true);
+    this.#core.calls.drain();
     // Leaders run until they are asked to stop, so waiting for them would use up the whole drain time.
     this.#sections.jobs.stopTerms(this.#sections.leading, isDrained);
   }
@@ -125,7 +124,7 @@ export class Shutdown {
     this.#endStage();
     this.#stage = 'stopping';
     this.#stoppedAtMs = now.monotonicMs;
-    this.#core.watches.end(false);
+    this.#core.calls.endWatches();
     this.#sections.jobs.endDrain();
     if (this.#isForced || !this.#isBusy(now)) {
       this.#finish(now);

@@ -1,11 +1,9 @@
-import { type AbortTarget, offAbort, onAbort } from '../errors/abort-relay.ts';
+import type { ClientCore } from '../core/client-core.ts';
 import { Deferred } from '../errors/deferred.ts';
-import { closedError } from '../errors/errors.ts';
+import { closedError, LockdError } from '../errors/errors.ts';
 import { countAsHandled } from '../errors/expected-errors.ts';
-import type { NameInfo, WatchScope } from '../protocol/index.ts';
-import type { Watches } from '../requests/watches.ts';
+import type { NameInfo, WatchResult, WatchScope } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
-import type { TimerQueue } from '../time/timer-queue.ts';
 
 /** Options of `watch` and `observe`. */
 export interface WatchOptions {
@@ -18,8 +16,7 @@ export interface WatchOptions {
 }
 
 export interface WatchParts<Value> {
-  readonly watches: Watches;
-  readonly timers: Pick<TimerQueue, 'enforceNow'>;
+  readonly core: ClientCore;
   /** In its wire form. */
   readonly name: string;
   readonly scope: WatchScope;
@@ -51,7 +48,7 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
 
   constructor(parts: WatchParts<Value>) {
     this.#parts = parts;
-    this.#isTooLate = parts.watches.hasEnded(parts.mayDrain());
+    this.#isTooLate = parts.core.calls.endsWatch(parts.mayDrain());
   }
 
   [Symbol.asyncIterator](): this {
@@ -59,7 +56,7 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
   }
 
   next(): Promise<IteratorResult<Value, undefined>> {
-    this.#parts.timers.enforceNow();
+    this.#parts.core.timers.enforceNow();
     if (this.#isOver) return Promise.resolve(DONE);
     this.#isInside = this.#parts.mayDrain();
     const interruptJobs = this.#parts.interrupter();
@@ -69,44 +66,47 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
   }
 
   return(): Promise<IteratorResult<Value, undefined>> {
-    this.#parts.timers.enforceNow();
+    this.#parts.core.timers.enforceNow();
     this.#end();
     return Promise.resolve(DONE);
   }
 
   #request(): void {
-    const { watches, name, scope, signal } = this.#parts;
-    if (signal?.aborted === true) this.#abortTarget.onAbort();
+    const { core, name, scope, signal } = this.#parts;
     // As in `Election.run`: a catch-and-retry loop must not starve timers and sockets.
-    else if (this.#isTooLate) realClock.endOfTurn(() => this.#fail(closedError('not-applied')));
-    else {
-      if (signal !== undefined) onAbort(signal, this.#abortTarget);
-      this.#cancelRequest = watches.add({
-        name,
-        scope,
-        version: this.#version,
-        isInside: this.#isInside,
-        answered: ({ version, state }) => this.#deliver(version, state),
-        failed: (error) => this.#fail(error),
-        ended: () => {
-          for (const call of this.#calls) call.interruptJobs();
-          this.#end();
-        },
-      });
+    if (this.#isTooLate && signal?.aborted !== true) {
+      realClock.endOfTurn(() => this.#fail(closedError('not-applied')));
+      return;
     }
+    this.#cancelRequest = core.calls.watch(
+      [name, this.#version, scope],
+      { names: name, signal, isInside: this.#isInside, onResponse: (value) => this.#check(value) },
+      { resolve: (value) => this.#deliver(value as WatchResult), fail: (error) => this.#requestFailed(error) },
+    );
   }
 
-  readonly #abortTarget: AbortTarget = {
-    onAbort: () => {
-      this.#parts.timers.enforceNow();
+  /** Throws if the response is malformed. */
+  #check(value: unknown): undefined {
+    const { version, state } = (value ?? {}) as Partial<WatchResult>;
+    if (typeof version !== 'string' || state === undefined || !Number.isSafeInteger(state?.index))
+      throw new Error('the response to `watch` has no version or no index');
+    // The client then rejects a cluster that lacks this entry, so that no later state is older.
+    this.#parts.core.connector.saw(state.index);
+  }
+
+  #requestFailed(error: unknown): void {
+    const { signal } = this.#parts;
+    if (signal?.aborted === true) {
       // The caller aborted the call, so an unhandled rejection is not worth reporting.
       for (const call of this.#calls) countAsHandled(call.promise);
-      this.#fail(this.#parts.signal?.reason);
-    },
-  };
+      this.#fail(signal.reason);
+    } else if (error instanceof LockdError && error.code === 'LOCKD_CLOSED') {
+      for (const call of this.#calls) call.interruptJobs();
+      this.#end();
+    } else this.#fail(error);
+  }
 
-  #deliver(version: string, state: NameInfo): void {
-    offAbort(this.#parts.signal, this.#abortTarget);
+  #deliver({ version, state }: WatchResult): void {
     this.#version = version;
     try {
       const value = this.#parts.convert(state);
@@ -125,7 +125,6 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
   #end(): void {
     this.#isOver = true;
     this.#cancelRequest?.();
-    offAbort(this.#parts.signal, this.#abortTarget);
     for (const call of this.#calls.splice(0)) call.resolve(DONE);
   }
 }

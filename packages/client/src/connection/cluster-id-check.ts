@@ -1,4 +1,3 @@
-import { Deferred } from '../errors/deferred.ts';
 import { LockdError } from '../errors/errors.ts';
 import { type Hello, PROTOCOL_VERSION, type Welcome, withoutSecrets } from '../protocol/index.ts';
 import type { Clock, Instant } from '../time/clock.ts';
@@ -53,7 +52,6 @@ export class ClusterIdCheck implements LinkOwner {
   #timeoutAtMs: number | undefined;
   #isSessionOpen = false;
   #state: 'asking' | 'one cluster' | 'over' = 'asking';
-  readonly #decision: Deferred<void> = new Deferred<void>();
   #refusal: LockdError | undefined;
 
   constructor(
@@ -74,11 +72,6 @@ export class ClusterIdCheck implements LinkOwner {
     if (this.#timeoutAtMs !== undefined) return;
     this.#unasked = endpoints.filter((each) => !this.#endpoints.includes(each) || this.#unasked.includes(each));
     this.#endpoints = endpoints;
-  }
-
-  /** Resolves when the check has passed, or has failed and set `refusal`. */
-  get decided(): Promise<void> {
-    return this.#decision.promise;
   }
 
   get isDecided(): boolean {
@@ -125,7 +118,6 @@ export class ClusterIdCheck implements LinkOwner {
 
   stop(): void {
     this.#state = 'over';
-    this.#decision.resolve();
     for (const link of this.#asked) link.leave();
     this.#asked = [];
   }
@@ -167,7 +159,6 @@ export class ClusterIdCheck implements LinkOwner {
   #decide(): void {
     if (this.#state !== 'asking') return;
     this.#state = 'one cluster';
-    this.#decision.resolve();
     this.#owner.onOneCluster();
   }
 

@@ -1,3 +1,5 @@
+import { CallPipeline } from '../calls/pipeline.ts';
+import { CALLS } from '../calls/table.ts';
 import { ClusterIdCheck } from '../connection/cluster-id-check.ts';
 import { Connector, type ConnectorOptions } from '../connection/connector.ts';
 import { LeaderRouting } from '../connection/leader-routing.ts';
@@ -10,31 +12,23 @@ import {
   closedError,
   LockdError,
   noQuorumError,
-  overloadedError,
   type Refusal,
   refusalError,
   unacknowledgedError,
   unauthorizedError,
-  unsupportedError,
 } from '../errors/errors.ts';
 import { countAsHandled } from '../errors/expected-errors.ts';
 import { warnOf } from '../errors/warnings.ts';
 import { type ClientMessage, type OpenOptions, type Outcome, type ServerMessage } from '../protocol/index.ts';
 import type { Answers } from '../requests/answers.ts';
-import { BackgroundReleases } from '../requests/background-releases.ts';
 import { Blockers } from '../requests/blockers.ts';
 import { traceWait } from '../requests/diagnostics-channels.ts';
-import { EarlyCalls } from '../requests/early-calls.ts';
 import type { Hold } from '../requests/hold.ts';
-import { KEYED_LEVEL, type KeyedCallSpec, KeyedCalls, type KeyedResponse } from '../requests/keyed-calls.ts';
 import { LockRequest } from '../requests/lock-request.ts';
-import { Queries } from '../requests/queries.ts';
 import { ReleaseTimeout } from '../requests/release-timeout.ts';
 import type { RequestHost } from '../requests/request-host.ts';
 import { newestFeature, type RequestSpec } from '../requests/request-spec.ts';
-import { WATCH_LEVEL, Watches } from '../requests/watches.ts';
 import { Emitter } from '../session/events.ts';
-import { PlainOperation } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
 import { SessionManager, STALL_MS } from '../session/session-manager.ts';
 import type { Clock, Instant } from '../time/clock.ts';
@@ -71,28 +65,26 @@ export interface CoreParts {
 }
 
 /**
- * The core of a client. It turns calls into operations, sends them in one frame per event-loop turn, and dispatches the
- * responses. `Connector` manages connections, `SessionManager` sessions, and `TimerQueue` deadlines.
+ * The core of a client. It sends all requests of an event-loop turn in one frame, and dispatches the responses.
+ * `CallPipeline` manages calls, `Connector` connections, `SessionManager` sessions, and `TimerQueue` deadlines.
  */
 export class ClientCore implements RequestHost {
   readonly events: Emitter;
   readonly timers: TimerQueue;
   readonly connector: Connector;
   readonly releaseTimeout: ReleaseTimeout;
-  readonly backgroundReleases: BackgroundReleases = new BackgroundReleases();
   readonly random: Random;
-  readonly keyed: KeyedCalls = new KeyedCalls(this);
-  readonly watches: Watches = new Watches(this);
+  readonly calls: CallPipeline = new CallPipeline(this);
   readonly keepContext: KeepContext;
-  readonly blockers: Blockers = new Blockers((build) => this.query(build));
-  earlyCalls: EarlyCalls | undefined;
+  readonly blockers: Blockers = new Blockers((wireName) => this.calls.read('inspect', [wireName]));
+  /** False until a client that connects in the background has a session, and has checked its endpoints. */
+  isReady = true;
 
   readonly #options: CoreOptions;
   readonly #transport: UnrefTransport;
   readonly #clock: Clock;
   readonly #routing: LeaderRouting;
   readonly #sessionManager: SessionManager;
-  readonly #queries: Queries;
   readonly #incoming: IncomingMessages;
   /** Checks that all endpoints belong to one cluster. Undefined if `clusterId` was given, or there is one endpoint. */
   readonly #clusterIdCheck: ClusterIdCheck | undefined;
@@ -132,7 +124,6 @@ export class ClientCore implements RequestHost {
     });
     this.connector.ttlMs = options.ttlMs;
     this.#sessionManager = new SessionManager(this, options, parts.random);
-    this.#queries = new Queries(options, this.timers);
     this.releaseTimeout = new ReleaseTimeout(options, this.timers);
     this.#incoming = new IncomingMessages(this, {
       timers: this.timers,
@@ -140,9 +131,7 @@ export class ClientCore implements RequestHost {
       connector: this.connector,
       routing: this.#routing,
       sessionManager: this.#sessionManager,
-      queries: this.#queries,
-      keyed: this.keyed,
-      watches: this.watches,
+      calls: this.calls,
     });
     if (options.clusterId === undefined && (options.endpoints.length > 1 || options.resolveEndpoints !== undefined))
       this.#clusterIdCheck = new ClusterIdCheck(this, options, { clock: parts.clock, transport: this.#transport });
@@ -195,7 +184,7 @@ export class ClientCore implements RequestHost {
 
   /** Starts to connect, and never gives up. Calls wait until the client is ready, each within its own deadline. */
   connectInBackground(): void {
-    this.earlyCalls = new EarlyCalls(this.#options);
+    this.isReady = false;
     // A client that only campaigns in an election has no call that would report a wrong address.
     const warn = (): void => warnOf(this.#noSession(), 'The client keeps trying.');
     if (this.isOnRealTime) this.#cancelConnectWarning = this.#clock.after(this.#options.connectTimeoutMs, warn, false);
@@ -209,32 +198,19 @@ export class ClientCore implements RequestHost {
     );
   }
 
-  /** Resumes the early calls if the client has become ready. */
   #checkReady(): void {
-    const { earlyCalls } = this;
-    if (earlyCalls === undefined || !this.hasSession || !this.isOneCluster) return;
-    this.earlyCalls = undefined;
+    if (this.isReady || !this.hasSession || !this.isOneCluster) return;
+    this.isReady = true;
     this.#failUnsupported();
-    earlyCalls.end();
   }
 
   /** Fails the calls that were made before the level of this cluster was known, and need a higher one. */
   #failUnsupported(): void {
     for (const request of this.requests()) {
-      const error = this.#unsupportedIn(request.spec);
+      const error = this.calls.levelError(newestFeature(request.spec));
       if (error !== undefined) request.cancel(error);
     }
-    if (this.level < KEYED_LEVEL) this.keyed.failAll(this.#keyedUnsupported());
-  }
-
-  #unsupportedIn(spec: RequestSpec): unknown {
-    const feature = newestFeature(spec);
-    try {
-      if (feature !== undefined) this.requireLevel(...feature);
-      return undefined;
-    } catch (error) {
-      return error;
-    }
+    this.calls.failUnsupported();
   }
 
   /** Stops the connections from keeping the process alive. The timer does so while anything is pending. */
@@ -249,84 +225,30 @@ export class ClientCore implements RequestHost {
    * the signal's reason without sending.
    */
   request<Answer>(spec: RequestSpec, answers: Answers<Answer>): Promise<Answer | undefined> {
-    if (this.#isClosing) return rejection(closedError('not-applied'));
-    if (spec.signal?.aborted === true) {
-      const aborted = rejection(spec.signal.reason);
-      countAsHandled(aborted);
-      return aborted;
-    }
-    if (this.#clusterIdCheck?.refusal !== undefined) return rejection(this.#clusterIdCheck.refusal);
-    const unsupported = this.earlyCalls === undefined ? this.#unsupportedIn(spec) : undefined;
-    if (unsupported !== undefined) return rejection(unsupported);
     const { session } = this;
-    const { maxPending, requestTimeoutMs } = this.#options;
-    if (session.queuedCount >= maxPending) {
-      const message = `${maxPending} operations of this client are queued for sending: slow down, or wait for earlier ones`;
-      return rejection(overloadedError(message));
+    try {
+      this.calls.admit(CALLS.acquire, spec.signal, session.queuedCount);
+    } catch (error) {
+      const refused = rejection(error);
+      if (spec.signal?.aborted === true) countAsHandled(refused);
+      return refused;
     }
+    const unsupported = this.calls.levelError(newestFeature(spec));
+    if (unsupported !== undefined) return rejection(unsupported);
     const now = this.timers.now();
     const request = new LockRequest(this, session, spec, answers);
-    request.begin(now, requestTimeoutMs);
+    request.begin(now, this.requestTimeoutMs);
     session.submit(request);
     this.flushSoon();
     const answer = traceWait(request, now, this.timers) as Promise<Answer | undefined>;
     return settledAs(answer, [spec], showCallers);
   }
 
-  /** Sends a request for a keyed lock, and repeats it until it has a response. */
-  callKeyed(spec: KeyedCallSpec): Promise<KeyedResponse> {
-    const { maxPending } = this.#options;
-    if (this.#isClosing) return rejection(closedError('not-applied'));
-    if (spec.signal?.aborted === true) return rejection(spec.signal.reason);
-    if (this.#clusterIdCheck?.refusal !== undefined) return rejection(this.#clusterIdCheck.refusal);
-    if (spec.acquire !== undefined && this.keyed.size >= maxPending)
-      return rejection(overloadedError(`${maxPending} calls for keyed locks are pending: wait for earlier ones`));
-    if (this.earlyCalls === undefined && this.level < KEYED_LEVEL) return rejection(this.#keyedUnsupported());
-    return this.keyed.add(spec);
-  }
-
-  #keyedUnsupported(): LockdError {
-    return unsupportedError('a keyed lock', KEYED_LEVEL, this.level);
-  }
-
-  /** Sends an operation of the session that is not a request for a lock. */
-  operate(build: (session: number, seq: number, acked: number) => ClientMessage): Promise<unknown> {
-    if (this.#isClosing) return rejection(closedError('not-applied'));
-    const operation = new PlainOperation(build);
-    this.session.submitUrgent(operation);
-    this.flushSoon();
-    return operation.deferred.promise;
-  }
-
-  /**
-   * Like `operate`, but rejects if the endpoints belong to two clusters. Once `ended` aborts, the operation is dropped
-   * if it is unsent. A signal serves one operation at a time.
-   */
-  operateUntil(ended: AbortSignal, build: Parameters<ClientCore['operate']>[0]): Promise<unknown> {
-    if (this.#isClosing) return rejection(closedError('not-applied'));
-    const send = async (): Promise<unknown> => {
-      if (!this.isOneCluster) await this.checkCluster();
-      ended.throwIfAborted();
-      if (!this.acceptsOperations) throw closedError('not-applied');
-      const operation = new PlainOperation(build);
-      const { session } = this;
-      session.submitUrgent(operation);
-      this.flushSoon();
-      ended.onabort = () => {
-        session.withdraw(operation);
-        operation.deferred.reject(ended.reason);
-      };
-      return await operation.deferred.promise;
-    };
-    return this.isOneCluster ? send() : this.delayClose(send());
-  }
-
-  /** Makes `close` keep the session open until `work` has settled, within its timeout. Returns `work`. */
-  delayClose<Value>(work: Promise<Value>): Promise<Value> {
+  /** Makes `close` keep the session open until `work` has settled, within its timeout. */
+  delayClose(work: Promise<unknown>): void {
     const forget = (): void => void this.#closeDelays.delete(work);
     this.#closeDelays.add(work);
     work.then(forget, forget);
-    return work;
   }
 
   /** Whether an operation would be sent before the end of the session. This stays true while `close` is delayed. */
@@ -339,55 +261,20 @@ export class ClientCore implements RequestHost {
     return this.#incoming.level;
   }
 
-  /**
-   * Throws LOCKD_UNSUPPORTED if the cluster level is below `level`, because older nodes would ignore the fields for
-   * `what`. Call it inside a `boundedCall`, because an early call does not know the level yet. Lock requests declare
-   * their features in `newestFeature` instead.
-   */
-  requireLevel(level: number, what: string): void {
-    if (this.#incoming.level < level) throw unsupportedError(what, level, this.#incoming.level);
-  }
-
-  /** Reads the lock table. Rejects if the endpoints belong to two clusters. */
-  async read(build: (id: number) => ClientMessage): Promise<unknown> {
-    const isHeldBack = this.backgroundReleases.barrier();
-    await this.checkCluster();
-    return this.query(build, isHeldBack);
-  }
-
-  /** Whether `checkCluster` has nothing to wait for or to reject. */
+  /** Whether the endpoints are known to belong to one cluster. */
   get isOneCluster(): boolean {
     const check = this.#clusterIdCheck;
     return check === undefined || (check.isDecided && check.refusal === undefined);
   }
 
-  /** Rejects if the endpoints belong to two clusters. */
-  async checkCluster(): Promise<void> {
-    await this.#clusterIdCheck?.decided;
-    if (this.#clusterIdCheck?.refusal !== undefined) throw this.#clusterIdCheck.refusal;
+  get twoClustersError(): LockdError | undefined {
+    return this.#clusterIdCheck?.refusal;
   }
 
   noResponse(timeoutMs: number, outcome: Outcome): LockdError {
     return this.#noAnswer(`no response within ${timeoutMs} ms: ${this.connector.silence}`, outcome);
   }
 
-  /** Sends a read, and repeats it on the next connection. Rejects with LOCKD_NO_QUORUM after `requestTimeoutMs`. */
-  query(build: (id: number) => ClientMessage, isHeldBack?: () => boolean): Promise<unknown> {
-    if (this.#isClosing) return rejection(closedError('not-applied'));
-    if (this.#queries.isFull) return rejection(overloadedError('too many reads are pending: wait for earlier ones'));
-    const id = this.nextId();
-    const answer = this.#queries.add(
-      id,
-      build,
-      this.timers.now(),
-      (timeoutMs) => this.#noAnswer(`no response within ${timeoutMs} ms: ${this.connector.lastFailure}`),
-      isHeldBack,
-    );
-    this.flushSoon();
-    return answer;
-  }
-
-  /** Makes the error for a read without a response, which has changed nothing. */
   #noAnswer(message: string, outcome: Outcome = 'not-applied'): LockdError {
     return this.connector.authFailure === undefined
       ? noQuorumError(message, outcome)
@@ -411,7 +298,7 @@ export class ClientCore implements RequestHost {
    */
   leave(why: LockdError): () => void {
     // A wait that stayed in its queue could be granted to nobody, or make another client's wait look like a deadlock.
-    this.keyed.cancelAcquires(false);
+    this.calls.close();
     for (const request of this.requests()) request.cancel(closedError(request.seq === 0 ? 'not-applied' : 'unknown'));
     this.#flush();
     const isBound = this.#options.openOptions?.releaseOnDisconnect === true;
@@ -423,7 +310,6 @@ export class ClientCore implements RequestHost {
     };
     const cancelTimer = closeLink && this.#clock.after(this.session.ttlMs, disconnect, false);
     this.releaseTimeout.report(why);
-    this.#queries.failAll(closedError('not-applied'));
     this.#stop(true);
     return disconnect;
   }
@@ -441,18 +327,17 @@ export class ClientCore implements RequestHost {
 
   async #close(timeoutMs: number): Promise<void> {
     // First, because this may add releases.
-    this.keyed.cancelAcquires(false);
+    this.calls.close();
     this.#isClosing = true;
     const now = this.timers.now();
     this.timers.enforce(now);
     const { session } = this;
     this.#sessionManager.dropRequests();
-    this.#queries.failAll(closedError('not-applied'));
     let ended = this.#sessionManager.closeEnding();
     if (session.id !== 0 && !session.isOver) {
       // Queued after pending releases, so that their callers get the real outcome.
       const finish = (): Promise<void> => (this.session.isOver ? Promise.resolve() : this.#sessionManager.finish());
-      const own = this.keyed.size === 0 && this.#closeDelays.size === 0 ? finish() : this.#whenIdle().then(finish);
+      const own = this.#closeDelays.size === 0 ? finish() : this.#whenIdle().then(finish);
       ended = ended?.then(() => own) ?? own;
     }
     const what = 'the end of the session was not acknowledged';
@@ -462,8 +347,6 @@ export class ClientCore implements RequestHost {
   }
 
   async #whenIdle(): Promise<void> {
-    // Keyed calls are sent only while the session is attached.
-    await this.keyed.whenIdle();
     while (this.#closeDelays.size > 0) await Promise.allSettled(this.#closeDelays);
   }
 
@@ -493,11 +376,9 @@ export class ClientCore implements RequestHost {
   #stop(isClean: boolean): void {
     this.#isClosing = true;
     this.#sessionManager.stop(isClean ? closedError() : unacknowledgedError());
-    this.keyed.failAll();
-    this.watches.end(false);
     this.#isStopped = true;
+    this.calls.stop();
     this.#cancelConnectWarning?.();
-    this.earlyCalls?.end(closedError('not-applied'));
     this.#forgetPage();
     this.timers.stop();
     this.connector.stop();
@@ -515,7 +396,7 @@ export class ClientCore implements RequestHost {
   }
 
   get isAwaited(): boolean {
-    return this.session.isAwaited || this.keyed.isAwaited || this.watches.size > 0 || this.#hasRunningBodies();
+    return this.session.isAwaited || this.calls.isAwaited || this.#hasRunningBodies();
   }
 
   get hasRequests(): boolean {
@@ -530,6 +411,7 @@ export class ClientCore implements RequestHost {
     }
     this.connector.onTime(now);
     this.#clusterIdCheck?.onTime(now);
+    this.calls.resume();
     this.onProgress();
     this.arm(now);
   }
@@ -563,6 +445,8 @@ export class ClientCore implements RequestHost {
   }
 
   readonly #flush = (): void => {
+    // While the flush still counts as scheduled, so that the calls which this sends do not schedule another.
+    this.calls.resume();
     this.#isFlushScheduled = false;
     const { link } = this.connector;
     if (link === undefined || this.#isStopped) return;
@@ -570,14 +454,15 @@ export class ClientCore implements RequestHost {
     this.timers.enforce(now);
     if (this.connector.link !== link) return;
     const out = this.#control.splice(0);
-    this.#queries.take(out);
+    const { requests } = this.calls;
+    requests.take('read', now.monotonicMs, out);
     // An attached session shows that this node belongs to the right cluster.
     const isVerified = this.mayAcquire && this.session.isAttached;
-    if (isVerified) this.keyed.take(out);
+    if (isVerified) requests.take('keyed', now.monotonicMs, out);
     this.#sessionManager.take(now, out);
     // Before the watches are added, because a node that does not respond to those is not silent.
     if (out.length > 0) link.silentSinceMs ??= now.monotonicMs;
-    if (isVerified && this.watches.hasWork) this.#takeWatches(out);
+    if (isVerified) requests.take('watch', now.monotonicMs, out);
     if (out.length === 0) {
       // An operation that cannot be sent yet must keep the process alive too.
       if (this.#transport.isUnreferenced) this.arm(now);
@@ -587,15 +472,10 @@ export class ClientCore implements RequestHost {
     this.arm(now);
   };
 
-  #takeWatches(out: ClientMessage[]): void {
-    if (this.level >= WATCH_LEVEL) this.watches.take(out);
-    else this.watches.failAll(unsupportedError('watching a lock', WATCH_LEVEL, this.level));
-  }
-
   // Events of the cluster ID check.
 
   get mayAcquire(): boolean {
-    return this.earlyCalls === undefined && this.#clusterIdCheck?.isDecided !== false;
+    return this.isReady && this.#clusterIdCheck?.isDecided !== false;
   }
 
   onOneCluster(): void {
@@ -604,11 +484,9 @@ export class ClientCore implements RequestHost {
   }
 
   onTwoClusters(error: LockdError): void {
-    this.earlyCalls?.end(error);
     if (this.isOpening) this.failOpening(error);
     else for (const request of this.requests()) request.cancel(error);
-    this.keyed.failAll(error);
-    this.watches.refuseAll(error);
+    this.calls.failForTwoClusters(error);
   }
 
   // From the connector.
@@ -645,9 +523,7 @@ export class ClientCore implements RequestHost {
     this.#incoming.linked(link);
     this.#control.length = 0;
     this.#sessionManager.linked(isAttaching, new Set(link.hello?.sessions?.map(([session]) => session)), now);
-    this.#queries.repeat();
-    this.keyed.repeatAll();
-    this.watches.repeat();
+    this.calls.requests.repeatAll();
     this.#clusterIdCheck?.begin(now);
     this.flushSoon();
     this.arm(now);
@@ -660,9 +536,9 @@ export class ClientCore implements RequestHost {
   }
 
   onFrameEnd(): void {
-    // Answers make room in the window, and repeats may be due.
-    if (this.#sessionManager.hasWork || this.#queries.hasWork || this.keyed.hasUnsent || this.watches.hasWork)
-      this.flushSoon();
+    // Responses end holds and make room in the window, and repeats may be due.
+    this.calls.resume();
+    if (this.#sessionManager.hasWork || this.calls.requests.hasWork) this.flushSoon();
     if (this.#isClosing) this.#sessionManager.checkAllReleased();
     this.onProgress();
   }
@@ -678,7 +554,7 @@ export class ClientCore implements RequestHost {
     this.#opening = undefined;
     this.#cancelConnectWarning?.();
     // The session may be the first one in a successor cluster.
-    if (this.earlyCalls === undefined) this.#failUnsupported();
+    if (this.isReady) this.#failUnsupported();
     this.#clusterIdCheck?.sessionOpened(now);
     this.#checkReady();
   }

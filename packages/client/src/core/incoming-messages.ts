@@ -1,10 +1,10 @@
+import type { CallPipeline } from '../calls/pipeline.ts';
 import type { Connector } from '../connection/connector.ts';
 import type { LeaderRouting } from '../connection/leader-routing.ts';
 import type { Link } from '../connection/link.ts';
-import { LockdError, type Refusal, refusalError } from '../errors/errors.ts';
+import { LockdError, type Refusal } from '../errors/errors.ts';
 import { shownForcedBy } from '../errors/shown.ts';
 import {
-  type ClientMessage,
   isErrorCode,
   type NodeStatus,
   printable,
@@ -13,9 +13,6 @@ import {
   type ServerMessage,
   TYPE,
 } from '../protocol/index.ts';
-import type { KeyedCalls } from '../requests/keyed-calls.ts';
-import type { Queries } from '../requests/queries.ts';
-import type { Watches } from '../requests/watches.ts';
 import type { Emitter } from '../session/events.ts';
 import type { SessionManager } from '../session/session-manager.ts';
 import type { Instant } from '../time/clock.ts';
@@ -28,7 +25,6 @@ export interface MessageOwner {
   failOpening(error: unknown): void;
   /** Called when a session is open. */
   onOpened(now: Instant): void;
-  query(build: (id: number) => ClientMessage): Promise<unknown>;
   flushSoon(): void;
   arm(now: Instant): void;
 }
@@ -39,9 +35,7 @@ export interface MessageParts {
   readonly connector: Connector;
   readonly routing: LeaderRouting;
   readonly sessionManager: SessionManager;
-  readonly queries: Queries;
-  readonly keyed: KeyedCalls;
-  readonly watches: Watches;
+  readonly calls: CallPipeline;
 }
 
 /** Dispatches messages from nodes, and emits connection and session events. */
@@ -52,9 +46,7 @@ export class IncomingMessages {
   readonly #connector: Connector;
   readonly #routing: LeaderRouting;
   readonly #sessionManager: SessionManager;
-  readonly #queries: Queries;
-  readonly #keyed: KeyedCalls;
-  readonly #watches: Watches;
+  readonly #calls: CallPipeline;
   /** The link for which `connected` was emitted. */
   #announced: Link | undefined;
   #level = 1;
@@ -68,9 +60,7 @@ export class IncomingMessages {
     this.#connector = parts.connector;
     this.#routing = parts.routing;
     this.#sessionManager = parts.sessionManager;
-    this.#queries = parts.queries;
-    this.#keyed = parts.keyed;
-    this.#watches = parts.watches;
+    this.#calls = parts.calls;
   }
 
   /** The cluster level that a node has reported last. */
@@ -168,12 +158,9 @@ export class IncomingMessages {
         if (session !== undefined) sessionManager.attach(session, this.#timers.now());
         return;
       }
-      case 'result': {
-        const id = message[REPLY.result.id];
-        const value = message[REPLY.result.value];
-        if (!this.#keyed.answered(id, value) && !this.#watches.answered(id, value)) this.#queries.answered(id, value);
+      case 'result':
+        this.#calls.requestAnswered(message[REPLY.result.id], message[REPLY.result.value]);
         return;
-      }
       case 'error':
         if (message[REPLY.error.session] !== 0 || message[REPLY.error.number] !== 0) this.#refused(message);
         else this.#onNodeMessage(link, message);
@@ -215,17 +202,15 @@ export class IncomingMessages {
    * expected cluster, because another one would reissue fencing tokens.
    */
   #askCluster(link: Link, next: () => void): void {
-    this.#owner
-      .query((id) => ['status', id])
-      .then(
-        (status) => {
-          const { clusterId, succession } = (status ?? {}) as Partial<NodeStatus>;
-          if (link !== this.#connector.link) return;
-          if (typeof clusterId !== 'string' || this.#connector.learnClusterId(link, clusterId, succession)) next();
-        },
-        // Then the open counts as not answered.
-        () => {},
-      );
+    this.#calls.read('status', []).then(
+      (status) => {
+        const { clusterId, succession } = (status ?? {}) as Partial<NodeStatus>;
+        if (link !== this.#connector.link) return;
+        if (typeof clusterId !== 'string' || this.#connector.learnClusterId(link, clusterId, succession)) next();
+      },
+      // Then the open counts as not answered.
+      () => {},
+    );
   }
 
   #opened(link: Link, requestId: number, id: number, ttlMs: number): void {
@@ -278,12 +263,7 @@ export class IncomingMessages {
     };
     const now = this.#timers.now();
     if (session !== 0) this.#sessionManager.refused(session, number, refusal, now);
-    else if (
-      !this.#keyed.refused(number, refusal) &&
-      !this.#watches.refused(number, refusal) &&
-      !this.#queries.failed(number, refusalError(refusal))
-    )
-      this.#sessionManager.requestRefused(number, refusal, now);
+    else if (!this.#calls.requestRefused(number, refusal)) this.#sessionManager.requestRefused(number, refusal, now);
   }
 
   #refusedByNode(link: Link, code: string, text: string): void {

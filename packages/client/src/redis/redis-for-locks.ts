@@ -1,6 +1,7 @@
 import type { LockClient } from '../api/lock-client.ts';
 import { checkNames, type Kinds } from '../api/option-names.ts';
 import { REDIS_PORT, type RedisPort } from '../api/redis-port.ts';
+import { settledAs } from '../errors/deferred.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
 import { printable } from '../protocol/index.ts';
 import { LockStore } from './lock-store.ts';
@@ -122,7 +123,7 @@ function adapterFor(store: LockStore, port: RedisPort, report: (error: unknown) 
           if (response !== undefined) pending.delete(response);
         }
       };
-      const result = run();
+      const result = settledAs(run(), []);
       // The callback's result is dropped. Redlock 4 returns a promise that rejects whenever the lock is busy.
       if (callback !== undefined)
         void result.then(

@@ -1,16 +1,9 @@
 /** Finds out what blocks a request, so that its timeout error can name the cause. */
 import { ownName, shownHolder } from '../errors/shown.ts';
-import {
-  type ClientMessage,
-  type ErrorDetail,
-  type HolderInfo,
-  metadataWords,
-  type NameInfo,
-  shortened,
-} from '../protocol/index.ts';
+import { type ErrorDetail, type HolderInfo, metadataWords, type NameInfo, shortened } from '../protocol/index.ts';
 import { timeText } from '../time/clock.ts';
 
-type Query = (build: (id: number) => ClientMessage) => Promise<unknown>;
+type Inspect = (wireName: string) => Promise<unknown>;
 
 /** The holder or reservation that blocks a name. */
 type BlockerInfo = Pick<ErrorDetail, 'because' | 'holder' | 'retryAfterMs'> & {
@@ -43,11 +36,11 @@ const RESERVED_BY: Readonly<Partial<Record<NonNullable<ErrorDetail['because']>, 
 
 /** Looks up what blocks requests. Concurrent lookups of one name share a single read. */
 export class Blockers {
-  readonly #query: Query;
+  readonly #inspect: Inspect;
   readonly #asked = new Map<string, Promise<NameInfo | undefined>>();
 
-  constructor(query: Query) {
-    this.#query = query;
+  constructor(inspect: Inspect) {
+    this.#inspect = inspect;
   }
 
   /**
@@ -95,7 +88,7 @@ export class Blockers {
   #ask(wireName: string): Promise<NameInfo | undefined> | undefined {
     const asked = this.#asked.get(wireName);
     if (asked !== undefined || this.#asked.size >= MAX_ASKED) return asked;
-    const answer = this.#query((id) => ['inspect', id, wireName])
+    const answer = this.#inspect(wireName)
       .then((info) => info as NameInfo)
       .catch(() => undefined)
       .finally(() => this.#asked.delete(wireName));

@@ -63,8 +63,8 @@ export class GrantTimeBound {
     if (this.#isReading || this.#host.connector.isAtLeader) return;
     this.#isReading = true;
     const name = firstWireName(this.#request.spec.wireNames);
-    this.#host
-      .query((id) => ['inspect', id, name])
+    this.#host.calls
+      .read('inspect', [name])
       .then((info) => {
         if (this.#isIn(info as NameInfo | null)) this.#since = now;
       })

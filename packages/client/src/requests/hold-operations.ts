@@ -76,24 +76,7 @@ export class Extension extends HoldOperation {
   }
 }
 
-/** A change of mode, which other holders and re-entries can prevent. */
-abstract class ModeChange extends HoldOperation {
-  readonly #isReleasing: (() => boolean) | undefined;
-
-  /** `isReleasing` is true while an earlier background release of the same name is pending. */
-  constructor(hold: ChangedHold, isReleasing: (() => boolean) | undefined) {
-    super(hold);
-    this.#isReleasing = isReleasing;
-  }
-
-  override refused(refusal: Refusal): 'retry' | undefined {
-    // The operation has overtaken a release that is being retried.
-    if (refusal.code === 'LOCKD_CONFLICT' && this.#isReleasing?.() === true && this.hold.isHeld()) return 'retry';
-    return super.refused(refusal);
-  }
-}
-
-export class Downgrade extends ModeChange {
+export class Downgrade extends HoldOperation {
   message(session: number, seq: number, acked: number): ClientMessage {
     return ['downgrade', session, seq, acked, this.hold.handle];
   }
@@ -104,7 +87,7 @@ export class Downgrade extends ModeChange {
   }
 }
 
-export class Upgrade extends ModeChange {
+export class Upgrade extends HoldOperation {
   message(session: number, seq: number, acked: number): ClientMessage {
     return ['upgrade', session, seq, acked, this.hold.handle];
   }

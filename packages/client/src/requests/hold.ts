@@ -210,7 +210,7 @@ export class Hold implements Deadline {
   }
 
   upgrade(): Promise<void> {
-    return this.#submit(new Upgrade(this, this.host.backgroundReleases.barrier(this.root.spec.wireNames)));
+    return this.#submit(new Upgrade(this));
   }
 
   upgraded(token: number): void {
@@ -224,7 +224,7 @@ export class Hold implements Deadline {
   }
 
   downgrade(): Promise<void> {
-    return this.#submit(new Downgrade(this, this.host.backgroundReleases.barrier(this.root.spec.wireNames)));
+    return this.#submit(new Downgrade(this));
   }
 
   #submit(operation: AwaitedOperation<void>): Promise<void> {
@@ -267,14 +267,14 @@ export class Hold implements Deadline {
    * the program goes on before that.
    */
   async releaseQuietly(isInBackground: boolean): Promise<LockLost | undefined> {
-    const { timers, releaseTimeout, backgroundReleases } = this.host;
+    const { timers, releaseTimeout, calls } = this.host;
     const now = timers.now();
     timers.enforce(now);
     const loss = this.loss('applied', now);
     if (loss !== undefined) this.session.vacate(this);
     if (loss !== undefined || this.isReleased) return loss;
     const release = new TimedRelease(this);
-    if (isInBackground) release.backgroundNumber = backgroundReleases.add(this.root.spec.wireNames);
+    if (isInBackground) release.backgroundNumber = calls.backgroundReleases.add(this.root.spec.wireNames);
     timers.waits.add(release, now.monotonicMs + releaseTimeout.ms);
     timers.wakeAt(release.dueMs);
     try {

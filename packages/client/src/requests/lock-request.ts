@@ -1,3 +1,4 @@
+import { CALLS } from '../calls/table.ts';
 import { type AbortTarget, offAbort, onAbort } from '../errors/abort-relay.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { type LockdError, type LossReason, type Refusal, refusalError, unauthorizedError } from '../errors/errors.ts';
@@ -127,11 +128,11 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     return this.#hold?.wantsDelay === true;
   }
 
-  /** Starts the wait deadline, and listens to the user's signal. If `wait` is 0, the deadline is `answerMs`. */
-  begin(now: Instant, answerMs: number): void {
-    const { waitMs, ownHold, signal } = this.spec;
-    this.#timeoutAtMs = now.monotonicMs + (waitMs === 0 ? answerMs : waitMs);
-    if (this.spec.answerMs !== undefined) this.#answerUntilMs = now.monotonicMs + this.spec.answerMs;
+  /** Starts the wait deadline, and listens to the user's signal. If `wait` is 0, only the timeout applies. */
+  begin(now: Instant, requestTimeoutMs: number): void {
+    const { waitMs, answerMs, ownHold, signal } = this.spec;
+    this.#timeoutAtMs = now.monotonicMs + (waitMs === 0 ? (answerMs ?? requestTimeoutMs) : waitMs);
+    if (answerMs !== undefined) this.#answerUntilMs = now.monotonicMs + answerMs;
     if (ownHold !== undefined) this.#stuckFromMs = now.monotonicMs + ownHold.timeoutMs;
     if (waitMs > 0 && !this.spec.isEndless && this.spec.options?.latch === undefined)
       this.#askFromMs = this.#timeoutAtMs - Math.min(ASK_BEFORE_MS, waitMs / 2);
@@ -140,8 +141,8 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     // A request that only waits may overtake a release, because it then queues behind it. A re-entry shares a held lock.
     const { options, wireNames } = this.spec;
     const onlyWaits = waitMs > 0 && options?.steal === undefined && options?.skipIfRunning === undefined;
-    if (!onlyWaits && !this.isReentry) this.isHeldBack = this.host.backgroundReleases.barrier(wireNames);
-    this.#followsRelease = !this.host.backgroundReleases.isEmpty && !this.isReentry;
+    if (!onlyWaits && !this.isReentry) this.isHeldBack = this.host.calls.releaseBarrier(CALLS.acquire, wireNames);
+    this.#followsRelease = !this.host.calls.backgroundReleases.isEmpty && !this.isReentry;
   }
 
   moveTo(session: Session, error: LockdError): boolean {
@@ -168,6 +169,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   isWaiting(): void {
     if (this.#state !== 'pending') return;
     this.#state = 'waiting';
+    this.#answerUntilMs = Number.POSITIVE_INFINITY;
     this.#session.requests.set(this.seq, this);
     this.spec.onWaiting?.();
     // The check for a self-deadlock finds nothing if it is due before this answer.
@@ -309,14 +311,15 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
 
   override refused(refusal: Refusal): 'retry' | undefined {
     if (this.#state === 'over' || this.#state === 'held') return undefined;
-    if (!this.#isCancelled && this.spec.waitMs > 0 && refusal.code === 'LOCKD_NO_QUORUM' && refusal.retryable) {
+    const outlastsOutage = this.spec.waitMs > 0 || this.spec.answerMs !== undefined;
+    if (!this.#isCancelled && outlastsOutage && refusal.code === 'LOCKD_NO_QUORUM' && refusal.retryable) {
       this.#state = 'pending';
       return 'retry';
     }
     if (!this.#isCancelled && this.#followsRelease && refusal.code === 'LOCKD_OVERLOADED' && refusal.retryable) {
       // Once is enough, because later acquires of this client queue behind this one.
       this.#followsRelease = false;
-      this.isHeldBack = this.host.backgroundReleases.barrier();
+      this.isHeldBack = this.host.calls.backgroundReleases.barrier();
       this.#askAnew();
       return undefined;
     }

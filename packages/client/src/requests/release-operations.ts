@@ -106,7 +106,7 @@ export class Release extends AwaitedOperation<void> {
 }
 
 interface QuietlyReleased extends Released {
-  readonly host: Pick<RequestHost, 'timers' | 'releaseTimeout' | 'backgroundReleases'>;
+  readonly host: Pick<RequestHost, 'timers' | 'releaseTimeout' | 'calls'>;
   readonly spec: { readonly name: string };
 }
 
@@ -149,8 +149,8 @@ export class TimedRelease extends Release implements Deadline {
   }
 
   #settle(): void {
-    const { timers, backgroundReleases } = this.#hold.host;
+    const { timers, calls } = this.#hold.host;
     timers.waits.remove(this);
-    if (this.backgroundNumber !== undefined) backgroundReleases.settled(this.backgroundNumber);
+    if (this.backgroundNumber !== undefined) calls.backgroundReleases.settled(this.backgroundNumber);
   }
 }

@@ -1,10 +1,8 @@
+import type { CallPipeline } from '../calls/pipeline.ts';
 import type { Connector } from '../connection/connector.ts';
-import type { ClientMessage } from '../protocol/index.ts';
 import type { KeepContext } from '../time/context.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
-import type { BackgroundReleases } from './background-releases.ts';
 import type { Blockers } from './blockers.ts';
-import type { EarlyCalls } from './early-calls.ts';
 import type { Hold } from './hold.ts';
 import type { ReleaseTimeout } from './release-timeout.ts';
 
@@ -13,12 +11,10 @@ export interface RequestHost {
   readonly timers: TimerQueue;
   readonly connector: Connector;
   readonly releaseTimeout: ReleaseTimeout;
-  readonly backgroundReleases: BackgroundReleases;
+  readonly calls: CallPipeline;
   /** For listeners of the program. */
   readonly keepContext: KeepContext;
   readonly blockers: Blockers;
-  /** Set until a client that connects in the background is ready. */
-  readonly earlyCalls: EarlyCalls | undefined;
   /** Whether options that do not exist are refused. */
   readonly isStrict: boolean;
   /** Whether the clock is the machine's, and not that of a test. */
@@ -29,6 +25,4 @@ export interface RequestHost {
   onSignalRead(hold: Hold): void;
   /** Sends everything that was submitted at the end of this turn. */
   flushSoon(): void;
-  /** Sends a read. Rejects if it has no response in time. */
-  query(build: (id: number) => ClientMessage): Promise<unknown>;
 }

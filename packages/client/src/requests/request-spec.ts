@@ -1,4 +1,5 @@
 /** The parameters of an acquire, and its errors. */
+import type { Feature } from '../calls/table.ts';
 import { LockdError, noQuorumError, type Refusal } from '../errors/errors.ts';
 import { ownName } from '../errors/shown.ts';
 import { type AcquireOptions, type EndReason, LIMITS, type Outcome } from '../protocol/index.ts';
@@ -50,7 +51,7 @@ export interface OwnLock {
 }
 
 /** Returns the feature of a request that needs the highest cluster level. Undefined if level 1 is enough. */
-export function newestFeature({ wireNames, options }: RequestSpec): readonly [level: number, what: string] | undefined {
+export function newestFeature({ wireNames, options }: RequestSpec): Feature | undefined {
   if (typeof wireNames !== 'string' && wireNames.length > LIMITS.maxNamesAtLevel1)
     return [2, `acquireAll with more than ${LIMITS.maxNamesAtLevel1} names`];
   if (options === null) return undefined;

@@ -1,14 +1,17 @@
-import type { RequestSpec } from './request-spec.ts';
+/** A canonical name, or several. */
+export type WireNames = string | readonly string[];
 
-type Names = RequestSpec['wireNames'];
+/** Returns true while a call must not be sent. */
+export type Barrier = () => boolean;
 
 /**
- * The unacknowledged releases that `withLock` did not wait for (`awaitRelease: false`). Sending them first is not enough
- * for later calls to observe them: a read bypasses the log, and a release that is retried takes effect later.
+ * Unacknowledged writes that later calls must observe: the releases that `withLock` did not wait for (`awaitRelease:
+ * false`), or the commands of the Redis adapter. Sending them first is not enough: a read bypasses the log, and a write
+ * that is retried takes effect later.
  */
-export class BackgroundReleases {
-  /** The names of each pending release, by ascending number. */
-  readonly #pending = new Map<number, Names>();
+export class PendingWrites {
+  /** The names of each pending write, by ascending number. */
+  readonly #pending = new Map<number, WireNames>();
   readonly #countByName = new Map<string, number>();
   #lastNumber = 0;
 
@@ -17,13 +20,13 @@ export class BackgroundReleases {
   }
 
   /** Returns the number to pass to `settled`. */
-  add(names: Names): number {
+  add(names: WireNames): number {
     this.#pending.set(++this.#lastNumber, names);
     this.#count(names, 1);
     return this.#lastNumber;
   }
 
-  /** Called when the release has a final response, or its session is over. */
+  /** Called when the write has a final response, or its session is over. */
   settled(number: number): void {
     const names = this.#pending.get(number);
     if (names === undefined) return;
@@ -32,17 +35,17 @@ export class BackgroundReleases {
   }
 
   /**
-   * Returns a function that is true until all releases that are pending now have settled. Returns undefined if none is
-   * pending, or if `names` is given and none of them is being released.
+   * Returns a function that is true until all writes that are pending now have settled. Returns undefined if none is
+   * pending, or if `names` is given and none of them is being written.
    */
-  barrier(names?: Names): (() => boolean) | undefined {
+  barrier(names?: WireNames): Barrier | undefined {
     if (this.#pending.size === 0) return undefined;
     if (names !== undefined && ![names].flat().some((name) => this.#countByName.has(name))) return undefined;
     const last = this.#lastNumber;
     return () => (this.#pending.keys().next().value ?? Number.POSITIVE_INFINITY) <= last;
   }
 
-  #count(names: Names, change: 1 | -1): void {
+  #count(names: WireNames, change: 1 | -1): void {
     if (typeof names !== 'string') {
       for (const name of names) this.#count(name, change);
       return;

@@ -1,0 +1,128 @@
+import type { ClientMessage } from '../protocol/index.ts';
+import type { TimerQueue } from '../time/timer-queue.ts';
+import { type Call, messageOf } from './call.ts';
+
+/**
+ * At most this many reads are sent and unanswered. A node refuses to open a session once the connection's sessions and
+ * unanswered requests together reach `LIMITS.maxSessionsPerConnection`, so reads must leave room below that limit.
+ */
+const MAX_UNANSWERED_READS = 200;
+/**
+ * A long wait is repeated at this interval, which keeps its place. The node adds a sixth of a request's wait to the
+ * lease, so short requests keep the lease close to what was asked for.
+ */
+const REPEAT_WAIT_MS = 50_000;
+/** Each request waits this long at most, so that its repeat arrives in time even during a failover. */
+const LONGEST_WAIT_MS = 60_000;
+
+export type RequestLane = 'read' | 'keyed' | 'watch';
+
+export interface RequestsHost {
+  readonly timers: TimerQueue;
+  nextId(): number;
+  flushSoon(): void;
+}
+
+/** The calls that are sent under a request ID. Without a response, each is sent again on the next connection. */
+export class PendingRequests {
+  readonly #host: RequestsHost;
+  readonly #unsent: Readonly<Record<RequestLane, Set<Call>>> = { read: new Set(), keyed: new Set(), watch: new Set() };
+  /** The calls whose request the current connection's node has, by request ID. */
+  readonly #sent = new Map<number, Call>();
+  #sentReadCount = 0;
+  /** IDs of the watches that the node must drop. */
+  #unwatched: number[] = [];
+
+  constructor(host: RequestsHost) {
+    this.#host = host;
+  }
+
+  /** Whether `take` could append something. */
+  get hasWork(): boolean {
+    const { read, keyed, watch } = this.#unsent;
+    return (read.size > 0 && this.#hasRoomForRead) || keyed.size + watch.size + this.#unwatched.length > 0;
+  }
+
+  get #hasRoomForRead(): boolean {
+    return this.#sentReadCount < MAX_UNANSWERED_READS;
+  }
+
+  /** Sends the call's request at the end of the turn, or as soon as its lane allows. */
+  add(call: Call): void {
+    this.#unsent[call.policy.lane as RequestLane].add(call);
+    this.#host.flushSoon();
+  }
+
+  addLater(call: Call, delayMs: number): void {
+    const { timers } = this.#host;
+    call.repeat = timers.alarmIn(delayMs, timers.now(), () => this.add(call));
+  }
+
+  find(id: number): Call | undefined {
+    return this.#sent.get(id);
+  }
+
+  /** Forgets the call's latest request. A response to it is then ignored. */
+  forget(call: Call): void {
+    if (this.#sent.delete(call.id) && call.policy.lane === 'read') this.#sentReadCount--;
+    call.id = 0;
+    if (call.repeat !== undefined) this.#host.timers.waits.remove(call.repeat);
+    call.repeat = undefined;
+  }
+
+  /** Sends nothing more for the call, except the `unwatch` of a watch without a response. */
+  remove(call: Call): void {
+    if (call.policy.lane === 'watch' && call.id !== 0) {
+      this.#unwatched.push(call.id);
+      this.#host.flushSoon();
+    }
+    this.forget(call);
+    this.#unsent[call.policy.lane as RequestLane].delete(call);
+  }
+
+  /** Called when there is a new connection. */
+  repeatAll(): void {
+    this.#unwatched = [];
+    for (const call of [...this.#sent.values()]) {
+      this.forget(call);
+      this.#unsent[call.policy.lane as RequestLane].add(call);
+    }
+    // Reads that have waited longest go first, because not all may fit.
+    const reads = [...this.#unsent.read].sort((one, other) => one.number - other.number);
+    this.#unsent.read.clear();
+    for (const call of reads) this.#unsent.read.add(call);
+  }
+
+  /** Appends the requests of a lane that may be sent now. */
+  take(lane: RequestLane, nowMs: number, out: ClientMessage[]): void {
+    // Cancellations come first, because they make room.
+    if (lane === 'watch' && this.#unwatched.length > 0)
+      for (const id of this.#unwatched.splice(0)) out.push(['unwatch', id]);
+    const unsent = this.#unsent[lane];
+    if (unsent.size === 0) return;
+    let hasWait = false;
+    for (const call of unsent) {
+      if (lane === 'read' && !this.#hasRoomForRead) break;
+      unsent.delete(call);
+      out.push(this.#nextRequest(call, nowMs));
+      hasWait ||= call.sentWaitMs > 0;
+    }
+    // A wait has no response until it ends, and the connector gives up a node that leaves a frame without any.
+    if (hasWait) out.push(['status', this.#host.nextId()]);
+  }
+
+  #nextRequest(call: Call, nowMs: number): ClientMessage {
+    const { waitMs = 0 } = call.spec;
+    const restMs = waitMs === 0 ? 0 : Math.max(1, Math.ceil(call.startMs + waitMs - nowMs));
+    this.forget(call);
+    call.id = this.#host.nextId();
+    call.sentMs = nowMs;
+    call.sentWaitMs = Math.min(restMs, LONGEST_WAIT_MS);
+    call.uncertainCount++;
+    call.lastRefusal = undefined;
+    if (restMs > LONGEST_WAIT_MS) this.addLater(call, REPEAT_WAIT_MS);
+    this.#sent.set(call.id, call);
+    if (call.policy.lane === 'read') this.#sentReadCount++;
+    return messageOf(call, [call.id]);
+  }
+}

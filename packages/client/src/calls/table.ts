@@ -1,0 +1,169 @@
+/** The rules of every call, by the request that it sends. `pipeline.ts` applies them. */
+import type { ClientMessage } from '../protocol/index.ts';
+
+export interface CallPolicy {
+  /**
+   * How the request is sent.
+   *
+   * - `read`, `keyed`, `watch`: under a request ID, and again on each new connection.
+   * - `session`: under the session's next sequence number, so that it is applied at most once.
+   * - `lock`: like `session`, but by a `LockRequest` or `Hold`, which also handles the response.
+   */
+  readonly lane: 'read' | 'keyed' | 'watch' | 'session' | 'lock';
+  /** The cluster level that the call needs, and the feature's name for the error. Undefined for level 1. */
+  readonly feature?: Feature;
+  /**
+   * What the call is held for. With its `first-session`, a client that connects in the background knows the cluster
+   * level. `one-cluster` also waits for the check that all endpoints belong to one cluster.
+   */
+  readonly needs: 'nothing' | 'first-session' | 'one-cluster';
+  /** The earlier background releases that the call is held for, so that it observes them. */
+  readonly after: 'nothing' | 'own-names' | 'all-releases';
+  /** Calls with this flag observe the earlier ones: operations are sent in order, and reads wait for their responses. */
+  readonly isOrdered?: true;
+  /**
+   * When the request is sent again.
+   *
+   * - `never`: a refusal is final, so that the call fails fast without a leader.
+   * - `same-session`: after a transient refusal.
+   * - `if-not-applied`: also in the next session, if it certainly had no effect.
+   * - `always`: even if it may have had an effect, because it is idempotent.
+   *
+   * A caller's `timeout` raises the first two to `if-not-applied`.
+   */
+  readonly repeat: 'never' | 'same-session' | 'if-not-applied' | 'always';
+  /** The timeout of a call without the `timeout` option. */
+  readonly timeout: 'requestTimeout' | 'none';
+  /** Who may make the call once `close()` has been called: only running bodies, or anyone. */
+  readonly drain: 'bodies' | 'anyone';
+  /**
+   * What `close()` does with a pending call.
+   *
+   * - `cancel`: the call asks for a lock or waits. It fails at once, or after the drain if a running body made it.
+   * - `fail`: it fails after the drain.
+   * - `send`: it is sent before the end of the session.
+   * - `await`: the session stays open for its response. A new call is admitted until the session ends.
+   */
+  readonly close: 'cancel' | 'fail' | 'send' | 'await';
+  /** The kind of calls among which it counts towards a limit. Each kind has the limit to itself. */
+  readonly counts?: CallKind;
+}
+
+export type Feature = readonly [level: number, name: string];
+
+/** `early operations` are limited only until the first session is open. */
+export type CallKind = 'acquires' | 'reads' | 'keyed acquires' | 'Redis commands' | 'early operations' | 'watches';
+
+/** Messages that the client sends by itself, and those that only the CLI sends. */
+type NoCall =
+  | ('hello' | 'open' | 'attach' | 'renew' | 'ask' | 'close' | 'goodbye' | 'cancel' | 'confirm' | 'unwatch')
+  | ('sessions' | 'end-session' | 'top' | 'history' | 'admin');
+
+export type CallType = Exclude<ClientMessage[0], NoCall | 'acquire-all'>;
+
+/** The fields of a request after its session numbers or its request ID. */
+export type Fields<Type extends CallType> = AfterHeader<Extract<ClientMessage, readonly [Type, ...unknown[]]>>;
+
+type AfterHeader<Message> = Message extends readonly [string, number, number, number, ...infer Rest]
+  ? Readonly<Rest>
+  : Message extends readonly [string, number, ...infer Rest]
+    ? Readonly<Rest>
+    : never;
+
+const READ: CallPolicy = {
+  lane: 'read',
+  needs: 'one-cluster',
+  after: 'all-releases',
+  repeat: 'never',
+  timeout: 'requestTimeout',
+  drain: 'bodies',
+  close: 'fail',
+  counts: 'reads',
+};
+
+const OPERATION: CallPolicy = {
+  lane: 'session',
+  needs: 'one-cluster',
+  after: 'nothing',
+  repeat: 'same-session',
+  timeout: 'requestTimeout',
+  drain: 'bodies',
+  close: 'send',
+  counts: 'early operations',
+};
+
+const ON_HELD_LOCK: CallPolicy = {
+  lane: 'lock',
+  needs: 'nothing',
+  after: 'nothing',
+  repeat: 'same-session',
+  timeout: 'none',
+  drain: 'anyone',
+  close: 'send',
+};
+
+const KEYED: CallPolicy = {
+  lane: 'keyed',
+  feature: [3, 'a keyed lock'],
+  needs: 'one-cluster',
+  after: 'nothing',
+  repeat: 'always',
+  timeout: 'requestTimeout',
+  drain: 'anyone',
+  close: 'send',
+};
+
+const REDIS: CallPolicy = {
+  ...OPERATION,
+  feature: [3, 'the Redis adapter'],
+  after: 'all-releases',
+  isOrdered: true,
+  repeat: 'if-not-applied',
+  drain: 'anyone',
+  counts: 'Redis commands',
+};
+
+export const CALLS: Readonly<Record<CallType, CallPolicy>> = {
+  // Also for `acquire-all`. The pipeline only admits it: it is held in its session's queue, which keeps the order of
+  // acquires, and its level depends on its options.
+  acquire: { ...OPERATION, lane: 'lock', after: 'own-names', close: 'cancel', counts: 'acquires' },
+  release: ON_HELD_LOCK,
+  extend: ON_HELD_LOCK,
+  upgrade: { ...ON_HELD_LOCK, after: 'own-names' },
+  downgrade: { ...ON_HELD_LOCK, after: 'own-names' },
+  complete: { ...ON_HELD_LOCK, lane: 'session' },
+
+  inspect: READ,
+  list: READ,
+  status: { ...READ, needs: 'first-session', after: 'nothing' },
+  watch: {
+    ...KEYED,
+    lane: 'watch',
+    feature: [3, 'watching a lock'],
+    after: 'own-names',
+    timeout: 'none',
+    close: 'cancel',
+    counts: 'watches',
+  },
+
+  'set-limit': { ...OPERATION, after: 'own-names', timeout: 'none' },
+  'count-down': { ...OPERATION, feature: [2, 'a latch'], repeat: 'always' },
+  unreserve: { ...OPERATION, feature: [2, 'unreserve'], after: 'own-names', repeat: 'always' },
+  // These are not idempotent: a second reset could remove a newer completion.
+  'reset-completion': { ...OPERATION, feature: [3, 'resetting a completion'] },
+  'reset-latch': { ...OPERATION, feature: [3, 'resetting a latch'] },
+  'revoke-permit': { ...OPERATION, feature: [3, 'revoking a permit'], after: 'own-names' },
+
+  'keyed-acquire': { ...KEYED, after: 'own-names', drain: 'bodies', close: 'cancel', counts: 'keyed acquires' },
+  'keyed-extend': KEYED,
+  'keyed-release': { ...KEYED, close: 'await' },
+
+  'redis-acquire': { ...REDIS, drain: 'bodies', close: 'cancel' },
+  'redis-extend': REDIS,
+  'redis-release': { ...REDIS, close: 'await' },
+  'redis-delete': { ...REDIS, close: 'await' },
+  'redis-get': { ...REDIS, lane: 'read', repeat: 'never', close: 'fail', counts: 'reads' },
+};
+
+/** The rules of a read that the client makes for itself. */
+export const INTERNAL_READ: CallPolicy = { ...READ, needs: 'nothing', after: 'nothing', drain: 'anyone' };
