@@ -1,0 +1,218 @@
+/** Every public call of the SDK, with what `call-rules.test.ts` expects of it. */
+import type { HeldLock, LockClient } from '@lockd/client';
+import type { RedisPort } from '../../../client/src/api/redis-port.ts';
+
+/** What a call works on. Each call has a name of its own. */
+export interface Subject {
+  readonly client: LockClient;
+  readonly name: string;
+  /** The result of the row's `prepare`. */
+  readonly lock: HeldLock;
+}
+
+export interface Row {
+  call(subject: Subject, options: object): PromiseLike<unknown>;
+  prepare?(client: LockClient, name: string): Promise<unknown>;
+  readonly hasTimeout: boolean;
+  readonly hasSignal: boolean;
+  /** How the call ends without `timeout` while the cluster is away and the session lasts. */
+  readonly outage: 'fails within requestTimeout' | 'fails at the end of its wait' | 'outlasts it' | 'resolves';
+  readonly level: number;
+  /** The result of a call that no running body makes, during the drain. */
+  readonly draining: 'ok' | 'LOCKD_CLOSED';
+  /** The result after `close()` has resolved. */
+  readonly closed: 'ok' | 'LOCKD_CLOSED' | 'LOCKD_LOST';
+  /** Whether the call is held until a background release of its name is acknowledged. */
+  readonly awaitsRelease: boolean;
+  /** The documented defaults of its options. */
+  readonly defaults: Readonly<Record<string, unknown>>;
+}
+
+const KEY = 'a key that the caller chose';
+const body = (): string => 'ran';
+
+const OPERATION = {
+  hasTimeout: true,
+  hasSignal: true,
+  outage: 'fails within requestTimeout',
+  level: 1,
+  draining: 'LOCKD_CLOSED',
+  closed: 'LOCKD_CLOSED',
+  awaitsRelease: false,
+  defaults: {},
+} as const;
+const READ = { ...OPERATION, awaitsRelease: true } as const;
+const PERMIT = { minHold: 0, lockDelay: 0, background: false, steal: false };
+const LOCK = { ...PERMIT, mode: 'exclusive', reentrant: false };
+// A wait queues behind a release that it overtakes, so it is not held.
+const WAIT = { ...OPERATION, outage: 'fails at the end of its wait', defaults: { ...LOCK, wait: '30s' } } as const;
+const TRY = { ...READ, defaults: { ...LOCK, wait: 0 } } as const;
+const ENDLESS = { ...OPERATION, hasTimeout: false, outage: 'outlasts it' } as const;
+const WATCH = { ...ENDLESS, level: 3, awaitsRelease: true } as const;
+const ON_LOCK = {
+  ...OPERATION,
+  prepare: (client: LockClient, name: string) => client.acquire(name, { lease: '1h' }),
+  outage: 'outlasts it',
+  draining: 'ok',
+  closed: 'LOCKD_LOST',
+} as const;
+const KEYED = {
+  ...OPERATION,
+  prepare: (client: LockClient, name: string) => client.keyed.acquire(`${name}/held`, { lease: '1h', key: KEY + name }),
+  level: 3,
+  draining: 'ok',
+} as const;
+const REDIS = { ...READ, hasTimeout: false, hasSignal: false, level: 3, draining: 'ok' } as const;
+
+export const portOf = (client: LockClient): RedisPort => Reflect.get(client, Symbol.for('lockd.redisPort'));
+const semaphore = ({ client, name }: Subject) => client.semaphore(name, { limit: 2 });
+const latch = ({ client, name }: Subject) => client.latch(name, { count: 1 });
+
+export const ROWS: Readonly<Record<string, Row>> = {
+  'client.acquire': { ...WAIT, call: ({ client, name }, options) => client.acquire(name, options) },
+  'client.acquireAll': { ...WAIT, call: ({ client, name }, options) => client.acquireAll([name], options) },
+  'client.withLock': { ...WAIT, call: ({ client, name }, options) => client.withLock(name, options, body) },
+  'client.withAll': { ...WAIT, call: ({ client, name }, options) => client.withAll([name], options, body) },
+  'client.tryAcquire': { ...TRY, call: ({ client, name }, options) => client.tryAcquire(name, options) },
+  'client.tryLock': { ...TRY, call: ({ client, name }, options) => client.tryLock(name, options) },
+  'client.once': {
+    ...WAIT,
+    defaults: { ...WAIT.defaults, keep: '24h' },
+    call: ({ client, name }, options) => client.once(name, { key: 'k', ...options }, body),
+  },
+  'client.cronJob': {
+    ...ENDLESS,
+    hasTimeout: true,
+    defaults: { ...LOCK, wait: Number.POSITIVE_INFINITY, skipIfRunning: false },
+    call: ({ client, name }, options) => client.cronJob(name, { key: 'k', ...options }, body),
+  },
+  'client.inspect': { ...READ, call: ({ client, name }, options) => client.inspect(name, options) },
+  'client.list': {
+    ...READ,
+    defaults: { limit: 1000 },
+    call: ({ client, name }, options) => client.list(name, options),
+  },
+  'client.status': { ...OPERATION, call: ({ client }, options) => client.status(options) },
+  'client.watch': { ...WATCH, call: ({ client, name }, options) => client.watch(name, options).next() },
+  'client.unreserve': { ...READ, level: 2, call: ({ client, name }, options) => client.unreserve(name, options) },
+  'client.resetCompletion': {
+    ...OPERATION,
+    level: 3,
+    call: ({ client, name }, options) => client.resetCompletion(name, 'k', options),
+  },
+  'client.revokePermit': {
+    ...READ,
+    level: 3,
+    defaults: { lockDelay: '17.5s' },
+    call: ({ client, name }, options) => client.revokePermit(name, { session: 1, handle: 1 }, options),
+  },
+
+  'lock.release': { ...ON_LOCK, defaults: { permits: 1 }, call: ({ lock }, options) => lock.release(options) },
+  'lock.extend': { ...ON_LOCK, call: ({ lock }, options) => lock.extend('1h', options) },
+  'lock.downgrade': { ...ON_LOCK, awaitsRelease: true, call: ({ lock }, options) => lock.downgrade(options) },
+  'lock.upgrade': {
+    ...ON_LOCK,
+    awaitsRelease: true,
+    prepare: (client, name) => client.acquire(name, { mode: 'shared' }),
+    call: ({ lock }, options) => lock.upgrade(options),
+  },
+  'lock.Symbol(Symbol.asyncDispose)': {
+    ...ON_LOCK,
+    hasTimeout: false,
+    hasSignal: false,
+    outage: 'resolves',
+    closed: 'ok',
+    call: ({ lock }) => lock[Symbol.asyncDispose](),
+  },
+
+  'semaphore.acquire': {
+    ...WAIT,
+    defaults: { ...PERMIT, wait: '30s', permits: 1 },
+    call: (subject, options) => semaphore(subject).acquire(options),
+  },
+  'semaphore.withPermit': {
+    ...WAIT,
+    defaults: { ...PERMIT, wait: '30s', permits: 1 },
+    call: (subject, options) => semaphore(subject).withPermit(body, options),
+  },
+  'semaphore.tryAcquire': {
+    ...TRY,
+    defaults: { ...PERMIT, wait: 0, permits: 1 },
+    call: (subject, options) => semaphore(subject).tryAcquire(options),
+  },
+  'semaphore.setLimit': {
+    ...READ,
+    outage: 'outlasts it',
+    call: (subject, options) => semaphore(subject).setLimit(3, options),
+  },
+
+  'latch.countDown': { ...OPERATION, level: 2, call: (subject, options) => latch(subject).countDown('k', options) },
+  'latch.reset': { ...OPERATION, level: 3, call: (subject, options) => latch(subject).reset(options) },
+  'latch.wait': {
+    ...WAIT,
+    hasTimeout: false,
+    level: 2,
+    defaults: { wait: '30s' },
+    prepare: (client, name) => client.latch(name, { count: 1 }).countDown('k'),
+    call: (subject, options) => latch(subject).wait(options),
+  },
+
+  'election.run': { ...ENDLESS, call: ({ client, name }, options) => client.election(name).run(body, options) },
+  'election.leader': { ...READ, call: ({ client, name }, options) => client.election(name).leader(options) },
+  'election.observe': { ...WATCH, call: ({ client, name }, options) => client.election(name).observe(options).next() },
+
+  'keyed.acquire': {
+    ...WAIT,
+    hasTimeout: false,
+    level: 3,
+    awaitsRelease: true,
+    defaults: { wait: '30s', mode: 'exclusive' },
+    call: ({ client, name }, options) => client.keyed.acquire(name, { lease: '1h', ...options }),
+  },
+  'keyed.extend': {
+    ...KEYED,
+    call: ({ client, name }, options) => client.keyed.extend(`${name}/held`, KEY + name, '1h', options),
+  },
+  'keyed.release': {
+    ...KEYED,
+    call: ({ client, name }, options) => client.keyed.release(`${name}/held`, KEY + name, options),
+  },
+
+  'locks.request': {
+    ...ENDLESS,
+    defaults: { mode: 'exclusive', ifAvailable: false, steal: false },
+    call: ({ client, name }, options) => client.locks.request(name, options, body),
+  },
+  'locks.query': { ...READ, hasTimeout: false, hasSignal: false, call: ({ client }) => client.locks.query() },
+
+  'redis.acquire': {
+    ...REDIS,
+    draining: 'LOCKD_CLOSED',
+    call: ({ client, name }) => portOf(client).acquire([name], 'v', 60_000),
+  },
+  'redis.extend': { ...REDIS, call: ({ client, name }) => portOf(client).extend([name], 'v', null, 60_000, 10_000) },
+  'redis.release': { ...REDIS, call: ({ client, name }) => portOf(client).release([name], 'v', null) },
+  'redis.get': { ...REDIS, call: ({ client, name }) => portOf(client).get(name) },
+};
+
+/** The methods that have no row, by the reason. */
+export const WITHOUT_ROW: Readonly<Record<string, readonly string[]>> = {
+  'sends nothing': [
+    'client.semaphore',
+    'client.latch',
+    'client.election',
+    'client.on',
+    'client.unref',
+    'lock.assertHeld',
+    'lock.toJSON',
+    'lock.Symbol(nodejs.util.inspect.custom)',
+    'watch.Symbol(Symbol.asyncIterator)',
+    'redis.stopwatch',
+    'redis.pause',
+    'redis.within',
+    'redis.expectCommand',
+  ],
+  'is one of the rules': ['client.close', 'client.Symbol(Symbol.asyncDispose)'],
+  'is called by the rows of `watch` and `observe`': ['watch.next'],
+  'has no response to wait for': ['watch.return'],
+};

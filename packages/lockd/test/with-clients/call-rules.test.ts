@@ -1,0 +1,376 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { ConnectOptions, HeldLock, LockClient, LockdError } from '@lockd/client';
+import { TestCluster } from 'lockd/service';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { portOf, ROWS, type Row, type Subject, WITHOUT_ROW } from './call-rows.ts';
+
+interface Call {
+  readonly title: string;
+  readonly row: Row;
+  readonly subject: Subject;
+}
+
+/** `state` is `pending`, `ok`, an error code, or an abort reason. */
+interface Result {
+  state: string;
+  ms: number;
+  value?: unknown;
+}
+
+type Scene = Awaited<ReturnType<typeof open>>;
+
+/** A cluster and a client. All calls of a test run at the same time, so that it needs only one cluster. */
+async function open(options: ConnectOptions = {}, level?: number) {
+  const opened = await TestCluster.open(level);
+  const { cluster, nowMs } = opened;
+  onTestFinished(() => cluster.close());
+  const client = await cluster.connect({ sessionTtl: '5m', onReleaseError: () => {}, ...options });
+  let nameCount = 0;
+
+  async function prepare(isIncluded: (row: Row, title: string) => boolean = () => true): Promise<Call[]> {
+    const rows = Object.entries(ROWS).filter(([title, row]) => isIncluded(row, title));
+    const prepared = rows.map(async ([title, row]) => {
+      const name = `${++nameCount}:`;
+      const lock = (row.level <= (level ?? row.level) ? await row.prepare?.(client, name) : undefined) as HeldLock;
+      return { title, row, subject: { client, name, lock } };
+    });
+    return await cluster.advanceUntil(Promise.all(prepared));
+  }
+
+  function track(promise: PromiseLike<unknown>): Result {
+    const startMs = nowMs();
+    const result: Result = { state: 'pending', ms: Number.POSITIVE_INFINITY };
+    promise.then(
+      (value) => Object.assign(result, { state: 'ok', ms: nowMs() - startMs, value }),
+      (error: LockdError) => Object.assign(result, { state: error.code ?? error, ms: nowMs() - startMs }),
+    );
+    return result;
+  }
+
+  const start = (calls: readonly Call[], given: object = {}): Record<string, Result> =>
+    byTitle(calls, ({ row, subject }) => track(row.call(subject, given)));
+  return { ...opened, client, prepare, track, start };
+}
+
+function byTitle<Value>(calls: readonly Call[], valueOf: (call: Call) => Value): Record<string, Value> {
+  return Object.fromEntries(calls.map((call) => [call.title, valueOf(call)]));
+}
+
+function expectStates(calls: readonly Call[], results: Record<string, Result>, expected: (row: Row) => string): void {
+  expect(byTitle(calls, ({ title }) => results[title]?.state)).toEqual(byTitle(calls, ({ row }) => expected(row)));
+}
+
+function cutOff({ internet, nodes, hostOf, client }: Scene): () => void {
+  for (const node of nodes) {
+    internet.cut(hostOf(client), node);
+    internet.cut(node, hostOf(client));
+  }
+  return () => internet.mendAll();
+}
+
+/** Each begins an outage, and returns a function that ends it. */
+const OUTAGES: [string, (scene: Scene) => Promise<() => unknown>][] = [
+  ['the client is cut off', async (scene) => cutOff(scene)],
+  [
+    'two nodes are killed',
+    async ({ cluster }) => {
+      await cluster.killLeader();
+      await cluster.killLeader();
+      return () => cluster.restartNodes();
+    },
+  ],
+];
+
+/** Returns the titles of the calls whose promise causes an unhandled rejection in `cause`. */
+async function unhandledIn(calls: readonly Call[], options: object, cause: () => unknown): Promise<unknown[]> {
+  const unhandled: unknown[] = [];
+  const titles = new Map<unknown, string>();
+  const listener = (error: unknown, promise: unknown): void => void unhandled.push(titles.get(promise) ?? error);
+  process.on('unhandledRejection', listener);
+  onTestFinished(() => void process.off('unhandledRejection', listener));
+  for (const { title, row, subject } of calls) titles.set(row.call(subject, options), title);
+  await cause();
+  await nextTurn();
+  return unhandled;
+}
+
+test('every public method has a row, or a reason to have none', async () => {
+  const { client } = await open();
+  const objects = {
+    client,
+    lock: await client.acquire('a'),
+    semaphore: client.semaphore('a', { limit: 1 }),
+    latch: client.latch('a', { count: 1 }),
+    election: client.election('a'),
+    watch: client.watch('a'),
+    redis: portOf(client),
+    // `keyed`, `locks`, and whatever is added beside them.
+    ...Object.fromEntries(Object.entries(client)),
+  };
+  const methods = Object.entries(objects).flatMap(([kind, object]) => {
+    const descriptors = Object.getOwnPropertyDescriptors(Object.getPrototypeOf(object) as object);
+    return Reflect.ownKeys(descriptors)
+      .filter((key) => key !== 'constructor' && typeof Reflect.get(descriptors, key).value === 'function')
+      .map((key) => `${kind}.${key === Symbol.asyncDispose ? 'Symbol(Symbol.asyncDispose)' : String(key)}`);
+  });
+  expect(methods.sort()).toEqual([...Object.keys(ROWS), ...Object.values(WITHOUT_ROW).flat()].sort());
+});
+
+describe.each(OUTAGES)('while %s', (_outage, begin) => {
+  test('a call without `timeout` fails at its default deadline, or outlasts the outage', async () => {
+    const scene = await open();
+    // A node reports its status without a leader.
+    const calls = await scene.prepare((_row, title) => title !== 'client.status' || begin === OUTAGES[0]?.[1]);
+    const end = await begin(scene);
+    const results = scene.start(calls);
+    const meanwhile = { 'fails within requestTimeout': 'LOCKD_NO_QUORUM', resolves: 'ok' } as Record<string, string>;
+    await scene.cluster.advance(10_001);
+    expectStates(calls, results, (row) => meanwhile[row.outage] ?? 'pending');
+    await scene.cluster.advance('22s');
+    await end();
+    await scene.cluster.advance('10s');
+    // A keyed wait cannot tell whether it was queued.
+    expect(results['keyed.acquire']).toEqual({ state: 'LOCKD_NO_QUORUM', ms: 31_000 });
+    expectStates(
+      calls.filter(({ title }) => title !== 'keyed.acquire'),
+      results,
+      (row) => meanwhile[row.outage] ?? (row.outage === 'outlasts it' ? 'ok' : 'LOCKD_WAIT_TIMEOUT'),
+    );
+  });
+
+  test('`timeout` replaces `requestTimeout`, whether it is longer or shorter', async () => {
+    const scene = await open();
+    const patient = await scene.prepare((row) => row.hasTimeout);
+    const hasty = await scene.prepare((row, title) => row.hasTimeout && title !== 'client.status');
+    const end = await begin(scene);
+    const long = scene.start(patient, { timeout: '60s' });
+    const short = scene.start(hasty, { timeout: '3s' });
+    await scene.cluster.advance('20s');
+    expect(short).toEqual(byTitle(hasty, () => ({ state: 'LOCKD_NO_QUORUM', ms: 3000 })));
+    await end();
+    await scene.cluster.advance('10s');
+    expectStates(patient, long, () => 'ok');
+  });
+});
+
+describe('`timeout`', () => {
+  test('outlasts the end of the session, if the call is safe to send again', async () => {
+    const scene = await open({ sessionTtl: '15s' });
+    const isOfClient = (row: Row, title: string): boolean => row.hasTimeout && !title.startsWith('lock.');
+    const [sent, unsent] = [await scene.prepare(isOfClient), await scene.prepare(isOfClient)];
+    const end = cutOff(scene);
+    const sentResults = scene.start(sent, { timeout: '60s' });
+    await scene.cluster.advance('8s');
+    const unsentResults = scene.start(unsent, { timeout: '60s' });
+    await scene.cluster.advance('12s');
+    end();
+    await scene.cluster.advance('10s');
+    expectStates(unsent, unsentResults, () => 'ok');
+    // These may have been applied, or have lost their place in a queue.
+    const uncertain = ['client.resetCompletion', 'client.revokePermit', 'semaphore.setLimit', 'latch.reset'];
+    expectStates(sent, sentResults, (row) =>
+      row.outage === 'fails at the end of its wait' || uncertain.some((title) => ROWS[title] === row)
+        ? 'LOCKD_SESSION_EXPIRED'
+        : 'ok',
+    );
+  });
+
+  test('neither shortens nor extends `wait`', async () => {
+    const scene = await open();
+    const isWait = (row: Row): boolean => row.hasTimeout && 'wait' in row.defaults;
+    const [busy, unanswered] = [await scene.prepare(isWait), await scene.prepare(isWait)];
+    const other = await scene.cluster.connect();
+    const blocker = await other.acquireAll(busy.map(({ subject }) => subject.name));
+    const waited = scene.start(busy, { timeout: '1s', wait: '9s' });
+    await scene.cluster.advance('5s');
+    await blocker.release();
+    await scene.cluster.advance(1);
+    expect(waited).toMatchObject(byTitle(busy, () => ({ state: 'ok', ms: 5000 })));
+    cutOff(scene);
+    const ended = scene.start(unanswered, { timeout: '60s', wait: '2s' });
+    await scene.cluster.advance('3s');
+    expect(ended).toEqual(byTitle(unanswered, () => ({ state: 'LOCKD_NO_QUORUM', ms: 2000 })));
+  });
+
+  test('does not end an endless wait that has had its first response', async () => {
+    const scene = await open({ sessionTtl: '5s' });
+    const blocker = await (await scene.cluster.connect()).acquire('a');
+    const result = scene.track(scene.client.acquire('a', { wait: Number.POSITIVE_INFINITY, timeout: '1s' }));
+    await scene.cluster.advance('1s');
+    const end = cutOff(scene);
+    await scene.cluster.advance('10s');
+    end();
+    await blocker.release();
+    await scene.cluster.advance('10s');
+    expect(result.state).toBe('ok');
+  });
+});
+
+describe('an abort', () => {
+  test.each(['before', 'during'])('%s the call rejects it at once with the reason', async (when) => {
+    const scene = await open();
+    const calls = await scene.prepare((row) => row.hasSignal);
+    cutOff(scene);
+    const controller = new AbortController();
+    if (when === 'before') controller.abort('enough');
+    const results = scene.start(calls, { signal: controller.signal });
+    await scene.cluster.advance(when === 'before' ? 0 : 100);
+    controller.abort('enough');
+    await scene.cluster.advance(0);
+    expectStates(calls, results, () => 'enough');
+  });
+
+  test.each(['before', 'during'])('%s a call that is not awaited causes no unhandled rejection', async (when) => {
+    const scene = await open();
+    const calls = await scene.prepare((row) => row.hasSignal);
+    cutOff(scene);
+    const controller = new AbortController();
+    if (when === 'before') controller.abort();
+    const unhandled = await unhandledIn(calls, { signal: controller.signal }, async () => {
+      await scene.cluster.advance(100);
+      controller.abort();
+      await scene.cluster.advance(100);
+    });
+    expect(unhandled).toEqual([]);
+  });
+});
+
+describe('close()', () => {
+  test('settles every pending call in an outage, and rejects later ones', async () => {
+    const scene = await open();
+    const [pending, late] = [await scene.prepare(), await scene.prepare()];
+    cutOff(scene);
+    const results = scene.start(pending);
+    await scene.cluster.advance(100);
+    await scene.cluster.advanceUntil(scene.client.close());
+    const lateResults = scene.start(late);
+    await scene.cluster.advance(0);
+    await nextTurn();
+    const states = new Set(Object.values(results).map(({ state }) => state));
+    expect(states).toEqual(new Set(['ok', 'LOCKD_CLOSED', 'LOCKD_OUTCOME_UNKNOWN']));
+    expectStates(late, lateResults, (row) => row.closed);
+  });
+
+  test.each(['in the same turn', 'in an outage', 'before the call'])(
+    '%s causes no unhandled rejection of a call that is not awaited',
+    async (when) => {
+      const scene = await open();
+      const calls = await scene.prepare();
+      const close = (): Promise<void> => scene.cluster.advanceUntil(scene.client.close());
+      if (when === 'in an outage') cutOff(scene);
+      if (when === 'before the call') await close();
+      const unhandled = await unhandledIn(calls, {}, async () => {
+        if (when === 'in an outage') await scene.cluster.advance(100);
+        await close();
+        await nextTurn();
+      });
+      expect(unhandled).toEqual([]);
+    },
+  );
+
+  test('with `drain` admits every call of a running body, and only some calls of others', async () => {
+    const scene = await open();
+    const { client, cluster } = scene;
+    // A candidate is not elected in a closing client.
+    const inside = await scene.prepare((_row, title) => title !== 'election.run');
+    const outside = await scene.prepare();
+    let insideResults: Record<string, Result> = {};
+    void client.withLock('work', async () => {
+      await cluster.sleep(200);
+      insideResults = scene.start(inside);
+      await cluster.sleep(200);
+    });
+    await cluster.advance(100);
+    void client.close({ drain: '2s' });
+    const outsideResults = scene.start(outside);
+    await cluster.advance(250);
+    await nextTurn();
+    expectStates(inside, insideResults, () => 'ok');
+    expectStates(outside, outsideResults, (row) => row.draining);
+  });
+});
+
+test.each([1, 2])('at cluster level %i, exactly the calls that need a higher one are rejected', async (level) => {
+  const scene = await open({}, level);
+  const calls = await scene.prepare();
+  const results = scene.start(calls);
+  await scene.cluster.advance(1);
+  expectStates(calls, results, (row) => (row.level <= level ? 'ok' : 'LOCKD_UNSUPPORTED'));
+});
+
+test('a call that could miss a background release is held until the release is acknowledged', async () => {
+  const scene = await open({ awaitRelease: false });
+  const { client, cluster } = scene;
+  const roundTripMs = 100;
+  const [alone, afterRelease] = [await scene.prepare(), await scene.prepare()];
+  scene.internet.lag(scene.hostOf(client), 'in', 1000 * roundTripMs);
+  // One by one, because a held request also holds the requests that are queued behind it.
+  const run = async ({ row, subject }: Call, releases: boolean): Promise<number> => {
+    const isHeld = row.closed === 'LOCKD_LOST' && subject.lock !== undefined;
+    const options = isHeld ? ({ reentrant: subject.lock, mode: 'shared' } as const) : {};
+    if (releases) await client.withLock(subject.name, options, () => {});
+    const startMs = scene.nowMs();
+    await row.call(subject, {});
+    const ms = scene.nowMs() - startMs;
+    await cluster.sleep(roundTripMs);
+    return ms;
+  };
+  const delays: Record<string, number> = {};
+  for (const [index, call] of afterRelease.entries()) {
+    if (call.row.outage === 'resolves') continue;
+    const usualMs = await cluster.advanceUntil(run(alone[index] as Call, false));
+    delays[call.title] = (await cluster.advanceUntil(run(call, true))) - usualMs;
+  }
+  const measured = afterRelease.filter(({ title }) => title in delays);
+  expect(delays).toEqual(byTitle(measured, ({ row }) => (row.awaitsRelease ? roundTripMs : 0)));
+});
+
+describe("passing an option's default equals omitting it", () => {
+  const optionNames = [...new Set(Object.values(ROWS).flatMap((row) => Object.keys(row.defaults)))];
+  /** Each surrounds a call, and gives it other options. */
+  const SITUATIONS: [string, (client: LockClient, name: string, call: (others: object) => void) => unknown][] = [
+    ['the name is free', (_client, _name, call) => call({})],
+    ['the name is busy', (client, name, call) => client.acquire(name).then(() => call({}))],
+    ['the caller holds the name', (client, name, call) => client.withLock(name, () => settleIn(call, {}))],
+    [
+      'the caller holds the name, and does not await the call',
+      (client, name, call) => client.withLock(name, () => settleIn(call, { background: true })),
+    ],
+  ];
+  let sleep: (ms: number) => Promise<void>;
+  function settleIn(call: (others: object) => void, others: object): Promise<void> {
+    call(others);
+    return sleep(100);
+  }
+
+  test.each(SITUATIONS)('if %s', async (situation, surround) => {
+    const scene = await open();
+    sleep = (ms) => scene.cluster.sleep(ms);
+    const pairs: { title: string; results: Result[]; names: string[] }[] = [];
+    for (const option of optionNames) {
+      const hasOption = (row: Row): boolean =>
+        option in row.defaults && (situation === 'the name is free' || row.prepare === undefined);
+      const [omitting, passing] = [await scene.prepare(hasOption), await scene.prepare(hasOption)];
+      for (const [index, { title, row }] of omitting.entries()) {
+        const subjects = [omitting, passing].map((calls) => (calls[index] as Call).subject);
+        const results: Result[] = [];
+        pairs.push({ title: `${title} ${option}`, results, names: subjects.map(({ name }) => name) });
+        for (const [passes, subject] of subjects.entries())
+          surround(scene.client, subject.name, (others) => {
+            const given = passes === 1 ? { [option]: row.defaults[option] } : {};
+            const options = { ...given, ...('background' in row.defaults && others) };
+            results[passes] = scene.track(row.call(subject, options));
+          });
+      }
+    }
+    await scene.cluster.advance('32s');
+    const states = new Map((await scene.client.list()).map((info) => [info.name, info]));
+    const summaries = (side: number): unknown[] =>
+      pairs.map(({ title, results, names }) => {
+        const { state, ms, value } = results[side] as Result;
+        const { holders, waiterCount, reservationCount } = states.get(names[side] as string) ?? {};
+        return [title, state, ms, typeof value, holders?.map(({ mode }) => mode), waiterCount, reservationCount];
+      });
+    expect(summaries(1)).toEqual(summaries(0));
+  });
+});
