@@ -124,8 +124,9 @@ export interface ConnectOptions {
    */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Timeout of calls that do not wait for a lock, such as reads, `wait: 0` and `countDown`. It includes reconnects. The
-   * `timeout` option of a call overrides it.
+   * Timeout of calls that do not wait for a lock, such as reads, `wait: 0` and `countDown`. It includes reconnects. A
+   * read or a `wait: 0` fails sooner if its node reports that there is no leader. The `timeout` option of a call
+   * replaces it, and makes the call keep trying until then.
    *
    * @defaultValue `'10s'`
    */
@@ -156,7 +157,8 @@ export interface ConnectOptions {
    */
   readonly deadlockAfter?: Duration | undefined;
   /**
-   * Maximum number of acquires queued for sending. Further ones reject with LOCKD_OVERLOADED.
+   * Maximum number of acquires queued for sending. Further ones reject with LOCKD_OVERLOADED. The same limit applies
+   * separately to pending reads, keyed acquires, Redis commands, and operations before the first connection.
    *
    * @defaultValue 100000
    */

@@ -278,8 +278,7 @@ export class LockClient implements AsyncDisposable {
    * When no new key has been counted for the duration `keep` (default 24 hours), the latch resets, whether it is open
    * or not. If clients pass different values of `keep`, the value of the client that counted last applies.
    *
-   * The latch's methods reject with LOCKD_UNSUPPORTED below cluster level 2 (the feature version that all members have
-   * agreed on).
+   * Since 0.2.
    *
    * @example
    * ```ts
@@ -431,8 +430,7 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Removes the record that the `once` or `cronJob` job with this `key` has run, so that the job can run again.
-   * Resolves with true if there was such a record. A job that is still running is not affected. Rejects with
-   * LOCKD_UNSUPPORTED below cluster level 3 (the feature version that all members have agreed on).
+   * Resolves with true if there was such a record. A job that is still running is not affected. Since 0.3.
    *
    * @example
    * ```ts
@@ -448,8 +446,7 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Takes a semaphore's permits away from one holder. Pass one of the `holders` that `inspect` returns. The holder's
-   * `signal` aborts with the reason `forced`. Resolves with true if the holder still had the permits. Rejects with
-   * LOCKD_UNSUPPORTED below cluster level 3 (the feature version that all members have agreed on).
+   * `signal` aborts with the reason `forced`. Resolves with true if the holder still had the permits. Since 0.3.
    *
    * @example
    * ```ts
@@ -497,9 +494,8 @@ export class LockClient implements AsyncDisposable {
    * state, they are merged into one new state. The iterator waits through failovers and outages, and ends when the
    * client is closed. In a callback that runs under a lock, it continues during the `drain` time of `close()`.
    *
-   * If `signal` aborts, the iteration rejects with the signal's reason. It rejects with LOCKD_UNSUPPORTED below
-   * cluster level 3 (the feature version that all members have agreed on). It rejects with LOCKD_LIMIT if this client
-   * already has 1,000 watches, and with LOCKD_CLOSED if `watch` is called after `close()`.
+   * If `signal` aborts, the iteration rejects with the signal's reason. It rejects with LOCKD_LIMIT if this client
+   * already has 1,000 watches, and with LOCKD_CLOSED if `watch` is called after `close()`. Since 0.3.
    *
    * @example
    * ```ts

@@ -14,9 +14,10 @@ export interface AcquireLockOptions {
    */
   readonly wait?: Duration | undefined;
   /**
-   * How long to wait for the cluster's first response to the request. After that the call rejects with
-   * LOCKD_NO_QUORUM, even if `wait` is longer. If this option is not set and the cluster does not respond within
-   * `wait`, the call rejects with LOCKD_WAIT_TIMEOUT, whose `cause` is a LOCKD_NO_QUORUM error.
+   * How long to wait for the cluster's first response to the request. Until then, the call keeps trying through an
+   * outage. After that it rejects with LOCKD_NO_QUORUM. `timeout` never changes `wait`: a queued request waits for all
+   * of `wait`, and a `wait` above 0 that ends first also ends the call. If this option is not set and the cluster does
+   * not respond within `wait`, the call rejects with LOCKD_WAIT_TIMEOUT, whose `cause` is a LOCKD_NO_QUORUM error.
    *
    * @defaultValue `wait`, or the client's `requestTimeout` if `wait` is 0
    */

@@ -458,7 +458,7 @@ function isRepeatedAfter(call: Call, refusal: Refusal): boolean {
   // The node has ended one part of a longer wait.
   if (refusal.code === 'LOCKD_BUSY')
     return call.sentWaitMs > 0 && call.sentMs + call.sentWaitMs < call.startMs + (spec.waitMs ?? 0) - 1;
-  // Like other acquires, a new one fails at a quota or limit. One that may be queued already keeps its place.
-  if (refusal.code === 'LOCKD_OVERLOADED' && policy.close === 'cancel' && call.uncertainCount === 0) return false;
+  // An acquire that may be queued already keeps its place.
+  if (refusal.code === 'LOCKD_OVERLOADED' && policy.failsAtOverload === true && call.uncertainCount === 0) return false;
   return repeatOf(call) !== 'never' && isWorthRetrying(refusal);
 }

@@ -32,6 +32,8 @@ export interface CallPolicy {
    * A caller's `timeout` raises the first two to `if-not-applied`.
    */
   readonly repeat: 'never' | 'same-session' | 'if-not-applied' | 'always';
+  /** Whether LOCKD_OVERLOADED is final for a new request, as it is for an acquire at its quota. */
+  readonly failsAtOverload?: true;
   /** The timeout of a call without the `timeout` option. */
   readonly timeout: 'requestTimeout' | 'none';
   /** Who may make the call once `close()` has been called: only running bodies, or anyone. */
@@ -119,6 +121,7 @@ const REDIS: CallPolicy = {
   after: 'all-releases',
   isOrdered: true,
   repeat: 'if-not-applied',
+  failsAtOverload: true,
   drain: 'anyone',
   counts: 'Redis commands',
 };
@@ -154,7 +157,14 @@ export const CALLS: Readonly<Record<CallType, CallPolicy>> = {
   'reset-latch': { ...OPERATION, feature: [3, 'resetting a latch'] },
   'revoke-permit': { ...OPERATION, feature: [3, 'revoking a permit'], after: 'own-names' },
 
-  'keyed-acquire': { ...KEYED, after: 'own-names', drain: 'bodies', close: 'cancel', counts: 'keyed acquires' },
+  'keyed-acquire': {
+    ...KEYED,
+    after: 'own-names',
+    failsAtOverload: true,
+    drain: 'bodies',
+    close: 'cancel',
+    counts: 'keyed acquires',
+  },
   'keyed-extend': KEYED,
   'keyed-release': { ...KEYED, close: 'await' },
 
