@@ -13,6 +13,7 @@ export type { Latch, LatchWaitOptions } from './api/latch.ts';
 export type { LockClient, OnceResult } from './api/lock-client.ts';
 export type { AcquireLockOptions, OnceOptions } from './api/options.ts';
 export type { TryResult } from './api/results.ts';
+export type { ScheduledJob, ScheduleOptions, Tick } from './api/schedule.ts';
 export type { PermitOptions, Semaphore } from './api/semaphore.ts';
 export type { CloseOptions } from './api/shutdown.ts';
 export type { WatchOptions } from './api/watch.ts';

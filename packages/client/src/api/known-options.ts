@@ -7,6 +7,7 @@ import type { ConnectOptions } from './connect-options.ts';
 import type { CronJobOptions } from './cron-job.ts';
 import { checkNames, type Kind, type Kinds } from './option-names.ts';
 import type { AcquireLockOptions, OnceOptions } from './options.ts';
+import type { ScheduleOptions } from './schedule.ts';
 import type { CloseOptions } from './shutdown.ts';
 import type { WatchOptions } from './watch.ts';
 
@@ -15,6 +16,7 @@ type Call =
   | 'acquire'
   | 'once'
   | 'cronJob'
+  | 'schedule'
   | 'list'
   | 'watch'
   | 'observe'
@@ -84,6 +86,7 @@ const KNOWN: Readonly<Record<Call, Readonly<Record<string, Kind>>>> = {
   acquire: ACQUIRE,
   once: ONCE,
   cronJob: CRON_JOB,
+  schedule: { timeZone: 'any', catchUp: 'any', onError: 'any' } satisfies Kinds<ScheduleOptions>,
   resetCompletion: FORCE,
   unreserve: FORCE,
   revokePermit: REVOKE,

@@ -36,6 +36,7 @@ import { type AcquireLockOptions, DEFAULT_SESSION_TTL_MS, type OnceOptions } fro
 import { lossesFirst } from './public-calls.ts';
 import { REDIS_PORT, RedisPort } from './redis-port.ts';
 import { JOB, LOCK, TRY, type TryResult } from './results.ts';
+import { type ScheduledJob, type ScheduleOptions, Schedules, type Tick } from './schedule.ts';
 import { checkLimit, Semaphore } from './semaphore.ts';
 import { type CloseOptions, Shutdown } from './shutdown.ts';
 import { WatchIterator, type WatchOptions } from './watch.ts';
@@ -86,6 +87,7 @@ export class LockClient implements AsyncDisposable {
   readonly #sections: CriticalSections;
   readonly #shutdown: Shutdown;
   readonly #acquiring: Acquiring;
+  readonly #schedules: Schedules;
   readonly #awaitsRelease: boolean;
 
   static {
@@ -114,6 +116,15 @@ export class LockClient implements AsyncDisposable {
     };
     this.keyed = new KeyedLocks(core, this.#names);
     Object.defineProperty(this, REDIS_PORT, { value: new RedisPort(core, this.#names) });
+    this.#schedules = new Schedules({
+      core,
+      names: this.#names,
+      holding,
+      sections: this.#sections,
+      shutdown: this.#shutdown,
+      acquiring: this.#acquiring,
+      inspect: (name) => this.inspect(name),
+    });
     Object.defineProperty(this, MAY_MOVE, { value: () => core.mayMove });
     this.locks = new WebLocks({
       timers: core.timers,
@@ -409,14 +420,15 @@ export class LockClient implements AsyncDisposable {
   }
 
   /**
-   * Runs a scheduled job that starts on several machines. One machine runs `body` while the others wait as standbys.
-   * If that machine dies or `body` throws, the next standby runs the job. Resolves like `once`. Unknown options reject
-   * with LOCKD_INVALID.
+   * Runs a job that your own scheduler starts on several machines; `schedule` needs no such scheduler. One machine runs
+   * `body` while the others wait as standbys. If that machine dies or `body` throws, the next standby runs the job.
+   * Resolves like `once`. Unknown options reject with LOCKD_INVALID. A call that waits at `close()`, or is made after
+   * it, rejects with LOCKD_CLOSED: catch that in the scheduler's callback.
    *
    * @example
    * ```ts
-   * const day = new Date().toISOString().slice(0, 10);
-   * await client.cronJob('nightly-report', { key: day }, () => sendReport(day));
+   * // `scheduledAt` is the Date for which your scheduler planned this run.
+   * await client.cronJob('report', { key: scheduledAt.toISOString() }, () => sendReport(scheduledAt));
    * ```
    */
   async cronJob<Value>(name: string, options: CronJobOptions, body: LockBody<Value>): Promise<OnceResult<Value>> {
@@ -426,6 +438,34 @@ export class LockClient implements AsyncDisposable {
     warnOfKey(options.key, true);
     const { wait = Number.POSITIVE_INFINITY, keep = rememberedFor(options.key), skipIfRunning, ...others } = options;
     return await this.#once(name, { ...others, wait, keep }, body, skipIfRunning === true);
+  }
+
+  /**
+   * Runs `body` at the times of a cron pattern. Every instance makes the same call, and each tick runs on one of them,
+   * under the lock `name`. If that instance crashes, loses the lock or is closed, another one runs the tick again;
+   * after two crashes or losses the tick fails. If `body` throws before its `signal` aborts, the tick fails, and the
+   * error goes to `onError`. Ticks that are due while an earlier one runs are skipped.
+   *
+   * `pattern` has five fields, six with seconds first, or is a name such as `@daily`. It is read in UTC unless
+   * `timeZone` is set. A second call with the same name replaces this client's earlier schedule.
+   *
+   * Throws LOCKD_INVALID for an invalid pattern, zone or option, LOCKD_CLOSED after `close()`, and LOCKD_UNSUPPORTED
+   * below cluster level 3. A client that is still connecting passes LOCKD_UNSUPPORTED to `onError` instead.
+   *
+   * @example
+   * ```ts
+   * client.schedule('report', '0 3 * * *', { timeZone: 'Europe/Berlin' }, ({ scheduledAt }) => sendReport(scheduledAt));
+   * ```
+   */
+  schedule(name: string, pattern: string, body: (tick: Tick) => unknown): ScheduledJob;
+  schedule(
+    name: string,
+    pattern: string,
+    options: ScheduleOptions | undefined,
+    body: (tick: Tick) => unknown,
+  ): ScheduledJob;
+  schedule(name: string, pattern: string, ...rest: readonly unknown[]): ScheduledJob {
+    return this.#schedules.add(name, pattern, rest);
   }
 
   /**
@@ -645,7 +685,9 @@ export class LockClient implements AsyncDisposable {
   async close(options?: CloseOptions): Promise<void> {
     checkOptions('close', options, this.#core.isStrict);
     const drain = options?.drain;
-    await this.#shutdown.close(drain === undefined ? 0 : checkDuration(drain, '`drain`', 0), options?.force === true);
+    const drainMs = drain === undefined ? 0 : checkDuration(drain, '`drain`', 0);
+    this.#schedules.stop();
+    await this.#shutdown.close(drainMs, options?.force === true);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

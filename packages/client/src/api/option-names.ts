@@ -30,6 +30,7 @@ const MEANT: readonly (readonly [typed: RegExp, meant: readonly string[]])[] = [
   [/^(max|permits|count|size|concurrency|slots|max(concurrency|permits))$/, ['limit']],
   [/^(remember|retention|keep\w*)$/, ['keep']],
   [/^(https?)?(proxy|agent)\w*$/, ['agent']],
+  [/^(tz|zone|utcoffset)$/, ['timeZone']],
   [/^lazy\w*$/, ['background']],
   [/^(grace\w*)$/, ['drain']],
 ];

@@ -90,6 +90,8 @@ export class ClientCore implements RequestHost {
   readonly #clusterIdCheck: ClusterIdCheck | undefined;
   /** Called when locks may have been released. */
   onProgress: () => void = () => {};
+  /** Whether the client has schedules, which keep the process alive unless it is unreferenced. */
+  hasSchedules: () => boolean = () => false;
   onSignalRead: RequestHost['onSignalRead'] = () => {};
   /** Messages that belong to the connection. They are sent before the sessions' operations. */
   readonly #control: ClientMessage[] = [];
@@ -395,7 +397,12 @@ export class ClientCore implements RequestHost {
     return this.connector.link === undefined || this.#transport.isUnreferenced;
   }
 
+  get isUnreferenced(): boolean {
+    return this.#transport.isUnreferenced;
+  }
+
   get isAwaited(): boolean {
+    if (!this.isUnreferenced && this.hasSchedules()) return true;
     return this.session.isAwaited || this.calls.isAwaited || this.#hasRunningBodies();
   }
 

@@ -2,8 +2,9 @@ import { printable } from '../protocol/index.ts';
 import { type LockdError, LockLost } from './errors.ts';
 
 interface Runtime {
+  readonly console?: { warn(message: string): void };
   readonly process?: {
-    readonly emitWarning?: (message: string, options: { readonly type: string; readonly code: string }) => void;
+    readonly emitWarning?: (message: string, options: { readonly type: string; readonly code?: string }) => void;
   };
 }
 
@@ -18,6 +19,21 @@ export function warnOf({ message, code }: LockdError, consequence: string): void
   (globalThis as Runtime).process?.emitWarning?.(`${message}. ${consequence}`, { type: 'LockdWarning', code });
 }
 
+/** Emits an error of the program's own code as a process warning, or outside Node on the console. */
+export function warnOfError(what: string, error: unknown): void {
+  const text =
+    error instanceof Error ? (error.stack ?? error.message) : typeof error === 'string' ? error : typeof error;
+  const message = printableLines(`${what}: ${text}`);
+  const { process, console } = globalThis as Runtime;
+  if (process?.emitWarning === undefined) console?.warn(message);
+  else process.emitWarning(message, { type: 'LockdWarning' });
+}
+
+/** The stack of an error has several lines. */
+function printableLines(text: string): string {
+  return text.replace(/[^\n]+/g, (line) => printable(line));
+}
+
 const MAX_REMEMBERED = 100;
 const warned = new Set<string>();
 
@@ -25,7 +41,8 @@ const warned = new Set<string>();
 export function warnOnce(message: string, key: string = message): void {
   if (warned.has(key) || warned.size >= MAX_REMEMBERED) return;
   warned.add(key);
-  // The stack of an error has several lines.
-  const lines = message.split('\n').map((line) => printable(line));
-  (globalThis as Runtime).process?.emitWarning?.(lines.join('\n'), { type: 'LockdWarning', code: 'LOCKD_INVALID' });
+  (globalThis as Runtime).process?.emitWarning?.(printableLines(message), {
+    type: 'LockdWarning',
+    code: 'LOCKD_INVALID',
+  });
 }

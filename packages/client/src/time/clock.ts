@@ -31,6 +31,10 @@ export function timeText(wallMs: number): string | undefined {
   return Number.isNaN(time.getTime()) ? undefined : `${time.toISOString().slice(0, -5)}Z`;
 }
 
+export function dateOf(wallMs: number): Date {
+  return new Date(wallMs);
+}
+
 interface EventLoop {
   readonly setImmediate?: SetImmediate | undefined;
 }

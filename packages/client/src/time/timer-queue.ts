@@ -31,7 +31,7 @@ const MIN_INTERRUPTION_MS = 50;
 
 /** Runs all deadlines of a client on one timer. */
 export class TimerQueue {
-  /** Deadlines at which held locks are lost. */
+  /** Deadlines that also follow the wall clock: those at which held locks are lost, and the ticks of schedules. */
   readonly leases: DeadlineHeap = new DeadlineHeap();
   /** Deadlines at which requests have waited for long enough, and other alarms. */
   readonly waits: DeadlineHeap = new DeadlineHeap();

@@ -27,3 +27,7 @@ export function afterStandstill(virtualNow: () => number, callback: () => void):
   }, CHECK_MS);
   return () => realClearInterval(timer);
 }
+
+export function dateOf(time: Date | string | number): Date {
+  return new Date(time);
+}

@@ -2,7 +2,7 @@ import { type ConnectOptions, connect, type Duration, type LockClient, LockdErro
 import { DURATION_UNITS, durationMs, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
 import { realClock } from '../support/clock.ts';
-import { afterStandstill } from './clock.ts';
+import { afterStandstill, dateOf } from './clock.ts';
 import { ClusterNode } from './cluster-node.ts';
 import { Internet, type Party } from './internet.ts';
 import { ClientClock, clientRandom, simulatedTransport } from './sdk-parts.ts';
@@ -20,13 +20,25 @@ export interface TestClusterOptions {
    * @default nothing
    */
   readonly advanceTimers?: ((ms: number) => unknown) | undefined;
+  /**
+   * The date that the clients' wall clocks show when the cluster has started, like `'2027-03-01T02:59:00Z'`. It decides
+   * when schedules run, and does not change `Date.now()`.
+   * @default a fixed time in November 2023
+   */
+  readonly startDate?: Date | string | number | undefined;
 }
 
 /** Options of the SDK's `connect`, without those that the cluster sets. */
 export type TestConnectOptions = Omit<
   ConnectOptions,
   'endpoints' | 'transport' | 'tls' | 'headers' | 'agent' | 'clock' | 'random'
->;
+> & {
+  /** How far this client's wall clock is ahead of the cluster's date, like `'2s'` or `'-2s'`. @default 0 */
+  readonly clockOffset?: ClockOffset | undefined;
+};
+
+/** A duration, which may be negative. */
+type ClockOffset = Duration | `-${string}`;
 
 /** A test cluster with its network exposed, for lockd's own tests. */
 export interface OpenTestCluster {
@@ -56,8 +68,10 @@ export class TestCluster {
   readonly #nodes: readonly ClusterNode[];
   /** The simulated process in which all clients run. */
   readonly #application: SimulatedProcess;
-  /** The clients, each with a host of its own. */
-  readonly #clients = new Map<LockClient, string>();
+  /** The clients, each with a host and a wall clock of its own. */
+  readonly #clients = new Map<LockClient, { readonly host: string; readonly offset: { ms: number } }>();
+  /** The clocks that all clients share, before their offsets. */
+  readonly #clock: ClientClock;
   #connects = 0;
   /** The client that steals locks in `loseLock`, and takes them first in `delayGrant`. */
   #rival: Promise<LockClient> | undefined;
@@ -76,16 +90,19 @@ export class TestCluster {
     const internet = new Internet(time, Chance.of(seed, 'internet'), AT_ONCE, { add: () => {} });
     this.#internet = internet;
     this.#application = new SimulatedProcess('application', time, { originMs: 0, ratePpm: 0 });
+    this.#clock = new ClientClock(time, this.#application);
     this.#nodes = NODES.map((name) => new ClusterNode(name, { time, internet, seed, names: NODES, clusterLevel }));
   }
 
   /** Starts a cluster for a test. Resolves when the cluster serves clients. */
-  static async start({ seed = 1, advanceTimers }: TestClusterOptions): Promise<TestCluster> {
+  static async start({ seed = 1, advanceTimers, startDate }: TestClusterOptions): Promise<TestCluster> {
     if (!Number.isSafeInteger(seed)) throw invalid('`seed` must be an integer');
     if (advanceTimers !== undefined && typeof advanceTimers !== 'function')
       throw invalid('`advanceTimers` must be a function, like (ms) => vi.advanceTimersByTime(ms)');
+    const startMs = startDate === undefined ? undefined : instantOf(startDate, '`startDate`');
     const cluster = new TestCluster(seed);
     await cluster.restartNodes();
+    if (startMs !== undefined) await cluster.setDate(startMs);
     // Set this only now: the first election is no part of the test.
     cluster.#time.passElsewhere = advanceTimers;
     cluster.#time.onMove = () => cluster.#stallWarning.moved();
@@ -100,14 +117,15 @@ export class TestCluster {
       cluster,
       internet: cluster.#internet,
       nodes: NODES,
-      hostOf: (client) => cluster.#clients.get(client) as string,
+      hostOf: (client) => cluster.#clients.get(client)?.host as string,
       nowMs: () => cluster.#application.nowMs(),
     };
   }
 
   /** Connects an SDK client that uses the virtual clock. */
-  async connect(options: TestConnectOptions = {}): Promise<LockClient> {
+  async connect({ clockOffset = 0, ...options }: TestConnectOptions = {}): Promise<LockClient> {
     if (this.#closing !== undefined) throw new Error('the test cluster is closed');
+    const offset = { ms: offsetOf(clockOffset) };
     this.#connects += 1;
     const party: Party = { host: `client-${this.#connects}`, process: this.#application, usesPromises: true };
     const client = await connect({
@@ -117,15 +135,47 @@ export class TestCluster {
       endpoints: ENDPOINTS,
       transport: simulatedTransport(this.#internet, party, [SUBPROTOCOL_MSGPACK]),
       clock: Object.assign(new ClientClock(this.#time, this.#application), {
+        now: () => {
+          const { monotonicMs, wallMs } = this.#clock.now();
+          return { monotonicMs, wallMs: wallMs + offset.ms };
+        },
         afterStandstill: (callback: () => void) => afterStandstill(() => this.#time.nowUs, callback),
       }),
       random: clientRandom(Chance.of(this.#seed, `client ${this.#connects}`)),
     });
-    this.#clients.set(client, party.host);
+    this.#clients.set(client, { host: party.host, offset });
     // Let the client flush its messages now. Otherwise its first request could overtake earlier requests of
     // other clients.
     await this.#time.settle();
     return client;
+  }
+
+  /** The present date of the cluster. A client's wall clock shows it, plus that client's `clockOffset`. */
+  get date(): Date {
+    return dateOf(this.#clock.now().wallMs);
+  }
+
+  /**
+   * Sets the wall clocks of all clients, without advancing the virtual clock. Use it to reach the next tick of a
+   * schedule. As after a suspension of its machine, a client loses its locks if its clock jumps past its session TTL.
+   */
+  async setDate(date: Date | string | number): Promise<void> {
+    this.#clock.jumpedMs += instantOf(date, 'a date') - this.#clock.now().wallMs;
+    await this.#noticeJump();
+  }
+
+  /** Changes the `clockOffset` of one client. Its wall clock jumps as in `setDate`. */
+  async setClockOffset(client: LockClient, clockOffset: ClockOffset): Promise<void> {
+    const known = this.#clients.get(client);
+    if (known === undefined) throw invalid('setClockOffset(client, offset) needs a client of this test cluster');
+    known.offset.ms = offsetOf(clockOffset);
+    await this.#noticeJump();
+  }
+
+  async #noticeJump(): Promise<void> {
+    // Every method of a client first compares its two clocks.
+    for (const client of this.#clients.keys()) client.on('lost', () => {})();
+    await this.#time.settle();
   }
 
   /** Advances the virtual clock, and runs all timers that become due, in order. */
@@ -286,6 +336,20 @@ function millisecondsOf(duration: Duration): number {
   if (ms === undefined)
     throw invalid(`a duration must be a number of milliseconds, or a string with units (${DURATION_UNITS})`);
   return ms;
+}
+
+function offsetOf(offset: ClockOffset): number {
+  const text = String(offset).trim();
+  const size = typeof offset === 'number' ? Math.abs(offset) : (text.replace(/^[+-]/, '') as Duration);
+  return (text.startsWith('-') ? -1 : 1) * millisecondsOf(size);
+}
+
+function instantOf(date: Date | string | number, what: string): number {
+  // A time without an offset would depend on the zone of the machine that runs the test.
+  const isPortable = typeof date !== 'string' || /^\d{4}-\d\d-\d\d(?:[T ].*(?:Z|[+-]\d\d:\d\d))?$/.test(date);
+  const ms = isPortable ? dateOf(date).getTime() : Number.NaN;
+  if (ms > 0) return ms;
+  throw invalid(`${what} must be a Date after 1970, or a string with an offset, like '2027-03-01T02:59:00Z'`);
 }
 
 function invalid(message: string): LockdError {

@@ -1,9 +1,9 @@
 /** Access control with the SDK and the command, on real nodes. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
-import type { ClientMessage, TopReport } from '@lockd/client/protocol';
+import { type ClientMessage, type TopReport, ticksOf } from '@lockd/client/protocol';
 import { expect, onTestFinished, test } from 'vitest';
 import type { NodeConfiguration } from '../../src/index.ts';
 import { realClock } from '../../src/support/clock.ts';
@@ -55,6 +55,18 @@ async function setUp(count: number, more: Partial<NodeConfiguration> = {}, entri
   };
   return { cluster, client, query };
 }
+
+test('a schedule needs only the right to use its name, and reports a missing right', async () => {
+  const { client } = await setUp(1);
+  const billing = await client('billing', { prefix: 'app:' });
+  const errors: unknown[] = [];
+  for (const name of ['billing:invoices', 'secret:invoices'])
+    billing.schedule(name, '* * * * * *', { onError: (error) => errors.push(error) }, () => {});
+  const finished = async () =>
+    ticksOf(await billing.inspect('billing:invoices')).find(({ state }) => state === 'finished');
+  expect(await until('a tick', finished)).toMatchObject({ runs: [{ host: hostname(), pid: process.pid }] });
+  expect(errors[0]).toMatchObject({ code: 'LOCKD_UNAUTHORIZED', message: expect.stringContaining('secret:invoices') });
+});
 
 test('LockLost names who took a lock, a re-entry, a permit or the session, and why', async () => {
   const { client, query } = await setUp(1);

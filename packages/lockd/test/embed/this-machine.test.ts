@@ -61,6 +61,21 @@ async function hostsAmong(workers: readonly Worker[]): Promise<Worker[]> {
 }
 
 describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
+  test('a schedule resumes an interrupted tick after a restart of the only process', async () => {
+    const ticks: Date[] = [];
+    const first = await embed();
+    first.schedule(
+      'report',
+      '* * * * * *',
+      ({ scheduledAt, signal }) => ticks.push(scheduledAt) && once(signal, 'abort'),
+    );
+    await until('a tick', () => ticks.length === 1);
+    await first.close();
+    (await embed()).schedule('report', '* * * * * *', ({ scheduledAt }) => ticks.push(scheduledAt));
+    await until('two more runs', () => ticks.length > 2);
+    expect(ticks.slice(0, 3).map((tick) => tick.getTime() === ticks[0]?.getTime())).toEqual([true, true, false]);
+  });
+
   test('one of several processes hosts the node, and the others keep their locks when it exits or is killed', async () => {
     let workers = await Promise.all(Array.from({ length: 3 }, startWorker));
     const tokens = await Promise.all(workers.map((worker, index) => worker.call<number>('acquire', `lock ${index}`)));

@@ -31,8 +31,9 @@ async function webServer(status: number, headers = {}): Promise<{ endpoint: stri
   return { endpoint: `ws://127.0.0.1:${(server.address() as AddressInfo).port}/locks`, seen };
 }
 
+const SDK = new URL('../../../client/dist/index.js', import.meta.url).href;
+
 describe('unref()', () => {
-  const SDK = new URL('../../../client/dist/index.js', import.meta.url).href;
   async function outputOf(options: object, program: string): Promise<string> {
     const source = `import { connect } from '${SDK}';
       const client = (await connect(${JSON.stringify(options)})).unref();\n${program}`;
@@ -51,6 +52,13 @@ describe('unref()', () => {
     expect(await outputOf({ endpoints: [url], credentials, sessionTtl: '1h' }, program)).toBe('1\n');
   });
 
+  test('lets the process exit with a schedule, also while another instance holds its lock', async () => {
+    await using other = await connect({ endpoints: [url], credentials });
+    await other.acquire('busy');
+    const program = "for (const name of ['idle', 'busy']) client.schedule(name, '@yearly', () => {});";
+    expect(await outputOf({ endpoints: [url], credentials }, program)).toBe('');
+  });
+
   test('lets the process exit while a server accepts connections and never responds', async () => {
     const server = createTcpServer((socket) => socket.on('error', () => {})).listen(0, '127.0.0.1');
     await once(server, 'listening');
@@ -59,6 +67,20 @@ describe('unref()', () => {
     const program = "await client.tryLock('a', { timeout: '700ms' }).catch((error) => console.log(error.code));";
     expect(await outputOf({ endpoints, background: true }, program)).toBe('LOCKD_NO_QUORUM\n');
   });
+});
+
+test('a schedule keeps the process alive after its cluster has stopped', async () => {
+  const own = await TestNodes.start(1);
+  const source = `import { connect } from '${SDK}';
+    const client = await connect({ endpoints: ['${(await own.leader()).clientUrl}'], releaseTimeout: 100 });
+    client.schedule('alive', '@yearly', () => {});
+    client.on('disconnected', () => setTimeout(() => client.close().then(() => console.log('alive')), 1500).unref());
+    await client.withLock('alive', () => {});
+    console.log('connected');`;
+  const running = promisify(execFile)(process.execPath, ['--input-type=module', '-e', source], { timeout: 60_000 });
+  await once(running.child.stdout as NodeJS.ReadableStream, 'data');
+  await own.stop();
+  expect((await running).stdout).toBe('connected\nalive\n');
 });
 
 test('a background client with a wrong auth token warns, and its calls name the cause', async () => {

@@ -15,6 +15,25 @@ afterEach(async () => {
   await running?.close();
 });
 
+describe('the wall clock', () => {
+  test('starts at startDate, and each client has an offset that can be moved', async () => {
+    const cluster = await start({ startDate: '2027-03-01T03:59:50+01:00' });
+    const client = await cluster.connect({ clockOffset: '-5s', strict: true });
+    const times: string[] = [];
+    client.schedule('report', '* 3 * * *', () => times.push(cluster.date.toISOString()));
+    await cluster.advance('20s');
+    await cluster.setClockOffset(client, 2000);
+    await cluster.advance('50s');
+    await cluster.setDate(new Date('2027-03-02T03:00:30Z'));
+    await cluster.advance('1s');
+    expect(times.map((time) => time.slice(8, 19))).toEqual(['01T03:00:05', '01T03:00:58', '02T03:00:30']);
+  });
+
+  test.each(['2027-03-01T03:00', 'tomorrow', new Date(Number.NaN)])('rejects the date %s', async (startDate) => {
+    await expect(testCluster({ startDate })).rejects.toThrow(/`startDate` must be a Date.*with an offset/);
+  });
+});
+
 describe('code that uses locks', () => {
   test('stops its critical section when the lock is lost', async () => {
     const cluster = await start();

@@ -212,6 +212,7 @@ export const WITHOUT_ROW: Readonly<Record<string, readonly string[]>> = {
     'redis.within',
     'redis.expectCommand',
   ],
+  'repeats its requests until it is stopped, and has tests of its own': ['client.schedule'],
   'is one of the rules': ['client.close', 'client.Symbol(Symbol.asyncDispose)'],
   'is called by the rows of `watch` and `observe`': ['watch.next'],
   'has no response to wait for': ['watch.return'],

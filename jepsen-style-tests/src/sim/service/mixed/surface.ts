@@ -58,6 +58,7 @@ members<sdk.LockClient>()({
   withAll: CALLS.withAll,
   once: CALLS.once,
   cronJob: CALLS.cronJob,
+  schedule: skipped('has tests of its own'),
   semaphore: { options: {}, args: CALLS.withPermit.args },
   latch: { options: {}, args: CALLS.countDown.args.latch[0] },
   election: READ,

@@ -1,0 +1,362 @@
+import type { ClientCore } from '../core/client-core.ts';
+import { closedError, invalid, LockdError } from '../errors/errors.ts';
+import { warnOfError } from '../errors/warnings.ts';
+import {
+  type Duration,
+  type ErrorCode,
+  LIMITS,
+  type NameInfo,
+  type TickInfo,
+  type TickRecord,
+  tickKey,
+  ticksOf,
+} from '../protocol/index.ts';
+import { dateOf } from '../time/clock.ts';
+import { CronTimes } from '../time/cron-times.ts';
+import { Alarm } from '../time/deadline-heap.ts';
+import type { Acquiring } from './acquiring.ts';
+import { checkDuration, checkIsObject, checkName, shown } from './checks.ts';
+import type { CriticalSections } from './critical-sections.ts';
+import type { HeldLock } from './held-lock.ts';
+import type { HoldingContext } from './holding.ts';
+import { checkOptions } from './known-options.ts';
+import type { Names } from './names.ts';
+import { LOCK } from './results.ts';
+import type { Shutdown } from './shutdown.ts';
+
+/** Options of `schedule`. */
+export interface ScheduleOptions {
+  /**
+   * The IANA time zone in which the pattern is read, such as `'Europe/Berlin'`.
+   *
+   * @defaultValue `'UTC'`, not the machine's zone
+   */
+  readonly timeZone?: string | undefined;
+  /**
+   * How late the latest tick may still start if no instance could run it on time, up to 366 days. A delay of up to 5
+   * seconds counts as on time. A tick that has started is resumed however late it is.
+   *
+   * @defaultValue `'1h'`
+   */
+  readonly catchUp?: Duration | undefined;
+  /**
+   * Called on one instance when a tick fails. Also called on each instance that cannot ask for a tick, for example
+   * because it lacks access rights; that instance keeps trying.
+   *
+   * @defaultValue emits a process warning
+   */
+  readonly onError?:
+    | ((error: unknown, tick: { readonly name: string; readonly scheduledAt: Date }) => unknown)
+    | undefined;
+}
+
+/** The argument of a scheduled function: the schedule's lock, and the instant for which this run was scheduled. */
+export type Tick = HeldLock & { readonly scheduledAt: Date };
+
+/** The result of `schedule`. */
+export interface ScheduledJob {
+  readonly name: string;
+  /** The time of the next tick. Undefined once the schedule is stopped or replaced, or the client is closed. */
+  readonly next: Date | undefined;
+  /**
+   * Stops the schedule on this client; other instances keep running it. Resolves when a tick that runs here has ended,
+   * or immediately if that tick is the caller. Does not abort the tick's `signal`.
+   */
+  stop(): Promise<void>;
+}
+
+/** What schedules need of their client. */
+export interface ScheduleParts {
+  readonly core: ClientCore;
+  readonly names: Names;
+  readonly holding: HoldingContext;
+  readonly sections: CriticalSections;
+  readonly shutdown: Shutdown;
+  readonly acquiring: Acquiring;
+  inspect(name: string): Promise<NameInfo>;
+}
+
+const MINUTE_MS = 60_000;
+const DEFAULT_CATCH_UP_MS = 60 * MINUTE_MS;
+/** A tick that starts within this time is not late. It covers a failover. */
+const ON_TIME_MS = 5000;
+const MAX_CRASHES = 2;
+const MIN_RETRY_MS = 500;
+const MAX_RETRY_MS = 15_000;
+/** Errors that only mean that the lock or the session has ended. */
+const LOSSES: readonly ErrorCode[] = ['LOCKD_LOST', 'LOCKD_NOT_HELD', 'LOCKD_OUTCOME_UNKNOWN'];
+
+/** What an instance knows while it holds the schedule's lock. */
+export interface Situation {
+  /** The recorded ticks, latest first. */
+  readonly ticks: readonly TickInfo[];
+  readonly nowMs: number;
+  readonly times: Pick<CronTimes, 'latest'>;
+  readonly catchUpMs: number;
+  /** The latest tick when `schedule` was called. */
+  readonly tickAtStart: number;
+}
+
+/** To run a tick, or to record that it has failed because of crashes. */
+export type Decision = { readonly scheduledAt: number; readonly attempt: number; readonly hasCrashed: boolean };
+
+/** Returns what the holder of the schedule's lock must do, or undefined if nothing is due. */
+export function decide({ ticks, nowMs, times, catchUpMs, tickAtStart }: Situation): Decision | undefined {
+  // One instance with a wrong clock must not stop the schedule for the others.
+  const newest = ticks.find(({ scheduledAt }) => scheduledAt <= nowMs + MINUTE_MS);
+  const fits = newest !== undefined && times.latest(newest.scheduledAt) === newest.scheduledAt;
+  if (fits && (newest.state === 'started' || newest.state === 'interrupted')) {
+    const { scheduledAt, runs } = newest;
+    const crashes = runs.filter(({ isInterrupted }) => !isInterrupted).length;
+    return { scheduledAt, attempt: (runs[0]?.attempt ?? 0) + 1, hasCrashed: crashes >= MAX_CRASHES };
+  }
+  const scheduledAt = times.latest(nowMs);
+  if (newest !== undefined && newest.scheduledAt >= scheduledAt) return undefined;
+  // Nothing shows that this schedule existed when the tick was due.
+  if (scheduledAt === tickAtStart && !fits) return undefined;
+  if (nowMs - scheduledAt > Math.max(catchUpMs, ON_TIME_MS)) return undefined;
+  return { scheduledAt, attempt: 1, hasCrashed: false };
+}
+
+interface Settings extends Pick<Situation, 'catchUpMs'> {
+  readonly times: CronTimes;
+  readonly body: (tick: Tick) => unknown;
+  readonly onError: ScheduleOptions['onError'];
+}
+
+/** The schedules of one client, by name. */
+export class Schedules {
+  readonly #parts: ScheduleParts;
+  readonly #runners = new Map<string, Runner>();
+
+  constructor(parts: ScheduleParts) {
+    this.#parts = parts;
+    parts.core.hasSchedules = () => this.#runners.size > 0;
+  }
+
+  /** Validates the arguments of `schedule`, and starts it. */
+  add(name: string, pattern: unknown, rest: readonly unknown[]): ScheduledJob {
+    const { core, names, holding, shutdown } = this.#parts;
+    const settings = settingsOf(pattern, rest, core.timers.now().wallMs);
+    names.wire(name);
+    if (shutdown.hasBegun) throw closedError('not-applied');
+    checkLevel(core);
+    void this.#runners.get(name)?.stop();
+    const runner = holding.outsideOf(() => new Runner(name, settings, this.#parts, () => this.#runners.delete(name)));
+    this.#runners.set(name, runner);
+    return runner;
+  }
+
+  /** Starts no further tick. */
+  stop(): void {
+    for (const runner of this.#runners.values()) void runner.stop();
+  }
+}
+
+function settingsOf(pattern: unknown, rest: readonly unknown[], nowMs: number): Settings {
+  const usage = "as in schedule('report', '0 3 * * *', { timeZone: 'UTC' }, fn)";
+  const [given, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
+  if (typeof pattern !== 'string') throw invalid(`\`schedule\` needs a name and then a cron pattern, ${usage}`);
+  if (typeof body !== 'function' || typeof given === 'function')
+    throw invalid(`\`schedule\` needs one function as its last argument, after the options, ${usage}`);
+  checkIsObject(given, "{ timeZone: 'Europe/Berlin' }");
+  checkOptions('schedule', given, true);
+  const { timeZone = 'UTC', catchUp = DEFAULT_CATCH_UP_MS, onError }: ScheduleOptions = given ?? {};
+  if (typeof timeZone !== 'string')
+    throw invalid(`\`timeZone\` must be a name such as 'Europe/Berlin', not ${shown(timeZone)}`);
+  if (onError !== undefined && typeof onError !== 'function') throw invalid('`onError` must be a function');
+  const catchUpMs = checkDuration(catchUp, '`catchUp`', 0, LIMITS.maxKeepMs);
+  return { times: new CronTimes(pattern, timeZone, nowMs), catchUpMs, body: body as Settings['body'], onError };
+}
+
+/**
+ * Runs one schedule on one client. At each tick it asks for the lock, with the tick as the key of a job. So it waits as
+ * a standby while another instance runs the tick, and gets the lock only if the tick has not ended.
+ */
+class Runner implements ScheduledJob {
+  readonly name: string;
+  readonly #settings: Settings;
+  readonly #parts: ScheduleParts;
+  readonly #onStop: () => void;
+  readonly #stopping = new AbortController();
+  readonly #tickAtStart: number;
+  readonly #ended: Promise<void>;
+  #lock: HeldLock | undefined;
+  #wake: () => void = () => {};
+
+  constructor(name: string, settings: Settings, parts: ScheduleParts, onStop: () => void) {
+    this.name = name;
+    this.#settings = settings;
+    this.#parts = parts;
+    this.#onStop = onStop;
+    this.#tickAtStart = settings.times.latest(this.#nowMs);
+    this.#ended = this.#loop();
+  }
+
+  get next(): Date | undefined {
+    return this.#isStopped ? undefined : dateOf(this.#settings.times.next(this.#nowMs));
+  }
+
+  readonly stop = (): Promise<void> => {
+    if (!this.#isStopped) this.#onStop();
+    this.#stopping.abort();
+    this.#wake();
+    return this.#parts.sections.enclosing().some((lock) => lock === this.#lock) ? Promise.resolve() : this.#ended;
+  };
+
+  get #isStopped(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
+  get #nowMs(): number {
+    return this.#parts.core.timers.now().wallMs;
+  }
+
+  async #loop(): Promise<void> {
+    let settled: number | undefined;
+    let reported: number | undefined;
+    let retryMs = MIN_RETRY_MS;
+    while (!this.#isStopped) {
+      const tick = this.#settings.times.latest(this.#nowMs);
+      if (tick === settled) {
+        await this.#sleep(tick, MINUTE_MS);
+        continue;
+      }
+      try {
+        if (await this.#contend(tick)) settled = tick;
+        retryMs = MIN_RETRY_MS;
+      } catch (error) {
+        // A page that is left closes its client without `close()`.
+        if (this.#isStopped || this.#parts.core.isClosing) return void this.stop();
+        if (!isTransient(error) && reported !== tick) {
+          reported = tick;
+          this.#report(error, tick, 'cannot start, and will be tried again');
+        }
+        await this.#sleep(tick, retryMs);
+        retryMs = Math.min(2 * retryMs, MAX_RETRY_MS);
+      }
+    }
+  }
+
+  /** Resolves at the tick after `tick`, after `maxMs`, at `stop`, or when the wall clock has jumped. */
+  #sleep(tick: number, maxMs: number): Promise<void> | undefined {
+    if (this.#isStopped) return undefined;
+    const { timers } = this.#parts.core;
+    const { monotonicMs, wallMs } = timers.now();
+    return new Promise((resolve) => {
+      const alarm = new Alarm(() => resolve());
+      timers.leases.add(alarm, monotonicMs + Math.max(1, Math.min(maxMs, this.#settings.times.next(tick) - wallMs)));
+      timers.wakeAt(alarm.dueMs);
+      this.#wake = () => {
+        timers.leases.remove(alarm);
+        resolve();
+      };
+    });
+  }
+
+  /** Takes the lock and does what is due, unless `tick` has ended. Resolves with whether `tick` needs nothing more. */
+  async #contend(tick: number): Promise<boolean> {
+    const { core, acquiring, sections } = this.#parts;
+    // A waiting request would keep the process alive, so an unreferenced client polls.
+    const options = { wait: core.isUnreferenced ? 0 : Number.POSITIVE_INFINITY, signal: this.#stopping.signal };
+    const lock = await acquiring.acquire(LOCK, this.name, options, { onceKey: tickKey(tick, { type: 'finished' }) });
+    if (lock === undefined) return true;
+    this.#lock = lock;
+    let report: (() => void) | undefined;
+    try {
+      return await sections.within(lock, async () => {
+        checkLevel(core);
+        const info = await this.#parts.inspect(this.name);
+        const { times, catchUpMs } = this.#settings;
+        const ticks = ticksOf(info);
+        const decision = decide({ ticks, nowMs: this.#nowMs, times, catchUpMs, tickAtStart: this.#tickAtStart });
+        if (decision === undefined || this.#isStopped) return true;
+        const hasEnded = await this.#run(lock, decision, info, (error) => {
+          report = () => this.#report(error, decision.scheduledAt, 'has failed');
+        });
+        return hasEnded && decision.scheduledAt === tick;
+      });
+    } finally {
+      // After the failure is recorded and the lock released, because `onError` may end the process.
+      report?.();
+    }
+  }
+
+  /** Carries out a decision, and records its outcome. Resolves with false if `close()` has interrupted the tick. */
+  async #run(
+    lock: HeldLock,
+    { scheduledAt, attempt, hasCrashed }: Decision,
+    { holders }: NameInfo,
+    onFailure: (error: unknown) => void,
+  ): Promise<boolean> {
+    const { sections, shutdown } = this.#parts;
+    const { times, body } = this.#settings;
+    const records: [number, TickRecord][] = [[scheduledAt, { type: 'finished' }]];
+    if (hasCrashed) {
+      const message = `${MAX_CRASHES} runs of this tick crashed or lost their lock, so it is not started again: check the logs of the hosts that \`lockd why\` names`;
+      onFailure(new LockdError('LOCKD_LOST', message, { retryable: false, outcome: 'unknown' }));
+      await this.#record(lock, [[scheduledAt, { type: 'crashed' }], ...records]);
+      return true;
+    }
+    const { pid, host } = holders[0]?.identity ?? {};
+    await this.#record(lock, [[scheduledAt, { type: 'started', attempt, next: times.next(scheduledAt), pid, host }]]);
+    const startedMs = this.#nowMs;
+    try {
+      if (shutdown.hasBegun) throw closedError('not-applied');
+      lock.assertHeld();
+      await sections.jobs.run([], lock, () => body(Object.assign(lock, { scheduledAt: dateOf(scheduledAt) })));
+    } catch (error) {
+      if (lock.signal.aborted || (shutdown.hasBegun && isOfClose(error))) {
+        await this.#record(lock, [[scheduledAt, { type: 'interrupted', attempt }]]);
+        return false;
+      }
+      onFailure(error);
+      records.unshift([scheduledAt, { type: 'failed' }]);
+    }
+    const latest = times.latest(this.#nowMs);
+    if (latest > Math.max(scheduledAt, startedMs)) records.push([latest, { type: 'skipped' }]);
+    await this.#record(lock, records);
+    return true;
+  }
+
+  /** Writes records in their order, each for 100 intervals. Rejects if the lock is lost. */
+  async #record(lock: HeldLock, records: readonly (readonly [tick: number, TickRecord])[]): Promise<void> {
+    lock.assertHeld();
+    const writes = records.map(([tick, record]) => {
+      const key = checkName(tickKey(tick, record));
+      const keepMs = Math.min(
+        Math.max(100 * (this.#settings.times.next(tick) - tick), 2 * MINUTE_MS),
+        LIMITS.maxKeepMs,
+      );
+      return this.#parts.core.calls.call('complete', [lock.handle, key, keepMs]);
+    });
+    await Promise.all(writes);
+  }
+
+  #report(error: unknown, tick: number, what: string): void {
+    const { name } = this;
+    const { onError } = this.#settings;
+    const scheduledAt = dateOf(tick);
+    const subject = `the tick ${scheduledAt.toISOString()} of the schedule ${JSON.stringify(name)}`;
+    if (onError === undefined) return warnOfError(`${subject} ${what} (set \`onError\` to handle this)`, error);
+    new Promise((resolve) => resolve(onError(error, { name, scheduledAt }))).catch((thrown: unknown) =>
+      warnOfError(`\`onError\` threw for ${subject}`, thrown),
+    );
+  }
+}
+
+/** Older nodes do not return completions from `inspect`. Does nothing while the level is unknown. */
+function checkLevel(core: ClientCore): void {
+  const error = core.calls.levelError([3, '`schedule`']);
+  if (error !== undefined) throw error;
+}
+
+function isTransient(error: unknown): boolean {
+  if (!(error instanceof LockdError)) return false;
+  return LOSSES.includes(error.code) || (error.retryable && error.code !== 'LOCKD_OVERLOADED');
+}
+
+/** Whether `close()` can cause this error in a function whose own signal has not aborted. */
+function isOfClose(error: unknown): boolean {
+  return error instanceof LockdError && (error.code === 'LOCKD_CLOSED' || error.code === 'LOCKD_LOST');
+}

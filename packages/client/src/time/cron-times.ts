@@ -1,0 +1,81 @@
+import { Cron } from 'croner';
+import { invalid } from '../errors/errors.ts';
+import { dateOf } from './clock.ts';
+
+const FULL_NAME =
+  /\b(?:(?:sun|mon|tues|wednes|thurs|fri|satur)day|january|february|march|april|june|july|august|september|october|november|december)\b/gi;
+const FORMS =
+  "use five fields (minute, hour, day, month, weekday) such as '0 3 * * *', six with seconds first, or @hourly, @daily, @weekly, @monthly or @yearly";
+
+/** A parsed pattern takes 86 kB, so only the one that was used last is kept. */
+let parsed: { readonly source: string; readonly cron: Cron } | undefined;
+
+/** The ticks of a cron pattern in a time zone. Times are milliseconds since the Unix epoch. */
+export class CronTimes {
+  readonly #pattern: string;
+  readonly #timeZone: string;
+
+  /** Throws LOCKD_INVALID for a pattern or a zone that is invalid or could be misread. */
+  constructor(pattern: string, timeZone: string, nowMs: number) {
+    this.#timeZone = checkTimeZone(timeZone);
+    this.#pattern = pattern.trim().replace(FULL_NAME, (name) => name.slice(0, 3));
+    const problem = this.#problem(nowMs);
+    if (problem !== undefined) throw invalid(`the cron pattern ${JSON.stringify(pattern)} ${problem}`);
+  }
+
+  /** Returns the first tick after `ms`. */
+  next(ms: number): number {
+    return this.#cron.nextRun(dateOf(ms))?.getTime() ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Returns the last tick at or before `ms`. */
+  latest(ms: number): number {
+    return this.#cron.previousRuns(1, dateOf(Math.floor(ms / 1000) * 1000 + 1000))[0]?.getTime() ?? 0;
+  }
+
+  #problem(nowMs: number): string | undefined {
+    const fields = this.#pattern.split(/\s+/);
+    if (/:|^\d{4}-/.test(this.#pattern)) return `is a date or a time, but a schedule repeats: ${FORMS}`;
+    // Patterns with a year come from Quartz and AWS, which count weekdays from 1 for Sunday.
+    if (fields.length === 7) return `has seven fields: remove the year, and write weekdays as names, such as MON`;
+    if (!/^@(?:hourly|daily|midnight|weekly|monthly|yearly|annually)$/i.test(this.#pattern)) {
+      if (fields.length < 5 || fields.length > 6) return `is not supported: ${FORMS}`;
+      if (fields.toReversed().some((field, fromEnd) => field.includes('?') && fromEnd !== 0 && fromEnd !== 2))
+        return `has a ? outside the day and the weekday. If its last field is a year, remove it: ${FORMS}`;
+    }
+    try {
+      if (this.next(nowMs) === Number.POSITIVE_INFINITY) return 'never matches: check its day and month';
+    } catch (error) {
+      const cause = (error as Error).message.replace(/^CronPattern: /, '');
+      return `is invalid (${cause}): ${cause.startsWith('From value') ? "split a range that wraps around, as in '22-23,0-2'" : FORMS}`;
+    }
+    return undefined;
+  }
+
+  get #cron(): Cron {
+    const source = `${this.#timeZone} ${this.#pattern}`;
+    if (parsed?.source !== source) {
+      const zone = this.#timeZone === 'UTC' ? { utcOffset: 0 } : { timezone: this.#timeZone };
+      // As in cron(8), `5/15` is a step, and a pattern with fixed times runs once at each, also when summer time changes.
+      parsed = { source, cron: new Cron(this.#pattern, { ...zone, sloppyRanges: true, fixedTimeRule: 'no-wildcard' }) };
+    }
+    return parsed.cron;
+  }
+}
+
+/** Returns the canonical name of a zone. */
+function checkTimeZone(zone: string): string {
+  if (/^(?:UTC|GMT)$/i.test(zone)) return 'UTC';
+  let problem = 'is not a known time zone';
+  // Only some runtimes accept offsets, and `Intl` takes BST for Bangladesh.
+  if (/^(?:UTC|GMT)?\s*[+-]?\d/i.test(zone)) problem = 'is an offset, which does not follow summer time';
+  else if (/^[a-z]{1,4}$/i.test(zone)) problem = 'is an abbreviation, which can mean several zones';
+  else {
+    try {
+      return new Intl.DateTimeFormat('en-US', { timeZone: zone }).resolvedOptions().timeZone;
+    } catch {
+      // Reported below.
+    }
+  }
+  throw invalid(`\`timeZone\` ${JSON.stringify(zone)} ${problem}: use a name such as 'Europe/Berlin' or 'UTC'`);
+}

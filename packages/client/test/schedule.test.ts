@@ -1,0 +1,199 @@
+import { describe, expect, test } from 'vitest';
+import { decide } from '../src/api/schedule.ts';
+import { type TickRecord, tickKey, ticksOf } from '../src/protocol/index.ts';
+import { CronTimes } from '../src/time/cron-times.ts';
+
+const at = (time: string): number => Date.parse(`2027-${time}Z`);
+const NOW = at('03-26T12:00');
+
+function ticksAfter(from: string, count: number, pattern: string, timeZone = 'UTC'): string[] {
+  const times = new CronTimes(pattern, timeZone, NOW);
+  let ms = at(from);
+  return Array.from({ length: count }, () => {
+    ms = times.next(ms);
+    return new Date(ms).toISOString().slice(5, 19).replace(/:00$/, '');
+  });
+}
+
+describe('patterns', () => {
+  test.each([
+    ['  0   3 *\t* * ', '03-27T03:00', '03-28T03:00'],
+    ['*/20 * * * * *', '03-26T12:00:20', '03-26T12:00:40'],
+    ['5/15 * * * *', '03-26T12:05', '03-26T12:20'],
+    ['0 3 * APR,jun mon-FRI', '04-01T03:00', '04-02T03:00'],
+    ['0 3 * April Monday,wednesday', '04-05T03:00', '04-07T03:00'],
+    ['0 3 * * 7', '03-28T03:00', '04-04T03:00'],
+    ['0 3 * * 0', '03-28T03:00', '04-04T03:00'],
+    ['0 0 3 ? * SUN', '03-28T03:00', '04-04T03:00'],
+    ['0 3 1 * ?', '04-01T03:00', '05-01T03:00'],
+    ['0 3 L * *', '03-31T03:00', '04-30T03:00'],
+    ['0 3 * * 5L', '04-30T03:00', '05-28T03:00'],
+    ['0 3 * * fri#2', '04-09T03:00', '05-14T03:00'],
+    ['0 3 1 * mon', '03-29T03:00', '04-01T03:00'],
+    ['0 3 29 2 *', '02-29T03:00', '02-29T03:00'],
+    [' @Daily', '03-27T00:00', '03-28T00:00'],
+    ['@monthly', '04-01T00:00', '05-01T00:00'],
+  ])('%j is due at %s and %s', (pattern, ...ticks) => {
+    expect(ticksAfter('03-26T12:00', 2, pattern)).toEqual(ticks);
+  });
+
+  test.each([
+    ['', /use five fields/],
+    ['* * * *', /use five fields/],
+    ['@reboot', /not supported.*@daily/],
+    ['@every 5m', /not supported.*@daily/],
+    ['2027-01-01T03:00:00', /is a date or a time/],
+    ['2027-01-01', /is a date or a time/],
+    ['03:00', /is a date or a time/],
+    ['0 0 3 ? * 2 *', /seven fields: remove the year/],
+    ['0 12 * * ? *', /If its last field is a year, remove it/],
+    ['0 0 30 2 *', /never matches/],
+    ['0 24 * * *', /hour: 24/],
+    ['*/90 * * * *', /steps cannot be greater/],
+    ['0 22-2 * * *', /split a range/],
+    ['0 3 * * montag', /is invalid.*montag/],
+  ])('%j is refused', (pattern, message) => {
+    expect(() => new CronTimes(pattern, 'UTC', NOW)).toThrow(message);
+  });
+});
+
+describe('time zones', () => {
+  test.each([
+    ['europe/BERLIN', '03-27T02:00'],
+    ['utc', '03-27T03:00'],
+    ['Etc/GMT-2', '03-27T01:00'],
+    ['Asia/Kathmandu', '03-26T21:15'],
+    ['Japan', '03-26T18:00'],
+  ])('03:00 in %s is %s', (zone, tick) => {
+    expect(ticksAfter('03-26T12:00', 1, '0 3 * * *', zone)).toEqual([tick]);
+  });
+
+  test.each([
+    ['+02:00', 'an offset'],
+    ['UTC+2', 'an offset'],
+    ['BST', 'an abbreviation'],
+    ['Europe/Berlim', 'not a known time zone'],
+    ['', 'not a known time zone'],
+  ])('%j is refused as %s', (zone, cause) => {
+    expect(() => new CronTimes('@daily', zone, NOW)).toThrow(new RegExp(`${cause}.*'Europe/Berlin'`));
+  });
+
+  test.each([
+    ['30 2 * * *', '03-27T12:00', ['03-28T01:00', '03-29T00:30']],
+    ['30 2 * * *', '10-30T12:00', ['10-31T00:30', '11-01T01:30']],
+    ['30 2,14 * * *', '03-27T14:00', ['03-28T01:00', '03-28T12:30']],
+    ['30 2,14 * * *', '10-30T14:00', ['10-31T00:30', '10-31T13:30']],
+    ['30 * * * *', '10-31T00:00', ['10-31T00:30', '10-31T01:30']],
+  ])('when summer time changes in Berlin, %j after %s is due at %j', (pattern, from, ticks) => {
+    expect(ticksAfter(from, 2, pattern, 'Europe/Berlin')).toEqual(ticks);
+  });
+
+  test.each([
+    ['Europe/Berlin', '03-27T12:00'],
+    ['Europe/Berlin', '10-30T12:00'],
+    ['America/Santiago', '04-03T12:00'],
+    ['America/Santiago', '09-04T12:00'],
+    ['Australia/Lord_Howe', '04-03T06:00'],
+    ['Australia/Lord_Howe', '10-02T06:00'],
+  ])('the latest tick agrees with the next one in %s after %s', (zone, from) => {
+    for (const pattern of ['30 2 * * *', '0,30 0-2,23 * * *', '45 1 * * *', '20 * * * *', '10 */2 * * *']) {
+      const times = new CronTimes(pattern, zone, NOW);
+      for (let tick = times.next(at(from)); tick < at(from) + 86_400_000; tick = times.next(tick)) {
+        const next = times.next(tick);
+        const between = [tick, tick + 999, Math.floor((tick + next) / 2), next - 1];
+        expect(between.map((ms) => [pattern, times.latest(ms), times.next(ms)])).toEqual(
+          between.map(() => [pattern, tick, next]),
+        );
+      }
+    }
+  });
+});
+
+/** Keys in the order in which they were written, as `inspect` returns them. */
+function infoOf(keys: readonly string[], completionCount = keys.length): Parameters<typeof ticksOf>[0] {
+  return { completions: keys.map((key) => ({ key, restMs: 1 })).toReversed(), completionCount };
+}
+
+describe('records', () => {
+  const TICK = '2027-03-26T12:00:00.000Z';
+
+  test.each<[TickRecord, string]>([
+    [{ type: 'finished' }, TICK],
+    [{ type: 'skipped' }, `${TICK} skipped`],
+    [{ type: 'interrupted', attempt: 2 }, `${TICK} interrupted attempt=2`],
+    [
+      { type: 'started', attempt: 1, next: NOW, pid: 7, host: 'a' },
+      `${TICK} started attempt=1 next=${TICK} pid=7 host=a`,
+    ],
+  ])('%j has the key %s', (record, key) => {
+    expect(tickKey(NOW, record)).toBe(key);
+  });
+
+  test('show each run of a tick, with its host as text', () => {
+    const host = 'web 1\n pid=9 failed';
+    const records: TickRecord[] = [
+      { type: 'started', attempt: 1 },
+      { type: 'interrupted', attempt: 1 },
+      { type: 'started', attempt: 2, host },
+      { type: 'failed' },
+      { type: 'finished' },
+    ];
+    expect(ticksOf(infoOf(['2027-03', ...records.map((record) => tickKey(NOW, record))]))).toMatchObject([
+      {
+        scheduledAt: NOW,
+        state: 'failed',
+        runs: [
+          { attempt: 2, host, pid: undefined, isInterrupted: false },
+          { attempt: 1, isInterrupted: true },
+        ],
+      },
+    ]);
+  });
+
+  test('omit a tick whose failure may be cut off', () => {
+    expect(ticksOf(infoOf([TICK], 2))).toEqual([]);
+  });
+});
+
+describe('the holder of the lock of a job that runs at noon', () => {
+  const STARTED = '26 started attempt=1';
+  /** Records begin with a day of March. The instance was started on 1 March, unless the row says otherwise. */
+  test.each<[string, readonly string[], string, string | undefined, { isStartUp?: true; catchUpMs?: number }?]>([
+    ['runs the first tick', [], '26T12:00', '26 #1'],
+    ['runs the tick after a finished one', ['25'], '26T12:00', '26 #1'],
+    ['does not repeat a finished tick', ['26'], '26T12:00', undefined],
+    ['does not repeat a failed tick', [STARTED, '26 failed'], '26T12:00', undefined],
+    ['does not run a skipped tick', ['25', '26 skipped'], '26T12:00', undefined],
+    ['does not run a tick before a finished one', ['26'], '26T11:59:30', undefined, { catchUpMs: 9e7 }],
+    ['ignores a tick over a minute ahead', ['26'], '26T11:58:59', '25 #1', { catchUpMs: 9e7 }],
+    ['makes up a tick within catchUp', ['25'], '26T13:00', '26 #1'],
+    ['drops a tick after catchUp', ['25'], '26T13:00:01', undefined],
+    ['makes up only the latest tick', ['20'], '26T12:30', '26 #1', { catchUpMs: 9e9 }],
+    ['runs a tick after a failover although catchUp is 0', ['25'], '26T12:00:05', '26 #1', { catchUpMs: 0 }],
+    ['drops a later tick if catchUp is 0', ['25'], '26T12:00:06', undefined, { catchUpMs: 0 }],
+    ['resumes a tick after catchUp', [STARTED], '26T20:00', '26 #2'],
+    ['resumes a tick before it runs a later one', [STARTED], '27T12:00', '26 #2'],
+    ['fails a tick after two crashes', [STARTED, '26 started attempt=2'], '26T12:01', '26 crashed'],
+    [
+      'does not count shutdowns as crashes',
+      [STARTED, '26 interrupted attempt=1', '26 started attempt=2'],
+      '26T12:01',
+      '26 #3',
+    ],
+    ['runs nothing at the first start-up', [], '26T12:00:01', undefined, { isStartUp: true }],
+    ['makes up a tick at start-up', ['25'], '26T12:30', '26 #1', { isStartUp: true }],
+    ['resumes a tick at start-up', [STARTED], '26T20:00', '26 #2', { isStartUp: true }],
+    ['runs nothing at start-up with another pattern', ['25T09'], '26T12:30', undefined, { isStartUp: true }],
+    ['does not resume a tick of another pattern', ['26T09 started attempt=1'], '26T12:00', '26 #1'],
+  ])('%s', (_, records, now, expected, { isStartUp, catchUpMs = 3_600_000 } = {}) => {
+    const keys = records.map((record) =>
+      record.replace(/^(\d+)(?:T(\d+))?/, (_, day: string, hour = '12') => `2027-03-${day}T${hour}:00:00.000Z`),
+    );
+    const times = new CronTimes('0 12 * * *', 'UTC', NOW);
+    const nowMs = at(`03-${now}`);
+    const tickAtStart = times.latest(isStartUp ? nowMs : at('03-01T12:00'));
+    const decision = decide({ ticks: ticksOf(infoOf(keys)), nowMs, times, catchUpMs, tickAtStart });
+    const action = decision?.hasCrashed ? 'crashed' : `#${decision?.attempt}`;
+    expect(decision && `${new Date(decision.scheduledAt).getUTCDate()} ${action}`).toBe(expected);
+  });
+});

@@ -1,0 +1,391 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { LockClient, ScheduledJob, ScheduleOptions, Tick } from '@lockd/client';
+import { ticksOf } from '@lockd/client/protocol';
+import { TestCluster } from 'lockd/service';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+
+const MINUTELY = '* * * * *';
+const DAILY = '0 3 * * *';
+const timeOf = (date: Date | number): string => new Date(date).toISOString().slice(8, 16);
+
+/** A cluster at 02:59:58 on 1 March, with two clients. */
+async function setUp(level?: number) {
+  const { cluster, internet, nodes, hostOf } = await TestCluster.open(level);
+  onTestFinished(() => cluster.close());
+  await cluster.setDate('2027-03-01T02:59:58Z');
+  const connect: TestCluster['connect'] = (options) => cluster.connect({ onReleaseError: () => {}, ...options });
+  const [a, b] = [await connect({ sessionTtl: '4s' }), await connect({ sessionTtl: '4s' })];
+  /** The ticks that were started, as day and time. */
+  const starts: string[] = [];
+  const errors: unknown[] = [];
+  const schedule = (
+    client: LockClient,
+    pattern: string,
+    body: (tick: Tick) => unknown = () => {},
+    options?: ScheduleOptions,
+  ): ScheduledJob =>
+    client.schedule('job', pattern, { onError: (error) => errors.push(error), ...options }, (tick) => {
+      starts.push(timeOf(tick.scheduledAt));
+      return body(tick);
+    });
+  /** Disconnects a client, as a crash of its machine does. Returns a function that reconnects it. */
+  const cutOff = (client: LockClient): (() => void) => {
+    for (const node of nodes) {
+      internet.cut(hostOf(client), node);
+      internet.cut(node, hostOf(client));
+    }
+    return () => internet.mendHost(hostOf(client));
+  };
+  const states = async (): Promise<string[]> =>
+    ticksOf(await (await connect()).inspect('job')).map(({ scheduledAt, state }) => `${timeOf(scheduledAt)} ${state}`);
+  /** Jumps to a time in March, and lets the clients open new sessions. */
+  const jumpTo = async (time: string): Promise<void> => {
+    await cluster.setDate(`2027-03-${time}Z`);
+    await cluster.advance('3s');
+  };
+  return { cluster, connect, a, b, starts, errors, schedule, cutOff, states, jumpTo };
+}
+
+function untilAborted({ signal }: Tick): Promise<never> {
+  return new Promise((_, reject) => signal.addEventListener('abort', () => reject(new Error('aborted'))));
+}
+
+describe('ticks', () => {
+  test('each tick runs on one instance, with its instant as the key, whatever the clocks show', async () => {
+    const { cluster, connect, a, starts, schedule, states } = await setUp();
+    const tokens: number[] = [];
+    for (const client of [a, await connect({ clockOffset: '1s' }), await connect({ clockOffset: '-20s' })])
+      schedule(client, MINUTELY, ({ token }) => tokens.push(token));
+    await cluster.advance('90s');
+    expect(starts).toEqual(['01T03:00', '01T03:01']);
+    expect(tokens[1]).toBeGreaterThan(tokens[0] as number);
+    expect(await states()).toEqual(['01T03:01 finished', '01T03:00 finished']);
+    expect((await a.inspect('job')).completions?.[0]?.key).toBe('2027-03-01T03:01:00.000Z');
+  });
+
+  test('the zone is UTC by default, whatever the zone of the machine', async () => {
+    vi.stubEnv('TZ', 'Asia/Tokyo');
+    const { a, schedule } = await setUp();
+    expect(schedule(a, DAILY).next).toEqual(new Date('2027-03-01T03:00Z'));
+    expect(schedule(a, DAILY, undefined, { timeZone: 'Europe/Berlin' }).next).toEqual(new Date('2027-03-02T02:00Z'));
+  });
+
+  test('ticks that are due during a run are skipped, also by a slow instance and by a new one', async () => {
+    const { cluster, connect, a, b, starts, schedule, states } = await setUp();
+    const slow = await connect({ clockOffset: '-40s' });
+    for (const client of [a, b, slow]) schedule(client, MINUTELY, () => starts.length > 1 || cluster.sleep('125s'));
+    await cluster.advance('130s');
+    schedule(await connect(), MINUTELY);
+    await cluster.advance('55s');
+    expect(starts).toEqual(['01T03:00', '01T03:03']);
+    expect(await states()).toEqual(['01T03:03 finished', '01T03:02 skipped', '01T03:00 finished']);
+  });
+
+  test('an instance whose clock is a day ahead does not stop the others', async () => {
+    const { cluster, connect, a, starts, schedule } = await setUp();
+    schedule(await connect({ clockOffset: '1d' }), MINUTELY);
+    await cluster.advance('1s');
+    schedule(a, MINUTELY);
+    await cluster.advance('3s');
+    expect(starts.toSorted()).toEqual(['01T03:00', '02T03:00']);
+  });
+
+  test('a clock that is set back repeats no tick', async () => {
+    const { cluster, a, starts, schedule, jumpTo } = await setUp();
+    schedule(a, MINUTELY);
+    await cluster.advance('3s');
+    await cluster.setClockOffset(a, '-10s');
+    await cluster.advance('15s');
+    await jumpTo('01T03:01:09');
+    expect(starts).toEqual(['01T03:00', '01T03:01']);
+  });
+
+  test('a tick runs outside the async context and the locks of the caller', async () => {
+    const { cluster, a, errors, schedule } = await setUp();
+    const request = new AsyncLocalStorage<string>();
+    const seen: unknown[] = [];
+    const body = (): Promise<unknown> => a.withLock('outer', () => seen.push(request.getStore()));
+    const outer = a.withLock('outer', () =>
+      request.run('request', () => schedule(a, DAILY, body) && cluster.sleep('5s')),
+    );
+    await cluster.advanceUntil(outer);
+    expect([seen, errors]).toEqual([[undefined], []]);
+  });
+
+  test('schedules with different prefixes are independent', async () => {
+    const { cluster, connect, a, starts, schedule } = await setUp();
+    for (const prefix of ['x:', 'x:', 'y:']) schedule(await connect({ prefix }), DAILY);
+    await cluster.advance('3s');
+    expect(starts).toHaveLength(2);
+    expect((await a.inspect('x:job')).completionCount).toBe(2);
+  });
+
+  test('a cronJob with the instant as its key shares its ticks with a schedule', async () => {
+    const { cluster, a, b, starts, schedule, jumpTo } = await setUp();
+    schedule(a, DAILY);
+    await b.cronJob('job', { key: '2027-03-01T03:00:00.000Z' }, () => {});
+    await cluster.advance('3s');
+    await jumpTo('02T03:00');
+    expect(await b.cronJob('job', { key: '2027-03-02T03:00:00.000Z' }, () => {})).toEqual({ ran: false });
+    expect(starts).toEqual(['02T03:00']);
+  });
+
+  test.each([
+    ['* * * * * *', 120_000],
+    [MINUTELY, 6_000_000],
+    ['0 3 1 * *', 366 * 86_400_000],
+  ])('the records of %j last %d ms', async (pattern, restMs) => {
+    const { cluster, a, schedule } = await setUp();
+    schedule(a, pattern);
+    await cluster.advance('2.5s');
+    expect((await a.inspect('job')).completions?.slice(0, 2)).toMatchObject([{ restMs }, { restMs }]);
+  });
+});
+
+describe('failures', () => {
+  test('a throw ends the tick, and goes to onError once, after it is recorded', async () => {
+    const { cluster, a, b, starts, schedule, jumpTo } = await setUp();
+    const failure = new Error('no database');
+    const seen: unknown[] = [];
+    const onError = async (...args: unknown[]) => seen.push([...args, ticksOf(await b.inspect('job'))[0]?.state]);
+    for (const client of [a, b])
+      schedule(client, DAILY, () => starts.length > 1 || Promise.reject(failure), { onError });
+    await cluster.advance('30s');
+    await jumpTo('02T03:00');
+    expect(seen).toEqual([[failure, { name: 'job', scheduledAt: new Date('2027-03-01T03:00Z') }, 'failed']]);
+    expect(starts).toEqual(['01T03:00', '02T03:00']);
+  });
+
+  test.each([
+    [undefined, /tick 2027-03-01T03:00:00.000Z of the schedule "job" has failed.*`onError`.*no database/],
+    [() => Promise.reject(new Error('no pager')), /`onError` threw.*no pager/],
+  ])('without a working onError, a failure is a process warning', async (onError, message) => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    const { cluster, a, schedule } = await setUp();
+    schedule(a, DAILY, () => Promise.reject(new Error('no database')), { onError });
+    await cluster.advance('3s');
+    expect(warn.mock.calls).toEqual([[expect.stringMatching(message), { type: 'LockdWarning' }]]);
+  });
+
+  test('another instance takes the tick over after a crash, however late', async () => {
+    const { cluster, a, b, starts, errors, schedule, cutOff, states, jumpTo } = await setUp();
+    schedule(a, DAILY, untilAborted);
+    await cluster.advance('3s');
+    cutOff(a);
+    await jumpTo('01T20:00');
+    schedule(b, DAILY, undefined, { catchUp: 0 });
+    await cluster.advance('10s');
+    expect([starts, errors, await states()]).toEqual([['01T03:00', '01T03:00'], [], ['01T03:00 finished']]);
+  });
+
+  test.each([
+    ['throws', untilAborted],
+    ['returns', (tick: Tick) => untilAborted(tick).catch(() => {})],
+  ])('a tick that %s after the loss of its lock runs again', async (_, body) => {
+    const { cluster, a, starts, errors, schedule, states } = await setUp();
+    schedule(a, DAILY, (tick) => starts.length > 1 || body(tick));
+    await cluster.advance('3s');
+    await cluster.loseLock('job');
+    await cluster.advance('1s');
+    expect([starts.length, errors, await states()]).toEqual([2, [], ['01T03:00 finished']]);
+  });
+
+  test('after two crashes the tick fails, and the next tick runs', async () => {
+    const { cluster, connect, a, b, starts, errors, schedule, cutOff, states, jumpTo } = await setUp();
+    for (const client of [a, b, await connect({ sessionTtl: '4s' })])
+      schedule(client, DAILY, (tick) => starts.length > 2 || (cutOff(client) && untilAborted(tick)));
+    await cluster.advance('20s');
+    expect(errors).toMatchObject([{ code: 'LOCKD_LOST', message: expect.stringContaining('2 runs') }]);
+    await jumpTo('02T03:00');
+    expect(starts).toEqual(['01T03:00', '01T03:00', '02T03:00']);
+    expect(await states()).toEqual(['02T03:00 finished', '01T03:00 crashed']);
+  });
+
+  test('a failover does not interrupt a tick', async () => {
+    const { cluster, connect, starts, schedule, states } = await setUp();
+    for (const client of [await connect(), await connect()]) schedule(client, DAILY, () => cluster.sleep('10s'));
+    await cluster.advance('3s');
+    await cluster.killLeader();
+    await cluster.advance('20s');
+    expect([starts, await states()]).toEqual([['01T03:00'], ['01T03:00 finished']]);
+  });
+
+  test('an ordinary lock of the same name delays a tick', async () => {
+    const { cluster, a, b, starts, errors, schedule } = await setUp();
+    const lock = await b.acquire('job');
+    schedule(a, DAILY);
+    await cluster.advance('5s');
+    expect(starts).toEqual([]);
+    await lock.release();
+    await cluster.advance(100);
+    expect([starts, errors]).toEqual([['01T03:00'], []]);
+  });
+});
+
+describe.each([true, false])('close(), with trackHolding: %s', (trackHolding) => {
+  test('any number of shutdowns hand a tick on', async () => {
+    const { cluster, connect, b, starts, errors, schedule, states } = await setUp();
+    for (let deploy = 0; deploy < 12; deploy++) {
+      const client = await connect({ trackHolding });
+      schedule(client, DAILY, (tick) => (deploy % 2 === 0 ? untilAborted(tick) : untilAborted(tick).catch(() => {})));
+      await cluster.advance(deploy === 0 ? '3s' : 100);
+      await cluster.advanceUntil(client.close());
+    }
+    expect(await states()).toEqual(['01T03:00 interrupted']);
+    schedule(b, DAILY);
+    await cluster.advance(100);
+    expect([starts.length, errors, await states()]).toEqual([13, [], ['01T03:00 finished']]);
+  });
+
+  test('a tick that finishes within the drain is recorded, and no other tick starts', async () => {
+    const { cluster, connect, starts, errors, schedule, states } = await setUp();
+    const client = await connect({ trackHolding });
+    const job = schedule(client, DAILY, ({ signal }) => cluster.sleep('5s').then(() => signal.throwIfAborted()));
+    const other = vi.fn<() => void>();
+    client.schedule('other', '3 * * * * *', other);
+    await cluster.advance('3s');
+    await cluster.advanceUntil(client.close({ drain: '20s' }));
+    expect([starts, errors, await states()]).toEqual([['01T03:00'], [], ['01T03:00 finished']]);
+    expect([job.next, other.mock.calls]).toEqual([undefined, []]);
+    expect(() => schedule(client, DAILY)).toThrow(expect.objectContaining({ code: 'LOCKD_CLOSED' }));
+  });
+
+  test('a tick whose watch is ended within the drain is handed on', async () => {
+    const { cluster, connect, errors, schedule, states } = await setUp();
+    const client = await connect({ trackHolding });
+    schedule(client, DAILY, async () => {
+      for await (const _ of client.watch('input'));
+    });
+    await cluster.advance('3s');
+    await cluster.advanceUntil(client.close({ drain: '2s' }));
+    expect([errors, await states()]).toEqual([[], ['01T03:00 interrupted']]);
+  });
+});
+
+describe('missed ticks', () => {
+  test.each([
+    ['03T03:59', undefined, ['01T03:00', '03T03:00']],
+    ['03T04:01', undefined, ['01T03:00']],
+    ['03T08:00', '6 hours', ['01T03:00', '03T03:00']],
+  ] as const)('instances that start at %s with catchUp %s have run %j', async (time, catchUp, expected) => {
+    const { cluster, a, b, starts, schedule, jumpTo } = await setUp();
+    const job = schedule(a, DAILY);
+    await cluster.advance('3s');
+    await job.stop();
+    await jumpTo(time);
+    for (const client of [a, b]) schedule(client, DAILY, undefined, { catchUp });
+    await cluster.advance('1s');
+    expect(starts).toEqual(expected);
+  });
+
+  test('after an outage only the latest tick runs, once', async () => {
+    const { cluster, a, b, starts, errors, schedule, cutOff } = await setUp();
+    const mends = [a, b].map((client) => schedule(client, MINUTELY) && cutOff(client));
+    await cluster.advance('130s');
+    for (const mend of mends) mend();
+    await cluster.advance('30s');
+    expect([starts, errors]).toEqual([['01T03:02'], []]);
+  });
+
+  test('a first deploy, a changed pattern and a changed zone fire nothing', async () => {
+    const { cluster, a, starts, schedule, jumpTo } = await setUp();
+    schedule(a, '59 2 * * *');
+    await cluster.advance(100);
+    const job = schedule(a, DAILY);
+    await cluster.advance('3s');
+    await job.stop();
+    await jumpTo('02T02:30');
+    schedule(a, '15 2 * * *');
+    await cluster.advance(100);
+    schedule(a, DAILY, undefined, { timeZone: 'Europe/Berlin' });
+    await cluster.advance(100);
+    expect(starts).toEqual(['01T03:00']);
+  });
+});
+
+describe('the job', () => {
+  test('stop() resolves when the running tick has ended, and other instances continue', async () => {
+    const { cluster, a, b, starts, schedule, states, jumpTo } = await setUp();
+    const job = schedule(a, DAILY, () => cluster.sleep('5s'));
+    await cluster.advance('3s');
+    await schedule(b, DAILY).stop();
+    await cluster.advanceUntil(job.stop());
+    expect([job.next, await states()]).toEqual([undefined, ['01T03:00 finished']]);
+    await jumpTo('02T03:00');
+    expect(starts).toHaveLength(1);
+    schedule(b, DAILY);
+    await cluster.advance(100);
+    expect(starts).toHaveLength(2);
+  });
+
+  test('a tick can await stop() of its own job', async () => {
+    const { cluster, a, schedule, states } = await setUp();
+    const job: ScheduledJob = schedule(a, DAILY, () => job.stop());
+    await cluster.advance('3s');
+    expect(await states()).toEqual(['01T03:00 finished']);
+  });
+
+  test('a second schedule of a name replaces the first, without overlapping its run', async () => {
+    const { cluster, a, starts, schedule, jumpTo } = await setUp();
+    const first = schedule(a, DAILY, () => cluster.sleep('3s'));
+    await cluster.advance('3s');
+    const body = vi.fn<() => void>();
+    const second = schedule(a, DAILY, body);
+    await cluster.advanceUntil(first.stop());
+    await jumpTo('02T03:00');
+    expect([starts, body.mock.calls.length]).toEqual([['01T03:00', '02T03:00'], 1]);
+    await a.close();
+    expect([first.next, second.next]).toEqual([undefined, undefined]);
+  });
+
+  test('an unreferenced client takes a tick over', async () => {
+    const { cluster, a, b, starts, errors, schedule } = await setUp();
+    schedule(a, DAILY, untilAborted);
+    await cluster.advance('3s');
+    schedule(b.unref(), DAILY);
+    await cluster.advance('1s');
+    await a.close();
+    await cluster.advance('2s');
+    expect([starts.length, errors]).toEqual([2, []]);
+  });
+});
+
+describe('arguments', () => {
+  const fn = (): void => {};
+  test.each([
+    [[DAILY, fn], /needs a name and then a cron pattern/],
+    [['job', new Date(0), fn], /needs a name and then a cron pattern/],
+    [['', DAILY, fn], /must not be empty/],
+    [['job', DAILY], /needs one function as its last argument/],
+    [['job', DAILY, fn, { timeZone: 'UTC' }], /after the options/],
+    [['job', DAILY, fn, fn], /after the options/],
+    [['job', DAILY, 'Europe/Berlin', fn], /options must be an object, such as \{ timeZone/],
+    [['job', DAILY, { timezone: 'UTC' }, fn], /did you mean `timeZone`/],
+    [['job', DAILY, { tz: 'UTC' }, fn], /did you mean `timeZone`/],
+    [['job', DAILY, { retries: 3 }, fn], /the options are timeZone, catchUp, onError/],
+    [['job', DAILY, { timeZone: 2 }, fn], /`timeZone` must be a name/],
+    [['job', DAILY, { timeZone: 'Berlin' }, fn], /not a known time zone/],
+    [['job', DAILY, { catchUp: true }, fn], /`catchUp` must be a number of milliseconds, or a string/],
+    [['job', DAILY, { onError: 'log' }, fn], /`onError` must be a function/],
+    [['job', '0 0 30 2 *', fn], /never matches/],
+  ])('%j throws at once, and leaves the earlier schedule running', async (args, message) => {
+    const { a, schedule } = await setUp();
+    const job = schedule(a, DAILY);
+    expect(() => Reflect.apply(a.schedule.bind(a), a, args)).toThrow(
+      expect.objectContaining({ code: 'LOCKD_INVALID', message: expect.stringMatching(message) }),
+    );
+    expect(job.next).toBeDefined();
+  });
+
+  test('below level 3 the call throws, or reports to onError if the client is still connecting', async () => {
+    const { cluster, connect, a, starts, errors, schedule } = await setUp(2);
+    const error = { code: 'LOCKD_UNSUPPORTED', message: expect.stringMatching(/`schedule` needs.*finish-upgrade/) };
+    expect(() => schedule(a, DAILY)).toThrow(expect.objectContaining(error));
+    await cluster.killLeader();
+    await cluster.killLeader();
+    schedule(await connect({ background: true }), '0 4 * * *');
+    await cluster.restartNodes();
+    await cluster.advance('10s');
+    expect([starts, errors]).toMatchObject([[], [error]]);
+  });
+});
