@@ -93,3 +93,20 @@ describe('a deadlock of endless waits', () => {
     await expect(runProgram(deadlock)).rejects.toMatchObject({ promise: 'every wait settles' });
   });
 });
+
+describe('jobs and drains', () => {
+  const job = { call: 'enclosedJob', name: 'a', key: 'monday', workMs: 300, outer: 'elect', job: 'cronJob' };
+  const drain = { call: 'drain', name: 'a', drain: 8000, reenters: true };
+  const idle = { call: 'sleep', ms: 100 };
+
+  test.each<[string, Step]>([
+    ["a leader's job that finishes within the drain", { ...job, event: 'drain' }],
+    ['a job whose enclosing term is stolen', { ...job, event: 'theft' }],
+    [
+      'a re-entry of a lock that is being drained',
+      { call: 'acquire', name: 'a', workMs: 0, end: 'release', body: [drain] },
+    ],
+  ])('%s keeps all guarantees', async (_what, step) => {
+    await expect(runProgram(program(0, [0, step], [0, idle]))).resolves.toBeUndefined();
+  });
+});

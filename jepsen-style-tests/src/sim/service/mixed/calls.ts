@@ -87,6 +87,7 @@ async function follow<Value>(
     await stage.sleep(pauseMs);
   }
   if (!actor.isClosing) throw new Violation('every error has a cause', `a watch of ${actor.name} ends without close()`);
+  stage.witness.watchEnded?.(actor);
 }
 
 function enclosing({ grants }: Scope, up: number): Grant | undefined {
@@ -227,7 +228,7 @@ const LOCKS = {
     options: OPTIONS.CANDIDATE,
     body: 'locked',
     run: (scope, step) =>
-      underLock(scope, step, { names: [step.name], style: 'body', isEndless: true }, async (prepared) => {
+      underLock(scope, step, { names: [step.name], style: 'body', isEndless: true, isTerm: true }, async (prepared) => {
         const { client, isClosing, name: who } = scope.actor;
         const election = client.election(prepared.name);
         let terms = 0;
@@ -439,15 +440,45 @@ const UNDER_A_LOCK = {
       if (grant === undefined) return;
       if (until === 'wanted') return scope.stage.sleep(ms, grant.lock?.wanted);
       const { signal } = grant.view;
+      scope.stage.witness.following?.(grant, signal);
       await scope.stage.sleep(ms, signal);
       const isClosed = signal.reason instanceof LockLost && signal.reason.reason === 'client-closed';
       for (const job of scope.jobs) if (isClosed || (signal.aborted && job.grant === grant)) job.isCutShort = true;
+    },
+  }),
+  /** Starts a drain, and goes on with the steps of its body. With `reenters`, those run in a re-entry. */
+  drain: call({
+    weight: 3,
+    args: { ...NAME, drain: [8000, 1000], reenters: [true, false] },
+    options: {},
+    body: 'plain',
+    needsLock: true,
+    async run(scope, { name, drain, reenters, body = [] }) {
+      scope.stage.spawn(scope.run(scope, [{ call: 'close', afterMs: 0, options: { drain } }]));
+      await scope.stage.sleep(100);
+      await scope.run(scope, reenters ? [{ call: 'reenter', name, workMs: 100, thief: false, body }] : body);
     },
   }),
   throw: call({ weight: 1, args: {}, options: {}, needsLock: true, run: () => Promise.reject(THROWN) }),
 };
 
 const OTHERS = {
+  /** A job under a lock or term whose signal has been read. `event` happens while the job runs. */
+  enclosedJob: call({
+    weight: 2,
+    args: { ...JOB, outer: ['elect', 'withLock'], job: ['once', 'cronJob'], event: ['drain', 'theft', 'none'] },
+    options: {},
+    body: 'locked',
+    run(scope, { outer, job, event, name, body = [], ...step }) {
+      const events = {
+        drain: [{ call: 'drain', drain: 8000, reenters: false }],
+        theft: [{ call: 'contend', pick: 0, workMs: 100, rival: { steal: true } }],
+        none: [],
+      };
+      const inner = { ...step, call: job, name: 'job', body: [...events[event], ...body] };
+      return scope.run(scope, [{ call: outer, name, workMs: 100, heedsSignal: true, body: [inner] }]);
+    },
+  }),
   /** Works without regard to any signal. */
   sleep: call({
     weight: 2,
@@ -479,6 +510,7 @@ const OTHERS = {
       await stage.sleep(afterMs);
       const startMs = stage.nowMs();
       actor.isClosing = true;
+      stage.witness.closing?.(actor, options?.drain ?? 0);
       await (options === undefined ? actor.client[Symbol.asyncDispose]() : actor.client.close(options));
       const limitMs = (options?.drain ?? 0) + (actor.options.releaseTimeout ?? DEFAULT_RELEASE_TIMEOUT_MS);
       const tookMs = stage.nowMs() - startMs;

@@ -21,6 +21,7 @@ const CENTRAL: ReadonlySet<string> = new Set([
   'upgrade',
   'contend',
   'once',
+  'enclosedJob',
   'mode',
   'steal',
 ]);

@@ -25,6 +25,8 @@ interface Seen {
   wasShared: boolean;
   /** When `close()` stopped waiting for its body. */
   abandonedMs: number | undefined;
+  /** Its signal, once the program has read it. */
+  signal?: AbortSignal;
 }
 
 export interface ObserverParts {
@@ -46,6 +48,14 @@ export class Observer implements Witness {
   readonly #waiting = new Set<Request>();
   readonly #seen = new Map<Grant, Seen>();
   readonly #runs = new Map<JobRun, { recordedMs?: number }>();
+  /** For each job, the tracked bodies that enclosed its call. */
+  readonly #aroundJobs = new Map<Request, readonly Seen[]>();
+  /** Jobs whose body ended after an enclosing lock was lost. */
+  readonly #orphanedJobs = new Set<Request>();
+  /** When the drain of each closing client ends at the latest. */
+  readonly #drainEndsMs = new Map<Actor, number>();
+  /** Clients whose drain has a documented reason to interrupt a job. */
+  readonly #mayInterrupt = new Set<Actor>();
   readonly #unreserved = new Set<string>();
   readonly #resetJobs = new Set<string>();
   /** Session and handle of permits that a client has tried to revoke. */
@@ -66,6 +76,13 @@ export class Observer implements Witness {
     this.#event(`${describe(request)} is asked`);
     this.#requests.set(request, Number.POSITIVE_INFINITY);
     this.#waiting.add(request);
+    if (request.key !== undefined) {
+      const around = request.enclosing.map((grant) => this.#seen.get(grant) as Seen);
+      this.#aroundJobs.set(
+        request,
+        around.filter(({ grant, isInBody }) => isInBody && grant.request.isTracked),
+      );
+    }
     // A shared re-entry makes its hold shared when the writer leaves, even if its caller never hears of the grant.
     if (request.options.reentrant === undefined || request.options.mode !== 'shared') return;
     for (const grant of request.enclosing) {
@@ -84,6 +101,9 @@ export class Observer implements Witness {
     if (!(error instanceof LockdError)) return;
     if (error.code === 'LOCKD_WAIT_TIMEOUT' && waitedMs < (request.options.wait ?? 0) - ROUNDING_MS)
       throw new Violation('waits last', `${describe(request)} times out after ${waitedMs} ms`);
+    const isReentry = request.options.reentrant === 'enclosing' && request.enclosing[0]?.lock?.held === true;
+    if (error.code === 'LOCKD_CLOSED' && isReentry && request.key === undefined && this.#isDraining(request.actor))
+      throw new Violation('a drain lets work finish', `${describe(request)} cannot re-enter its lock`);
     if (error.code === 'LOCKD_DEADLOCK' && !this.#isInCycle(request))
       throw new Violation('no false deadlock', `${describe(request)} is refused, and is in no cycle of waits`);
   }
@@ -119,6 +139,30 @@ export class Observer implements Witness {
   left(grant: Grant): void {
     this.#event(`${describe(grant.request)} ends its body as ${grant.lock?.state ?? 'a Web Lock or a keyed lock'}`);
     (this.#seen.get(grant) as Seen).isInBody = false;
+    const isLost = ({ signal }: Seen): boolean => signal?.aborted === true && !isClosedLoss(signal.reason);
+    if (this.#aroundJobs.get(grant.request)?.some(isLost) === true) this.#orphanedJobs.add(grant.request);
+  }
+
+  following(grant: Grant, signal: AbortSignal): void {
+    const { actor, isTerm, enclosing } = grant.request;
+    const seen = this.#seen.get(grant) as Seen;
+    // A drain waits only for the jobs in a running term, and only if its signal was read before.
+    const isLate = actor.isClosing && (seen.signal === undefined || !seen.isInBody);
+    if (isTerm && (isLate || enclosing.some(({ request }) => request.key !== undefined))) this.#mayInterrupt.add(actor);
+    seen.signal = signal;
+  }
+
+  closing(actor: Actor, drainMs: number): void {
+    const endsMs = this.#event(`${actor.name} closes with a drain of ${drainMs} ms`) + drainMs;
+    this.#drainEndsMs.set(actor, Math.min(endsMs, this.#drainEndsMs.get(actor) ?? endsMs));
+  }
+
+  watchEnded(actor: Actor): void {
+    this.#mayInterrupt.add(actor);
+  }
+
+  #isDraining(actor: Actor): boolean {
+    return this.#parts.nowMs() < (this.#drainEndsMs.get(actor) ?? 0) - ROUNDING_MS;
   }
 
   /** `close()` of this client no longer waits for its bodies. Their locks must stay for now. */
@@ -144,13 +188,19 @@ export class Observer implements Witness {
     this.#runs.set(run, {});
   }
 
-  jobEnded(job: string, run: JobRun | undefined, ran: boolean | undefined): void {
+  jobEnded(job: string, run: JobRun | undefined, ran: boolean | undefined, error: unknown): void {
     const nowMs = this.#event(`job ${job} ends with ran: ${ran}`);
     if (ran === true && run !== undefined) this.#runs.set(run, { recordedMs: nowMs });
     const isFinished =
       ran === true ? run?.finishedMs !== undefined : this.#runsOf(job).some(([each]) => each.finishedMs !== undefined);
     if (ran !== undefined && !isFinished)
       throw new Violation('an unfinished job is never recorded', `${job} resolves with ran: ${ran}`);
+    if (run === undefined) return;
+    const { request } = run.grant;
+    if (ran === true && this.#orphanedJobs.has(request))
+      throw new Violation('an unfinished job is never recorded', `${job} is recorded after an enclosing lock was lost`);
+    if (isClosedLoss(error) && this.#isDraining(request.actor) && !this.#mayInterrupt.has(request.actor))
+      throw new Violation('a drain lets work finish', `${job} ends within the drain, and is not recorded`);
   }
 
   /**
@@ -420,6 +470,10 @@ function lossOf({ lock }: Grant): LockLost | undefined {
   } catch (error) {
     return error instanceof LockLost ? error : undefined;
   }
+}
+
+function isClosedLoss(error: unknown): boolean {
+  return error instanceof LockLost && error.reason === 'client-closed';
 }
 
 function suffixOf(error: unknown): string {

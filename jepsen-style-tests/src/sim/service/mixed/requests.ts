@@ -31,6 +31,7 @@ export interface Wanted {
   readonly limit?: number;
   /** Whether the call waits without end if it has no `wait`. */
   readonly isEndless?: boolean;
+  readonly isTerm?: boolean;
   /** Wraps the body. `run` runs its steps as part of these jobs. */
   readonly around?: (grant: Grant, run: (jobs: readonly JobRun[]) => Promise<void>) => Promise<void>;
 }
@@ -69,6 +70,7 @@ export async function underLock<Options extends RequestOptions, Result>(
     key: step.key,
     limit: wanted.limit,
     isTracked: wanted.style === 'body' && actor.options.trackHolding !== false,
+    isTerm: wanted.isTerm === true,
     enclosing: scope.grants,
     askedMs,
     dueMs: askedMs + longestWaitMs(scope, options, wanted) + LATE_MS,
@@ -143,6 +145,7 @@ export async function asJob<Options extends RequestOptions & { readonly keep?: n
   const { stage, actor } = scope;
   let run: JobRun | undefined;
   let ran: boolean | undefined;
+  let failure: unknown;
   let name = '';
   const around: Wanted['around'] = async (grant, runSteps) => {
     const keepMs = step.options?.keep ?? Number.POSITIVE_INFINITY;
@@ -167,8 +170,11 @@ export async function asJob<Options extends RequestOptions & { readonly keep?: n
     );
     if (!result.ran && result.skipped === true) stage.witness.jobSkipped?.(name, step.key);
     else ran = result.ran;
+  } catch (error) {
+    failure = error;
+    throw error;
   } finally {
-    stage.witness.jobEnded?.(jobOf({ names: [name] }, step.key), run, ran);
+    stage.witness.jobEnded?.(jobOf({ names: [name] }, step.key), run, ran, failure);
   }
 }
 

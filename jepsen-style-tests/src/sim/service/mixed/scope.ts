@@ -23,6 +23,8 @@ export interface Request {
   readonly limit: number | undefined;
   /** Whether the SDK tells the cluster that calls in the body hold this lock. */
   readonly isTracked: boolean;
+  /** Whether it is a candidacy in an election. */
+  readonly isTerm: boolean;
   /** The locks under which the request is made, innermost first. */
   readonly enclosing: readonly Grant[];
   readonly askedMs: number;
@@ -66,9 +68,14 @@ export interface Witness {
   upgraded?(grant: Grant, formerToken: number): void;
   /** The body under the lock has ended, and the lock is about to be released. */
   left(grant: Grant): void;
+  /** The program has read the signal of this lock. */
+  following?(grant: Grant, signal: AbortSignal): void;
+  closing?(actor: Actor, drainMs: number): void;
+  /** `close()` has ended a watch. */
+  watchEnded?(actor: Actor): void;
   jobStarted?(run: JobRun): void;
-  /** `ran` is undefined if the call rejected; `run` is undefined if the body never started. */
-  jobEnded?(job: string, run: JobRun | undefined, ran: boolean | undefined): void;
+  /** `ran` is undefined if the call rejected with `error`; `run` is undefined if the body never started. */
+  jobEnded?(job: string, run: JobRun | undefined, ran: boolean | undefined, error: unknown): void;
   resetting?(job: string): void;
   revoking?(holder: Pick<HeldLock, 'session' | 'handle'>): void;
   /** A `cronJob` of this name was skipped. */
