@@ -3,6 +3,7 @@
  * The two differ for lone surrogates, U+FDD0 and the key `__proto__`.
  */
 import {
+  type CompletionInfo,
   canonicalKey,
   canonicalName,
   type ForcedBy,
@@ -33,15 +34,20 @@ export function shownHolder(holder: HolderInfo): HolderInfo {
 }
 
 export function shownInfo(info: NameInfo): NameInfo {
-  const { name, holders, waiters, completions, latch } = info;
+  const { name, holders, waiters, completions, failureRecords, latch } = info;
   return {
     ...info,
     name: originalName(name),
     holders: holders.map(shownHolder),
     waiters: waiters.map((waiter) => withMetadata(waiter)),
-    ...(completions && { completions: completions.map((each) => ({ ...each, key: originalName(each.key) })) }),
+    ...(completions && { completions: completions.map(shownCompletion) }),
+    ...(failureRecords && { failureRecords: failureRecords.map(shownCompletion) }),
     ...(latch && { latch: { ...latch, keys: latch.keys.map(originalName) } }),
   };
+}
+
+function shownCompletion(completion: CompletionInfo): CompletionInfo {
+  return { ...completion, key: originalName(completion.key) };
 }
 
 /** Takes the known fields from `value`, which the parser of messages has not checked. Returns undefined if there are none. */

@@ -92,6 +92,7 @@ export {
   type TopRow,
 } from './reports.ts';
 export {
+  isScheduleRecord,
   RECORDS_PER_RUN,
   type TickInfo,
   type TickRecord,

@@ -598,6 +598,16 @@ export interface NameInfo {
   /** Total number of records of finished `once` and `cronJob` jobs under this name. */
   readonly completionCount?: number;
   /**
+   * For a `schedule`: the records of its 5 latest failed ticks, newest first, also if they are older than all of
+   * `completions`. Absent if `failureCount` is.
+   */
+  readonly failureRecords?: readonly CompletionInfo[];
+  /**
+   * For a `schedule`: the number of its failed ticks whose records have not expired. Absent for other names. `list`
+   * and servers before 0.4.0 never report this field.
+   */
+  readonly failureCount?: number;
+  /**
    * The countdown latch of this name. Absent if the latch has counted nothing. `list` and servers before 0.3.0 never
    * report this field.
    */

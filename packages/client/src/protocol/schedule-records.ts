@@ -53,6 +53,11 @@ export function tickRecordType(key: string): TickRecord['type'] | undefined {
   return match === null ? undefined : ((match[2] ?? 'finished') as TickRecord['type']);
 }
 
+/** Whether a schedule has written this record. A `cronJob` can have the key of a finished tick too. */
+export function isScheduleRecord({ key }: { readonly key: string }): boolean {
+  return (tickRecordType(key) ?? 'finished') !== 'finished';
+}
+
 /** Returns the key of a record. */
 export function tickKey(scheduledAt: number, record: TickRecord): string {
   const tick = new Date(scheduledAt).toISOString();

@@ -230,7 +230,7 @@ ${EXIT_CODES_HELP}`,
   }),
   command({
     name: 'why',
-    summary: 'explain what blocks a lock',
+    summary: 'explain what blocks a lock, or show the runs of a schedule',
     arguments: ['<NAME>'],
     flags: [...CONNECTION, OUTPUT],
     load: async () => (await import('./commands/why.ts')).why,

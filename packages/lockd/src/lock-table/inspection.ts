@@ -2,6 +2,7 @@ import {
   type BlockedBy,
   type CompletionInfo,
   type HolderInfo,
+  isScheduleRecord,
   type NameInfo,
   type RequestState,
   type ReservationInfo,
@@ -11,7 +12,7 @@ import {
 import { keyedMark, limitInUse, metadataOf } from './apply/acquire.ts';
 import { grantDetail } from './apply/grants.ts';
 import { reservationInfo } from './apply/reservation-info.ts';
-import { completionKey, MINUTE_MS, restMs as restOfCompletion } from './state/completions.ts';
+import { MINUTE_MS, onceKeyIn, restMs as restOfCompletion } from './state/completions.ts';
 import { identityFrom } from './state/identity.ts';
 import { KeyedLock } from './state/keyed-lock.ts';
 import { LATCH_QUEUE_PREFIX, latchKey } from './state/latches.ts';
@@ -27,6 +28,9 @@ const SHOWN_IN_LIST = 20;
 const RESERVATIONS_SHOWN = 20;
 /** Most completions, and most keys of a latch, that are shown. */
 const KEYS_SHOWN = 20;
+/** Most failed ticks of a schedule that are shown, and most records of each. */
+const FAILURES_SHOWN = 5;
+const RECORDS_OF_FAILURE = 6;
 /** Names that a list visits in one step. That takes 2 ms, and a few more if many of them have to be sorted. */
 const NAMES_PER_STEP = 20_000;
 /** Most names of an acquire-all whose queues `requestState` reads. */
@@ -68,21 +72,27 @@ export function inspectName(
   return scope === 'all' ? nameInfo(state, record, SHOWN, room) : { ...nameInfo(state, record, 1, room), waiters: [] };
 }
 
-export function inspectJobs(
-  state: TableState,
-  name: string,
-  wallMs: number,
-): Pick<NameInfo, 'completions' | 'completionCount' | 'latch'> {
+export type JobsInfo = Pick<NameInfo, 'completions' | 'completionCount' | 'failureRecords' | 'failureCount' | 'latch'>;
+
+export function inspectJobs(state: TableState, name: string, wallMs: number): JobsInfo {
   const list = state.completionsByName.get(name);
+  const shown = (each: Completion): CompletionInfo => ({
+    key: onceKeyIn(each.key),
+    ...completedAt(state, each, wallMs),
+    restMs: restOfCompletion(state, each),
+  });
   const completions: CompletionInfo[] = [];
-  for (let each = list?.newest; each !== undefined && completions.length < KEYS_SHOWN; each = each.older) {
-    const key = each.key.slice(completionKey(name, '').length);
-    completions.push({ key, ...completedAt(state, each, wallMs), restMs: restOfCompletion(state, each) });
-  }
+  for (let each = list?.newest; each !== undefined && completions.length < KEYS_SHOWN; each = each.older)
+    completions.push(shown(each));
+  const failures = list?.failures ?? [];
   const latch = state.completions.get(latchKey(name));
   const keys = [...(latch?.keys ?? [])];
   return {
     ...(list && { completions, completionCount: list.count }),
+    ...(completions.some(isScheduleRecord) && {
+      failureRecords: failures.slice(-FAILURES_SHOWN).toReversed().flatMap(recordsUpTo).map(shown),
+      failureCount: failures.length,
+    }),
     ...(latch && {
       latch: {
         counted: keys.length,
@@ -91,6 +101,16 @@ export function inspectJobs(
       },
     }),
   };
+}
+
+/** Returns the record of a failure, followed by the earlier records of its tick, which name the hosts. */
+function recordsUpTo(failure: Completion): Completion[] {
+  const tick = failure.key.slice(0, failure.key.lastIndexOf(' ') + 1);
+  const records: Completion[] = [];
+  let each: Completion | undefined = failure;
+  for (; each?.key.startsWith(tick) === true && records.length < RECORDS_OF_FAILURE; each = each.older)
+    records.push(each);
+  return records;
 }
 
 function completedAt(

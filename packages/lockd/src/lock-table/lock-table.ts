@@ -65,7 +65,15 @@ import {
 } from './commands/definitions.ts';
 import { breakDeadlock } from './deadlocks/check.ts';
 import { type Deadlock, searchDeadlocks } from './deadlocks/search.ts';
-import { firstHolderOf, holdsOf, inspectJobs, inspectName, listNames, requestState } from './inspection.ts';
+import {
+  firstHolderOf,
+  holdsOf,
+  inspectJobs,
+  inspectName,
+  type JobsInfo,
+  listNames,
+  requestState,
+} from './inspection.ts';
 import { oldestWaitIndex } from './oldest-wait.ts';
 import { listSessions, type SessionView, sessionInfo } from './session-list.ts';
 import { TableSnapshotReader } from './snapshot/reader.ts';
@@ -460,8 +468,8 @@ export class LockTable {
     return inspectName(this.#state, name, wallMs, scope);
   }
 
-  /** Returns a name's latest completions and its latch. Has no fields if there are none. */
-  inspectJobs(name: string, wallMs: number): Pick<NameInfo, 'completions' | 'completionCount' | 'latch'> {
+  /** Returns a name's latest completions and failed ticks, and its latch. Has no fields if there are none. */
+  inspectJobs(name: string, wallMs: number): JobsInfo {
     return inspectJobs(this.#state, name, wallMs);
   }
 

@@ -268,7 +268,7 @@ export function rowsOf(info: NameInfo): number {
   // To find what it shows, `inspect` may walk past all holders and reservations.
   const walked = info.reservationCount === undefined ? 0 : info.holderCount + info.reservationCount;
   const waits = info.holders.filter(({ waitsFor }) => waitsFor !== undefined).length * ROWS_OF_WAITS;
-  const keys = (info.completions?.length ?? 0) + (info.latch?.keys.length ?? 0);
+  const keys = (info.completions?.length ?? 0) + (info.failureRecords?.length ?? 0) + (info.latch?.keys.length ?? 0);
   return 1 + keys + info.holders.length + info.waiters.length + waits + Math.floor(walked / WALKED_PER_ROW);
 }
 

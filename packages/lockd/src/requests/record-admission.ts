@@ -134,11 +134,11 @@ export class RecordAdmission {
     const request = this.#dependencies.table.requestOf(command[at.session], command[at.handle]);
     if (request?.isGranted !== true) return false;
     const key = command[at.key];
-    const ownKey = request.extra?.onceKey ?? '';
-    const others = this.#completed.get(request) ?? [];
-    if (key === ownKey || others.includes(key)) return true;
-    if (others.length + (ownKey === '' ? 0 : 1) >= recordsOfRequest(request)) return false;
-    this.#completed.set(request, [...others, key]);
+    const keys = this.#completed.get(request) ?? [];
+    if (keys.includes(key)) return true;
+    // A schedule that resumes an earlier tick writes only other keys than that of its acquire.
+    if (keys.length >= recordsOfRequest(request)) return key === request.extra?.onceKey;
+    this.#completed.set(request, [...keys, key]);
     return true;
   }
 }

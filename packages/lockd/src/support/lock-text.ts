@@ -2,6 +2,7 @@
 import {
   type BlockedBy,
   type HolderInfo,
+  isScheduleRecord,
   metadataWords,
   type NameInfo,
   printable,
@@ -111,7 +112,8 @@ export function explain(names: readonly NameInfo[], nowMs: number): string[] {
 
 function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo): string[] {
   const sentences: string[] = [];
-  if (completions.length > 0) {
+  // `explainSchedule` describes the records of a schedule.
+  if (completions.length > 0 && !completions.some(isScheduleRecord)) {
     const keys = completions.slice(0, KEYS_SHOWN).map(({ key }) => key);
     sentences.push(
       `Jobs with these keys have completed and will not run again: ${keyList(keys, completionCount)}. To let one run again, use lockd reset --key KEY ${operandOf(name)}.`,

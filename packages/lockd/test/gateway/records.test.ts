@@ -13,7 +13,8 @@ const RUN_KEYS = [
   tickKey(TICK, { type: 'finished' }),
   tickKey(TICK + 60_000, { type: 'skipped' }),
 ];
-const RUN = { onceKey: tickKey(TICK, { type: 'finished' }) };
+/** The acquire of a later tick, which resumes that run. */
+const RUN = { onceKey: tickKey(TICK + 60_000, { type: 'finished' }) };
 
 const start = (caller: Caller, name: string): unknown => caller.call('acquire', name, 0, null, { onceKey: 'key' });
 const lastError = ({ connection }: Caller) => connection.all('error').at(-1)?.slice(3, 7);

@@ -1,7 +1,9 @@
 import { isoTime, realClock } from '../../support/clock.ts';
 import { explain } from '../../support/lock-text.ts';
+import { explainSchedule, scheduleOf } from '../../support/schedule-text.ts';
 import { withClient } from '../client/connection.ts';
 import { EXIT, INTERRUPTIONS } from '../common/exit-codes.ts';
+import { zonedTime } from '../common/local-time.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { noteCopiedName } from './copied-name.ts';
@@ -21,8 +23,10 @@ export async function watch(name: string, settings: Settings): Promise<number> {
         if (isFirst) await noteCopiedName(client, state);
         isFirst = false;
         const nowMs = realClock.wallMs();
+        const schedule = scheduleOf(state, nowMs);
+        const runs = schedule === undefined ? [] : explainSchedule(name, schedule, nowMs, zonedTime);
         if (settings.isJson) printJson(state);
-        else print(`${isoTime(nowMs)}  ${explain([state], nowMs).join(' ')}`);
+        else print(`${isoTime(nowMs)}  ${[...runs, ...explain([state], nowMs)].join(' ')}`);
         // A slow reader gets fewer states, instead of a growing buffer.
         if (!(await isWritten(stopped.signal))) break;
       }

@@ -49,6 +49,11 @@ export function zoneText(wallMs: number): string {
   return `UTC${offsetMs < 0 ? '-' : '+'}${isoTime(Math.abs(offsetMs)).slice(11, 16)}`;
 }
 
+/** Formats a time like `2026-01-31 03:10:05 UTC+01:00`. */
+export function zonedTime(wallMs: number): string {
+  return `${localTime(wallMs)} ${zoneText(wallMs)}`;
+}
+
 function dayOf(wallMs: number): string {
   return isoTime(wallMs).slice(0, 10);
 }

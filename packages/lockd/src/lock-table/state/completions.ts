@@ -1,3 +1,4 @@
+import { tickRecordType } from '@lockd/client/protocol';
 import { completionBytes } from './footprint.ts';
 import { latchKey } from './latches.ts';
 import type { Completion, CompletionList, TableState } from './state.ts';
@@ -15,6 +16,11 @@ export function completionKey(name: string, onceKey: string): string {
 function nameIn(key: string): string {
   const start = key.indexOf(':') + 1;
   return key.slice(start, start + Number.parseInt(key, 10));
+}
+
+/** Returns the key of `once` in a key that `completionKey` has made. */
+export function onceKeyIn(key: string): string {
+  return key.slice(key.indexOf(':') + 1 + Number.parseInt(key, 10));
 }
 
 /** Records for `keepMs` that the work is done, or which `keys` a latch has counted. Returns undefined if the table has no room for another record. */
@@ -74,22 +80,32 @@ function noteChange(state: TableState, { key, keys }: Completion): void {
 export function link(state: TableState, completion: Completion): void {
   if (completion.keys !== undefined) return;
   const name = nameIn(completion.key);
-  const list = state.completionsByName.get(name);
+  let list = state.completionsByName.get(name);
   if (list === undefined) {
-    state.completionsByName.set(name, { newest: completion, count: 1 });
-    return;
+    list = { newest: completion, count: 0, failures: undefined };
+    state.completionsByName.set(name, list);
+  } else {
+    completion.older = list.newest;
+    list.newest.newer = completion;
+    list.newest = completion;
   }
-  completion.older = list.newest;
-  list.newest.newer = completion;
-  list.newest = completion;
   list.count++;
+  if (isFailure(completion)) (list.failures ??= []).push(completion);
 }
 
-function unlink(state: TableState, { key, keys, older, newer }: Completion): void {
+function isFailure({ key }: Completion): boolean {
+  const type = tickRecordType(onceKeyIn(key));
+  return type === 'failed' || type === 'crashed';
+}
+
+function unlink(state: TableState, completion: Completion): void {
+  const { key, keys, older, newer } = completion;
   if (keys !== undefined) return;
   const name = nameIn(key);
   const list = state.completionsByName.get(name) as CompletionList;
   list.count--;
+  // Records expire in the order of their age, so the search is short.
+  if (list.failures !== undefined && isFailure(completion)) list.failures.splice(list.failures.indexOf(completion), 1);
   if (older !== undefined) older.newer = newer;
   if (newer !== undefined) newer.older = older;
   else if (older !== undefined) list.newest = older;

@@ -44,6 +44,8 @@ export interface Completion {
 export interface CompletionList {
   newest: Completion;
   count: number;
+  /** The records of a schedule's failed ticks, oldest first. Undefined until there is one. */
+  failures: Completion[] | undefined;
 }
 
 /** Work: visit the names for which a session waits, because its waiters began or ceased to be skipped. */

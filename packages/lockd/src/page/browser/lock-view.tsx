@@ -2,11 +2,25 @@ import { canonicalName, type HolderInfo, type NameInfo, printable } from '@lockd
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { chainFrom, explain, isDeadlock } from '../../support/lock-text.ts';
+import { explainSchedule, scheduleOf } from '../../support/schedule-text.ts';
 import { connection } from './connection.ts';
 import { History } from './history.tsx';
 import { KindBadge } from './locks-view.tsx';
-import { ageText, Badge, Card, type Column, countText, LockLink, Missing, Name, Table, Who } from './parts.tsx';
+import {
+  ageText,
+  Badge,
+  Card,
+  type Column,
+  clockText,
+  countText,
+  LockLink,
+  Missing,
+  Name,
+  Table,
+  Who,
+} from './parts.tsx';
 import { useViewData } from './polling.ts';
+import { ScheduleBadge, Ticks } from './schedule.tsx';
 
 /** Rows of a list until the user asks for all. */
 const FIRST_ROWS = 5;
@@ -42,6 +56,9 @@ export function LockView({ name }: { readonly name: string }): JSX.Element {
   );
   const chain = polled.data ?? [];
   const [info, ...blockers] = chain;
+  const nowMs = Date.now();
+  const schedule = info && scheduleOf(info, nowMs);
+  const runs = schedule === undefined ? [] : explainSchedule(name, schedule, nowMs, clockText);
   return (
     <>
       <section class="card data">
@@ -52,6 +69,7 @@ export function LockView({ name }: { readonly name: string }): JSX.Element {
             </h1>
             {info && <StateBadge info={info} />}
             {info && <KindBadge info={info} />}
+            {schedule && <ScheduleBadge schedule={schedule} />}
             {isDeadlock(chain) && <Badge tone="bad">deadlock</Badge>}
           </div>
         </header>
@@ -59,7 +77,7 @@ export function LockView({ name }: { readonly name: string }): JSX.Element {
           <Missing polled={polled} />
         ) : (
           <ul class="why" aria-label="Why">
-            {explain(chain, Date.now()).map((sentence, at) => (
+            {[...runs, ...explain(chain, nowMs)].map((sentence, at) => (
               <li key={at}>{withSoftDetails(printable(sentence))}</li>
             ))}
           </ul>
@@ -73,6 +91,7 @@ export function LockView({ name }: { readonly name: string }): JSX.Element {
           </footer>
         )}
       </section>
+      {schedule && <Ticks schedule={schedule} />}
       {info && <Requests title="Holders" rows={info.holders} total={info.holderCount} columns={HOLDERS} />}
       {info && <Requests title="Queue" rows={info.waiters} total={info.waiterCount} columns={WAITERS} />}
       <History name={name} />

@@ -90,7 +90,7 @@ export function LocksView({ prefix }: { readonly prefix: string }): JSX.Element 
       footer={
         !isListed && (
           <span>
-            A lock that is not in use may have a history: open <LockLink name={prefix} />
+            A lock or a schedule that is not in use may have a history: open <LockLink name={prefix} />
           </span>
         )
       }

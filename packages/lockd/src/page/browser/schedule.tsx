@@ -1,0 +1,40 @@
+import type { JSX } from 'preact';
+import {
+  placesOf,
+  type ScheduleReport,
+  type TickOutcome,
+  type TickReport,
+  ticksToList,
+} from '../../support/schedule-text.ts';
+import { Badge, Card, type Column, clockText, Table, type Tone } from './parts.tsx';
+
+const TONES: Readonly<Record<TickOutcome, Tone>> = {
+  running: 'info',
+  succeeded: 'good',
+  failed: 'bad',
+  crashed: 'bad',
+  interrupted: 'warn',
+  skipped: 'plain',
+  finished: 'plain',
+};
+
+const COLUMNS: readonly Column<TickReport>[] = [
+  { title: 'Due', kind: 'short', cell: ({ scheduledAt }) => clockText(scheduledAt) },
+  { title: 'Outcome', kind: 'short', cell: ({ outcome }) => <Badge tone={TONES[outcome]}>{outcome}</Badge> },
+  { title: 'Where', cell: (tick) => (tick.runs.length === 0 ? undefined : <bdi>{placesOf(tick)}</bdi>) },
+];
+
+/** The outcome of the latest run. */
+export function ScheduleBadge({ schedule }: { readonly schedule: ScheduleReport }): JSX.Element | null {
+  if (schedule.isOverdue) return <Badge tone="bad">overdue</Badge>;
+  const outcome = schedule.ticks.find((tick) => tick.outcome !== 'skipped')?.outcome;
+  return outcome === undefined ? null : <Badge tone={TONES[outcome]}>latest run: {outcome}</Badge>;
+}
+
+export function Ticks({ schedule }: { readonly schedule: ScheduleReport }): JSX.Element {
+  return (
+    <Card title="Latest ticks and failures" footer={<small>Times are in the time zone of this browser.</small>}>
+      <Table rows={ticksToList(schedule)} columns={COLUMNS} keyOf={({ scheduledAt }) => scheduledAt} empty="" />
+    </Card>
+  );
+}

@@ -1,0 +1,134 @@
+import { type NameInfo, type TickRecord, tickKey } from '@lockd/client/protocol';
+import { describe, expect, test } from 'vitest';
+import { OP } from '../../src/lock-table/commands/definitions.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
+import { inspection } from '../../src/requests/queries.ts';
+import { isoTime } from '../../src/support/clock.ts';
+import { explain } from '../../src/support/lock-text.ts';
+import { explainSchedule, type ScheduleReport, scheduleOf, ticksToList } from '../../src/support/schedule-text.ts';
+import { Bench, chunksOf, restored } from '../lock-table/bench-client.ts';
+
+const MINUTE_MS = 60_000;
+const at = (minute: number): number => Date.UTC(2026, 0, 1) + minute * MINUTE_MS;
+const started = (minute: number, host = 'web-1', attempt = 1): TickRecord => ({
+  ...{ type: 'started', attempt, host },
+  ...{ next: at(minute + 1), pid: 7 },
+});
+
+/** The lock table of a minutely schedule, whose lock is held. */
+class Minutely {
+  readonly bench = new Bench();
+  readonly #client = this.bench.open('a');
+  readonly #handle = this.#client.acquire('job', 0).handle;
+  #seq = this.#handle;
+
+  record(minute: number, ...records: readonly TickRecord[]): this {
+    for (const record of records) this.#apply(OP.complete, this.#handle, tickKey(at(minute), record), MINUTE_MS);
+    return this;
+  }
+
+  run(count: number, failing: readonly number[] = []): this {
+    for (let minute = 0; minute < count; minute++) {
+      this.record(minute, started(minute, `web-${minute}`));
+      if (failing.includes(minute)) this.record(minute, { type: 'failed' });
+      this.record(minute, { type: 'finished' });
+    }
+    return this;
+  }
+
+  remove(minute: number, record: TickRecord): void {
+    this.#apply(OP.resetCompletion, 'job', tickKey(at(minute), record));
+  }
+
+  get held(): NameInfo {
+    return inspection(this.bench.table, 'job', 0, 'all');
+  }
+
+  get free(): NameInfo {
+    return { ...this.held, holders: [], holderCount: 0 };
+  }
+
+  #apply(op: number, ...fields: readonly unknown[]): void {
+    const { table, term } = this.bench;
+    const command = [op, this.#client.id, this.#client.epoch, ++this.#seq, this.#seq - 1, ...fields];
+    table.apply(command as never, table.index + 1, term, SILENT_SINK);
+  }
+}
+
+function told(info: NameInfo, minute: number): string {
+  const schedule = scheduleOf(info, at(minute)) as ScheduleReport;
+  return explainSchedule('job', schedule, at(minute), (time) => isoTime(time).slice(11, 16)).join(' ');
+}
+
+describe('the report of a schedule', () => {
+  test('names the latest run, its host and the next tick, instead of the keys', () => {
+    const { free } = new Minutely().run(3);
+    expect(told(free, 2.5)).toBe(
+      'job is a schedule. Its latest run, due at 00:02 (30 s ago), succeeded on web-2 (pid 7). The next tick is due at 00:03 (in 30 s). No recorded tick has failed.',
+    );
+    expect(explain([free], 0)).toEqual(['job is free.']);
+  });
+
+  test('has failures from hundreds of records ago, in an answer of bounded size, also after a restore', () => {
+    const job = new Minutely().run(300, [1, 2, 3, 4, 5, 6, 40]);
+    const { free } = job;
+    expect(told(free, 299.5)).toMatch(/7 recorded ticks have failed\. .* due at 00:40 .* threw an error on web-40 /);
+    expect([free.completionCount, free.completions?.length, free.failureRecords?.length]).toEqual([607, 20, 10]);
+    const listed = ticksToList(scheduleOf(free, 0) as ScheduleReport);
+    expect(listed.map(({ outcome }) => outcome)).toEqual([...Array(10).fill('succeeded'), ...Array(5).fill('failed')]);
+    const { table } = job.bench;
+    expect(restored(chunksOf(table.beginSnapshot())).inspectJobs('job', 0)).toEqual(table.inspectJobs('job', 0));
+  });
+
+  test('drops a failure when its record is gone', () => {
+    const job = new Minutely().run(50, [1, 2]);
+    job.remove(2, { type: 'failed' });
+    expect(told(job.free, 49.5)).toMatch(/1 recorded tick has failed\. The latest failure, due at 00:01/);
+  });
+
+  test.each([0, 1, 2])('never shows a failed tick as another outcome where the records are cut off (%i)', (extra) => {
+    const all = Array.from({ length: 20 }, (_, minute) => minute);
+    const job = new Minutely().run(20, all);
+    for (let minute = 20; minute < 20 + extra; minute++) job.record(minute, { type: 'skipped' });
+    const ticks = scheduleOf(job.free, 0)?.ticks.slice(extra);
+    expect(ticks).toMatchObject(Array(6).fill({ outcome: 'failed', runs: [{ pid: 7 }] }));
+  });
+
+  test('from a node of 0.3 states that earlier failures are unknown, unless it has all records', () => {
+    const old = ({ failureCount: _, failureRecords: __, ...info }: NameInfo): NameInfo => info;
+    const text = told(old(new Minutely().run(50, [1, 45]).free), 49.5);
+    expect(text).toMatch(/succeeded on web-49 .* latest failure, due at 00:45 .* need lockd 0\.4\.0/);
+    expect(text).not.toContain('recorded tick');
+    expect(told(old(new Minutely().run(3).free), 2.5)).toContain('No recorded tick has failed.');
+  });
+
+  test('shows a started tick as running only while its process holds the lock', () => {
+    const { held, free } = new Minutely().record(0, started(0));
+    const heldBy = (pid: number): NameInfo => ({
+      ...held,
+      holders: held.holders.map((holder) => ({ ...holder, identity: { pid } })),
+    });
+    expect(told(heldBy(7), 5)).toMatch(/^job is a schedule\. Its latest run, .* is running on web-1/);
+    for (const info of [heldBy(8), free]) expect(told(info, 0.5)).toContain('was interrupted on web-1');
+  });
+
+  test('names every host of a tick that crashed', () => {
+    const job = new Minutely().record(0, started(0), started(0, 'web-2', 2), { type: 'crashed' }, { type: 'finished' });
+    expect(told(job.free, 0.5)).toMatch(/too often, last on web-2 \(pid 7\), after an attempt on web-1 .* 1 recorded/);
+  });
+
+  test('reports an overdue tick, but not one that was skipped', () => {
+    const job = new Minutely().run(1);
+    expect(told(job.free, 1.5)).not.toContain('has not started');
+    expect(told(job.free, 10)).toContain('The tick due at 00:01 (9 min ago) has not started.');
+    expect(told(job.record(9, { type: 'skipped' }).free, 9.5)).toMatch(
+      /^job is a schedule\. Its latest run, due at 00:00 .* up to 00:09 \(30 s ago\), were skipped/,
+    );
+  });
+
+  test('is absent for a cronJob whose keys are times', () => {
+    const { free } = new Minutely().record(0, { type: 'finished' });
+    expect([scheduleOf(free, 0), free.failureCount]).toEqual([undefined, undefined]);
+    expect(explain([free], 0)[1]).toContain('Jobs with these keys have completed');
+  });
+});
