@@ -42,7 +42,7 @@ export interface Identity {
 export interface ForcedBy {
   /**
    * Name of the credential that authorized the request, from the node's access file (its list of credentials and their
-   * rights). Needs cluster level 3 (the feature version that all members have agreed on).
+   * rights). Needs cluster level 3.
    */
   readonly credential?: string | undefined;
   /**
@@ -430,7 +430,7 @@ export interface HolderInfo {
   readonly metadata?: Readonly<Record<string, string>>;
   /**
    * The process that holds the lock. `inspect` reports it for all holders, and `list` only for the first holder of
-   * each name. Needs cluster level 3 (the feature version that all members have agreed on).
+   * each name. Needs cluster level 3.
    */
   readonly identity?: Identity;
   /** Time of the grant in Unix milliseconds, accurate to a few seconds. Only in `inspect` and `list`. */
@@ -540,7 +540,7 @@ export interface ReservationInfo {
   readonly isPermanent?: boolean;
   /**
    * Metadata of the request that left the reservation, if that metadata has a `by` label. `list` never reports this
-   * field. Needs cluster level 3 (the feature version that all members have agreed on).
+   * field. Needs cluster level 3.
    */
   readonly metadata?: Readonly<Record<string, string>> | undefined;
 }
