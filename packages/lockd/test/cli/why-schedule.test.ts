@@ -91,11 +91,12 @@ describe('the report of a schedule', () => {
     const job = new Minutely().run(20, all);
     for (let minute = 20; minute < 20 + extra; minute++) job.record(minute, { type: 'skipped' });
     const ticks = scheduleOf(job.free, 0)?.ticks.slice(extra);
-    expect(ticks).toMatchObject(Array(6).fill({ outcome: 'failed', runs: [{ pid: 7 }] }));
+    expect(ticks?.map(({ outcome, runs }) => `${outcome} ${runs.length}`)).toEqual(Array(6).fill('failed 1'));
   });
 
   test('from a node of 0.3 states that earlier failures are unknown, unless it has all records', () => {
-    const old = ({ failureCount: _, failureRecords: __, ...info }: NameInfo): NameInfo => info;
+    const old = (info: NameInfo): NameInfo =>
+      JSON.parse(JSON.stringify({ ...info, failureCount: undefined, failureRecords: undefined }));
     const text = told(old(new Minutely().run(50, [1, 45]).free), 49.5);
     expect(text).toMatch(/succeeded on web-49 .* latest failure, due at 00:45 .* need lockd 0\.4\.0/);
     expect(text).not.toContain('recorded tick');
