@@ -149,7 +149,7 @@ components:
       description: "`LOCKD_UNSUPPORTED`: the cluster is below level 3. Finish its upgrade."
       content: *error
     Unavailable:
-      description: There is no quorum, a limit is reached, or the node is stopping. Send the same request to any node.
+      description: There is no quorum, a limit is reached, the node is stopping, or a waiting client has half-closed its connection. Send the same request to any node.
       content: *error
 
   schemas:
@@ -200,14 +200,13 @@ components:
         leaseMs: { $ref: "#/components/schemas/LeaseMs" }
         waitMs:
           type: integer
-          description: How long the request waits in the queue if the lock is taken.
+          description: How long the request waits in the queue if the lock is taken. The default is 0.
           minimum: 0
           maximum: 300000
-          default: 0
         mode:
           type: string
+          description: The default is `exclusive`.
           enum: [exclusive, shared]
-          default: exclusive
         permits:
           type: integer
           description: Takes one permit of a semaphore that has this limit. It cannot be combined with the shared mode.
@@ -279,7 +278,7 @@ components:
             properties:
               key: { type: string }
               completedAt: { type: integer, format: int64, description: "The approximate Unix time, in milliseconds." }
-              restMs: { type: integer, description: The time until the record expires. }
+              restMs: { type: integer, format: int64, description: The time until the record expires. }
         completionCount: { type: integer }
         latch:
           type: object
@@ -288,7 +287,7 @@ components:
           properties:
             counted: { type: integer }
             keys: { type: array, items: { type: string }, description: The 20 latest keys. }
-            restMs: { type: integer, description: The time until the latch resets. }
+            restMs: { type: integer, format: int64, description: The time until the latch resets. }
         index: { type: string, pattern: "^[0-9]+$", description: The log index of this state. }
     Holder:
       type: object
@@ -303,7 +302,7 @@ components:
         identity: { $ref: "#/components/schemas/Identity" }
         permits: { type: integer, description: "The number of permits, if the holder has several." }
         isKeyed: { type: boolean, description: Whether the lock belongs to a key instead of a session. }
-        restMs: { type: integer, description: "The time until a keyed lock expires, accurate to a few seconds." }
+        restMs: { type: integer, format: int64, description: "The time until a keyed lock expires, accurate to a few seconds." }
         isDisconnected: { type: boolean, description: Whether the holder's session has no connection. }
         waitsFor:
           type: array
@@ -343,7 +342,7 @@ components:
         why: { type: string, enum: [minHold, delay, break] }
         mode: { $ref: "#/components/schemas/Mode" }
         token: { $ref: "#/components/schemas/Token" }
-        restMs: { type: integer, description: "The remaining time, accurate to a few seconds." }
+        restMs: { type: integer, format: int64, description: "The remaining time, accurate to a few seconds." }
         metadata: { $ref: "#/components/schemas/Metadata" }
         isRecovered: { type: boolean, description: Whether recovery from a backup made it from a keyed lock. }
         isPermanent: { type: boolean, description: Whether it lasts until an operator ends it. }
@@ -367,5 +366,5 @@ components:
           description: "With status 409: whether a holder, an earlier waiter or a reservation blocks the lock."
           enum: [holder, waiter, minHold, delay, break]
         holder: { $ref: "#/components/schemas/Holder" }
-        retryAfterMs: { type: integer, description: "With status 409: the remaining time of the reservation." }
+        retryAfterMs: { type: integer, format: int64, description: "With status 409: the remaining time of the reservation." }
         limit: { type: integer, description: "With status 409: the limit of the semaphore." }

@@ -83,7 +83,7 @@ export class ClientPolicy {
   httpArrivalOf(sender: SocketRequest, method: string | undefined): HttpArrival {
     const { address, certificate, isOverflow, origin } = sender;
     const allowedOrigin = origin !== undefined && this.#allowed.includes(origin) ? origin : undefined;
-    const refusal = this.#refusal(sender, method === 'GET');
+    const refusal = this.#refusal(sender, method === 'GET' || method === 'HEAD');
     return {
       address,
       certificate,

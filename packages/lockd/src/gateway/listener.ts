@@ -1,5 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
-import { createServer, IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createServer, IncomingMessage, type Server, type ServerOptions, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
@@ -57,6 +57,7 @@ export interface ListenerOptions {
   readonly chooseProtocol?: (offered: ReadonlySet<string>) => string | undefined;
   readonly tls?: ListenerTls | undefined;
   readonly onSocket: (socket: WebSocket, request: SocketRequest) => void;
+  /** `request.url` is a path, without repeated or final slashes, and its query string. */
   readonly onRequest: (request: IncomingMessage, response: ServerResponse, sender: SocketRequest) => void;
 }
 
@@ -99,7 +100,9 @@ export class Listener {
     // Without probes, a client that vanished without a word would keep its connection for ever.
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_AFTER_MS };
     const streams = new Streams({ maxConnections, maxOverflow, scarceFromHandle, onTurnedAway });
-    const server = serverFor({ ...timeouts, ...keepAlive }, options, streams);
+    const server = serverFor({ ...timeouts, ...keepAlive, IncomingMessage: Http1Request }, options, streams);
+    // Otherwise Node.js drops the response to a client that has closed only its sending side, as `nc -N` does.
+    Object.assign(server, { httpAllowHalfOpen: true });
     // With overflow connections, `streams` enforces the limit. The server's own count includes connections that were
     // just closed.
     if (maxOverflow === 0) server.maxConnections = maxConnections;
@@ -178,19 +181,30 @@ function senderOf({ headers, socket }: IncomingMessage, streams: Streams): Socke
 }
 
 /**
- * Ignores an offer to upgrade to HTTP/2, which Java's HTTP client makes by default. Node.js would give such a request to
- * the WebSocket server, which refuses it. The server option `shouldUpgradeCallback` does not exist in Node.js 20.
+ * Ignores offers to upgrade to anything but WebSocket. Java's HTTP client offers HTTP/2 by default, and Apache's offers
+ * TLS. Node.js would give such a request to the WebSocket server, which refuses it. The server option
+ * `shouldUpgradeCallback` does not exist in Node.js 20.
  */
 class Http1Request extends IncomingMessage {
   declare private offersUpgrade: boolean;
 
   get upgrade(): boolean {
-    return this.offersUpgrade && this.headers.upgrade !== 'h2c';
+    return this.offersUpgrade && this.headers.upgrade?.toLowerCase() === 'websocket';
   }
 
   set upgrade(value: boolean) {
     this.offersUpgrade = value;
   }
+}
+
+/** The authority of the absolute form, the path, and the query string. */
+const TARGET = /^(?:https?:\/\/([^/?]*))?([^?]*)(.*)$/is;
+
+/** Accepts the absolute form (RFC 9112, section 3.2.2), and the extra slashes that joining a base URL and a path leaves. */
+function normalizeTarget(request: IncomingMessage): void {
+  const [, authority, path = '', query = ''] = TARGET.exec(request.url ?? '') ?? [];
+  if (authority !== undefined) request.headers.host = authority;
+  request.url = `/${path.split('/').filter(Boolean).join('/')}${query}`;
 }
 
 /**
@@ -208,21 +222,24 @@ function subjectOf(certificate: X509Certificate | undefined): string | undefined
 }
 
 function serverFor(
-  bounds: { readonly headersTimeout: number; readonly requestTimeout: number },
+  settings: ServerOptions & { readonly requestTimeout: number },
   { tls, onRequest }: ListenerOptions,
   streams: Streams,
 ): Server | TlsServer {
   const answer = (request: IncomingMessage, response: ServerResponse): void => {
+    normalizeTarget(request);
+    // With TLS this is not the default. As a server option, it would also keep connections that end before the handshake.
+    request.socket.allowHalfOpen = true;
     const sender = senderOf(request, streams);
     if (sender.isOverflow) response.setHeader('connection', 'close');
     onRequest(request, response, sender);
   };
-  if (tls === undefined) return createServer({ ...bounds, IncomingMessage: Http1Request }, answer);
+  if (tls === undefined) return createServer(settings, answer);
   const server = createTlsServer(
     {
-      ...bounds,
+      ...settings,
       ...tls.pem,
-      handshakeTimeout: bounds.requestTimeout,
+      handshakeTimeout: settings.requestTimeout,
       requestCert: tls.pem.ca !== undefined,
       rejectUnauthorized: tls.isCertificateNeeded,
     },

@@ -111,6 +111,8 @@ export class KeyedRequests {
   readonly #byLock = new Map<number, Set<Pending>>();
   /** Requests whose next attempt is proposed in the next turn. The table and the route must not be called from their own callbacks. */
   readonly #due = new Set<Pending>();
+  /** See `inputEnded`. */
+  readonly #halfClosed = new WeakSet<Responder>();
   #count = 0;
   /** Starts at a random number, so that the attempts of all nodes and of their restarts differ. */
   #lastAttempt: number | undefined;
@@ -231,6 +233,19 @@ export class KeyedRequests {
     }
   }
 
+  /**
+   * The client has sent a FIN. It may still read, or it may have gone. So its acquires get the answer to a command that
+   * is already under way, but they wait neither for the lock nor for a leader.
+   */
+  inputEnded(responder: Responder): void {
+    this.#halfClosed.add(responder);
+    for (const pending of this.#byResponder.get(responder) ?? []) {
+      if (pending.acquisition === undefined) continue;
+      if (pending.lock !== 0 || this.#dependencies.route.leader === undefined) this.#endWait(pending);
+      else this.#detach(pending);
+    }
+  }
+
   // From the node ----------------------------------------------------------------------------------------------------
 
   /** Called at the beginning of each turn. */
@@ -240,7 +255,8 @@ export class KeyedRequests {
     if (this.#due.size === 0 || route.leader === undefined) return;
     for (const pending of [...this.#due]) {
       if (route.waitingBytes > GATEWAY_LIMITS.overloadedBytes) return;
-      this.#propose(pending, Math.floor(clock.nowMs() - pending.arrivedMs));
+      if (pending.acquisition !== undefined && this.#halfClosed.has(pending.responder)) this.#endWait(pending);
+      else this.#propose(pending, Math.floor(clock.nowMs() - pending.arrivedMs));
     }
   }
 
@@ -289,6 +305,7 @@ export class KeyedRequests {
         return;
       case 'waiting':
         this.#startWaiting(pending, lock);
+        if (this.#halfClosed.has(pending.responder)) this.#retry(pending);
         return;
       default:
     }
@@ -358,6 +375,14 @@ export class KeyedRequests {
     pending.isInFlight = false;
     pending.cancelTimer();
     pending.cancelTimer = clock.after(Math.max(0, restMs), () => this.#onWaitOver(pending));
+  }
+
+  /** The outcome is unknown, because a grant may precede the detach. */
+  #endWait(pending: Pending): void {
+    const message =
+      'this acquire must wait, but the client has closed its side of the connection: send it again, and keep the connection open';
+    this.#fail(pending, 'LOCKD_CONFLICT', message, 'unknown');
+    this.#detach(pending);
   }
 
   /** The leader ends the wait, unless a repeat has restarted it. */

@@ -62,7 +62,9 @@ export class HttpClient {
     request.on('error', () => {});
     const { statusCode: status = 0, headers } = response;
     const content = await text(response);
-    const body = (headers['content-type'] === 'application/json' ? JSON.parse(content) : { content }) as Reply['body'];
+    const body = (
+      headers['content-type'] === 'application/json' && method !== 'HEAD' ? JSON.parse(content) : { content }
+    ) as Reply['body'];
     const problem = responseProblem(method, path.split('?', 1)[0] as string, status, body);
     if (problem !== undefined) throw new Error(`${method} ${path} returned ${status} ${content}: ${problem}`);
     return { status, headers, body };

@@ -17,10 +17,14 @@ export const conformance = await validator.validate(
   readFileSync(new URL('../../../../docs/openapi.yaml', import.meta.url), 'utf8'),
 );
 
-/** The file allows further fields in responses. The tests do not, so that every new field gets documented. */
+/**
+ * The file allows further fields in responses. The tests do not, so that every new field gets documented. Like
+ * generated clients, they also read an integer without a format as 32 bits.
+ */
 function closed(_key: string, value: unknown): unknown {
-  const isObjectSchema = typeof value === 'object' && value !== null && 'properties' in value;
-  return isObjectSchema ? { additionalProperties: false, ...value } : value;
+  if (typeof value !== 'object' || value === null) return value;
+  if ('type' in value && value.type === 'integer' && !('format' in value)) return { maximum: 2 ** 31 - 1, ...value };
+  return 'properties' in value ? { additionalProperties: false, ...value } : value;
 }
 
 export const paths = JSON.parse(JSON.stringify(validator.resolveRefs()['paths'], closed)) as Paths;

@@ -12,7 +12,7 @@ import {
 import { isLoopback } from '../../config/addresses.ts';
 import type { SocketRequest } from '../../gateway/authentication.ts';
 import { Connection } from '../../gateway/connection.ts';
-import { reply, replyWithPage } from '../../gateway/http/pages.ts';
+import { refuseUnlessRead, reply, replyWithPage } from '../../gateway/http/pages.ts';
 import { Listener } from '../../gateway/listener.ts';
 import { COMMAND_PAGE } from '../../page/page.ts';
 import type { Clock } from '../../support/clock.ts';
@@ -61,9 +61,8 @@ export function serveDashboard(options: DashboardOptions): Promise<Listener> {
 function onRequest(request: IncomingMessage, response: ServerResponse, sender: SocketRequest): void {
   const problem = senderProblem(sender);
   if (problem !== undefined) reply(response, 403, `${problem}\n`);
-  else if (request.method !== 'GET' && request.method !== 'HEAD') reply(response, 405, 'only GET\n');
   else if (request.url?.split('?', 1)[0] !== '/') reply(response, 404, 'the dashboard is at /\n');
-  else replyWithPage(response, COMMAND_PAGE);
+  else if (!refuseUnlessRead(request, response)) replyWithPage(response, COMMAND_PAGE);
 }
 
 /**

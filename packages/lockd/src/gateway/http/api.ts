@@ -68,7 +68,9 @@ export class HttpApi {
   accept(request: IncomingMessage, response: ServerResponse, arrival: HttpArrival): void {
     this.#dependencies.requests.add();
     const exchange = new Exchange(response, this.#events);
-    const { url = '', method, headers } = request;
+    const { url = '', headers } = request;
+    // Node.js omits the body of the response.
+    const method = request.method === 'HEAD' ? 'GET' : request.method;
     const queryAt = url.indexOf('?');
     const path = queryAt < 0 ? url : url.slice(0, queryAt);
     const query = url.slice(path.length + 1);
@@ -80,7 +82,7 @@ export class HttpApi {
     } else if (method === 'OPTIONS' && headers.origin !== undefined) {
       this.#preflight(exchange, arrival);
     } else if (method !== call.method) {
-      response.setHeader('allow', call.method);
+      response.setHeader('allow', call.method === 'GET' ? 'GET, HEAD' : call.method);
       exchange.refuse(405, 'LOCKD_INVALID', `${path} requires the method ${call.method}`);
     } else if (
       !this.#authenticate(exchange, arrival, headers.authorization) ||
@@ -166,6 +168,9 @@ export class HttpApi {
     if (open === undefined) {
       open = new Set();
       this.#bySocket.set(socket, open);
+      socket.once('end', () => {
+        for (const each of this.#bySocket.get(socket) ?? []) this.#dependencies.keyed.inputEnded(each);
+      });
       socket.once('close', () => {
         for (const each of this.#bySocket.get(socket) ?? []) each.end();
         this.#bySocket.delete(socket);

@@ -33,13 +33,13 @@ const HEADERS = {
   'cache-control': 'no-store',
 };
 
+const PATHS: ReadonlySet<string> = new Set(['/', '/livez', '/readyz', '/metrics']);
+
 /** Serves every path outside the HTTP API. */
 export function handleHttp(views: HttpViews, request: IncomingMessage, response: ServerResponse): void {
-  if (request.method !== 'GET' && request.method !== 'HEAD') {
-    reply(response, 405, 'only GET\n');
-    return;
-  }
-  switch ((request.url ?? '/').split('?', 1)[0]) {
+  const [path = ''] = (request.url ?? '').split('?', 1);
+  if (PATHS.has(path) && refuseUnlessRead(request, response)) return;
+  switch (path) {
     case '/livez':
       // Report `whyOut` only as a note. A supervisor restarts a process that fails here, and only this process can show
       // the operator the remedy.
@@ -58,6 +58,14 @@ export function handleHttp(views: HttpViews, request: IncomingMessage, response:
     default:
       reply(response, 404, HELP);
   }
+}
+
+/** Responds with status 405, and returns true, unless the method is GET or HEAD. */
+export function refuseUnlessRead({ method }: IncomingMessage, response: ServerResponse): boolean {
+  if (method === 'GET' || method === 'HEAD') return false;
+  response.setHeader('allow', 'GET, HEAD');
+  reply(response, 405, 'only GET\n');
+  return true;
 }
 
 function health(response: ServerResponse, problem: string | undefined, note = 'ok'): void {

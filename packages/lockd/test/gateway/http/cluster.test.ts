@@ -1,9 +1,12 @@
 /** The HTTP API of real nodes. */
+import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
+import { connect as connectTls } from 'node:tls';
 import { connect } from '@lockd/client';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { NodeConfiguration } from '../../../src/index.ts';
 import { canSign, pemIn, TestAuthority } from '../../support/certificates.ts';
-import { HttpClient, type Reply } from '../../support/http-client.ts';
+import { HttpClient, keyOf, type Reply } from '../../support/http-client.ts';
 import { TestNodes } from '../../support/nodes.ts';
 import { until } from '../../support/until.ts';
 
@@ -140,6 +143,20 @@ test('a node with a shared secret refuses a client without its certificate', asy
   });
 });
 
+test.skipIf(!canSign)('a node with TLS ignores an offer to upgrade, and responds after a half-close', async () => {
+  const authority = new TestAuthority();
+  onTestFinished(() => authority.remove());
+  const files = authority.sign('node');
+  const { http } = await start(1, { clientTls: { cert: files.cert, key: files.key } });
+  const body = JSON.stringify({ name: 'a', key: keyOf('k'), leaseMs: 60_000 });
+  const headers = `Host: a\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`;
+  for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
+    const socket = connectTls(Number(new URL(http.url).port), '127.0.0.1', { ca: pemIn(files).ca, maxVersion });
+    await once(socket, 'secureConnect');
+    expect(await text(socket.end(`POST /v1/acquire HTTP/1.1\r\n${headers}\r\n\r\n${body}`))).toMatch(/ 200 .*"token"/s);
+  }
+});
+
 describe('a node without auth tokens', () => {
   const allowed = 'https://admin.example';
   let nodes: TestNodes;
@@ -173,9 +190,45 @@ describe('a node without auth tokens', () => {
       status: 403,
       body: { message: expect.stringContaining('--allow-origin http://lockd.example:7101') },
     });
+    expect((await client.send('HEAD', '/v1/lock?name=b')).status).toBe(403);
+    expect((await http.send('GET', 'http://lockd.example/v1/lock?name=b')).status).toBe(403);
     expect((await client.acquire('b', 'k')).status).toBe(200);
     for (const path of ['/metrics', '/livez', '/readyz']) expect((await client.send('GET', path)).status).toBe(200);
     expect((await http.with({ headers: { host: 'admin.example' } }).inspect('b')).status).toBe(200);
+  });
+
+  test.each([
+    ['HTTP/2', { connection: 'Upgrade, HTTP2-Settings', upgrade: 'h2c', 'http2-settings': 'AAMAAABkAAQAAP__' }],
+    ['TLS', { connection: 'Upgrade', upgrade: 'TLS/1.2' }],
+  ])('ignores an offer to upgrade to %s, which Java clients make by default', async (name, headers) => {
+    const client = http.with({ headers });
+    expect((await client.acquire(name, 'k')).status).toBe(200);
+    expect((await client.inspect(name)).body['holderCount']).toBe(1);
+    expect((await client.send('GET', '/readyz')).status).toBe(200);
+  });
+
+  test.each(['//%s', '/%s/', 'http://127.0.0.1:1/%s', 'HTTP://localhost//%s'])(
+    'accepts a request target of the form %s, and leaves its query string alone',
+    async (form) => {
+      const target = (path: string): string => form.replace('%s', path);
+      const name = `//${form.replace('%s', 'a')}/`;
+      expect((await http.post(target('v1/acquire'), { name, key: keyOf('k'), leaseMs: 60_000 })).status).toBe(200);
+      expect((await http.send('GET', `${target('v1/lock')}?name=${name}`)).body).toMatchObject({
+        name,
+        holderCount: 1,
+      });
+      expect((await http.send('GET', target('readyz'))).status).toBe(200);
+    },
+  );
+
+  test('serves HEAD like GET, names the allowed methods, and returns 404 for any method on an unknown path', async () => {
+    expect(await http.send('HEAD', '/v1/lock?name=a')).toMatchObject({ status: 200, body: { content: '' } });
+    for (const path of ['/v1/lock', '/readyz'])
+      expect(await http.post(path, {})).toMatchObject({ status: 405, headers: { allow: 'GET, HEAD' } });
+    expect(await http.post('/acquire', {})).toMatchObject({
+      status: 404,
+      body: { content: expect.stringContaining('POST /v1/acquire') },
+    });
   });
 
   test('sends CORS headers only to an origin of --allow-origin', async () => {

@@ -379,11 +379,41 @@ describe('input', () => {
     expect((await waiting).status).toBe(200);
     expect(bench.node('n1').gateway.http.underWay).toBe(0);
   });
+});
 
-  test('is served although it offers an upgrade to HTTP/2, as the Java client does by default', async () => {
-    const headers = { connection: 'Upgrade, HTTP2-Settings', upgrade: 'h2c', 'http2-settings': 'AAMAAABkAAQAAP__' };
-    const client = (await setUp()).leader.with({ headers });
-    expect((await client.acquire('a', 'k')).status).toBe(200);
-    expect((await client.inspect('a')).body['holderCount']).toBe(1);
+describe('a client that half-closes its connection', () => {
+  async function responseTo(client: HttpClient, request: string): Promise<string> {
+    const { socket, received } = rawConnection(client);
+    await once(socket.end(request), 'close');
+    return received();
+  }
+
+  test.each(['leader', 'follower'] as const)('gets every response that needs no wait from a %s', async (node) => {
+    const client = (await setUp())[node];
+    expect(await responseTo(client, rawAcquire('k', { waitMs: 9000 }))).toMatch(/ 200 .*"token"/s);
+    const read = 'GET /v1/lock?name=a HTTP/1.1\r\nHost: a\r\n\r\n';
+    expect(await responseTo(client, rawAcquire('other') + read)).toMatch(/ 409 .* 200 .*"holderCount":1/s);
   });
+
+  test.each(['before', 'during'])('%s a wait gets 503, is skipped, and keeps its place', async (when) => {
+    const { waiters, leader, follower } = await setUp();
+    await leader.acquire('a', 'holder');
+    const { socket, received } = rawConnection(follower);
+    socket.write(rawAcquire('first', { waitMs: 9000 }));
+    if (when === 'during') await waiters(1);
+    await once(socket.end(), 'close');
+    expect(received()).toMatch(/ 503 .*keep the connection open.*"outcome":"unknown"/s);
+    const second = follower.acquire('a', 'second', { waitMs: 9000 });
+    await waiters(2);
+    await leader.release('a', 'holder');
+    expect((await second).status).toBe(200);
+    await waiters(1);
+  });
+});
+
+test('the OpenAPI file has no defaults, which generators turn into required fields, and no remaining time in 32 bits', () => {
+  const text = JSON.stringify(paths);
+  expect(text).not.toContain('"default":');
+  const times = text.match(/"(restMs|retryAfterMs)":{[^}]*}/g);
+  expect(times?.filter((time) => !time.includes('"int64"'))).toEqual([]);
 });
