@@ -105,9 +105,10 @@ export function explainSchedule(
     );
   if (next !== null && next > nowMs) sentences.push(`The next tick is due at ${when(next)}.`);
   const [failure] = failures;
-  if (failureCount === 0) sentences.push('No recorded tick has failed.');
-  else if (failureCount !== null)
-    sentences.push(`${failureCount === 1 ? '1 recorded tick has' : `${failureCount} recorded ticks have`} failed.`);
+  const failed =
+    (failureCount ?? 0) > 1 ? `${failureCount} recorded ticks have` : `${failureCount || 'No'} recorded tick has`;
+  // A frequent job has no records of last night.
+  if (failureCount !== null) sentences.push(`${failed} failed. Records last 100 intervals, at most 366 days.`);
   if (failure !== undefined && failure.scheduledAt !== latest?.scheduledAt)
     sentences.push(`The latest failure, ${told(failure)}.`);
   if (failureCount === null)

@@ -64,7 +64,7 @@ describe('the report of a schedule', () => {
   test('names the latest run, its host and the next tick, instead of the keys', () => {
     const { free } = new Minutely().run(3);
     expect(told(free, 2.5)).toBe(
-      'job is a schedule. Its latest run, due at 00:02 (30 s ago), succeeded on web-2 (pid 7). The next tick is due at 00:03 (in 30 s). No recorded tick has failed.',
+      'job is a schedule. Its latest run, due at 00:02 (30 s ago), succeeded on web-2 (pid 7). The next tick is due at 00:03 (in 30 s). No recorded tick has failed. Records last 100 intervals, at most 366 days.',
     );
     expect(explain([free], 0)).toEqual(['job is free.']);
   });
@@ -83,7 +83,7 @@ describe('the report of a schedule', () => {
   test('drops a failure when its record is gone', () => {
     const job = new Minutely().run(50, [1, 2]);
     job.remove(2, { type: 'failed' });
-    expect(told(job.free, 49.5)).toMatch(/1 recorded tick has failed\. The latest failure, due at 00:01/);
+    expect(told(job.free, 49.5)).toMatch(/1 recorded tick has failed\. .* The latest failure, due at 00:01/);
   });
 
   test.each([0, 1, 2])('never shows a failed tick as another outcome where the records are cut off (%i)', (extra) => {

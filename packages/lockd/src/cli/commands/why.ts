@@ -32,5 +32,5 @@ export async function why(name: string, settings: Settings): Promise<number> {
 
 function tickLines(schedule: ScheduleReport): string[] {
   const rows = ticksToList(schedule).map((tick) => [zonedTime(tick.scheduledAt), tick.outcome, placesOf(tick)]);
-  return ['', 'Latest ticks and failures:', ...table([['DUE', 'OUTCOME', 'WHERE'], ...rows])];
+  return ['', 'Latest ticks, then older failures:', ...table([['DUE', 'OUTCOME', 'WHERE'], ...rows])];
 }

@@ -33,7 +33,7 @@ export function ScheduleBadge({ schedule }: { readonly schedule: ScheduleReport 
 
 export function Ticks({ schedule }: { readonly schedule: ScheduleReport }): JSX.Element {
   return (
-    <Card title="Latest ticks and failures" footer={<small>Times are in the time zone of this browser.</small>}>
+    <Card title="Latest ticks, then older failures" footer={<small>Times are in the time zone of this browser.</small>}>
       <Table rows={ticksToList(schedule)} columns={COLUMNS} keyOf={({ scheduledAt }) => scheduledAt} empty="" />
     </Card>
   );
