@@ -1,6 +1,5 @@
 /** Every public call of the SDK, with what `call-rules.test.ts` expects of it. */
 import type { HeldLock, LockClient } from '@lockd/client';
-import type { RedisPort } from '../../../client/src/api/redis-port.ts';
 
 /** What a call works on. Each call has a name of its own. */
 export interface Subject {
@@ -63,6 +62,9 @@ const KEYED = {
   draining: 'ok',
 } as const;
 const REDIS = { ...READ, hasTimeout: false, hasSignal: false, level: 3, draining: 'ok' } as const;
+
+/** The calls that a client offers to the Redis adapter. No entry point exports their type. */
+type RedisPort = Record<'acquire' | 'extend' | 'release' | 'get', (...args: unknown[]) => Promise<unknown>>;
 
 export const portOf = (client: LockClient): RedisPort => Reflect.get(client, Symbol.for('lockd.redisPort'));
 const semaphore = ({ client, name }: Subject) => client.semaphore(name, { limit: 2 });
