@@ -27,6 +27,15 @@ const REFUSED = {
 };
 
 describe('a client whose token is not accepted any more', () => {
+  test('reports that from an operation, and from a call with `timeout`', async () => {
+    const { world, cluster, client } = await connected({ credentials: 'old', requestTimeout: '2s' });
+    asksFor(cluster, 'new');
+    cluster.breakConnections();
+    const calls = [outcome(client.unreserve('a')), outcome(client.inspect('a', { timeout: '1s' }))];
+    await world.advance(2500);
+    expect(calls.map(({ error }) => error)).toMatchObject([REFUSED, REFUSED]);
+  });
+
   test('hears exactly that: from a lost lock, and from whatever it asks for then', async () => {
     const { world, cluster, client } = await connected({ credentials: 'old', requestTimeout: '2s' });
     const acquiring = client.acquire('payroll');
