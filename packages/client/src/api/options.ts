@@ -74,7 +74,7 @@ export interface AcquireLockOptions {
    *
    * A `lease` or `maxHold` passed to the inner (re-entering) acquire applies to that acquire only. If both acquires
    * set `minHold` or `lockDelay`, the longer value applies. The `minHold` of the inner acquire counts from the time of
-   * that acquire.
+   * that acquire, and may last a few seconds longer than requested.
    *
    * A shared acquire can re-enter an exclusive lock. If the outer, exclusive acquire is released before the inner one,
    * the lock becomes shared, and other shared requests can be granted.

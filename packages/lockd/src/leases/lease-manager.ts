@@ -418,11 +418,12 @@ export class LeaseManager {
   get #wantsSteps(): boolean {
     const steps = this.#table?.steps;
     if (steps === undefined || steps === this.#stepProposedAt) return false;
-    return AGING.some((kind) => this.#heaps[kind].size > 0);
+    return this.#table?.hasInnerMinHold === true || AGING.some((kind) => this.#heaps[kind].size > 0);
   }
 
-  /** Whether a lease or a reservation is still valid. Forgets invalid ones at the front of the heaps. */
+  /** Whether a lease, a reservation or a re-entry's `minHold` is still valid. Forgets invalid ones at the front of the heaps. */
   get countsDown(): boolean {
+    if (this.#table?.hasInnerMinHold === true) return true;
     return AGING.some((kind) => {
       const heap = this.#heaps[kind];
       for (let visited = 0; visited < DEADLINES_AT_ONCE; visited++) {

@@ -29,6 +29,8 @@ export interface LeaseTable {
   readonly minutes: number;
   /** Number of 2-second steps that leaders have counted in the log. Undefined if the cluster level has none. */
   readonly steps: number | undefined;
+  /** Whether the `minHold` of a re-entry may still be running. It has no deadline, but needs steps. */
+  readonly hasInnerMinHold: boolean;
   /** Number of `continue-work` commands that this replica has applied. */
   readonly workRounds: number;
 }

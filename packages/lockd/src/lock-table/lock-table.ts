@@ -397,6 +397,11 @@ export class LockTable {
     return this.#state.level < 2 ? undefined : this.#state.steps;
   }
 
+  /** Whether the `minHold` of a re-entry may still need steps. */
+  get hasInnerMinHold(): boolean {
+    return this.#state.steps < this.#state.innerMinHoldEndStep;
+  }
+
   /** Number of `continue-work` commands that this replica has applied. Until it changes, the last one proposed is still on its way. */
   get workRounds(): number {
     return this.#workRounds;

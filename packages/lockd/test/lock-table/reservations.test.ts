@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { STEP_MS } from '../../src/lock-table/state/steps.ts';
-import { Bench } from './bench-client.ts';
+import { Bench, chunksOf, restored } from './bench-client.ts';
 
 function two() {
   const bench = new Bench();
@@ -91,6 +91,19 @@ test('leases and reservations keep their age, up to the steps that may not have 
   ]);
   a.extend(1, 30_000);
   expect(deadlines(bench)[0]).toEqual(['lease', 30_000]);
+});
+
+test("a re-entry's minHold needs steps until it has passed, also after a snapshot", () => {
+  const { bench, a } = two();
+  a.acquire('x', 0);
+  a.acquire('x', 0, { reenter: [1], minHoldMs: 3 * STEP_MS });
+  const needs: boolean[] = [];
+  for (let step = 0; step < 6; step++) {
+    needs.push(bench.table.hasInnerMinHold);
+    expect(restored(chunksOf(bench.table.beginSnapshot())).hasInnerMinHold).toBe(needs.at(-1));
+    bench.apply([OP.countStep]);
+  }
+  expect(needs).toEqual([true, true, true, true, true, false]);
 });
 
 describe('who loses one of several names', () => {

@@ -1,6 +1,6 @@
-import type { LockClient } from '@lockd/client';
+import type { HeldLock, LockClient } from '@lockd/client';
 import { type TestCluster, testCluster } from 'lockd/testing';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
 let cluster: TestCluster;
 let client: LockClient;
@@ -78,4 +78,31 @@ test('after close() without a drain, a lock from acquire() cannot be re-entered'
   void client.close();
   for (const call of [pending, client.acquire('x', { reentrant: outer })])
     await expect(call).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
+});
+
+describe('the `minHold` of a re-entry counts from that re-entry', () => {
+  async function reenter(): Promise<HeldLock> {
+    const outer = await client.acquire('x');
+    await cluster.advance('30s');
+    await (await client.acquire('x', { reentrant: outer, minHold: '1m' })).release();
+    return outer;
+  }
+
+  test.each([false, true])('if the outer lock outlasts it (failover: %s)', async (hasFailover) => {
+    const outer = await reenter();
+    if (hasFailover) await cluster.killLeader();
+    await cluster.advance('70s');
+    await outer.release();
+    expect(await client.tryAcquire('x')).toMatchObject({ ok: true });
+  });
+
+  test('if the outer lock is released sooner', async () => {
+    const outer = await reenter();
+    await cluster.advance('40s');
+    await outer.release();
+    await cluster.advance(19_990);
+    expect(await client.tryAcquire('x')).toMatchObject({ ok: false });
+    await cluster.advance('5s');
+    expect(await client.tryAcquire('x')).toMatchObject({ ok: true });
+  });
 });

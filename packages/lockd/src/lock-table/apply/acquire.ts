@@ -8,7 +8,7 @@ import { FLAG, LockRequest, limitOf, modeName, partsOf, RequestExtra } from '../
 import { NameRecord } from '../state/name-record.ts';
 import type { Session } from '../state/session.ts';
 import type { TableState } from '../state/state.ts';
-import { restMs } from '../state/steps.ts';
+import { countInnerMinHold, restMs } from '../state/steps.ts';
 import { grant, grantDetail, indexWaiter, pump, settleDue } from './grants.ts';
 import { Overtaking } from './overtaking.ts';
 import { reservationInfo } from './reservation-info.ts';
@@ -341,6 +341,7 @@ function reenterHold(state: TableState, session: Session, seq: number, held: Loc
     if (minHoldMs > restMs(state, root.extra.innerMinHoldMs, root.extra.innerStep)) {
       root.extra.innerMinHoldMs = minHoldMs;
       root.extra.innerStep = state.steps;
+      countInnerMinHold(state, root.extra);
     }
   }
   state.footprint.bytes += requestBytes(root);

@@ -26,6 +26,7 @@ import {
 import { NOBODY, Session } from '../state/session.ts';
 import { Slots } from '../state/slots.ts';
 import { type Completion, TableState } from '../state/state.ts';
+import { countInnerMinHold } from '../state/steps.ts';
 import { sortedInSteps } from './sorted-in-steps.ts';
 
 /** Requests, grouped by the name that they hold or wait for. */
@@ -260,6 +261,7 @@ export class Restoration {
     else if ((flags & FLAG.reservation) === 0) this.#giveTo(session, request);
     else state.footprint.bytes += reservationBytes(request);
     if ((extra?.revokedFrom ?? 0) > 0) this.#revoked.push(request);
+    if (extra !== undefined) countInnerMinHold(state, extra);
     if ((flags & FLAG.shared) !== 0) this.#roots.set(order, request);
     if ((flags & FLAG.reentry) !== 0) {
       this.#reentries.push({ request, root: record[FIELD.request.root] ?? 0 });

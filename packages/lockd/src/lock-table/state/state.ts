@@ -148,6 +148,8 @@ export class TableState {
   minutes = 0;
   /** Steps of STEP_MS that leaders have counted while a lease or a reservation was running. From cluster level 2 on. */
   steps = 0;
+  /** The step by which the `minHold` of every re-entry has passed. It only guides the leader, and is not replicated state. */
+  innerMinHoldEndStep = 0;
   /** From cluster level 2 on. */
   times: TimeNotes = new TimeNotes();
   /** Longest session TTL ever granted. It decides how long a recovery pauses. From cluster level 3 on. */

@@ -1,3 +1,4 @@
+import type { RequestExtra } from './lock-request.ts';
 import type { TableState } from './state.ts';
 
 /**
@@ -21,4 +22,11 @@ export function restOfLeaseMs(state: TableState, lengthMs: number, since: number
 export function restMs(state: TableState, lengthMs: number, since: number): number {
   const ageMs = Math.max(0, state.steps - since - UNCERTAIN_STEPS) * STEP_MS;
   return Math.max(0, lengthMs - ageMs);
+}
+
+/** Makes leaders count steps until the `minHold` of a re-entry has passed. It has no deadline of its own while its hold lasts. */
+export function countInnerMinHold(state: TableState, { innerMinHoldMs, innerStep }: RequestExtra): void {
+  if (innerMinHoldMs === 0) return;
+  const endStep = innerStep + UNCERTAIN_STEPS + Math.ceil(innerMinHoldMs / STEP_MS);
+  state.innerMinHoldEndStep = Math.max(state.innerMinHoldEndStep, endStep);
 }
