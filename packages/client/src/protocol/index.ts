@@ -34,6 +34,7 @@ export {
   type BlockedBy,
   type ClientMessage,
   type CompletionInfo,
+  type CredentialInfo,
   type EndReason,
   type ErrorDetail,
   type ForcedBy,

@@ -95,6 +95,16 @@ export interface Welcome {
   /** The family of a successor that this node's instances would create if none of them knew this cluster. */
   readonly nextFamily?: string;
   readonly limits: { readonly maxFrameBytes: number; readonly maxNameBytes: number; readonly window: number };
+  /** The client's entry in the access file. Absent if it has none, and before 0.4.0. */
+  readonly credential?: CredentialInfo;
+}
+
+/** A credential, and the locks that it may see. Answers leave out all other locks. */
+export interface CredentialInfo {
+  readonly name: string;
+  /** The first 20 prefixes of the names that it may see. `['']` means all names. */
+  readonly prefixes: readonly string[];
+  readonly prefixCount: number;
 }
 
 export interface Succession {

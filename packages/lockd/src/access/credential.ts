@@ -1,4 +1,4 @@
-import type { NameInfo } from '@lockd/client/protocol';
+import type { CredentialInfo, NameInfo } from '@lockd/client/protocol';
 
 /** The rights that are granted by name prefix. Each implies those before it. */
 export const PREFIX_RIGHTS = ['see', 'use', 'force'] as const;
@@ -13,6 +13,8 @@ export interface Rights extends Readonly<Record<PrefixRight, readonly string[]>>
 
 /** Below cluster level 3, the waiters of a latch are queued under an ordinary name that contains the latch's name. */
 const OLD_LATCH_QUEUE = /^latch:\d+:/;
+
+const MAX_PREFIXES_SENT = 20;
 
 /** A named credential of the access file. Its checks do not depend on other credentials. */
 export class Credential {
@@ -41,6 +43,11 @@ export class Credential {
 
   get seesAll(): boolean {
     return this.#prefixes.see[0] === '';
+  }
+
+  get info(): CredentialInfo {
+    const { see } = this.#prefixes;
+    return { name: this.name, prefixes: see.slice(0, MAX_PREFIXES_SENT), prefixCount: see.length };
   }
 
   /** Whether it can free locks of others or change the cluster. */

@@ -551,6 +551,7 @@ export class Gateway {
       ...(succession === undefined ? undefined : { succession }),
       ...(nextFamily === undefined ? undefined : { nextFamily }),
       limits: { maxFrameBytes: LIMITS.maxFrameBytes, maxNameBytes: LIMITS.maxNameBytes, window: LIMITS.window },
+      ...(connection.caller.credential && { credential: connection.caller.credential.info }),
     };
     connection.send(['welcome', welcome]);
     if (!isAttaching) return;
