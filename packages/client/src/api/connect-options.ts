@@ -165,7 +165,8 @@ export interface ConnectOptions {
   readonly maxPending?: number | undefined;
   /**
    * Whether to track which `withLock` callbacks enclose each call, and so which locks the caller already holds.
-   * `reentrant: true` and deadlock detection use this information. Node.js only.
+   * `reentrant: true` and deadlock detection use this information, and so does `once` to detect an interrupted job.
+   * Node.js only.
    *
    * @defaultValue true
    */

@@ -215,6 +215,20 @@ describe.each([
       expect(atAbort).toEqual(['short', 'nested']);
     });
 
+    test.runIf(trackHolding)("of another client waits for this client's job", async () => {
+      const leader = await cluster.connect();
+      const program = leader.election('x').run(({ signal }) => job(() => work(signal)));
+      expect(await run(program, () => leader.close({ drain: '20s' }))).toEqual({ job: 'recorded' });
+    });
+
+    test('with `force` records a job only if it ends in time', async () => {
+      const program = lead(({ signal }) =>
+        Promise.all([job(() => cluster.sleep('1s'), 'short'), job(() => work(signal))]),
+      );
+      const event = (): Promise<void> => client.close({ drain: 500, force: true });
+      expect(await run(program, event)).toEqual({ short: 'recorded', job: 'client-closed' });
+    });
+
     test('aborts the signal at once if no job runs', async () => {
       let signal: AbortSignal | undefined;
       const program = lead((term) => work((signal = term.signal)).then(() => job(() => work())));
