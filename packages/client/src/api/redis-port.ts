@@ -1,8 +1,10 @@
 /** The operations that the Redis adapter (../redis) needs of a client. */
+import type { CallSpec } from '../calls/call.ts';
+import { CALLS } from '../calls/table.ts';
 import type { ClientCore } from '../core/client-core.ts';
 import { Deferred } from '../errors/deferred.ts';
-import { invalid } from '../errors/errors.ts';
-import { canonicalName, LIMITS, originalName, type RedisEntry } from '../protocol/index.ts';
+import { invalid, LockdError } from '../errors/errors.ts';
+import { canonicalName, LIMITS, type NameInfo, originalName, type RedisEntry } from '../protocol/index.ts';
 import { elapsedMs } from '../time/lease-clock.ts';
 import type { Names } from './names.ts';
 import { lossesFirst } from './public-calls.ts';
@@ -16,8 +18,9 @@ interface Result {
 }
 
 /**
- * Each method rejects with a `LockdError`. Commands are sent in the order of their calls, and a read observes all
- * earlier commands. A command whose outcome is unknown is never sent on another session.
+ * Each method throws or rejects with a `LockdError`. Commands are sent in the order of their calls, and a read observes
+ * all earlier commands. Only `releaseInBackground` repeats a command whose outcome is unknown on another session.
+ * Adapters of earlier versions use this class too, so its members keep their meaning.
  */
 export class RedisPort {
   readonly #core: ClientCore;
@@ -34,6 +37,18 @@ export class RedisPort {
 
   get requestTimeoutMs(): number {
     return this.#core.requestTimeoutMs;
+  }
+
+  get maxPending(): number {
+    return this.#core.maxPending;
+  }
+
+  get isClosing(): boolean {
+    return this.#core.isClosing;
+  }
+
+  endOfTurn(): Promise<void> {
+    return this.#core.timers.endOfTurn();
   }
 
   /** Returns a function that returns the milliseconds since this call. */
@@ -62,55 +77,110 @@ export class RedisPort {
     if (!this.#core.isClosing) this.#core.delayClose(this.#core.timers.endOfTurn());
   }
 
-  /** Resolves with the fencing token, or with 0 if a name is taken. A grant that arrives after the timeout is released. */
-  async acquire(names: readonly string[], value: string, leaseMs: number | null): Promise<number> {
-    const onLateResponse = (late: unknown): void => {
-      const { token = 0 } = late as Result;
-      if (token > 0) this.release(names, value, token).catch(() => {});
-    };
-    const fields = [this.#wire(names), checkValue(value), leaseMs] as const;
-    const { token = 0 } = (await this.#core.calls.call('redis-acquire', fields, { onLateResponse })) as Result;
-    this.#core.connector.saw(token);
-    return token;
+  /** Makes `close` wait for `release`, which has yet to be sent. */
+  delayClose(release: Promise<unknown>): void {
+    this.#core.delayClose(release);
   }
 
-  /** Resolves with whether the value holds all names. */
+  /** Throws what `acquire` would for these arguments, or because the client drains. */
+  admitAcquire(names: readonly string[], value: string): void {
+    this.#wire(names);
+    checkValue(value);
+    this.#core.calls.checkCaller();
+    this.#core.calls.admit(CALLS['redis-acquire'], undefined);
+  }
+
+  /** Resolves with the fencing token, or with 0 if a name is taken. A grant that arrives after the timeout is released. */
+  acquire(names: readonly string[], value: string, leaseMs: number | null): Promise<number> {
+    const onLateResponse = (late: unknown): void => {
+      const { token = 0 } = late as Result;
+      if (token > 0) this.releaseInBackground(names, value, token).catch(() => {});
+    };
+    const fields = [this.#wire(names), checkValue(value), leaseMs] as const;
+    return this.#core.calls.call('redis-acquire', fields, { onLateResponse }).then(this.#tokenOf);
+  }
+
+  readonly #tokenOf = (result: unknown): number => {
+    const { token = 0 } = result as Result;
+    this.#core.connector.saw(token);
+    return token;
+  };
+
+  /**
+   * Resolves with whether the value holds all names. If it fails although the request may be applied later,
+   * `onUncertain` receives a function to poll. That returns false once the request has its response, or the cluster has
+   * confirmed the end of its session.
+   */
   async extend(
     names: readonly string[],
     value: string,
     token: number | null,
     leaseMs: number,
     timeoutMs: number,
+    onUncertain?: (isInFlight: () => boolean) => void,
   ): Promise<boolean> {
+    const core = this.#core;
     const fields = [this.#wire(names), checkValue(value), token, leaseMs] as const;
-    const { count = 0 } = (await this.#core.calls.call('redis-extend', fields, { timeoutMs })) as Result;
-    return count > 0;
+    const spec: CallSpec = {
+      timeoutMs,
+      onUncertain: (operation) =>
+        onUncertain?.(() => operation !== undefined && !operation.isAnswered && !core.confirmEnd(operation.session)),
+    };
+    return countOf(await core.calls.call('redis-extend', fields, spec)) > 0;
   }
 
   /** Resolves with the number of names that were released. A `value` of null matches every lock of the adapter. */
-  async release(names: readonly string[], value: string | null, token: number | null): Promise<number> {
+  release(names: readonly string[], value: string | null, token: number | null): Promise<number> {
     const wireNames = this.#wire(names);
     const { calls } = this.#core;
     const released =
       value === null
         ? calls.call('redis-delete', [wireNames])
         : calls.call('redis-release', [wireNames, checkValue(value), token]);
-    const { count = 0 } = (await released) as Result;
-    return count;
+    return released.then(countOf);
   }
 
-  /** Resolves with null if the name is free. */
-  async get(name: string): Promise<RedisEntry | null> {
-    const entry = (await this.#core.calls.call('redis-get', [this.#names.wire(name)])) as RedisEntry | null;
+  /** Releases one grant, however many sessions that takes. It has no timeout, and does not keep the process alive. */
+  async releaseInBackground(names: readonly string[], value: string, token: number): Promise<number> {
+    const fields = [this.#wire(names), checkValue(value), token] as const;
+    for (;;) {
+      try {
+        return countOf(await this.#core.calls.call('redis-release', fields, { isCleanup: true }));
+      } catch (error) {
+        if (!(error instanceof LockdError && error.code === 'LOCKD_SESSION_EXPIRED')) throw error;
+      }
+    }
+  }
+
+  /** Resolves with null if the name is free. With `timeoutMs`, it also waits for a leader. */
+  async get(name: string, timeoutMs?: number): Promise<RedisEntry | null> {
+    const fields = [this.#names.wire(name)] as const;
+    const entry = (await this.#core.calls.call('redis-get', fields, { timeoutMs })) as RedisEntry | null;
     return entry === null || entry.value === null ? entry : { ...entry, value: originalName(entry.value) };
   }
 
+  /** Resolves with an upper bound of the time for which the name stays taken, or with undefined if it is free. */
+  async longestRestMs(name: string): Promise<number | undefined> {
+    const info = (await this.#core.calls.call('inspect', [this.#names.wire(name)])) as NameInfo;
+    const { holders, holderCount, reservations = [], reservationCount = 0 } = info;
+    const rests = [
+      ...holders.map(({ restMs }) => restMs),
+      ...reservations.map(({ restMs, isPermanent }) => (isPermanent === true ? undefined : restMs)),
+    ];
+    if (rests.length < holderCount + reservationCount) return Number.POSITIVE_INFINITY;
+    return rests.length === 0 ? undefined : Math.max(...rests.map((restMs) => restMs ?? Number.POSITIVE_INFINITY));
+  }
+
   #wire(names: readonly string[]): readonly string[] {
-    const distinct = [...new Set(names)];
+    const distinct = names.length === 1 ? names : [...new Set(names)];
     if (distinct.length > LIMITS.maxNamesPerAcquire)
       throw invalid(`a lock has at most ${LIMITS.maxNamesPerAcquire} names, not ${distinct.length}`);
     return distinct.map((name) => this.#names.wire(name));
   }
+}
+
+function countOf(result: unknown): number {
+  return (result as Result).count ?? 0;
 }
 
 function checkValue(value: string): string {

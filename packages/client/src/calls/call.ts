@@ -33,7 +33,7 @@ export interface CallSpec extends CallBounds {
   /** Receives the response to an operation whose call has already failed. */
   onLateResponse?(value: unknown): void;
   /** Called before the call fails, if a request that it sent may take effect anyway. */
-  onUncertain?(): void;
+  onUncertain?(operation: CallOperation | undefined): void;
 }
 
 /** Receives the result of a call. Exactly one method is called, unless the call is dropped. */
@@ -91,6 +91,8 @@ export interface OperationHandler {
 /** A call in the queue of a session. */
 export class CallOperation extends Operation {
   readonly session: Session;
+  /** Whether it has its final response, even if its call failed before that. */
+  isAnswered = false;
   readonly #call: Call;
   readonly #handler: OperationHandler;
 
@@ -106,11 +108,14 @@ export class CallOperation extends Operation {
   }
 
   succeeded(value: unknown): void {
+    this.isAnswered = true;
     this.#handler.answered(this.#call, value);
   }
 
   refused(refusal: Refusal): 'retry' | undefined {
-    return this.#handler.refused(this.#call, refusal);
+    const next = this.#handler.refused(this.#call, refusal);
+    this.isAnswered = next !== 'retry';
+    return next;
   }
 
   abandoned(error: LockdError): void {

@@ -363,7 +363,7 @@ export class CallPipeline implements OperationHandler {
 
   #fail(call: Call, error: unknown): void {
     // First, so that `close` waits for the release that this may add.
-    if (this.#pending.has(call) && outcomeOf(call) === 'unknown') call.spec.onUncertain?.();
+    if (this.#pending.has(call) && outcomeOf(call) === 'unknown') call.spec.onUncertain?.(call.operation);
     if (this.#remove(call)) call.result.fail(error);
   }
 

@@ -283,6 +283,11 @@ export class ClientCore implements RequestHost {
       : unauthorizedError(this.connector.authFailure, outcome);
   }
 
+  /** See `SessionManager.confirmEnd`. */
+  confirmEnd(session: Session): boolean {
+    return this.#sessionManager.confirmEnd(session, this.timers.now());
+  }
+
   requests(): readonly LockRequest[] {
     return this.#sessionManager.requests().filter((request) => request instanceof LockRequest);
   }

@@ -458,7 +458,7 @@ export interface HolderInfo {
   readonly isKeyed?: boolean;
   /**
    * For a keyed lock (one that belongs to a secret key and a lease), the milliseconds until it expires. The value may
-   * be a few seconds too low. Absent if the lock has no expiry. Errors never include this field.
+   * be a few seconds too high. Absent if the lock has no expiry. Errors never include this field.
    */
   readonly restMs?: number;
 }

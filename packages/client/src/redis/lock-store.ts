@@ -1,129 +1,161 @@
-import type { RedisPort } from '../api/redis-port.ts';
-import { invalid, LockdError } from '../errors/errors.ts';
-import { LIMITS, withGrace } from '../protocol/index.ts';
-import type { OldRedis, RedisKeys } from './old-redis.ts';
+import { LockdError } from '../errors/errors.ts';
+import type { RedisEntry } from '../protocol/index.ts';
+import { Extender, leaseOf, SHORTEST_MS } from './extender.ts';
+import { Grant, Grants } from './grants.ts';
+import { NameQueues } from './name-queues.ts';
+import type { OldRedis, RedisKeys, RedisLease } from './old-redis.ts';
+import type { Port } from './port.ts';
+import { Refusals } from './refusals.ts';
 
 /** What `GET` returns for a name that is held or reserved by anything but the adapter. */
 const PLACEHOLDER = '(locked in lockd)';
+/** Results of `PTTL`. */
+const NO_KEY = -2;
+const NO_EXPIRY = -1;
+/** A release in Redis waits for that in lockd at most this long. Any later, it could hit the next holder's lock. */
+const LOCKD_FIRST_MS = 50;
 
-/** Shorter durations are raised to this one. */
-const SHORTEST_MS = withGrace(LIMITS.minKeyedLeaseMs);
-
-/** An extend gives up this long before its lease ends, or a twentieth of the lease if that is less. */
-const MARGIN_MS = 100;
-/** Timeout of an extend whose lease should be over. Another process may have extended it. */
-const LATE_EXTEND_MS = 1000;
-const RETRY_MS = 100;
-/** Leases that have ended are forgotten once there are more than this, or twice as many as last time. */
-const FEW_LEASES = 1000;
-
-/** The last lease that was acknowledged to this adapter. */
-interface Lease {
-  readonly ageMs: () => number;
-  /** 0 if it has no expiry, or is unknown. */
-  readonly durationMs: number;
-  /** Whether an extend has given up. Its holder must not wait for a retry of the library to time out too. */
-  isGivenUp: boolean;
+/** The arguments of an acquire. A `durationMs` of null means no expiry. */
+interface Attempt {
+  readonly keys: RedisKeys;
+  readonly names: readonly string[];
+  readonly value: string;
+  readonly durationMs: number | null;
+  readonly leaseMs: number | null;
 }
 
-/** Locks with the semantics of Redis keys, in lockd and, during a migration, in the old Redis too. */
+/**
+ * Locks with the semantics of Redis keys, in lockd and, during a migration, in the old Redis too. Methods may throw
+ * instead of rejecting: the common acquire and release are not `async`, which saves promises.
+ */
 export class LockStore {
-  readonly #port: RedisPort;
+  readonly #port: Port;
   readonly #old: OldRedis | undefined;
   readonly #onError: (error: unknown) => void;
-  readonly #leases = new Map<string, Lease>();
-  #pruneAtSize = FEW_LEASES;
+  readonly #grants: Grants;
+  readonly #refusals: Refusals;
+  readonly #queues: NameQueues;
+  readonly #extender: Extender;
+  #latestCommand = 0;
 
   /** `onError` receives the errors that no promise reports. */
-  constructor(port: RedisPort, old: OldRedis | undefined, onError: (error: unknown) => void) {
+  constructor(port: Port, old: OldRedis | undefined, onError: (error: unknown) => void) {
     this.#port = port;
     this.#old = old;
     this.#onError = onError;
+    this.#grants = new Grants(port.requestTimeoutMs);
+    this.#refusals = new Refusals(port, () => this.#latestCommand);
+    this.#queues = new NameQueues(port);
+    this.#extender = new Extender(port, old);
   }
+
+  /** Awaited before an answer that needs no IO. A library that retries at once would otherwise starve the event loop. */
+  endOfTurn(): Promise<void> {
+    return this.#port.endOfTurn?.() ?? this.#port.pause(0);
+  }
+
+  // Acquire.
 
   /** Tries once. A `durationMs` of null means no expiry. */
-  async acquire(keys: RedisKeys, value: string, durationMs: number | null): Promise<boolean> {
-    const port = this.#port;
-    const old = this.#old;
+  acquire(keys: RedisKeys, value: string, durationMs: number | null): Promise<boolean> {
     const names = namesOf(keys);
-    const leaseMs = durationMs === null ? null : leaseOf(durationMs);
-    let ageMs = port.stopwatch();
-    // Values may be constants. Once the key has expired, an equal value in Redis can be another holder's.
-    const isOverInRedis = (): boolean => old !== undefined && ageMs() >= (durationMs ?? Number.POSITIVE_INFINITY);
-    const undoInRedis = async (): Promise<void> => {
-      if (!isOverInRedis()) await old?.release(keys, value).catch(this.#onError);
-    };
-    if (old !== undefined && !(await old.acquire(keys, value, durationMs, () => void undoInRedis()))) return false;
-    let token = 0;
+    const attempt = { keys, names, value, durationMs, leaseMs: durationMs === null ? null : leaseOf(durationMs) };
+    for (const name of names) {
+      // The next release of this name is for the new lock.
+      const earlier = this.#grants.of(name);
+      if (earlier?.isReleasing === true) this.#grants.forget(earlier);
+    }
+    if (this.#old === undefined && this.#queues.isEmpty(names) && !this.#refusals.has(names))
+      return this.#acquireInLockd(attempt, this.#port.stopwatch());
+    this.#port.admitAcquire?.(names, value);
+    const command = ++this.#latestCommand;
+    return this.#queues.run(names, () => this.#pollAndAcquire(attempt, command));
+  }
+
+  async #pollAndAcquire(attempt: Attempt, command: number): Promise<boolean> {
+    const { keys, names, value, durationMs } = attempt;
+    const old = this.#old;
+    if (this.#refusals.has(names) && (await this.#refusals.read(names, command)).some((entry) => entry !== null))
+      return this.#refused(attempt);
+    this.#refusals.forgetReads(names);
+    const ageMs = this.#port.stopwatch();
+    if (old === undefined) return await this.#acquireInLockd(attempt, ageMs);
+    const undo = (lease: RedisLease): Promise<unknown> => old.release(keys, value, lease).catch(this.#onError);
+    const inRedis = await old.acquire(keys, value, durationMs, (lease) => void undo(lease));
+    if (inRedis === undefined) return this.#refused(attempt);
     let isHeld = false;
     try {
-      token = await port.acquire(names, value, leaseMs);
-      if (token === 0 || isOverInRedis()) return false;
-      const lengthMs = durationMs === null ? 0 : Math.max(durationMs, SHORTEST_MS);
-      if (durationMs !== null && ageMs() > lengthMs / 10) {
-        // Some libraries count the lease from the response.
-        const extendAgeMs = port.stopwatch();
-        const isExtended = await this.#extendBoth(keys, value, token, durationMs, port.requestTimeoutMs);
-        if (isExtended) ageMs = extendAgeMs;
-        if (!isExtended || ageMs() >= lengthMs) return false;
-      }
-      this.#remember(idOf(names, value), { ageMs, durationMs: lengthMs, isGivenUp: false });
-      isHeld = true;
-      return true;
+      isHeld = await this.#acquireInLockd(attempt, ageMs, inRedis);
+      return isHeld;
+    } finally {
+      if (!isHeld) await undo(inRedis);
+    }
+  }
+
+  /** An acquire whose outcome is unknown rejects. Without its fencing token, it can be neither repeated nor undone. */
+  #acquireInLockd(attempt: Attempt, ageMs: () => number, inRedis?: RedisLease): Promise<boolean> {
+    return this.#port.acquire(attempt.names, attempt.value, attempt.leaseMs).then((token) => {
+      if (token === 0) return this.#refused(attempt);
+      const { keys, names, value } = attempt;
+      const durationMs = attempt.durationMs ?? Number.POSITIVE_INFINITY;
+      const grant = new Grant(names, value, token, ageMs);
+      grant.startLease(ageMs, this.#extender.lengthOf(durationMs), durationMs);
+      grant.inRedis = inRedis;
+      this.#grants.add(grant);
+      this.#refusals.granted(names, value);
+      const isFresh = ageMs() <= Math.min(Math.max(durationMs, SHORTEST_MS) / 10, grant.lengthMs);
+      return isFresh || this.#restartLease(keys, grant, durationMs);
+    });
+  }
+
+  #refused({ names, value }: Attempt): false {
+    this.#refusals.add(names, value);
+    return false;
+  }
+
+  /** Extends a grant that was slow to arrive, or releases it. Some libraries count the lease from the response. */
+  async #restartLease(keys: RedisKeys, grant: Grant, durationMs: number): Promise<boolean> {
+    let isHeld = false;
+    try {
+      const isOverInRedis = this.#old !== undefined && grant.restMs <= 0;
+      isHeld = !isOverInRedis && (await this.#extender.restart(keys, grant, durationMs)) && grant.restMs > 0;
+      return isHeld;
     } finally {
       if (!isHeld) {
-        if (token > 0) port.release(names, value, token).catch(this.#onError);
-        await undoInRedis();
+        this.#grants.forget(grant);
+        this.#releaseInBackground(grant).catch(this.#onError);
       }
     }
   }
+
+  // Extend.
 
   /**
-   * Rejects only for invalid arguments. Libraries treat a rejected or pending extend as if the lock were still held, so
-   * this keeps trying until shortly before the lease ends, and then resolves with false.
+   * Libraries treat a rejected or pending extend as if the lock were still held. So in an outage this keeps trying until
+   * shortly before the lease ends, and then resolves with false. It rejects if the lock has no expiry.
    */
   async extend(keys: RedisKeys, value: string, durationMs: number): Promise<boolean> {
-    const port = this.#port;
-    const id = idOf(namesOf(keys), value);
-    const lease = this.#leases.get(id);
-    if (lease?.isGivenUp === true && !this.#isStale(lease)) return false;
-    const timeoutMs = this.#timeoutOf(lease);
-    const ageMs = port.stopwatch();
-    for (;;) {
-      try {
-        const isHeld = await this.#extendBoth(keys, value, null, durationMs, Math.max(1, timeoutMs - ageMs()));
-        if (isHeld) this.#remember(id, { ageMs, durationMs: Math.max(durationMs, SHORTEST_MS), isGivenUp: false });
-        else this.#leases.delete(id);
-        return isHeld;
-      } catch (error) {
-        if (!(error instanceof LockdError) || error.code === 'LOCKD_INVALID' || error.code === 'LOCKD_CONFLICT')
-          throw error;
-        // After the loss of a session, the first attempt could still be applied, and shorten a later lease.
-        if (!error.retryable || error.code === 'LOCKD_SESSION_EXPIRED' || ageMs() + RETRY_MS >= timeoutMs) {
-          this.#remember(id, { ageMs: port.stopwatch(), durationMs: 0, isGivenUp: true });
-          this.#onError(error);
-          return false;
-        }
-      }
-      await port.pause(RETRY_MS);
-    }
-  }
-
-  /** Resolves with the number of names that were released in either store. A `value` of null matches any. */
-  async release(keys: RedisKeys, value: string | null): Promise<number> {
+    leaseOf(durationMs);
     const names = namesOf(keys);
-    if (value !== null) this.#leases.delete(idOf(names, value));
-    // The reverse order of `acquire`, so that the next holder in Redis finds the names free in lockd.
-    const inLockd = this.#port.release(names, value, null);
-    if (this.#old === undefined) return await inLockd;
-    await inLockd.catch(() => {});
-    const inRedis = await this.#old.release(keys, value);
-    return Math.max(await inLockd, inRedis);
-  }
-
-  async get(name: string): Promise<string | null> {
-    const [entry, inRedis = null] = await Promise.all([this.#port.get(name), this.#old?.get(name)]);
-    return entry?.value ?? inRedis ?? (entry === null ? null : PLACEHOLDER);
+    const command = ++this.#latestCommand;
+    const known = this.#grants.find(names, value);
+    if (known !== undefined && this.#grants.isGivenUp(known)) {
+      await this.endOfTurn();
+      return false;
+    }
+    const timeoutMs = this.#extender.timeoutOf(known, durationMs);
+    const readAndExtend = async (): Promise<boolean> => {
+      const entries = await Promise.all(names.map((name) => this.#port.get(name, timeoutMs)));
+      // The value of another credential's lock is hidden, but may still be this one.
+      if (entries.some((entry) => entry === null || (entry.value ?? value) !== value)) return false;
+      return await this.#extendGrant(keys, this.#grantOf(names, value, entries as RedisEntry[]), durationMs, command);
+    };
+    try {
+      if (isHeld(known)) return await this.#extendGrant(keys, known, durationMs, command);
+      return await this.#queues.run(names, readAndExtend, timeoutMs);
+    } catch (error) {
+      return await this.#giveUp(names, value, error);
+    }
   }
 
   /**
@@ -131,78 +163,245 @@ export class LockStore {
    * name is free. Rejects with LOCKD_CONFLICT for a lock of the SDK or of another credential.
    */
   async expire(key: string, durationMs: number): Promise<boolean> {
-    const entry = await this.#port.get(key);
-    if (entry === null) return false;
-    if (entry.value === null) {
-      const message = `${JSON.stringify(key)} is not a lock that the Redis adapter took with this credential`;
-      throw new LockdError('LOCKD_CONFLICT', message, { retryable: false, outcome: 'not-applied' });
+    leaseOf(durationMs);
+    const keys: RedisKeys = { keys: [key], database: undefined };
+    const command = ++this.#latestCommand;
+    const own = this.#grants.find(keys.keys, null);
+    if (isHeld(own) && !this.#grants.isGivenUp(own)) {
+      if (durationMs <= 0) return (await this.release(keys, null)) > 0;
+      try {
+        if (await this.#extendGrant(keys, own, durationMs, command)) return true;
+      } catch (error) {
+        return await this.#giveUp(own.names, own.value, error);
+      }
+      // If the lease ran out while this command was pending, the name may belong to the next holder.
+      if (own.leastRestMs <= 0 || this.#old !== undefined) return false;
     }
-    const keys = { keys: [key], database: undefined };
-    if (durationMs <= 0) return (await this.release(keys, entry.value)) > 0;
-    return await this.extend(keys, entry.value, durationMs);
+    return await this.#queues.run(keys.keys, () => this.#readAndExpire(key, durationMs, command));
   }
 
-  /** `PTTL`: resolves with whole milliseconds, with -1 if the lock has no known expiry, or with -2 if the name is free. */
+  async #readAndExpire(key: string, durationMs: number, command: number): Promise<boolean> {
+    const keys: RedisKeys = { keys: [key], database: undefined };
+    const { requestTimeoutMs } = this.#port;
+    const entry = await this.#port.get(key, requestTimeoutMs);
+    if (entry === null) {
+      // An instance that uses only Redis may hold it.
+      const old = this.#old;
+      const value = (await old?.get(key)) ?? null;
+      if (old === undefined || value === null || this.#grants.of(key)?.value === value) return false;
+      if (durationMs <= 0) return (await old.release(keys, value, undefined)) > 0;
+      return (await old.extend(keys, value, durationMs, undefined, requestTimeoutMs)) !== undefined;
+    }
+    if (entry.value === null) {
+      const message = `cannot set the expiry of ${JSON.stringify(key)}: it is not a lock that the Redis adapter acquired with this credential`;
+      throw new LockdError('LOCKD_CONFLICT', message, { retryable: false, outcome: 'not-applied' });
+    }
+    const grant = this.#grantOf(keys.keys, entry.value, [entry]);
+    if (durationMs > 0) return await this.#extendGrant(keys, grant, durationMs, command);
+    this.#refusals.forgetReads(keys.keys);
+    // The read has found the lock, so an earlier lease of this adapter is no limit.
+    return (await this.#releaseBoth(keys, grant.value, undefined, this.#releaseGrant(grant, keys.keys))) > 0;
+  }
+
+  /** Returns the grant that a read has found. */
+  #grantOf(names: readonly string[], value: string, entries: readonly RedisEntry[]): Grant {
+    const { token } = entries[0] as RedisEntry;
+    const isOneGrant = entries.every((entry) => entry.token === token);
+    const known = this.#grants.find(names, value);
+    if (isOneGrant && known?.token === token) return known;
+    const grant = new Grant(names, value, isOneGrant ? token : null, this.#port.stopwatch());
+    // A command on some names of a known lock, or on several known locks, must not replace them.
+    if (isOneGrant && this.#grants.of(names[0] as string)?.token !== token) this.#grants.add(grant);
+    return grant;
+  }
+
+  async #extendGrant(keys: RedisKeys, grant: Grant, durationMs: number, command: number): Promise<boolean> {
+    // A later extend has overtaken this one while it read the lock, and its duration is the one that counts.
+    if (grant.latestExtend > command) return true;
+    grant.latestExtend = command;
+    if (grant.token === null) for (const name of grant.names) this.#grants.of(name)?.mayEndIn(durationMs);
+    if (await this.#extender.extend(keys, grant, durationMs)) return true;
+    // With two stores, the other one may still have the lock.
+    if (this.#old === undefined) this.#grants.forget(grant);
+    else grant.sinceGivenUpMs = this.#port.stopwatch();
+    return false;
+  }
+
+  /** Reports the lock as lost because of `error`. Its holder must not wait for a retry of the library to time out too. */
+  async #giveUp(names: readonly string[], value: string, error: unknown): Promise<false> {
+    if (!(error instanceof LockdError) || error.code === 'LOCKD_INVALID' || error.code === 'LOCKD_CONFLICT')
+      throw error;
+    const known = this.#grants.find(names, value);
+    if (known?.lengthMs === Number.POSITIVE_INFINITY) throw error;
+    const grant = known ?? new Grant(names, value, null, this.#port.stopwatch());
+    grant.sinceGivenUpMs = this.#port.stopwatch();
+    if (names.every((name) => this.#grants.of(name) === undefined)) this.#grants.add(grant);
+    this.#onError(error);
+    await this.endOfTurn();
+    return false;
+  }
+
+  // Release.
+
+  /**
+   * Resolves with the number of names that were released in either store. A `value` of null matches any, but of a lock
+   * that this adapter holds, only that grant is released.
+   */
+  release(keys: RedisKeys, value: string | null): Promise<number> {
+    const names = namesOf(keys);
+    const grant = this.#grants.find(names, value);
+    if (grant !== undefined && this.#grants.isOwn(grant))
+      return this.#releaseBoth(keys, grant.value, grant, this.#releaseGrant(grant, names));
+    return value === null
+      ? this.#delete(names)
+      : this.#releaseBoth(keys, value, undefined, this.#releaseAny(names, value));
+  }
+
+  /** `DEL` of names that may belong to several locks. */
+  async #delete(names: readonly string[]): Promise<number> {
+    const groups = new Map<Grant | undefined, string[]>();
+    for (const name of names) {
+      const known = this.#grants.of(name);
+      const grant = known !== undefined && this.#grants.isOwn(known) ? known : undefined;
+      const group = groups.get(grant);
+      if (group === undefined) groups.set(grant, [name]);
+      else group.push(name);
+    }
+    const counts = [...groups].map(async ([grant, keys]) => {
+      const inLockd = grant === undefined ? this.#releaseAny(keys, null) : this.#releaseGrant(grant, keys);
+      return await this.#releaseBoth({ keys, database: undefined }, grant?.value ?? null, grant, inLockd);
+    });
+    return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0);
+  }
+
+  /** Releases whichever lock matches when the command arrives. So it is never repeated if its outcome is unknown. */
+  #releaseAny(names: readonly string[], value: string | null): Promise<number> {
+    const wasRefused = value !== null && this.#refusals.has(names, value);
+    const release = (): Promise<number> =>
+      this.#port.release(names, value, null).then((count) => {
+        // This adapter may have had a grant after all, if its acquire was still pending.
+        for (const grant of names.map((name) => this.#grants.of(name)))
+          if (grant !== undefined && (value ?? grant.value) === grant.value) this.#grants.forget(grant);
+        return count;
+      });
+    if (!wasRefused && this.#queues.isEmpty(names)) return release();
+    const command = ++this.#latestCommand;
+    const released = this.#queues.run(names, async () => {
+      if (wasRefused && !(await this.#refusals.read(names, command)).some((entry) => entry?.value === value)) return 0;
+      this.#refusals.forgetReads(names);
+      return await release();
+    });
+    this.#port.delayClose?.(released);
+    return released;
+  }
+
+  /** Releases by fencing token, which is safe to repeat, and however late it arrives. lockd refuses part of the names. */
+  #releaseGrant(grant: Grant, names: readonly string[]): Promise<number> {
+    const released = this.#port.release(names, grant.value, grant.token);
+    if (names.length < grant.names.length) return released;
+    grant.isReleasing = true;
+    return released.then(
+      (count) => {
+        this.#grants.forget(grant);
+        return count;
+      },
+      (error: unknown) => this.#releaseAgain(grant, error),
+    );
+  }
+
+  async #releaseAgain(grant: Grant, error: unknown): Promise<number> {
+    grant.isReleasing = false;
+    if (!(error instanceof LockdError && error.retryable)) throw error;
+    const cleanup = this.#releaseInBackground(grant);
+    cleanup.catch(() => {});
+    if (error.code !== 'LOCKD_SESSION_EXPIRED') throw error;
+    await this.#port.within(this.#port.requestTimeoutMs, cleanup, () => error);
+    // Either attempt may have released it.
+    return grant.names.length;
+  }
+
+  #releaseInBackground(grant: Grant): Promise<void> {
+    const { names, value } = grant;
+    // Only a grant with a known token is released as such.
+    const token = grant.token as number;
+    grant.cleanup ??= (this.#port.releaseInBackground?.(names, value, token) ?? this.#port.release(names, value, token))
+      .then(() => this.#grants.forget(grant))
+      .finally(() => {
+        grant.cleanup = undefined;
+      });
+    return grant.cleanup;
+  }
+
+  /** Adds the release in Redis. It comes second, so that the next holder in Redis finds the names free in lockd. */
+  #releaseBoth(
+    keys: RedisKeys,
+    value: string | null,
+    grant: Grant | undefined,
+    inLockd: Promise<number>,
+  ): Promise<number> {
+    const old = this.#old;
+    if (old === undefined) return inLockd;
+    const waitMs = Math.max(0, Math.min(LOCKD_FIRST_MS, (grant?.inRedis?.restMs ?? Number.POSITIVE_INFINITY) / 2));
+    const isRefused = this.#port.within(waitMs, inLockd, () => new Error('timeout')).then(() => false, isFinalRefusal);
+    const inRedis = isRefused.then((isSkipped) => (isSkipped ? 0 : old.release(keys, value, grant?.inRedis)));
+    this.#queues.add(namesOf(keys), isRefused);
+    return Promise.allSettled([inLockd, inRedis]).then(async () => Math.max(await inRedis, await inLockd));
+  }
+
+  // Read.
+
+  async get(key: string): Promise<string | null> {
+    const [entry, inRedis = null] = await this.#read(key, () =>
+      Promise.all([this.#port.get(key), this.#old?.get(key)]),
+    );
+    return entry?.value ?? inRedis ?? (entry === null ? null : PLACEHOLDER);
+  }
+
+  /**
+   * `PTTL`: resolves with whole milliseconds, with -1 if the lock has no expiry, or with -2 if the name is free. The
+   * result is a lower bound for a lock of this adapter, and an upper bound for others.
+   */
   async ttl(key: string): Promise<number> {
-    const value = await this.get(key);
-    if (value === null) return -2;
-    const lease = this.#leases.get(idOf([key], value));
-    return lease === undefined || lease.durationMs === 0
-      ? -1
-      : Math.max(0, Math.floor(lease.durationMs - lease.ageMs()));
+    const [entry, inRedis] = await this.#read(key, () => Promise.all([this.#port.get(key), this.#old?.ttl(key)]));
+    const inLockd = entry === null ? undefined : await this.#longestRestMs(key);
+    const rests = [inLockd, inRedis].filter((restMs) => restMs !== undefined);
+    if (rests.length === 0) return NO_KEY;
+    const grant = this.#grants.of(key);
+    const isOwn = grant !== undefined && grant.lengthMs > 0 && grant.token === entry?.token;
+    const isInBoth = rests.length === (this.#old === undefined ? 1 : 2);
+    const restMs = isOwn ? Math.min(grant.leastRestMs, ...rests, ...(isInBoth ? [] : [0])) : Math.max(...rests);
+    return restMs === Number.POSITIVE_INFINITY ? NO_EXPIRY : Math.max(0, Math.floor(restMs));
+  }
+
+  async #longestRestMs(key: string): Promise<number | undefined> {
+    return this.#port.longestRestMs === undefined ? Number.POSITIVE_INFINITY : await this.#port.longestRestMs(key);
   }
 
   async tokenOf(name: string, value: string): Promise<number | undefined> {
-    const entry = await this.#port.get(name);
+    const entry = await this.#read(name, () => this.#port.get(name));
     return entry?.value === value ? entry.token : undefined;
   }
 
-  async #extendBoth(
-    keys: RedisKeys,
-    value: string,
-    token: number | null,
-    durationMs: number,
-    timeoutMs: number,
-  ): Promise<boolean> {
-    const [inLockd, inRedis = true] = await Promise.all([
-      this.#port.extend(namesOf(keys), value, token, leaseOf(durationMs), timeoutMs),
-      this.#old?.extend(keys, value, durationMs, timeoutMs),
-    ]);
-    return inLockd && inRedis;
-  }
-
-  #timeoutOf(lease: Lease | undefined): number {
-    const { requestTimeoutMs } = this.#port;
-    if (lease === undefined || lease.durationMs === 0) return requestTimeoutMs;
-    const restMs = lease.durationMs - lease.ageMs();
-    if (restMs <= 0) return Math.min(LATE_EXTEND_MS, requestTimeoutMs);
-    return restMs - Math.min(MARGIN_MS, lease.durationMs / 20, restMs / 2);
-  }
-
-  #remember(id: string, lease: Lease): void {
-    this.#leases.set(id, lease);
-    if (this.#leases.size < this.#pruneAtSize) return;
-    for (const [each, known] of this.#leases) if (this.#isStale(known)) this.#leases.delete(each);
-    this.#pruneAtSize = Math.max(FEW_LEASES, 2 * this.#leases.size);
-  }
-
-  #isStale({ ageMs, durationMs }: Lease): boolean {
-    return ageMs() > durationMs + this.#port.requestTimeoutMs;
+  /** Begins `read` after the earlier commands on the name. Later ones do not wait for its response. */
+  async #read<Value>(name: string, read: () => Promise<Value>): Promise<Value> {
+    if (this.#queues.isEmpty([name])) return await read();
+    const { response } = await this.#queues.run([name], () => Promise.resolve({ response: read() }));
+    return await response;
   }
 }
 
-/** Databases other than 0 have names of their own. */
+/** Whether this adapter holds the grant, as far as it knows. */
+function isHeld(grant: Grant | undefined): grant is Grant {
+  return grant !== undefined && grant.restMs > 0 && !grant.isReleasing;
+}
+
+/** Whether lockd has refused a release, so that it must not happen in Redis either. */
+function isFinalRefusal(error: unknown): boolean {
+  return error instanceof LockdError && error.code === 'LOCKD_CONFLICT';
+}
+
+/** Returns the distinct names in lockd. Databases other than 0 have names of their own. */
 function namesOf({ keys, database = 0 }: RedisKeys): readonly string[] {
-  return database === 0 ? keys : keys.map((key) => `db${database}:${key}`);
-}
-
-function idOf(names: readonly string[], value: string): string {
-  return JSON.stringify([value, [...new Set(names)].sort()]);
-}
-
-/** The leader adds a sixth to each lease, and a Redis key must expire on time. */
-function leaseOf(durationMs: number): number {
-  if (durationMs > LIMITS.maxDurationMs)
-    throw invalid(`a lock lasts at most ${LIMITS.maxDurationMs} ms (7 days), not ${durationMs}`);
-  return Math.max(LIMITS.minKeyedLeaseMs, Math.ceil((durationMs * 6) / 7));
+  const distinct = keys.length === 1 ? keys : [...new Set(keys)];
+  return database === 0 ? distinct : distinct.map((key) => `db${database}:${key}`);
 }

@@ -1,5 +1,5 @@
-import type { RedisPort } from '../api/redis-port.ts';
 import { LockdError } from '../errors/errors.ts';
+import type { Port } from './port.ts';
 
 /** Runs a script in Redis. It sends the command before it returns, and never throws. */
 export type Evaluate = (lua: string, keys: readonly string[], args: readonly string[]) => Promise<unknown>;
@@ -10,20 +10,32 @@ export interface RedisKeys {
   readonly database: number | undefined;
 }
 
-// ARGV has the database, the value and the duration. An empty database or duration is absent.
+// ARGV has the database, the value, and then the arguments of each script. An empty or missing argument is absent.
 const SELECT = `if ARGV[1] ~= '' then redis.pcall('select', ARGV[1]) end`;
+// `now` is 1 if the server does not allow TIME. Before Redis 5, writes after TIME need `replicate_commands`.
+const NOW = `local now = 1
+    if redis.replicate_commands then redis.replicate_commands() end
+    local time = redis.pcall('time')
+    if time[1] then now = time[1] * 1000 + math.floor(time[2] / 1000) end`;
+/** Redis has no fencing tokens. But before a lease ends, its value cannot belong to another holder. */
+const unlessAfter = (end: string): string => `if ${end} and now >= tonumber(${end}) then return 0 end`;
 const SCRIPTS = {
   acquire: `${SELECT}
+    ${NOW}
     if redis.call('exists', unpack(KEYS)) > 0 then return 0 end
     for _, key in ipairs(KEYS) do
       if ARGV[3] == '' then redis.call('set', key, ARGV[2]) else redis.call('set', key, ARGV[2], 'px', ARGV[3]) end
     end
-    return 1`,
+    return now`,
   extend: `${SELECT}
+    ${NOW}
+    ${unlessAfter('ARGV[4]')}
     for _, key in ipairs(KEYS) do if redis.call('get', key) ~= ARGV[2] then return 0 end end
     for _, key in ipairs(KEYS) do redis.call('pexpire', key, ARGV[3]) end
-    return 1`,
+    return now`,
   release: `${SELECT}
+    ${NOW}
+    ${unlessAfter('ARGV[3]')}
     local released = 0
     for _, key in ipairs(KEYS) do
       if redis.call('get', key) == ARGV[2] then released = released + redis.call('del', key) end
@@ -31,41 +43,105 @@ const SCRIPTS = {
     return released`,
   delete: `return redis.call('del', unpack(KEYS))`,
   get: `return redis.call('get', KEYS[1])`,
+  ttl: `return redis.call('pttl', KEYS[1])`,
 };
 
-/** The Redis that a migration still locks in. Every call settles within its timeout. */
+/** A lease that Redis has acknowledged. Until it ends, the key and value mean this lock, even if the value is a constant. */
+export class RedisLease {
+  /** On the clock of Redis. Undefined without expiry, or if Redis did not report its time. */
+  readonly end: number | undefined;
+  readonly #ageMs: () => number;
+  #durationMs: number;
+
+  /** `start` is the response of a script. */
+  constructor(start: number, ageMs: () => number, durationMs: number | null) {
+    this.end = start === 1 || durationMs === null ? undefined : start + durationMs;
+    this.#ageMs = ageMs;
+    this.#durationMs = durationMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** A lower bound. */
+  get restMs(): number {
+    return this.#durationMs - this.#ageMs();
+  }
+
+  mayEndIn(durationMs: number): void {
+    this.#durationMs = Math.min(this.#durationMs, this.#ageMs() + durationMs);
+  }
+}
+
+/**
+ * The Redis that a migration still locks in. Every call settles within its timeout. A command with the argument `during`
+ * has no effect if it arrives after the end of that lease.
+ */
 export class OldRedis {
   readonly #evaluate: Evaluate;
-  readonly #port: RedisPort;
+  readonly #port: Port;
 
-  constructor(evaluate: Evaluate, port: RedisPort) {
+  constructor(evaluate: Evaluate, port: Port) {
     this.#evaluate = evaluate;
     this.#port = port;
   }
 
-  /** Calls `onLateGrant` if the lock is granted after the timeout, as when ioredis reconnects and sends its queue. */
-  async acquire(keys: RedisKeys, value: string, durationMs: number | null, onLateGrant: () => void): Promise<boolean> {
-    const isGranted = this.#send('acquire', keys, [value, durationMs ?? '']).then((result) => Number(result) === 1);
+  /**
+   * Resolves with undefined if a key is taken. Calls `onLateGrant` if the lock is granted after the timeout, as when
+   * ioredis reconnects and sends its queue.
+   */
+  async acquire(
+    keys: RedisKeys,
+    value: string,
+    durationMs: number | null,
+    onLateGrant: (lease: RedisLease) => void,
+  ): Promise<RedisLease | undefined> {
+    const granted = this.#lease('acquire', keys, value, durationMs, undefined);
     try {
-      return await this.#bounded(isGranted);
+      return await this.#bounded(granted);
     } catch (error) {
-      isGranted.then((isLate) => isLate && onLateGrant()).catch(() => {});
+      granted.then((lease) => lease !== undefined && onLateGrant(lease)).catch(() => {});
       throw error;
     }
   }
 
-  async extend(keys: RedisKeys, value: string, durationMs: number, timeoutMs: number): Promise<boolean> {
-    return Number(await this.#bounded(this.#send('extend', keys, [value, durationMs]), timeoutMs)) === 1;
+  /** Resolves with undefined if the value does not hold all keys. */
+  extend(
+    keys: RedisKeys,
+    value: string,
+    durationMs: number,
+    during: RedisLease | undefined,
+    timeoutMs: number,
+  ): Promise<RedisLease | undefined> {
+    return this.#bounded(this.#lease('extend', keys, value, durationMs, during), timeoutMs);
   }
 
   /** Resolves with the number of keys that were deleted. A `value` of null matches any. */
-  async release(keys: RedisKeys, value: string | null): Promise<number> {
-    const response = value === null ? this.#send('delete', keys, []) : this.#send('release', keys, [value]);
+  async release(keys: RedisKeys, value: string | null, during: RedisLease | undefined): Promise<number> {
+    if (during !== undefined && during.restMs <= 0) return 0;
+    const response =
+      value === null ? this.#send('delete', keys, []) : this.#send('release', keys, [value, ...endOf(during)]);
     return Number(await this.#bounded(response));
+  }
+
+  /** Resolves with the milliseconds until the key expires, which may be infinite, or with undefined if there is no key. */
+  async ttl(key: string): Promise<number | undefined> {
+    const ttl = Number(await this.#bounded(this.#send('ttl', { keys: [key], database: undefined }, [])));
+    if (ttl === -1) return Number.POSITIVE_INFINITY;
+    return ttl >= 0 ? ttl : undefined;
   }
 
   async get(key: string): Promise<string | null> {
     return (await this.#bounded(this.#send('get', { keys: [key], database: undefined }, []))) as string | null;
+  }
+
+  async #lease(
+    script: 'acquire' | 'extend',
+    keys: RedisKeys,
+    value: string,
+    durationMs: number | null,
+    during: RedisLease | undefined,
+  ): Promise<RedisLease | undefined> {
+    const ageMs = this.#port.stopwatch();
+    const start = Number(await this.#send(script, keys, [value, durationMs ?? '', ...endOf(during)]));
+    return start >= 1 ? new RedisLease(start, ageMs, durationMs) : undefined;
   }
 
   #send(
@@ -82,6 +158,10 @@ export class OldRedis {
   #bounded<Value>(response: Promise<Value>, timeoutMs: number = this.#port.requestTimeoutMs): Promise<Value> {
     return this.#port.within(timeoutMs, response, () => failure(`did not respond within ${Math.ceil(timeoutMs)} ms`));
   }
+}
+
+function endOf(lease: RedisLease | undefined): readonly number[] {
+  return lease?.end === undefined ? [] : [lease.end];
 }
 
 function failure(what: string, cause?: unknown): LockdError {

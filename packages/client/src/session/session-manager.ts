@@ -42,6 +42,10 @@ const RETRY_MAX_MS = 1000;
 const RETRY_RESET_MS = 5000;
 /** Old sessions that are still being ended; beyond that the oldest is left to its deadline. */
 const MAX_CLOSING = 16;
+/** The cluster is asked at most this often whether a lost session has ended. */
+const PROBE_MS = 500;
+/** Unanswered probes beyond this are forgotten. */
+const MAX_PROBES = 64;
 
 /**
  * Opens, attaches, renews and closes a client's sessions. It has one current session, plus lost ones that may still be
@@ -54,6 +58,8 @@ export class SessionManager {
   #current: Session;
   /** Lost sessions that the server may not know to be over. */
   #closing: Session[] = [];
+  /** The sessions that `confirmEnd` has asked about on this connection, by request ID. */
+  readonly #probes = new Map<number, Session>();
   #isSuspect = false;
   /** Resolves when the current session has released everything that it can. */
   #allReleased: Deferred<void> | undefined;
@@ -188,6 +194,7 @@ export class SessionManager {
   }
 
   unlinked(now: Instant): void {
+    this.#probes.clear();
     for (const session of this.all()) session.detached();
     if (!this.#isBound) return;
     // The server releases everything as soon as it notices.
@@ -335,6 +342,9 @@ export class SessionManager {
 
   /** The server has refused to open or attach a session. */
   requestRefused(requestId: number, refusal: Refusal, now: Instant): void {
+    const probed = this.#probes.get(requestId);
+    this.#probes.delete(requestId);
+    if (probed !== undefined && refusal.code === 'LOCKD_SESSION_EXPIRED') probed.isEndConfirmed = true;
     for (const session of this.all()) {
       if (session.attachSentMs === undefined || session.attachId !== requestId) continue;
       if (session.id === 0) this.#openRefused(session, refusal, now);
@@ -426,6 +436,25 @@ export class SessionManager {
     this.#carryOver(unsent);
     if (lost.isAnnounced) this.#host.events.emit('lost', { session: lost.id, reason });
     if (this.#isLinked) this.#sendOpen(this.#current, now);
+  }
+
+  /**
+   * Returns whether the cluster has confirmed the end of the session, after which none of its operations can be applied.
+   * If not, asks the cluster, so call it again later. The client gives up a session before the cluster does.
+   */
+  confirmEnd(session: Session, now: Instant): boolean {
+    if (session.isEndConfirmed) return true;
+    // A probe would replace the attachment through which the session is being closed.
+    const mayProbe = session.isOver && this.#isLinked && !this.#closing.includes(session);
+    if (mayProbe && now.monotonicMs - session.probedMs >= PROBE_MS) {
+      session.probedMs = now.monotonicMs;
+      if (this.#probes.size >= MAX_PROBES) this.#probes.clear();
+      const id = this.#host.nextId();
+      this.#probes.set(id, session);
+      // An attach under the first epoch is always refused, so it neither renews the session nor skips a lock delay.
+      this.#host.send(['attach', id, session.id, session.nonce, 1]);
+    }
+    return false;
   }
 
   /** Gives up all locks, as after a loss, and opens another session. */

@@ -52,6 +52,10 @@ export class Session {
   endReason: LossReason | undefined;
   /** Whether the server ended the session at a time when this client could still rely on it. */
   isEndedByService = false;
+  /** Whether the cluster has responded that the session does not exist. See `SessionManager.confirmEnd`. */
+  isEndConfirmed = false;
+  /** When the cluster was last asked that. */
+  probedMs: number = Number.NEGATIVE_INFINITY;
   /** The session's own `close`, the one operation that is sent after its end. */
   closing: Operation | undefined;
   /** Set if an operator is ending the session: the lost locks that the program has not released yet. */

@@ -1,0 +1,62 @@
+import { noQuorumError, overloadedError } from '../errors/errors.ts';
+import type { Port } from './port.ts';
+
+/**
+ * Keeps the commands on a name in the order of their calls, as a Redis connection does. The client orders single
+ * requests, so only commands with several steps begin a queue: those that read first, or that use both stores.
+ */
+export class NameQueues {
+  readonly #port: Port;
+  /** Resolves when the latest command on the name has settled. */
+  readonly #tails = new Map<string, Promise<unknown>>();
+  #waitingCount = 0;
+
+  constructor(port: Port) {
+    this.#port = port;
+  }
+
+  isEmpty(names: readonly string[]): boolean {
+    return this.#tails.size === 0 || !names.some((name) => this.#tails.has(name));
+  }
+
+  /** Runs `command` after the earlier ones, or rejects if they take longer than `timeoutMs`. */
+  run<Value>(
+    names: readonly string[],
+    command: () => Promise<Value>,
+    timeoutMs: number = this.#port.requestTimeoutMs,
+  ): Promise<Value> {
+    const result = this.isEmpty(names) ? command() : this.#waitForTurn(names, timeoutMs).then(command);
+    this.#setTail(names, result);
+    return result;
+  }
+
+  /** Makes later commands wait for `work` too, which has begun out of turn. */
+  add(names: readonly string[], work: Promise<unknown>): void {
+    this.#setTail(names, Promise.all([work, this.#earlier(names)]));
+  }
+
+  #earlier(names: readonly string[]): Promise<unknown> {
+    return Promise.all(names.flatMap((name) => this.#tails.get(name) ?? []));
+  }
+
+  async #waitForTurn(names: readonly string[], timeoutMs: number): Promise<void> {
+    if (this.#waitingCount >= (this.#port.maxPending ?? Number.POSITIVE_INFINITY))
+      throw overloadedError(`${this.#waitingCount} Redis commands wait for earlier ones: raise \`maxPending\``);
+    this.#waitingCount++;
+    try {
+      await this.#port.within(timeoutMs, this.#earlier(names), () =>
+        noQuorumError(`an earlier command on this lock had no response within ${timeoutMs} ms`, 'not-applied'),
+      );
+    } finally {
+      this.#waitingCount--;
+    }
+  }
+
+  #setTail(names: readonly string[], work: Promise<unknown>): void {
+    const remove = (): void => {
+      for (const name of names) if (this.#tails.get(name) === tail) this.#tails.delete(name);
+    };
+    const tail = work.then(remove, remove);
+    for (const name of names) this.#tails.set(name, tail);
+  }
+}

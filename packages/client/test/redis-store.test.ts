@@ -1,0 +1,592 @@
+import { createHash } from 'node:crypto';
+import { promiseHooks } from 'node:v8';
+import type { ConnectOptions, LockClient } from '@lockd/client';
+import { describe, expect, test } from 'vitest';
+import { REDIS_PORT, type RedisPort } from '../src/api/redis-port.ts';
+import { Grant, Grants } from '../src/redis/grants.ts';
+import { LockStore } from '../src/redis/lock-store.ts';
+import { OldRedis, type RedisKeys } from '../src/redis/old-redis.ts';
+import type { Port } from '../src/redis/port.ts';
+import { Refusals } from '../src/redis/refusals.ts';
+import { STALL_MS } from '../src/session/session-manager.ts';
+import { ScriptedCluster } from './support/scripted-cluster.ts';
+import { connecting, outcome, soon } from './support/setup.ts';
+import { fixedRandom, World } from './support/world.ts';
+
+const keysOf = (...keys: string[]): RedisKeys => ({ keys, database: undefined });
+const JOB = keysOf('job');
+/** Every holder has the same value, so only the fencing token tells their locks apart. */
+const VALUE = '1';
+const portOf = (client: LockClient): RedisPort => (client as unknown as Record<symbol, RedisPort>)[REDIS_PORT]!;
+
+async function open(options: Partial<ConnectOptions> = {}, accessText?: string) {
+  const world = new World();
+  const cluster = new ScriptedCluster(world);
+  if (accessText !== undefined) {
+    cluster.accessText = accessText;
+    cluster.restore([]);
+  }
+  const client = await connecting(world, cluster, options);
+  const rivalClient = await connecting(world, cluster, {
+    random: fixedRandom(2),
+    ...(accessText !== undefined && { credentials: 'rival' }),
+  });
+  const errors: unknown[] = [];
+  const storeOf = (port: Port, old?: OldRedis) => new LockStore(port, old, (error) => errors.push(error));
+  return {
+    world,
+    cluster,
+    client,
+    rivalClient,
+    errors,
+    storeOf,
+    store: storeOf(portOf(client)),
+    rival: storeOf(portOf(rivalClient)),
+    now: <Value>(promise: Promise<Value>): Promise<Value> => {
+      promise.catch(() => {});
+      return soon(world, promise);
+    },
+    writeCount: () =>
+      (['redis-acquire', 'redis-extend', 'redis-release', 'redis-delete'] as const).flatMap((type) =>
+        cluster.sent(type),
+      ).length,
+    /** Holds back the requests of these types. The returned function ends that, and delivers them. */
+    delay: (...types: string[]): (() => void) => {
+      const delayed: (() => void)[] = [];
+      cluster.intercept = (connection, message) =>
+        types.includes(message[0]) && delayed.push(() => connection.pass(message)) > 0;
+      return () => {
+        cluster.intercept = undefined;
+        for (const deliver of delayed) deliver();
+        cluster.turn();
+      };
+    },
+    outage: async (ms: number): Promise<void> => {
+      cluster.isDeaf = true;
+      await world.advance(ms);
+      cluster.isDeaf = false;
+      // Requests were lost, and are repeated only after a stall.
+      await world.advance(STALL_MS + 1000);
+    },
+  };
+}
+
+/** A Redis that records its commands, and answers them unless it is stalled. */
+function recordedRedis(client: LockClient) {
+  const redis = {
+    isStalled: false,
+    reply: 1,
+    releases: [] as (readonly string[])[],
+    old: new OldRedis((lua, _keys, args) => {
+      if (lua.includes("'del'")) redis.releases.push(args);
+      return redis.isStalled ? new Promise(() => {}) : Promise.resolve(redis.reply);
+    }, portOf(client)),
+  };
+  return redis;
+}
+
+describe('release', () => {
+  test.each([
+    ['DEL', JOB, null],
+    ['DEL of several keys', keysOf('free', 'job'), null],
+    ['a release by value', JOB, VALUE],
+  ])('a late %s of an own lock does not release the next holder', async (_name, keys, value) => {
+    const { world, store, rival, now, delay } = await open();
+    await now(store.acquire(JOB, VALUE, 1000));
+    const deliver = delay('redis-release', 'redis-delete');
+    const released = outcome(store.release(keys, value));
+    await world.advance(1500);
+    expect(await now(rival.acquire(JOB, VALUE, 60_000))).toBe(true);
+    deliver();
+    expect([await now(rival.get('job')), released.value]).toEqual([VALUE, 0]);
+  });
+
+  test('DEL counts own and other locks, and refuses part of an own lock', async () => {
+    const { store, rival, now } = await open();
+    await now(Promise.all([store.acquire(keysOf('a', 'b'), 'x', 9000), rival.acquire(keysOf('c'), 'y', null)]));
+    await expect(now(store.release(keysOf('a'), null))).rejects.toMatchObject({ code: 'LOCKD_CONFLICT' });
+    expect(await now(store.release(keysOf('c', 'b', 'a', 'a', 'free'), null))).toBe(3);
+  });
+
+  test('DEL deletes any lock once the own one has expired or was deleted', async () => {
+    const { world, store, rival, now } = await open();
+    await now(
+      Promise.all([store.acquire(keysOf('a'), VALUE, 1000), store.acquire(JOB, VALUE, null), store.release(JOB, null)]),
+    );
+    await world.advance(1100);
+    await now(Promise.all([rival.acquire(keysOf('a'), VALUE, null), rival.acquire(JOB, VALUE, null)]));
+    expect(await now(store.release(keysOf('a', 'job'), null))).toBe(2);
+  });
+
+  test('an own release that times out continues in the next session, even for a lock without expiry', async () => {
+    const { cluster, store, now, outage } = await open();
+    await now(store.acquire(JOB, VALUE, null));
+    const released = outcome(store.release(JOB, null));
+    await outage(20_000);
+    expect([released.error, cluster.holder('job')]).toMatchObject([{ code: 'LOCKD_NO_QUORUM' }, undefined]);
+  });
+
+  test('an own release whose response is lost with the session succeeds', async () => {
+    const { world, cluster, store, now } = await open();
+    await now(store.acquire(JOB, VALUE, 300_000));
+    cluster.isMute = true;
+    const released = outcome(store.release(JOB, VALUE));
+    await world.settle();
+    cluster.isMute = false;
+    world.clock.freeze(20_000);
+    await world.advance(1000);
+    expect([released.value, cluster.sent('redis-release').length]).toEqual([1, 2]);
+  });
+
+  test.each<[string, (store: LockStore) => Promise<unknown>]>([
+    ['acquire', (store) => store.acquire(keysOf('free'), VALUE, null)],
+    ['DEL of another lock', (store) => store.release(JOB, null)],
+    ['release of another lock by value', (store) => store.release(JOB, VALUE)],
+  ])('an uncertain %s rejects, and is neither repeated nor undone', async (_name, command) => {
+    const { world, store, rival, now, delay, writeCount } = await open();
+    await now(rival.acquire(JOB, VALUE, null));
+    delay('redis-acquire', 'redis-release', 'redis-delete');
+    const result = outcome(command(store));
+    await world.settle();
+    world.clock.freeze(20_000);
+    await world.advance(20_000);
+    expect([result.error, writeCount()]).toMatchObject([{ outcome: 'unknown' }, 2]);
+  });
+
+  test('close() waits for a release that is queued behind a poll', async () => {
+    const { cluster, client, store, rival, now } = await open();
+    await now(rival.acquire(JOB, 'theirs', null));
+    await now(store.acquire(JOB, 'mine', null));
+    const poll = outcome(store.acquire(JOB, 'mine', null));
+    expect(await now(Promise.all([store.release(JOB, 'theirs'), client.close()]))).toEqual([1, undefined]);
+    expect([poll.error, cluster.holder('job')]).toMatchObject([{ code: 'LOCKD_CLOSED' }, undefined]);
+  });
+});
+
+describe('with `also`', () => {
+  test.each([
+    ['DEL', null],
+    ['a release', VALUE],
+  ])('%s reaches Redis after 50 ms, by value, if lockd stalls', async (_name, value) => {
+    const { world, cluster, client, storeOf, now } = await open();
+    const redis = recordedRedis(client);
+    const store = storeOf(portOf(client), redis.old);
+    redis.reply = 5000;
+    await now(store.acquire(JOB, VALUE, 3000));
+    cluster.isDeaf = true;
+    outcome(store.release(JOB, value));
+    await world.advance(49);
+    expect(redis.releases).toEqual([]);
+    await world.advance(1);
+    expect(redis.releases).toEqual([['', VALUE, '8000']]);
+  });
+
+  test('DEL of another lock reaches Redis after 50 ms, even behind an acquire that stalls', async () => {
+    const { world, cluster, client, storeOf } = await open();
+    const redis = recordedRedis(client);
+    const store = storeOf(portOf(client), redis.old);
+    cluster.isDeaf = true;
+    outcome(store.acquire(JOB, VALUE, 3000));
+    outcome(store.release(JOB, null));
+    await world.advance(50);
+    expect(redis.releases).toHaveLength(1);
+  });
+
+  test('a release is not sent to Redis if the event loop was blocked until the lease had ended', async () => {
+    const { world, cluster, client, storeOf, now } = await open();
+    const redis = recordedRedis(client);
+    const store = storeOf(portOf(client), redis.old);
+    await now(store.acquire(JOB, VALUE, 3000));
+    cluster.isDeaf = true;
+    outcome(store.release(JOB, null));
+    await world.settle();
+    world.clock.freeze(3000);
+    await world.advance(100);
+    expect(redis.releases).toEqual([]);
+  });
+
+  test('an extend reports a loss in Redis at once while lockd stalls', async () => {
+    const { cluster, client, storeOf, now } = await open();
+    const redis = recordedRedis(client);
+    const store = storeOf(portOf(client), redis.old);
+    await now(store.acquire(JOB, VALUE, 60_000));
+    [cluster.isDeaf, redis.reply] = [true, 0];
+    expect(await now(store.extend(JOB, VALUE, 60_000))).toBe(false);
+  });
+
+  test('an extend gives up shortly before the lease ends while Redis stalls', async () => {
+    const { world, client, storeOf, now } = await open();
+    const redis = recordedRedis(client);
+    const store = storeOf(portOf(client), redis.old);
+    await now(store.acquire(JOB, VALUE, 30_000));
+    redis.isStalled = true;
+    const extended = outcome(store.extend(JOB, VALUE, 30_000));
+    await world.advance(29_700);
+    expect(extended.state).toBe('pending');
+    await world.advance(250);
+    expect(extended.value).toBe(false);
+  });
+});
+
+describe('extend', () => {
+  test.each<[string, Partial<ConnectOptions>, boolean]>([
+    ['a plain session', {}, false],
+    ['a session that ends with its connection', { onDisconnect: 'release' }, false],
+    ['a session that is left to expire for a lock delay', {}, true],
+  ])('outlasts the loss of %s', async (_name, options, hasDelay) => {
+    const { world, client, store, errors, now, outage } = await open(options);
+    if (hasDelay) await now(client.acquire('other', { lockDelay: '5s' }));
+    await now(store.acquire(keysOf('a', 'b'), VALUE, 120_000));
+    const { session } = client;
+    const extended = outcome(store.extend(keysOf('b', 'a'), VALUE, 600_000));
+    await outage(20_000);
+    await world.advance(110_000);
+    expect([extended.value, errors, await now(store.get('a'))]).toEqual([true, [], VALUE]);
+    expect(client.session).not.toBe(session);
+  });
+
+  test('returns false only shortly before the lease ends, however many sessions are lost', async () => {
+    const { world, cluster, store, now } = await open();
+    await now(store.acquire(JOB, VALUE, 60_000));
+    cluster.isDeaf = true;
+    const extended = outcome(store.extend(JOB, VALUE, 60_000));
+    await world.advance(59_700);
+    expect(extended.state).toBe('pending');
+    await world.advance(250);
+    expect(extended.value).toBe(false);
+  });
+
+  test('is repeated with its token, and only after the cluster has confirmed the end of the old session', async () => {
+    const { world, cluster, store, now, delay } = await open({ sessionTtl: '60s' });
+    await now(store.acquire(JOB, VALUE, 600_000));
+    const deliver = delay('redis-extend', 'close');
+    const extended = outcome(store.extend(JOB, VALUE, 600_000));
+    await world.settle();
+    world.clock.freeze(61_000);
+    await world.advance(3000);
+    expect([extended.state, cluster.sent('redis-extend').length]).toEqual(['pending', 1]);
+    deliver();
+    await world.advance(1000);
+    const { token } = cluster.holder('job')!;
+    expect([extended.value, cluster.sent('redis-extend').map((message) => message[6])]).toEqual([true, [token, token]]);
+  });
+
+  test('a late one does not shorten the lease of a later one', async () => {
+    const { world, cluster, store, now } = await open({ sessionTtl: '60s' });
+    await now(store.acquire(JOB, VALUE, 600_000));
+    const late: (() => void)[] = [];
+    const oldSession = cluster.sent('redis-acquire')[0]![1];
+    cluster.intercept = (connection, message) =>
+      message[1] === oldSession && late.push(() => connection.pass(message)) > 0;
+    const short = outcome(store.extend(JOB, VALUE, 5000));
+    await world.settle();
+    world.clock.freeze(61_000);
+    const long = outcome(store.extend(JOB, VALUE, 600_000));
+    await world.advance(2000);
+    cluster.intercept = undefined;
+    for (const deliver of late) deliver();
+    cluster.turn();
+    await world.advance(20_000);
+    expect([short.value, long.value, await now(store.get('job'))]).toEqual([true, true, VALUE]);
+  });
+
+  test('a late one does not shorten the lock of the next holder', async () => {
+    const { world, store, rival, now, delay } = await open();
+    await now(store.acquire(JOB, VALUE, 1000));
+    const deliver = delay('redis-extend');
+    outcome(store.extend(JOB, VALUE, 1000));
+    await world.advance(1500);
+    await now(rival.acquire(JOB, VALUE, 60_000));
+    deliver();
+    await world.advance(3000);
+    expect(await now(rival.get('job'))).toBe(VALUE);
+  });
+
+  test('outlasts a failover with its request in flight', async () => {
+    const { world, cluster, store, now } = await open();
+    await now(store.acquire(JOB, VALUE, 8000));
+    cluster.isMute = true;
+    const extended = outcome(store.extend(JOB, VALUE, 60_000));
+    await world.settle();
+    cluster.kill(cluster.endpoints[0]!);
+    cluster.isMute = false;
+    cluster.elect(cluster.endpoints[1]);
+    await world.advance(20_000);
+    expect([extended.value, await now(store.get('job'))]).toEqual([true, VALUE]);
+  });
+
+  test('of a lock that was handed over reads its token first, and then keeps trying too', async () => {
+    const { store, rival, now, outage } = await open();
+    await now(rival.acquire(JOB, VALUE, 5000));
+    expect(await now(Promise.all([store.extend(JOB, 'wrong', 1000), store.extend(JOB, VALUE, 60_000)]))).toEqual([
+      false,
+      true,
+    ]);
+    const extended = outcome(store.extend(JOB, VALUE, 60_000));
+    await outage(20_000);
+    expect(extended.value).toBe(true);
+  });
+
+  test('of a lock without expiry rejects in an outage, because the lock is not lost', async () => {
+    const { store, now, outage } = await open();
+    await now(store.acquire(JOB, VALUE, null));
+    const extended = outcome(store.expire('job', 5000));
+    await outage(12_000);
+    expect(extended.error).toMatchObject({ code: 'LOCKD_NO_QUORUM' });
+  });
+
+  test('ends with close()', async () => {
+    const { world, cluster, client, store, now } = await open();
+    await now(store.acquire(JOB, VALUE, 600_000));
+    cluster.isDeaf = true;
+    const extended = outcome(store.extend(JOB, VALUE, 600_000));
+    await world.advance(20_000);
+    void client.close();
+    await world.advance(10_000);
+    expect(extended.value).toBe(false);
+  });
+
+  test('yields to the event loop before it repeats that a lock is lost', async () => {
+    const { world, client, store, now } = await open();
+    await now(store.acquire(JOB, VALUE, 60_000));
+    await now(client.close());
+    for (const _attempt of ['first', 'retry']) {
+      const extended = outcome(store.extend(JOB, VALUE, 60_000));
+      // The virtual turn does not end meanwhile.
+      await new Promise((resolve) => setImmediate(resolve));
+      expect(extended.state).toBe('pending');
+      await world.settle();
+      expect(extended.value).toBe(false);
+    }
+  });
+});
+
+describe('EXPIRE and TTL', () => {
+  test('EXPIRE gives a lock of any adapter an expiry, or releases it', async () => {
+    const { world, store, rival, now } = await open();
+    await now(Promise.all(['own', 'gone'].map((key) => store.acquire(keysOf(key), VALUE, null))));
+    await now(rival.acquire(JOB, VALUE, null));
+    const expires = [
+      store.expire('own', 2000),
+      store.expire('job', 2000),
+      store.expire('free', 2000),
+      store.expire('gone', 0),
+    ];
+    expect(await now(Promise.all(expires))).toEqual([true, true, false, true]);
+    const values = () => now(Promise.all(['own', 'job', 'gone'].map((key) => store.get(key))));
+    await world.advance(1900);
+    expect(await values()).toEqual([VALUE, VALUE, null]);
+    await world.advance(200);
+    expect(await values()).toEqual([null, null, null]);
+  });
+
+  test.each([1000, 0])('EXPIRE %i changes only the grant that it has read', async (durationMs) => {
+    const { world, store, rival, now, delay } = await open();
+    await now(rival.acquire(JOB, VALUE, 1000));
+    const deliver = delay('redis-extend', 'redis-release');
+    const expired = outcome(store.expire('job', durationMs));
+    await world.advance(1500);
+    await now(rival.acquire(JOB, VALUE, 60_000));
+    deliver();
+    await world.advance(3000);
+    expect([expired.value, await now(rival.get('job'))]).toEqual([false, VALUE]);
+  });
+
+  test('EXPIRE refuses locks of the SDK and of other credentials', async () => {
+    const entryOf = (token: string) => ({ sha256: createHash('sha256').update(token).digest('hex'), force: '' });
+    const access = JSON.stringify({ app: entryOf('app'), rival: entryOf('rival') });
+    const { client, store, rival, now, writeCount } = await open({ credentials: 'app' }, access);
+    await now(
+      Promise.all([
+        client.acquire('sdk'),
+        client.keyed.acquire('keyed', { lease: '1m' }),
+        rival.acquire(JOB, VALUE, null),
+      ]),
+    );
+    for (const key of ['sdk', 'keyed', 'job'])
+      for (const durationMs of [1000, 0])
+        await expect(now(store.expire(key, durationMs))).rejects.toMatchObject({ code: 'LOCKD_CONFLICT' });
+    expect(writeCount()).toBe(1);
+    expect(await now(store.extend(JOB, VALUE, 1000)), 'the value hands the lock over').toBe(true);
+  });
+
+  test('commands that are not awaited take effect in order, although EXPIRE reads first', async () => {
+    const { store, now } = await open();
+    const commands = [
+      store.acquire(JOB, VALUE, null),
+      store.expire('job', 1000),
+      store.extend(JOB, VALUE, 9000),
+      store.ttl('job'),
+    ];
+    expect(await now(Promise.all(commands))).toEqual([true, true, true, 9000]);
+  });
+
+  test('TTL is a lower bound for own locks, and an upper bound for others', async () => {
+    const { world, client, store, rival, now } = await open();
+    await now(
+      Promise.all([
+        store.acquire(JOB, VALUE, 60_000),
+        store.acquire(keysOf('endless'), VALUE, null),
+        client.acquire('sdk'),
+      ]),
+    );
+    await world.advance(10_500);
+    const ttls = await now(Promise.all(['job', 'endless', 'sdk', 'free'].map((key) => store.ttl(key))));
+    expect(ttls).toEqual([49_500, -1, -1, -2]);
+    const other = await now(rival.ttl('job'));
+    expect(other).toBeGreaterThanOrEqual(49_500);
+    expect(other).toBeLessThan(49_500 + 7000);
+  });
+
+  test('TTL allows for an extend that shortens the lease, but has failed', async () => {
+    const { world, store, now, delay } = await open();
+    await now(store.acquire(JOB, VALUE, null));
+    delay('redis-extend');
+    outcome(store.expire('job', 11_000));
+    await world.advance(11_000);
+    expect(await now(store.ttl('job'))).toBe(0);
+  });
+});
+
+describe('polling', () => {
+  test.each([[JOB], [keysOf('free', 'job')]])(
+    'writes only the first attempt and the one that can succeed: %j',
+    async (keys) => {
+      const { world, cluster, store, rival, now, writeCount } = await open();
+      await now(rival.acquire(JOB, 'theirs', 60_000));
+      expect([await now(store.acquire(keys, 'first', 1000)), cluster.sent('redis-get')]).toEqual([false, []]);
+      for (let attempt = 0; attempt < 10; attempt++) {
+        // Redlock releases after each refusal.
+        expect(await now(store.acquire(keys, `${attempt}`, 1000))).toBe(false);
+        expect(await now(store.release(keys, `${attempt}`))).toBe(0);
+        await world.advance(200);
+      }
+      expect(writeCount()).toBe(2);
+      await now(rival.release(JOB, 'theirs'));
+      expect([await now(store.acquire(keys, 'last', 1000)), writeCount()]).toEqual([true, 4]);
+      const readCount = cluster.sent('redis-get').length;
+      await now(store.release(keys, 'last'));
+      expect([await now(store.acquire(keys, 'next', 1000)), cluster.sent('redis-get').length]).toEqual([
+        true,
+        readCount,
+      ]);
+    },
+  );
+
+  test('a poll observes earlier commands, and later ones observe the poll', async () => {
+    const { store, rival, now } = await open();
+    await now(rival.acquire(JOB, 'theirs', null));
+    await now(store.acquire(JOB, 'mine', null));
+    const poll = () => store.acquire(JOB, 'mine', null);
+    const commands = [poll(), store.release(JOB, null), poll(), store.release(JOB, null), poll(), store.get('job')];
+    expect(await now(Promise.all(commands))).toEqual([false, 1, true, 1, true, 'mine']);
+  });
+
+  test('concurrent polls share their reads', async () => {
+    const { cluster, store, rival, now, writeCount } = await open();
+    await now(rival.acquire(JOB, 'theirs', null));
+    await now(store.acquire(JOB, 'mine', null));
+    await now(Promise.all(Array.from({ length: 100 }, () => store.acquire(JOB, 'mine', null))));
+    expect([cluster.sent('redis-get').length, writeCount()]).toEqual([2, 2]);
+  });
+
+  test('a refused value can still release the lock that has it', async () => {
+    const { store, rival, now } = await open();
+    await now(rival.acquire(JOB, VALUE, null));
+    expect([await now(store.acquire(JOB, VALUE, null)), await now(store.release(JOB, VALUE))]).toEqual([false, 1]);
+  });
+
+  test('a poll outlasts an election, and is refused like an acquire if it is invalid', async () => {
+    const { world, cluster, store, rival, now } = await open();
+    await now(rival.acquire(JOB, 'theirs', null));
+    await now(store.acquire(JOB, 'mine', null));
+    expect(() => store.acquire(JOB, 'v'.repeat(2000), null)).toThrow('at most 1024');
+    cluster.elect(undefined);
+    const poll = outcome(store.acquire(JOB, 'mine', null));
+    await world.advance(3000);
+    cluster.elect(cluster.endpoints[1]);
+    await world.advance(3000);
+    expect(poll.value).toBe(false);
+  });
+
+  test('polls that wait for each other are limited by `maxPending`', async () => {
+    const { store, rival, now } = await open({ maxPending: 2 });
+    await now(rival.acquire(JOB, 'theirs', null));
+    await now(store.acquire(JOB, 'mine', null));
+    const polls = await now(Promise.allSettled([1, 2, 3, 4].map(() => store.acquire(JOB, 'mine', null))));
+    expect(polls).toMatchObject([
+      { value: false },
+      { value: false },
+      { value: false },
+      { reason: { code: 'LOCKD_OVERLOADED' } },
+    ]);
+  });
+});
+
+describe('bounds', () => {
+  test('the oldest refusals are forgotten, and so are those of a minute ago', async () => {
+    const { world, client } = await open();
+    const refusals = new Refusals(portOf(client), () => 0);
+    for (let each = 0; each <= 10_000; each++) refusals.add([`${each}`], `${each}`);
+    expect([refusals.has(['0']), refusals.has(['1'], '0'), refusals.has(['1'], '1')]).toEqual([false, false, true]);
+    world.clock.freeze(60_001);
+    expect(refusals.has(['1'])).toBe(false);
+  });
+
+  test.each([
+    ['have ended', 1000, 1001],
+    ['have no expiry', Number.POSITIVE_INFINITY, 125_001],
+  ])('the oldest grants that %s are forgotten', (_name, lengthMs, count) => {
+    const grants = new Grants(10_000);
+    const ageMs = () => 20_000;
+    for (let each = 1; each <= count; each++) {
+      const grant = new Grant([`${each}`], VALUE, each, ageMs);
+      grant.startLease(ageMs, each === count ? 60_000 : lengthMs, 0);
+      grants.add(grant);
+    }
+    expect([grants.of('1'), grants.of(`${count}`)?.token]).toEqual([undefined, count]);
+  });
+
+  test('an acquire and a release of one key create six promises and no timer', async () => {
+    const { world, store, now } = await open();
+    await now(store.acquire(keysOf('first'), VALUE, 9000));
+    const timers = [...world.clock.timers];
+    let promiseCount = 0;
+    for (const command of [() => store.acquire(JOB, VALUE, 9000), () => store.release(JOB, VALUE)]) {
+      const stop = promiseHooks.onInit(() => promiseCount++) as () => void;
+      void command();
+      // The turns of `settle`, without its promises.
+      for (let turn = 0; turn < 10; turn++)
+        for (const step of [...world.clock.turns.splice(0), ...world.wire.splice(0)]) step();
+      stop();
+      await world.settle();
+    }
+    expect([promiseCount, [...world.clock.timers].filter((timer) => !timers.includes(timer))]).toEqual([6, []]);
+    expect(await now(store.get('job'))).toBe(null);
+  });
+});
+
+test('the store works with the port of a client of version 0.3', async () => {
+  const { client, storeOf, rival, now } = await open();
+  const port = portOf(client);
+  const store = storeOf({
+    requestTimeoutMs: port.requestTimeoutMs,
+    stopwatch: () => port.stopwatch(),
+    pause: (ms) => port.pause(ms),
+    within: (timeoutMs, promise, onTimeout) => port.within(timeoutMs, promise, onTimeout),
+    expectCommand: () => port.expectCommand(),
+    acquire: (names, value, leaseMs) => port.acquire(names, value, leaseMs),
+    extend: (names, value, token, leaseMs, timeoutMs) => port.extend(names, value, token, leaseMs, timeoutMs),
+    release: (names, value, token) => port.release(names, value, token),
+    get: (name) => port.get(name),
+  });
+  await now(rival.acquire(JOB, 'theirs', null));
+  await now(store.acquire(JOB, VALUE, null));
+  const commands = [
+    store.release(JOB, null),
+    store.acquire(JOB, VALUE, null),
+    store.expire('job', 5000),
+    store.ttl('job'),
+  ];
+  expect(await now(Promise.all(commands))).toEqual([1, true, true, 5000]);
+});
