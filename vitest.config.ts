@@ -13,7 +13,7 @@ const isolated = [
   'packages/lockd/test/cli/reservations.test.ts',
   'packages/lockd/test/{embed,embedded}/*.test.ts',
   'packages/lockd/test/node/disk-handover.test.ts',
-  'packages/lockd/test/testing/test-cluster.test.ts',
+  'packages/lockd/test/testing/{scheduler-recipes,test-cluster}.test.ts',
   'packages/raft/test/storage/{directory-claim,real-syncs}.test.ts',
 ];
 

@@ -18,6 +18,10 @@ const guideOf = (framework: string): string => `docs/guides/${framework}.md`;
 const SURROUNDINGS = `
 declare module '@opentelemetry/api' { export const metrics: any; }
 declare module 'node-sqlite3-wasm';
+declare module 'cron';
+declare module 'croner';
+declare module 'node-cron';
+declare module 'node-schedule';
 declare module 'https-proxy-agent';
 declare const connect: typeof import('lockd/client').connect;
 declare const client: import('lockd/client').LockClient;
@@ -26,7 +30,8 @@ declare const isRetryable: typeof import('lockd/fencing').isRetryable;
 declare const pool: any, pg: any, tx: any, sql: any, server: any, seat: any, Redlock: any, oldRedis: any;
 declare function hostname(): string;
 declare function save(...values: any[]): Promise<void>;
-declare function sendInvoices(): Promise<void>;
+declare function sendInvoices(...values: any[]): Promise<void>;
+declare function invoicesOnce(scheduledAt: Date): Promise<void>;
 declare function tick(term: import('lockd/client').HeldLock): Promise<void>;
 declare function transaction(lock: import('lockd/client').HeldLock): Promise<void>;
 declare function work(): Promise<void>;
@@ -36,7 +41,7 @@ const CONFIGURATION = {
   compilerOptions: {
     ...{ allowJs: true, checkJs: true, noEmit: true, skipLibCheck: true, strict: true },
     // As editors check plain JavaScript.
-    ...{ noImplicitAny: false, strictFunctionTypes: false },
+    ...{ noImplicitAny: false, strictFunctionTypes: false, useUnknownInCatchVariables: false },
     ...{ target: 'ESNext', module: 'NodeNext', lib: ['ESNext', 'DOM'], customConditions: ['lockd-source'] },
     ...{ allowImportingTsExtensions: true, moduleDetection: 'force' },
     ...{ types: ['node'], typeRoots: [join(ROOT, 'node_modules/@types')] },

@@ -1,0 +1,71 @@
+/** Runs the `cronJob` recipes of the guide, as they are printed there, with the real scheduling libraries. */
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { runInThisContext } from 'node:vm';
+import type { LockClient } from '@lockd/client';
+import { testCluster } from 'lockd/testing';
+import { afterEach, describe, expect, test, vi } from 'vitest';
+
+const PAGE = readFileSync(new URL('../../../../docs/guides/scheduled-jobs.md', import.meta.url), 'utf8');
+const SNIPPETS = [...PAGE.matchAll(/^```js\n(.*?)^```$/gms)].map(([, code]) => code as string);
+/** The recipes run at midnight on the first of each month in London, where both of these are in March by UTC. */
+const TICKS = ['2027-03-01T00:00:00.000Z', '2027-03-31T23:00:00.000Z'];
+
+const require = createRequire(import.meta.url);
+
+function stopSchedulers(): void {
+  // node-schedule has one queue for all its jobs. The other libraries only have timers.
+  void require('node-schedule').gracefulShutdown();
+  vi.useRealTimers();
+}
+
+afterEach(stopSchedulers);
+
+describe.each(['node-cron', 'node-schedule', 'cron', 'croner'])('the recipe for %s', (library) => {
+  /** Starts the recipe as a new process would, two seconds before `tick`. */
+  function start(client: LockClient, tick: string, sendInvoices: (scheduledAt: Date) => unknown): void {
+    const code = ['function invoicesOnce', `from '${library}'`]
+      .map((text) => SNIPPETS.find((snippet) => snippet.includes(text)))
+      .join('\n')
+      .replace(/^import (.*) from (.*)$/m, 'const $1 = require($2);');
+    stopSchedulers();
+    vi.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
+    vi.setSystemTime(Date.parse(tick) - 2000);
+    runInThisContext(`(require, client, sendInvoices) => { ${code} }`)(require, client, sendInvoices);
+  }
+
+  test('runs each tick once, with its instant as the key, although timers are late', async () => {
+    await using cluster = await testCluster();
+    const sent: string[] = [];
+    for (const tick of TICKS) {
+      for (const lateMs of [0, 300]) {
+        const client = await cluster.connect();
+        const cronJob = vi.spyOn(client, 'cronJob');
+        start(client, tick, (scheduledAt) => sent.push(scheduledAt.toISOString()));
+        vi.setSystemTime(Date.now() + lateMs);
+        await vi.advanceTimersByTimeAsync(3000);
+        await cluster.advance(10);
+        expect(cronJob.mock.calls.map(([, { key }]) => key)).toEqual([tick]);
+      }
+    }
+    expect(sent).toEqual(TICKS);
+  });
+
+  test.each(['before', 'after'])('survives a tick %s the start of a drain', async (when) => {
+    await using cluster = await testCluster();
+    const client = await cluster.connect();
+    const logged = vi.spyOn(console, 'error');
+    const cronJob = vi.spyOn(client, 'cronJob');
+    const running = client.cronJob('invoices', { key: 'earlier' }, () => cluster.sleep('5s'));
+    await cluster.advance(10);
+    start(client, TICKS[0] as string, () => {});
+    if (when === 'before') await vi.advanceTimersByTimeAsync(3000);
+    const closing = client.close({ drain: '20s' });
+    await vi.advanceTimersByTimeAsync(3000);
+    // An unhandled rejection would fail the test run.
+    await cluster.advanceUntil(closing);
+    expect(await running).toMatchObject({ ran: true });
+    expect(cronJob.mock.settledResults[1]).toMatchObject({ type: 'rejected', value: { code: 'LOCKD_CLOSED' } });
+    expect(logged).not.toHaveBeenCalled();
+  });
+});
