@@ -1,5 +1,5 @@
-// Three machines start the same nightly job at slightly different times. It runs once a night; and when the machine
-// that runs it dies in the middle, or stands still for too long, another one runs it again.
+// Three machines schedule the same nightly job, and it runs once a night. If the machine that runs it dies in the
+// middle, or is paused for too long, another one runs it again.
 //
 //   node examples/nightly-job/main.js
 
@@ -11,73 +11,70 @@ import { startCluster } from '@lockd/example-support/cluster';
 import { chapter, check, play, startProcess, tell } from '@lockd/example-support/processes';
 
 const MACHINES = ['web-1', 'web-2', 'web-3'];
-const NIGHTS = ['Monday', 'Tuesday', 'Wednesday'];
+const NIGHTS = 3;
 /** Long enough to interrupt the job, even on a busy machine. */
 const LONG_JOB_MS = 4000;
 const folder = mkdtempSync(join(tmpdir(), 'lockd-nightly-'));
 const script = fileURLToPath(new URL('./machine.js', import.meta.url));
 
-function startMachine(name, options, onEvent) {
-  // Each machine's cron is late in its own way.
-  return startProcess(script, { name, skewMs: 30 * MACHINES.indexOf(name), jobMs: 200, ...options }, onEvent);
+/** Runs the machines until `onEvent` returns true. Then shuts them down, and resolves with all their events. */
+async function runMachines(options, onEvent) {
+  let isStopping = false;
+  const machines = MACHINES.map((name) =>
+    startProcess(script, { name, ...options }, (event, child) => {
+      if (event.event === 'started') tell(`${event.night}: ${name} runs the job (token ${event.token})`);
+      if (isStopping || !onEvent(event, child)) return;
+      isStopping = true;
+      for (const machine of machines) machine.child.kill('SIGTERM');
+    }),
+  );
+  return (await Promise.all(machines.map(({ ended }) => ended))).flat();
 }
 
-function tellRun(event) {
-  if (event.event === 'started') tell(`${event.night}: ${event.name} runs the job (token ${event.token})`);
+function finishersOf(events, night) {
+  return events.filter((event) => event.event === 'finished' && event.night === night).map(({ name }) => name);
 }
 
 async function onceANight(endpoints) {
-  chapter(`1. ${MACHINES.length} machines, ${NIGHTS.length} nights`);
-  const machines = MACHINES.map((name) => startMachine(name, { endpoints, nights: NIGHTS }, tellRun));
-  const events = (await Promise.all(machines.map(({ ended }) => ended))).flat();
-  for (const night of NIGHTS) {
-    const runs = events.filter((event) => event.event === 'finished' && event.night === night).length;
-    check(`${night}: the job ran ${runs === 1 ? 'once' : `${runs} times`}`, runs === 1);
-  }
-  const nights = events.filter((event) => event.event === 'night-over').length;
-  check('every machine knew that it was done', nights === MACHINES.length * NIGHTS.length);
+  chapter(`1. ${MACHINES.length} machines, ${NIGHTS} nights`);
+  const nights = new Set();
+  const events = await runMachines(
+    { endpoints, job: 'report', jobMs: 200 },
+    ({ event, night }) => event === 'finished' && nights.add(night).size === NIGHTS,
+  );
+  for (const night of nights) check(`${night}: the job ran once`, finishersOf(events, night).length === 1);
 }
 
 async function crashInTheMiddle(endpoints) {
   chapter('2. The machine that runs it dies in the middle');
   let killed;
-  const options = { endpoints, nights: ['Thursday'], jobMs: LONG_JOB_MS };
-  const onEvent = (event, child) => {
-    tellRun(event);
-    if (event.event === 'started' && killed === undefined) {
-      killed = event.name;
+  const events = await runMachines({ endpoints, job: 'backup', jobMs: LONG_JOB_MS }, (event, child) => {
+    if (killed === undefined) {
+      killed = event;
       child.kill('SIGKILL');
       tell(`kill -9 ${event.name}: the job is not complete`);
     }
-  };
-  const machines = MACHINES.map((name) => startMachine(name, options, onEvent));
-  const events = (await Promise.all(machines.map(({ ended }) => ended))).flat();
-  const finished = events.filter((event) => event.event === 'finished');
-  check('another machine ran it to the end, once', finished.length === 1 && finished[0].name !== killed);
+    return event.event === 'finished';
+  });
+  const finishers = finishersOf(events, killed.night);
+  check('another machine ran it to the end, once', finishers.length === 1 && finishers[0] !== killed.name);
 }
 
 async function standingStillInTheMiddle(endpoints) {
   chapter('3. The machine that runs it stands still for longer than its session lives');
   let frozen;
-  const options = { endpoints, nights: ['Friday'], jobMs: LONG_JOB_MS };
-  const onEvent = (event, child) => {
-    tellRun(event);
-    if (event.event === 'started' && frozen === undefined) {
-      frozen = { name: event.name, child };
+  const events = await runMachines({ endpoints, job: 'cleanup', jobMs: LONG_JOB_MS }, (event, child) => {
+    if (frozen === undefined) {
+      frozen = { ...event, child };
       child.kill('SIGSTOP');
-      tell(`${event.name} stands still, and does not know it`);
+      tell(`${event.name} is paused`);
     }
     if (event.event === 'finished') frozen.child.kill('SIGCONT');
-    if (event.event === 'gave-up') tell(`${event.name} wakes up and leaves it to the others: ${event.reason}`);
-  };
-  const machines = MACHINES.map((name) => startMachine(name, options, onEvent));
-  const events = (await Promise.all(machines.map(({ ended }) => ended))).flat();
-  const finished = events.filter((event) => event.event === 'finished');
-  check(
-    'another machine ran it to the end',
-    finished.some((event) => event.name !== frozen.name),
-  );
-  check('and the one that woke up did not go on with it', finished.length === 1);
+    if (event.event === 'interrupted') tell(`${event.name} resumes, and its signal aborts: ${event.reason}`);
+    return event.event === 'interrupted';
+  });
+  const finishers = finishersOf(events, frozen.night);
+  check('another machine ran it to the end, once', finishers.length === 1 && finishers[0] !== frozen.name);
 }
 
 let cluster;

@@ -1,12 +1,11 @@
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { ScheduleModule } from '@nestjs/schedule';
 import { LocksModule } from './locks.module.js';
 import { OrdersController } from './orders.controller.js';
 import { ReportsService } from './reports.service.js';
 
 @Module({
-  imports: [LocksModule, ScheduleModule.forRoot()],
+  imports: [LocksModule],
   controllers: [OrdersController],
   providers: [ReportsService],
 })

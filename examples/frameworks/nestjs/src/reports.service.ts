@@ -1,23 +1,17 @@
-import { Inject, Injectable } from '@nestjs/common';
-import { Cron } from '@nestjs/schedule';
-import type { EmbeddedClient } from 'lockd';
-import { LockdError } from 'lockd/client';
+import { Inject, Injectable, Logger, type OnApplicationBootstrap } from '@nestjs/common';
+import type { LockClient } from 'lockd/client';
 import { LOCKS } from './locks.module.js';
 import { work } from './work.js';
 
-const STEP_MS = 5000;
-
 @Injectable()
-export class ReportsService {
-  constructor(@Inject(LOCKS) private readonly locks: EmbeddedClient) {}
+export class ReportsService implements OnApplicationBootstrap {
+  private readonly logger = new Logger(ReportsService.name);
 
-  @Cron('*/5 * * * * *', { timeZone: 'UTC' })
-  async report(): Promise<void> {
-    const key = new Date(Math.round(Date.now() / STEP_MS) * STEP_MS).toISOString();
-    try {
-      await this.locks.cronJob('report', { key, skipIfRunning: true }, (lock) => work(`report/${key}`, lock));
-    } catch (error) {
-      if (!(error instanceof LockdError && error.code === 'LOCKD_CLOSED')) throw error;
-    }
+  constructor(@Inject(LOCKS) private readonly locks: LockClient) {}
+
+  onApplicationBootstrap(): void {
+    this.locks.schedule('report', '*/5 * * * * *', { onError: (error) => this.logger.error(error) }, (tick) =>
+      work(`report/${tick.scheduledAt.toISOString()}`, tick),
+    );
   }
 }
