@@ -110,3 +110,19 @@ describe('jobs and drains', () => {
     await expect(runProgram(program(0, [0, step], [0, idle]))).resolves.toBeUndefined();
   });
 });
+
+describe('a tick that close() interrupts', () => {
+  const schedule = { call: 'schedule', name: 'a', workMs: 1000, heedsSignal: true, forMs: 5000, isShared: false };
+  const { clients, tasks } = program(0, [0, schedule], [1200, schedule]);
+  const closing: Task = { client: 0, atMs: 1100, steps: [{ call: 'close', afterMs: 0 }] };
+  const interrupted = { clients, tasks: [...tasks, closing], faults: [] };
+
+  test('keeps all guarantees', async () => {
+    await expect(runProgram(interrupted)).resolves.toBeUndefined();
+  });
+
+  test('breaks "an unfinished job is never recorded" if the cluster hides its records', async () => {
+    vi.spyOn(LockTable.prototype, 'inspectJobs').mockReturnValue({});
+    await expect(runProgram(interrupted)).rejects.toMatchObject({ promise: 'an unfinished job is never recorded' });
+  });
+});

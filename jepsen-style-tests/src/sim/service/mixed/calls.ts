@@ -7,7 +7,7 @@ import { Violation } from '../../world/violation.ts';
 import * as OPTIONS from './options.ts';
 import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
-import { asJob, underLock } from './requests.ts';
+import { asJob, asTick, underLock } from './requests.ts';
 import { clusterName, type Grant, jobOf, type Scope, THROWN, withSignal } from './scope.ts';
 
 export interface Call<Args extends OPTIONS.Table = OPTIONS.Table, Options extends OPTIONS.Table = OPTIONS.Table> {
@@ -221,6 +221,32 @@ const LOCKS = {
       asJob(scope, step, true, ({ name, options, body }) =>
         scope.actor.client.cronJob(name, { ...options, key: step.key }, body),
       ),
+  }),
+  /** Ticks each second, for `forMs`. If `isShared`, the next client has the same schedule. */
+  schedule: call({
+    weight: 2,
+    args: { ...LOCK, forMs: [2500, 1200, 5000], isShared: [true, false] },
+    options: OPTIONS.SCHEDULE,
+    body: 'locked',
+    async run(scope, { options, forMs, isShared, ...step }) {
+      const { stage, actor } = scope;
+      const own = { ...step, call: 'schedule', options, forMs, isShared: false } as Step;
+      if (isShared) stage.startElsewhere?.(actor, own);
+      const onError = (error: unknown): void => {
+        try {
+          refusalOf(actor, own, error);
+        } catch (violation) {
+          stage.fail(violation);
+        }
+      };
+      stage.witness.scheduling?.(clusterName(actor, step.name));
+      const job = actor.client.schedule(step.name, '* * * * * *', { ...options, onError }, asTick(scope, step));
+      await stage.sleep(forMs);
+      // The running tick may wait for a lock of the caller.
+      stage.spawn(job.stop());
+      if (job.next !== undefined)
+        throw new Violation('schedules', `a stopped schedule of ${actor.name} has a next tick`);
+    },
   }),
   elect: call({
     weight: 2,

@@ -56,6 +56,9 @@ export class Observer implements Witness {
   readonly #drainEndsMs = new Map<Actor, number>();
   /** Clients whose drain has a documented reason to interrupt a job. */
   readonly #mayInterrupt = new Set<Actor>();
+  readonly #scheduled = new Set<string>();
+  /** The latest run of each schedule, and what its end demands of the next run. */
+  readonly #ticks = new Map<string, { readonly run: JobRun; next?: 'same tick' | 'later tick' }>();
   readonly #unreserved = new Set<string>();
   readonly #resetJobs = new Set<string>();
   /** Session and handle of permits that a client has tried to revoke. */
@@ -228,8 +231,36 @@ export class Observer implements Witness {
 
   jobSkipped(name: string, key: string): void {
     const isOtherJob = (each: Request): boolean => each.names[0] === name && (each.key ?? key) !== key;
-    if (![...this.#requests.keys()].some(isOtherJob))
+    if (![...this.#requests.keys()].some(isOtherJob) && !this.#scheduled.has(name))
       throw new Violation('no undue refusal', `${name} ${key} is skipped, and no other key was requested`);
+  }
+
+  scheduling(name: string): void {
+    this.#scheduled.add(name);
+  }
+
+  tickStarted(run: JobRun): void {
+    const { request } = run.grant;
+    const name = request.names[0] as string;
+    const last = this.#ticks.get(name);
+    this.#ticks.set(name, { run });
+    // A run whose lock is gone may start late, and its end may not be recorded.
+    if (last === undefined || this.isDisturbed || this.#isStolenSince(name, 0)) return;
+    const what = `${describe(request)} runs the tick ${run.key} after ${last.run.key}`;
+    if (run.key < last.run.key || (run.key === last.run.key && last.next === 'later tick'))
+      throw new Violation('a recorded job never reruns', what);
+    // Two forced shutdowns count as crashes, which end a tick.
+    if (run.key > last.run.key && last.next === 'same tick' && this.#drainEndsMs.size < 2)
+      throw new Violation('an unfinished job is never recorded', what);
+  }
+
+  tickEnded(run: JobRun, hasThrown: boolean): void {
+    const { request, lock } = run.grant;
+    const { actor } = request;
+    const last = this.#ticks.get(request.names[0] as string);
+    if (last?.run !== run || lock?.held !== true) return;
+    if (!actor.isClosing || (this.#isDraining(actor) && !this.#mayInterrupt.has(actor))) last.next = 'later tick';
+    else if (run.isCutShort && !hasThrown) last.next = 'same tick';
   }
 
   resetting(job: string): void {

@@ -95,6 +95,12 @@ const OF_THE_CLUSTER = skipped('set by the test cluster');
 const NO_AUTHENTICATION = skipped('the test cluster has no authentication');
 const OF_THE_OBSERVER = skipped('set by the runner, which observes it');
 
+export const SCHEDULE = {
+  timeZone: ['Asia/Kathmandu'],
+  catchUp: [0],
+  onError: OF_THE_OBSERVER,
+} as const satisfies Table;
+
 export const CONNECT = {
   sessionTtl: [2000, 4000, 8000],
   onDisconnect: ['release', 'keep'],

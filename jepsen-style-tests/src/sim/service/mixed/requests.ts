@@ -1,5 +1,5 @@
 /** What all steps that take a lock have in common. */
-import type { HeldLock, OnceResult, WebLock } from '@lockd/client';
+import type { HeldLock, OnceResult, Tick, WebLock } from '@lockd/client';
 import type { RealOptions, RequestOptions } from './options.ts';
 import type { Step } from './program.ts';
 import { clusterName, type Grant, type JobRun, jobOf, type Request, type Scope, withSignal } from './scope.ts';
@@ -32,6 +32,8 @@ export interface Wanted {
   /** Whether the call waits without end if it has no `wait`. */
   readonly isEndless?: boolean;
   readonly isTerm?: boolean;
+  /** Set if the SDK may have asked for the lock before now. */
+  readonly askedMs?: number;
   /** Wraps the body. `run` runs its steps as part of these jobs. */
   readonly around?: (grant: Grant, run: (jobs: readonly JobRun[]) => Promise<void>) => Promise<void>;
 }
@@ -62,7 +64,6 @@ export async function underLock<Options extends RequestOptions, Result>(
     outer === undefined ? wanted.names : [outer.names.find((each) => each === wanted.names[0]) ?? outer.name];
   const names = ownNames.map((name) => clusterName(actor, wanted.style === 'web' ? `web-locks:${name}` : name));
   const options = validOptions(scope, step.options ?? ({} as Options), wanted, names);
-  const askedMs = stage.nowMs();
   const request: Request = {
     actor,
     names,
@@ -72,8 +73,8 @@ export async function underLock<Options extends RequestOptions, Result>(
     isTracked: wanted.style === 'body' && actor.options.trackHolding !== false,
     isTerm: wanted.isTerm === true,
     enclosing: scope.grants,
-    askedMs,
-    dueMs: askedMs + longestWaitMs(scope, options, wanted) + LATE_MS,
+    askedMs: wanted.askedMs ?? stage.nowMs(),
+    dueMs: stage.nowMs() + longestWaitMs(scope, options, wanted) + LATE_MS,
   };
   let isAnswered = false;
   let isSettled = false;
@@ -176,6 +177,35 @@ export async function asJob<Options extends RequestOptions & { readonly keep?: n
   } finally {
     stage.witness.jobEnded?.(jobOf({ names: [name] }, step.key), run, ran, failure);
   }
+}
+
+/** Returns the function of a schedule. It runs the body of `step` outside the locks of the caller. */
+export function asTick(
+  caller: Scope,
+  step: Omit<LockStep<never>, 'options'> & { readonly name: string },
+): (tick: Tick) => Promise<void> {
+  const { stage } = caller;
+  const askedMs = stage.nowMs();
+  return (tick) => {
+    const key = tick.scheduledAt.toISOString();
+    const around: Wanted['around'] = async (grant, runSteps) => {
+      const run: JobRun = { grant, key, keepMs: Number.POSITIVE_INFINITY, isCutShort: false, finishedMs: undefined };
+      try {
+        stage.witness.tickStarted?.(run);
+      } catch (violation) {
+        stage.fail(violation);
+      }
+      try {
+        await runSteps([run]);
+        stage.witness.tickEnded?.(run, false);
+      } catch (error) {
+        stage.witness.tickEnded?.(run, true);
+        throw error;
+      }
+    };
+    const wanted: Wanted = { names: [step.name], style: 'body', askedMs, around };
+    return underLock({ ...caller, grants: [], jobs: [] }, { ...step, key }, wanted, ({ body }) => body(tick));
+  };
 }
 
 /** Removes the combinations that the SDK documents as invalid, and bounds waits that nothing else would end. */

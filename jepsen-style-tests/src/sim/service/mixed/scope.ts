@@ -48,7 +48,7 @@ export interface Grant {
   modeChanges: number;
 }
 
-/** One execution of the body of a `once` or `cronJob`. */
+/** One execution of the body of a `once`, a `cronJob` or a schedule. */
 export interface JobRun {
   readonly grant: Grant;
   readonly key: string;
@@ -76,6 +76,10 @@ export interface Witness {
   jobStarted?(run: JobRun): void;
   /** `ran` is undefined if the call rejected with `error`; `run` is undefined if the body never started. */
   jobEnded?(job: string, run: JobRun | undefined, ran: boolean | undefined, error: unknown): void;
+  /** A schedule of this name may hold its lock from now on. */
+  scheduling?(name: string): void;
+  tickStarted?(run: JobRun): void;
+  tickEnded?(run: JobRun, hasThrown: boolean): void;
   resetting?(job: string): void;
   revoking?(holder: Pick<HeldLock, 'session' | 'handle'>): void;
   /** A `cronJob` of this name was skipped. */

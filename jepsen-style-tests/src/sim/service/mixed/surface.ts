@@ -58,7 +58,7 @@ members<sdk.LockClient>()({
   withAll: CALLS.withAll,
   once: CALLS.once,
   cronJob: CALLS.cronJob,
-  schedule: skipped('has tests of its own'),
+  schedule: CALLS.schedule,
   semaphore: { options: {}, args: CALLS.withPermit.args },
   latch: { options: {}, args: CALLS.countDown.args.latch[0] },
   election: READ,
@@ -132,5 +132,7 @@ members<sdk.Election>()({
   isLeader: READ,
   name: DESCRIPTIVE,
 });
+
+members<sdk.ScheduledJob>()({ stop: READ, next: READ, name: DESCRIPTIVE });
 
 members<sdk.WebLocks>()({ request: CALLS.webLock, query: CALLS.queryWebLocks });
