@@ -1,48 +1,207 @@
-/** Recognizes the Lua scripts of lock libraries. No script is run. */
+/** Turns the Lua script of a lock into calls of the store. No Lua is run. */
 import { createHash } from 'node:crypto';
+import { invalid, LockdError } from '../errors/errors.ts';
+import { printable } from '../protocol/index.ts';
+import { integerOf, keysOf } from './command-arguments.ts';
+import type { LockStore } from './lock-store.ts';
+import { parse, tokensOf, UnknownScript } from './lua-syntax.ts';
+import type { RedisKeys } from './old-redis.ts';
+import { type Input, type Reply, type Shape, shapeOf } from './script-shape.ts';
 
-export interface Script {
-  readonly action: 'acquire' | 'extend' | 'release';
-  /** `keys`: it acts on all keys. `key`: on the first one. `database`: on all keys, and its first argument selects the database. */
-  readonly form: 'keys' | 'key' | 'database';
+/** What a command needs of its adapter. */
+export interface CommandContext {
+  readonly store: LockStore;
+  /** Returns the promise for the caller. Every command passes its result through this, once. */
+  readonly answer: <Result>(result: Promise<Result>, replyOf?: (result: Result) => unknown) => Promise<unknown>;
+  /** Settles like `result`, or rejects after `timeoutMs`. */
+  within<Result>(timeoutMs: number, result: Promise<Result>): Promise<Result>;
 }
 
-/** By `fingerprintOf` the script. */
-const SCRIPTS: ReadonlyMap<string, Script> = new Map<string, Script>([
+/** Takes `KEYS` and `ARGV`. Throws if they are invalid. */
+export type Script = (context: CommandContext, keys: readonly string[], args: readonly string[]) => Promise<unknown>;
+
+const MAX_SCRIPT_LENGTH = 16_384;
+/** For each of the caches in `Scripts`. */
+const MAX_SCRIPTS = 256;
+/** An extend that has given up in an outage must not wait for a read to time out too. */
+const REASON_TIMEOUT_MS = 100;
+
+/** The scripts of libraries that have another shape than "if the value is mine, delete or expire", by `fingerprintOf`. */
+const LIBRARY_SCRIPTS: ReadonlyMap<string, Script> = new Map([
   // redlock 4 and 5
-  ['b6fc4bb2505025c393b5139f998fb20c', { action: 'acquire', form: 'keys' }],
-  ['dcc1ccb54383b0909e3eb75df5b41611', { action: 'extend', form: 'keys' }],
-  ['2b43d1b5f3e9229b742387227af7e49c', { action: 'release', form: 'keys' }],
+  ['3aca45dd55c4263434b722c408dbb720', onAllKeys('acquire', false)],
+  ['59e1715890adbd740665069f72c07974', onAllKeys('extend', false)],
+  ['a1b6b9b448c569c134a2b2a93ebb3aa1', onAllKeys('release', false)],
   // @sesamecare-oss/redlock
-  ['9acc552f2dd4c0bbe13ecf410f3073a8', { action: 'acquire', form: 'database' }],
-  ['d4a78013f08de4b6cdc20fde527d339b', { action: 'extend', form: 'database' }],
-  ['ab2956336b59b644134618b5e7222e5c', { action: 'release', form: 'database' }],
-  // The Mutex of redis-semaphore
-  ['f5d315ee1ce5fb1945adee81f6122814', { action: 'extend', form: 'key' }],
-  ['812a9c483eac2cef2670448369a69af0', { action: 'release', form: 'key' }],
-  // Verrou. Most hand-written locks use the same two scripts.
-  ['e018db47d7ef5236e87acbc938ee48c6', { action: 'extend', form: 'key' }],
-  ['e7658449c90ac1742bc27bf101428cd2', { action: 'release', form: 'key' }],
+  ['fe0d3d1e8e1d0a1db97e22e034927d47', onAllKeys('acquire', true)],
+  ['0ea044435358cf61f7127f00087a9f65', onAllKeys('extend', true)],
+  ['1a2368912ec3f86f5d8aafcc1bc4a574', onAllKeys('release', true)],
+  // redlock-universal
+  ['7f40f36099453ed9424d2cf23ff77c62', viaStore(extendIfTimeIsLeft)],
+  ['81a684e2822fd1bdcd4caaaa0bb65ff4', viaStore(acquireEach)],
+  ['10f54b6ca4f2db344eae953896f0f2ff', viaStore(inspect)],
 ]);
 
-/** A line comment, a string, a word or a single character. */
-const TOKEN = /--(?!\[)[^\n]*|"[^"\\]*"|'[^'\\]*'|\w+|\S/g;
+/** The scripts that an adapter has recognized. A full cache forgets its oldest script, and libraries then send it again. */
+export class Scripts {
+  readonly #byText = new Map<string, Script>();
+  readonly #bySha = new Map<string, Script>();
+  /** Kept apart, so that scripts that are generated for each `EVAL` displace none of `SCRIPT LOAD`. */
+  readonly #loaded = new Map<string, Script>();
+
+  /** Throws LOCKD_UNSUPPORTED for a script that is not recognized. */
+  byText(lua: string): Script {
+    let script = this.#byText.get(lua);
+    if (script === undefined) {
+      script = recognize(lua);
+      remember(this.#byText, lua, script);
+      remember(this.#bySha, shaOf(lua), script);
+    }
+    return script;
+  }
+
+  bySha(sha: string): Script | undefined {
+    const lowerCase = sha.toLowerCase();
+    return this.#loaded.get(lowerCase) ?? this.#bySha.get(lowerCase);
+  }
+
+  /** Returns the hash for `EVALSHA`. Throws like `byText`. */
+  load(lua: string): string {
+    const script = this.byText(lua);
+    const sha = shaOf(lua);
+    remember(this.#loaded, sha, script);
+    return sha;
+  }
+
+  clear(): void {
+    for (const cache of [this.#byText, this.#bySha, this.#loaded]) cache.clear();
+  }
+}
+
+function remember(cache: Map<string, Script>, key: string, script: Script): void {
+  cache.delete(key);
+  if (cache.set(key, script).size > MAX_SCRIPTS) cache.delete(cache.keys().next().value as string);
+}
+
+function shaOf(lua: string): string {
+  return createHash('sha1').update(lua).digest('hex');
+}
+
+function recognize(lua: string): Script {
+  try {
+    if (lua.length > MAX_SCRIPT_LENGTH) throw new UnknownScript(`has more than ${MAX_SCRIPT_LENGTH} characters`);
+    const tokens = tokensOf(lua);
+    return LIBRARY_SCRIPTS.get(fingerprintOf(tokens)) ?? ifMine(shapeOf(parse(tokens)));
+  } catch (error) {
+    if (!(error instanceof UnknownScript)) throw error;
+    const message =
+      `lockd/redis does not support the script that begins with ${JSON.stringify(lua.trim().slice(0, 60))}, because it ` +
+      `${printable(error.message)}. Use a script that only deletes or expires one key if the key has the caller's value, ` +
+      'and keep a Redis client for everything else';
+    throw new LockdError('LOCKD_UNSUPPORTED', message, { retryable: false, outcome: 'not-applied' });
+  }
+}
+
 const REDIS_COMMAND = /^["'](get|set|del|exists|pexpire|select|px)["']$/i;
 
-/** Returns what the script does, or undefined if it is unknown. */
-export function recognize(lua: string): Script | undefined {
-  return SCRIPTS.get(fingerprintOf(lua));
-}
-
 /** Ignores layout and comments, and the quotes and case of Redis commands. */
-function fingerprintOf(lua: string): string {
-  const tokens = (lua.match(TOKEN) ?? [])
-    .filter((token) => !token.startsWith('--'))
-    .map((token) => (REDIS_COMMAND.test(token) ? `"${token.slice(1, -1).toLowerCase()}"` : token));
-  return createHash('sha256').update(tokens.join(' ')).digest('hex').slice(0, 32);
+function fingerprintOf(tokens: readonly string[]): string {
+  const text = tokens.map((token) => (REDIS_COMMAND.test(token) ? `"${token.slice(1, -1).toLowerCase()}"` : token));
+  return createHash('sha256').update(text.join(' ')).digest('hex').slice(0, 32);
 }
 
-/** The hash by which `EVALSHA` names a script. */
-export function shaOf(lua: string): string {
-  return createHash('sha1').update(lua).digest('hex');
+function ifMine({ key, value, expiry, replies }: Shape): Script {
+  const isReasonShown = JSON.stringify(replies.other) !== JSON.stringify(replies.missing);
+  const replyOf = (isMine: boolean | number): Reply => copyOf(isMine ? replies.mine : replies.missing);
+  return (context, keys, args) => {
+    const { store } = context;
+    const name = textOf(key, keys, args);
+    const mine = textOf(value, keys, args);
+    let durationMs = 0;
+    if (expiry !== undefined) {
+      const { amount, unitMs, mayDelete } = expiry;
+      let text = textOf(amount, keys, args);
+      if (typeof amount === 'object' && amount.factor !== undefined && /^-?\d+(\.\d+)?$/.test(text))
+        text = String(Number(text) * amount.factor);
+      durationMs = unitMs * integerOf(text, 'the duration of a lock', mayDelete ? undefined : 1);
+    }
+    const result: Promise<boolean | number> =
+      durationMs > 0 ? store.extend(keysOf([name]), mine, durationMs) : store.release(keysOf([name]), mine);
+    if (!isReasonShown) return context.answer(result, replyOf);
+    return context.answer(
+      result.then(async (isMine) => {
+        if (isMine) return replyOf(true);
+        const read = store.get(name);
+        const stored = await (durationMs > 0 ? context.within(REASON_TIMEOUT_MS, read).catch(() => null) : read);
+        return copyOf(stored === null ? replies.missing : replies.other);
+      }),
+    );
+  };
+}
+
+function textOf(operand: Input | string | number, keys: readonly string[], args: readonly string[]): string {
+  if (typeof operand !== 'object') return String(operand);
+  const { table, index } = operand;
+  return required((table === 'KEYS' ? keys : args)[index - 1], table, index);
+}
+
+function required(text: string | undefined, table: Input['table'], index: number): string {
+  if (text !== undefined) return text;
+  throw invalid(`the script needs ${table}[${index}]: check its arguments, and its number of keys (numkeys)`);
+}
+
+function copyOf(reply: Reply): Reply {
+  return Array.isArray(reply) ? reply.map(copyOf) : reply;
+}
+
+/** The scripts of Redlock. With `hasDatabase`, the first argument selects the database. They return a number of keys. */
+function onAllKeys(action: 'acquire' | 'extend' | 'release', hasDatabase: boolean): Script {
+  const valueAt = Number(hasDatabase);
+  return (context, keys, args) => {
+    const all: RedisKeys = { keys, database: hasDatabase ? integerOf(args[0], 'the database', 0) : undefined };
+    const value = required(args[valueAt], 'ARGV', valueAt + 1);
+    if (keys.length === 0) return context.answer(context.store.endOfTurn(), () => 0);
+    if (action === 'release') return context.answer(context.store.release(all, value));
+    const isDone = context.store[action](all, value, integerOf(args[valueAt + 1], 'the duration of a lock', 1));
+    return context.answer(isDone, (result) => (result ? keys.length : 0));
+  };
+}
+
+function viaStore(run: (store: LockStore, keys: readonly string[], args: readonly string[]) => Promise<Reply>): Script {
+  return (context, keys, args) => context.answer(run(context.store, keys, args));
+}
+
+/** Returns 1 if it has extended, 0 if too little time is left or -1 if the lock is lost, and the time that was left. */
+async function extendIfTimeIsLeft(store: LockStore, keys: readonly string[], args: readonly string[]): Promise<Reply> {
+  const [key, value] = [required(keys[0], 'KEYS', 1), required(args[0], 'ARGV', 1)];
+  const leastMs = integerOf(args[1], 'the least remaining time');
+  const durationMs = integerOf(args[2], 'the duration of a lock', 1);
+  const restMs = await store.ttl(key);
+  if (restMs === -2) return [-1, restMs];
+  if (restMs < leastMs) return [0, restMs];
+  return [(await store.extend(keysOf([key]), value, durationMs)) ? 1 : -1, restMs];
+}
+
+/**
+ * Acquires all keys or none. Each has a random value of its own and is released by itself, so each is a lock of its own.
+ * Returns 1 and their number, or 0 with the position and the name of a key that is taken.
+ */
+async function acquireEach(store: LockStore, keys: readonly string[], args: readonly string[]): Promise<Reply> {
+  if (new Set(keys).size < keys.length) throw invalid('the keys of a batch must differ');
+  const durationMs = integerOf(args.at(-1), 'the duration of a lock', 1);
+  const locks = keys.map((key, at) => [keysOf([key]), required(args[at], 'ARGV', at + 1)] as const);
+  const results = await Promise.allSettled(locks.map(async (lock) => await store.acquire(...lock, durationMs)));
+  const areHeld = results.map((result) => result.status === 'fulfilled' && result.value);
+  const takenAt = areHeld.indexOf(false);
+  if (takenAt < 0) return [1, keys.length];
+  await Promise.all(locks.filter((_, at) => areHeld[at]).map(async (lock) => await store.release(...lock)));
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
+  return [0, takenAt + 1, keys[takenAt] as string];
+}
+
+/** Returns the value and the remaining time, or null. */
+async function inspect(store: LockStore, keys: readonly string[]): Promise<Reply> {
+  const key = required(keys[0], 'KEYS', 1);
+  const [value, restMs] = await Promise.all([store.get(key), store.ttl(key)]);
+  return value === null || restMs === -2 ? null : [value, restMs];
 }

@@ -6,7 +6,35 @@ const require = createRequire(import.meta.url);
 
 /** Version 5 exports no types to Node's module resolution, and its fork has the same API. */
 export const Redlock5 = (require('redlock-5') as { readonly default: typeof SesameRedlock }).default;
+export const RedlockTempFix = (require('redlock-temp-fix') as { readonly default: typeof SesameRedlock }).default;
 
+type Callback = (error: Error | null, ...results: unknown[]) => void;
+
+export const warlock = require('node-redis-warlock') as (redis: object) => {
+  lock(key: string, ttlMs: number, callback: Callback): void;
+  unlock(key: string, id: unknown, callback: Callback): void;
+  touch(key: string, id: unknown, ttlMs: number): Promise<unknown>;
+};
+
+/** The API that `redislock` shares with its forks. */
+export interface LockMaker {
+  createLock(
+    redis: never,
+    options: { readonly timeout: number; readonly retries: number },
+  ): {
+    acquire(key: string): PromiseLike<unknown>;
+    extend(ms: number): PromiseLike<unknown>;
+    release(): PromiseLike<unknown>;
+  };
+}
+export const redislock = require('redislock') as LockMaker;
+export const ioredisLock = require('ioredis-lock') as LockMaker;
+
+export const redisLock = require('redis-lock') as (
+  redis: object,
+) => (name: string, timeoutMs: number) => Promise<() => Promise<unknown>>;
+
+export * as microfleetLock from '@microfleet/ioredis-lock';
 export { LockFactory } from '@verrou/core';
 export { RedisStore } from '@verrou/core/drivers/redis';
 export { Mutex } from 'redis-semaphore';

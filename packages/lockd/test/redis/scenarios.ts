@@ -2,7 +2,19 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
 import { until } from '../support/until.ts';
-import { LockFactory, Mutex, RedisStore, Redlock4, Redlock5, SesameRedlock } from './libraries.ts';
+import {
+  ioredisLock,
+  LockFactory,
+  type LockMaker,
+  Mutex,
+  microfleetLock,
+  RedisStore,
+  Redlock4,
+  Redlock5,
+  RedlockTempFix,
+  SesameRedlock,
+  warlock,
+} from './libraries.ts';
 
 /** Two clients of one store. `disturb` may kill the store's leader, and returns before there is a new one. */
 export interface Setting {
@@ -94,6 +106,19 @@ function redlockScenarios(what: string, Redlock: typeof SesameRedlock): Record<s
   };
 }
 
+function redislockScenario(library: LockMaker): Scenario {
+  return async ({ one, two, disturb }) => {
+    const lockOf = (redis: Redis) => library.createLock(redis as never, { timeout: LONG_MS, retries: 0 });
+    const [mine, theirs] = [lockOf(one), lockOf(two)];
+    await mine.acquire('a');
+    await disturb();
+    const outcomes = [await outcomeOf(theirs.acquire('a')), await outcomeOf(mine.extend(500))];
+    await untilFree(two, 'a');
+    await theirs.acquire('a');
+    return [outcomes, await outcomeOf(mine.release()), await outcomeOf(theirs.release()), await one.exists('a')];
+  };
+}
+
 export type Scenario = (setting: Setting) => Promise<unknown>;
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
@@ -160,6 +185,34 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     await lock.acquire();
     await rival.forceRelease();
     return [isAcquired, refusals, await lock.isLocked()];
+  },
+
+  'redlock-temp-fix: a lock is extended and released': async ({ one, two }) => {
+    const lock = await new RedlockTempFix([one], ONCE).acquire(['a'], LONG_MS);
+    const busy = await outcomeOf(new RedlockTempFix([two], ONCE).acquire(['a'], LONG_MS));
+    return [busy, await outcomeOf((await lock.extend(LONG_MS)).release()), await two.exists('a')];
+  },
+
+  'ioredis-lock: a lock is shortened, lost and released': redislockScenario(ioredisLock),
+  '@microfleet/ioredis-lock: a lock is shortened, lost and released': redislockScenario(microfleetLock),
+
+  'warlock: only the holder extends and releases': async ({ one, two, disturb }) => {
+    const [mine, theirs] = [warlock(one), warlock(two)];
+    const lock = (of: typeof mine) =>
+      new Promise((resolve) => of.lock('a', LONG_MS, (error, unlock, id) => resolve(error ?? (unlock && id))));
+    const unlock = (id: unknown) => new Promise((resolve) => mine.unlock('a', id, (...results) => resolve(results)));
+    const id = await lock(mine);
+    await disturb();
+    const refusals = [await lock(theirs), await theirs.touch('a', 'wrong', LONG_MS), await unlock('wrong')];
+    return [refusals, await mine.touch('a', id, LONG_MS), await unlock(id), await two.exists('a:lock')];
+  },
+
+  'a hand-written lock with SETNX and EXPIRE': async ({ one, two, disturb }) => {
+    const replies = [await one.setnx('a', '1'), await one.ttl('a'), await one.expire('a', 60)];
+    await disturb();
+    replies.push(await two.setnx('a', '1'), Math.sign(await two.pttl('a')), await one.pexpire('a', 500));
+    await untilFree(two, 'a');
+    return [replies, await one.expire('a', 60), await two.ttl('a')];
   },
 
   'a hand-written lock with a constant value': async ({ one, two, disturb }) => {
