@@ -12,9 +12,15 @@ import { chromium, openPage } from '../scripts/lib/chromium.mjs';
 
 if (chromium === undefined) process.stderr.write('skipped: the test of a page that is left needs Chromium on PATH\n');
 
-test.skipIf(chromium === undefined)(
-  'the locks of a page that is left are free long before its session ends',
-  async () => {
+test.skipIf(chromium === undefined).each([
+  ['a lock', "await client.acquire('seat');"],
+  [
+    'the lock of a running tick',
+    "await new Promise((started) => client.schedule('seat', '* * * * * *', { timeZone: 'Europe/Berlin' }, () => new Promise(() => started())));",
+  ],
+])(
+  '%s of a page that is left is free long before its session ends',
+  async (_what, takeLock) => {
     const cluster = await TestNodes.start(1);
     const endpoints = [(await cluster.leader()).clientUrl];
     const site = await serve({
@@ -22,7 +28,7 @@ test.skipIf(chromium === undefined)(
       '/page.js': await bundled(`
       import { connect } from '@lockd/client';
       const client = await connect({ endpoints: ${JSON.stringify(endpoints)}, sessionTtl: '1h' });
-      await client.acquire('seat');
+      ${takeLock}
       location.href = '/elsewhere';`),
       '/elsewhere': '<!doctype html>',
     });
