@@ -59,7 +59,7 @@ export type CallKind = 'acquires' | 'reads' | 'keyed acquires' | 'Redis commands
 /** Messages that the client sends by itself, and those that only the CLI sends. */
 type NoCall =
   | ('hello' | 'open' | 'attach' | 'renew' | 'ask' | 'close' | 'goodbye' | 'cancel' | 'confirm' | 'unwatch')
-  | ('sessions' | 'end-session' | 'top' | 'history' | 'admin');
+  | ('sessions' | 'end-session' | 'top' | 'history' | 'search-history' | 'admin');
 
 export type CallType = Exclude<ClientMessage[0], NoCall | 'acquire-all'>;
 

@@ -81,6 +81,7 @@ export { ProtocolError } from './protocol-error.ts';
 export {
   type HoldCause,
   type HoldInfo,
+  isLossCause,
   type LockHistory,
   type Owner,
   type PastHold,

@@ -368,6 +368,17 @@ export type ClientMessage =
   | readonly ['top', id: number, prefix: string, order: 'wait' | 'grants', limit: number]
   /** Answer: `result` with the `LockHistory` of a period, which is open where it has null. Works without a leader. */
   | readonly ['history', id: number, name: string, since: number | null, until: number | null, limit: number]
+  /** Like `history`, but only with holds that have ended: of all visible names that start with `name`, or only lost ones. From 0.4.0 on. */
+  | readonly [
+      'search-history',
+      id: number,
+      name: string,
+      since: number | null,
+      until: number | null,
+      limit: number,
+      isPrefix: boolean,
+      isLostOnly: boolean,
+    ]
   /** Answer: `result` with a {@link NodeStatus}. Works without a leader. */
   | readonly ['status', id: number]
   /** Changes who takes part. Answer: `result` with an {@link AdminAnswer}. */

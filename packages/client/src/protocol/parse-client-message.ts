@@ -209,8 +209,11 @@ export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
       uint(raw[4], 'limit');
       break;
     case 'history':
+    case 'search-history':
       uint(raw[1], 'id');
-      name(raw[2]);
+      if (kind === 'search-history') bool(raw[7], 'isLostOnly');
+      if (kind === 'search-history' && bool(raw[6], 'isPrefix')) text(raw[2], 'prefix', LIMITS.maxFrameBytes);
+      else name(raw[2]);
       raw[3] = isAbsent(raw[3]) ? null : uint(raw[3], 'since');
       raw[4] = isAbsent(raw[4]) ? null : uint(raw[4], 'until');
       uint(raw[5], 'limit');

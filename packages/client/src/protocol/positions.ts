@@ -92,6 +92,7 @@ const REQUEST_FIELDS = {
   'end-session': ['type', 'id', 'session', 'metadata'],
   top: ['type', 'id', 'prefix', 'order', 'limit'],
   history: ['type', 'id', 'name', 'since', 'until', 'limit'],
+  'search-history': ['type', 'id', 'name', 'since', 'until', 'limit', 'isPrefix', 'isLostOnly'],
   status: ['type', 'id'],
   admin: ['type', 'id', 'op', 'args'],
 } as const;

@@ -1,5 +1,5 @@
 /** Values of the requests `sessions`, `end-session`, `top` and `history`. Times are milliseconds since the Unix epoch. */
-import type { HolderInfo, Identity } from './messages.ts';
+import type { ForcedBy, HolderInfo, Identity } from './messages.ts';
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -62,6 +62,9 @@ export interface TopReport {
 /**
  * Why a hold ended.
  * - `released`, `closed`: its owner released it, or closed the session.
+ * - `cancelled`: its client withdrew the request, as it does if the grant arrives too late.
+ * - `upgraded`, `downgraded`: the mode changed. The time in the new mode is a hold of its own.
+ * - `deleted`: another process or credential sent a Redis `DEL`.
  * - `session-expired`, `disconnected`, `session-ended`: its session was not renewed, lost the connection to which it was
  *   bound, or was ended by an operator.
  * - `lease-expired`, `max-hold`, `stolen`, `forced`: as in the message `ended`.
@@ -69,6 +72,10 @@ export interface TopReport {
 export type HoldCause =
   | 'released'
   | 'closed'
+  | 'cancelled'
+  | 'upgraded'
+  | 'downgraded'
+  | 'deleted'
   | 'session-expired'
   | 'disconnected'
   | 'session-ended'
@@ -77,14 +84,33 @@ export type HoldCause =
   | 'stolen'
   | 'forced';
 
-/** A hold of a lock. Long metadata is left out. */
+const OWN_CAUSES: readonly string[] = [
+  'released',
+  'closed',
+  'cancelled',
+  'upgraded',
+  'downgraded',
+] satisfies HoldCause[];
+
+/** Whether a hold with this `HoldCause` was lost, instead of being ended by its owner. */
+export function isLossCause(cause: string): boolean {
+  return !OWN_CAUSES.includes(cause);
+}
+
+/** A hold of a lock in one mode. Long metadata is left out. */
 export interface HoldInfo extends Owner, Pick<HolderInfo, 'handle' | 'token' | 'mode'> {
   readonly since: number;
   /** Set if no node saw the grant when it happened. The hold may then have begun earlier than `since`. */
   readonly isApproximate?: true;
+  /** Number of permits, if it is above 1. */
+  readonly permits?: number;
+  /** The key of the job that runs under the lock. */
+  readonly key?: string;
 }
 
 export interface PastHold extends HoldInfo {
+  /** The lock's name, in a search by prefix. */
+  readonly name?: string;
   readonly until: number;
   readonly cause: HoldCause;
   /** Number of requests that waited for the lock at the end, and for how long the first of them had waited. */
@@ -92,6 +118,12 @@ export interface PastHold extends HoldInfo {
   readonly waitedMs: number;
   /** For `stolen`: the owner of the stealing request. */
   readonly takenBy?: Owner;
+  /** For `stolen`, `forced` and `deleted`: who ended the hold, and why. */
+  readonly forcedBy?: ForcedBy;
+  /** For `stolen`: set if the steal was of another name of the same request. */
+  readonly isOtherNameStolen?: true;
+  /** With `key`: whether the key had a completion record at the end. */
+  readonly isCompleted?: boolean;
   /** For `session-ended`: the `by` and `reason` of the operator. */
   readonly ending?: Metadata;
 }
@@ -101,11 +133,13 @@ export interface Period {
   readonly until: number;
 }
 
-/** Value of `history`. */
+/** Value of `history` and `search-history`. */
 export interface LockHistory {
   readonly name: string;
-  /** Up to 20 holds that began before the end of the requested period and have not ended. */
+  /** Holds that began before the end of the requested period and have not ended: up to 20, or up to the limit. A search has none. */
   readonly current: readonly HoldInfo[];
+  /** Number of such holds, including those that are not listed. Null if no node is up to date. Absent in a search, and before 0.4.0. */
+  readonly currentCount?: number | null;
   /** Holds that lasted over a second, ended after a waiter had waited over a second, or were lost. Latest end first. */
   readonly holds: readonly PastHold[];
   /** Whether the limit has cut off earlier holds. */

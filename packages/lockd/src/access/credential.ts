@@ -50,6 +50,12 @@ export class Credential {
     return { name: this.name, prefixes: see.slice(0, MAX_PREFIXES_SENT), prefixCount: see.length };
   }
 
+  /** Returns the sorted prefixes of the names that begin with `prefix` and that it may see. */
+  visibleUnder(prefix: string): readonly string[] {
+    const { see } = this.#prefixes;
+    return covers(see, prefix) ? [prefix] : see.filter((each) => each.startsWith(prefix));
+  }
+
   /** Whether it can free locks of others or change the cluster. */
   get mayOperate(): boolean {
     return this.isAdmin || this.#prefixes.force.length > 0;
@@ -70,8 +76,9 @@ function shortest(prefixes: readonly string[]): readonly string[] {
   return kept;
 }
 
-/** Only the last prefix that sorts before the name can begin it. */
-function covers(prefixes: readonly string[], name: string): boolean {
+/** Whether one of the prefixes begins the name. They must be sorted, and none may begin with another. */
+export function covers(prefixes: readonly string[], name: string): boolean {
+  // Only the last prefix that sorts before the name can begin it.
   let [low, high] = [0, prefixes.length];
   while (high - low > 1) {
     const middle = (low + high) >> 1;

@@ -2,12 +2,12 @@ import type { EndReason } from '@lockd/client/protocol';
 import type { RaftStatus } from '@lockd/raft';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';
-import type { LockObserver } from '../lock-table/state/sink.ts';
+import type { Force, LockObserver } from '../lock-table/state/sink.ts';
 import type { Clock } from '../support/clock.ts';
 import { EntryTimes } from '../support/entry-times.ts';
 import type { Logger } from '../support/log.ts';
 import { History } from './history.ts';
-import type { HistoryStore } from './history-files.ts';
+import type { HistoryStore } from './history-lines.ts';
 import { HotNames } from './hot-names.ts';
 
 /** A node is live if a linearizable read takes no longer than this. */
@@ -34,6 +34,7 @@ export class Activity implements LockObserver {
   readonly hotNames: HotNames;
   readonly history: History;
   readonly #clock: Clock;
+  readonly #table: LockTable;
   readonly #electionTimeoutMs: number;
   #status: RaftStatus | undefined;
   #lastTurnMs = 0;
@@ -41,6 +42,7 @@ export class Activity implements LockObserver {
 
   constructor({ clock, log, table, electionTimeoutMs, store }: ActivityDependencies) {
     this.#clock = clock;
+    this.#table = table;
     this.#electionTimeoutMs = electionTimeoutMs;
     this.hotNames = new HotNames(clock, this.times, table);
     this.history = new History({ clock, log, table, store, times: this.times });
@@ -55,7 +57,7 @@ export class Activity implements LockObserver {
 
   /** A snapshot has replaced the table. */
   onReplaced(): void {
-    this.times.isLive = false;
+    this.times.onReplaced(this.#table.index, this.#clock.nowMs());
     this.history.interrupt();
   }
 
@@ -102,11 +104,12 @@ export class Activity implements LockObserver {
   }
 
   holdBegan(request: LockRequest): void {
+    this.history.holdBegan(request);
     if (this.times.isLive) this.hotNames.granted(request);
   }
 
-  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean): void {
-    if (this.times.isLive) this.history.holdEnded(request, reason, isUnclean);
+  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean, force?: Force): void {
+    if (this.times.isLive) this.history.holdEnded(request, reason, isUnclean, force);
     else this.history.interrupt();
   }
 

@@ -1,11 +1,11 @@
-import { type HoldInfo, LIMITS, type LockHistory, type Period } from '@lockd/client/protocol';
+import { type HoldInfo, LIMITS, type LockHistory, type PastHold, type Period } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import { isCount } from '../lock-table/commands/shape.ts';
 import { type AppSender, type HistoryPayload, payloadContent } from '../peers/app-payload.ts';
 import type { NodeVersion } from '../peers/node-version.ts';
 import { type Clock, within } from '../support/clock.ts';
 import type { History, NodeHistory } from './history.ts';
-import { type HistoryQuery, union } from './history-lines.ts';
+import { type HistoryQuery, MAX_SEARCH_PREFIXES, union } from './history-lines.ts';
 
 /** Members that support this cluster level answer requests for their history. */
 const HISTORY_LEVEL = 3;
@@ -13,6 +13,8 @@ const HISTORY_LEVEL = 3;
 const TIMEOUT_MS = 3000;
 /** Collections in progress on one node. */
 const MAX_COLLECTIONS = 16;
+/** A hold that ends this much before an earlier one keeps its times: a clock was set, or the log was started anew. */
+const MAX_SKEW_MS = 1000;
 
 export interface ClusterHistoryDependencies {
   readonly self: NodeId;
@@ -21,7 +23,7 @@ export interface ClusterHistoryDependencies {
   readonly peers: AppSender & { versionOf(peer: NodeId): Pick<NodeVersion, 'level' | 'tableBudgetBytes'> | undefined };
 }
 
-/** Collects the history of a name from all members, and answers their requests for this node's part. */
+/** Collects the history of locks from all members, and answers their requests for this node's part. */
 export class ClusterHistory {
   readonly #dependencies: ClusterHistoryDependencies;
   readonly #asked = new Map<number, (answer: NodeHistory | undefined) => void>();
@@ -65,7 +67,8 @@ export class ClusterHistory {
       new Promise<NodeHistory | undefined>((resolve) => this.#asked.set(id, resolve)),
     );
     this.#asked.delete(id);
-    return answer;
+    // Version 0.3 ignores `search`, and answers for the exact name.
+    return query.search !== undefined && answer?.index === undefined ? undefined : answer;
   }
 
   onPayload(from: NodeId, { type, id, json }: HistoryPayload): void {
@@ -76,10 +79,12 @@ export class ClusterHistory {
       this.#asked.get(id)?.(isValid ? (content as unknown as NodeHistory) : undefined);
       return;
     }
-    const { name, since, until, limit } = content;
+    const { name, since, until, limit, search } = content;
     if (typeof name !== 'string' || !isCount(since) || !isCount(until) || !isCount(limit)) return;
+    if (search !== undefined && !isSearch(search)) return;
     const { own, peers } = this.#dependencies;
-    void own.read({ name, since, until, limit: Math.min(limit, LIMITS.maxRowsPerReport) }).then((records) => {
+    const query = { name, since, until, limit: Math.min(limit, LIMITS.maxRowsPerReport), ...(search && { search }) };
+    void own.read(query).then((records) => {
       peers.sendApp(from, { type: 'history-answer', id, json: JSON.stringify(records ?? {}) });
     });
   }
@@ -89,16 +94,34 @@ function isListOfMaps(value: unknown): boolean {
   return Array.isArray(value) && value.every((item) => typeof item === 'object' && item !== null);
 }
 
+function isSearch(value: unknown): value is NonNullable<HistoryQuery['search']> {
+  const { prefixes = [], isLostOnly } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  const isList = Array.isArray(prefixes) && prefixes.length <= MAX_SEARCH_PREFIXES;
+  return typeof isLostOnly === 'boolean' && isList && prefixes.every((each) => typeof each === 'string');
+}
+
+type Hold = HoldInfo & Partial<PastHold>;
+
 function merged(
   answers: readonly NodeHistory[],
-  { name, since, limit }: HistoryQuery,
+  { name, since, limit, search }: HistoryQuery,
   wallMs: number,
 ): Omit<LockHistory, 'nodes' | 'missingNodes'> {
   const ended = distinct(answers.flatMap(({ holds }) => holds));
-  const all = [...ended.values()].sort((a, b) => b.until - a.until || b.token - a.token);
+  // A node that is behind may list a holder that has left, so only the most advanced one counts.
+  const [latest] = answers.filter(({ current }) => current !== null).sort((a, b) => (b.index ?? 0) - (a.index ?? 0));
+  const known = distinct(answers.flatMap((answer) => answer.current ?? []));
+  const listed = latest?.current ?? [];
+  const open = listed.map(keyOf).flatMap((key) => (ended.has(key) ? [] : (known.get(key) ?? [])));
+  const ordered = withoutOverlaps([...ended.values(), ...open]);
+  const all = ordered
+    .filter((hold): hold is PastHold => hold.until !== undefined)
+    .sort((a, b) => b.until - a.until || byGrant(b, a));
+  const current = ordered.filter(({ until }) => until === undefined);
+  const currentCount =
+    latest === undefined ? null : (latest.currentCount ?? listed.length) - listed.length + current.length;
   const holds = all.slice(0, limit);
   const isMore = all.length > limit;
-  const current = distinct(answers.flatMap((answer) => answer.current ?? []));
   // A hold of the requested period may have ended at any time after its start, so all later gaps matter.
   let reached = isMore ? (holds.at(-1)?.until ?? wallMs) : since;
   const gaps: Period[] = [];
@@ -107,22 +130,46 @@ function merged(
     if (until > reached) gaps.push({ since: reached, until });
     reached = Math.max(reached, period.until);
   }
-  return {
-    name,
-    current: [...current].flatMap(([key, hold]) => (ended.has(key) ? [] : [hold])),
-    holds,
-    isMore,
-    gaps: gaps.toReversed(),
-  };
+  return { name, current, ...(search === undefined && { currentCount }), holds, isMore, gaps: gaps.toReversed() };
 }
 
-/** Keeps the first record of each grant, but prefers one with an exact start. */
-function distinct<Hold extends HoldInfo>(holds: readonly Hold[]): Map<string, Hold> {
-  const byGrant = new Map<string, Hold>();
+/** An upgrade changes the fencing token, and a downgrade the mode. */
+function keyOf({ name = '', session, handle, token, mode }: Hold): string {
+  return `${session}/${handle}/${token}/${mode}/${name}`;
+}
+
+/** Keeps the first record of each hold, but prefers one with an exact start. */
+function distinct(holds: readonly Hold[]): Map<string, Hold> {
+  const byKey = new Map<string, Hold>();
   for (const hold of holds) {
-    const key = `${hold.session}/${hold.handle}`;
-    const known = byGrant.get(key);
-    if (known === undefined || (known.isApproximate === true && hold.isApproximate !== true)) byGrant.set(key, hold);
+    const known = byKey.get(keyOf(hold));
+    if (known === undefined || (known.isApproximate === true && hold.isApproximate !== true))
+      byKey.set(keyOf(hold), hold);
   }
-  return byGrant;
+  return byKey;
+}
+
+/** The order of the log. After a downgrade, shared holds have the fencing token of the exclusive one. */
+function byGrant(one: Hold, other: Hold): number {
+  return one.token - other.token || Number(other.mode === 'exclusive') - Number(one.mode === 'exclusive');
+}
+
+/**
+ * Moves the start of each hold behind the end of the earlier holds that excluded it. Starts are rounded down, and the
+ * records come from the clocks of several nodes, so they would appear to overlap.
+ */
+function withoutOverlaps(holds: readonly Hold[]): Hold[] {
+  const ends = new Map<string | undefined, { any: number; exclusive: number }>();
+  return holds.toSorted(byGrant).map((hold) => {
+    const end = ends.get(hold.name) ?? { any: 0, exclusive: 0 };
+    ends.set(hold.name, end);
+    const earliest = hold.mode === 'exclusive' ? end.any : end.exclusive;
+    const isOtherTime = earliest > (hold.until ?? earliest) + MAX_SKEW_MS;
+    const since = isOtherTime ? hold.since : Math.max(hold.since, earliest);
+    if (hold.until === undefined) return { ...hold, since };
+    const until = Math.max(hold.until, since);
+    end.any = Math.max(end.any, until);
+    if (hold.mode === 'exclusive') end.exclusive = until;
+    return { ...hold, since, until };
+  });
 }

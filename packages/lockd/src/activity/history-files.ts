@@ -1,25 +1,36 @@
-import { appendFile, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
+import { appendFile, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-
-/** Where a node keeps the lines of its history. The oldest lines are dropped to make room. */
-export interface HistoryStore {
-  /** Appends whole lines. Call it only when the previous call has settled. If it rejects, some may have been written. */
-  append(lines: string): Promise<void>;
-  /** Yields the stored lines in chunks, the newest chunk first. `isCut` means that the lines before the chunk are gone. */
-  chunks(): AsyncIterable<{ readonly bytes: Buffer; readonly isCut: boolean }>;
-}
+import { compact, type HistoryStore, sizesIn } from './history-lines.ts';
 
 const LIMITS: { readonly fileBytes: number; readonly totalBytes: number } = {
   fileBytes: 1_048_576,
   totalBytes: 128 * 1_048_576,
 };
 
-/** Keeps the history in `DIR/history`, as numbered files of JSON lines. They are not synced, and may be deleted at any time. */
+/** `NUMBER.jsonl` has lines as they were appended. `FIRST-LAST.jsonl` is compacted: it has what is left of those files. */
+interface Numbers {
+  readonly first: number;
+  readonly last: number;
+  readonly isCompacted: boolean;
+}
+
+interface HistoryFile extends Numbers {
+  bytes: number;
+  /** Size of each credential's holds. Undefined until room is needed. */
+  sizes?: ReadonlyMap<string, number>;
+}
+
+/**
+ * Keeps the history in `DIR/history`, as numbered files of JSON lines. They are not synced, and may be deleted at any
+ * time. To make room, it removes the oldest holds of the credential that has the most.
+ *
+ * Compacted files come before all others. Version 0.3 ignores them, so it reads a history whose beginning is gone.
+ */
 export class HistoryFiles implements HistoryStore {
   readonly #directory: string;
   readonly #limits: typeof LIMITS;
   /** Oldest first. Undefined before the first write, and after a failed one. */
-  #files: { readonly number: number; bytes: number }[] | undefined;
+  #files: HistoryFile[] | undefined;
 
   constructor(dataDir: string, limits: typeof LIMITS = LIMITS) {
     this.#directory = join(dataDir, 'history');
@@ -32,40 +43,98 @@ export class HistoryFiles implements HistoryStore {
     const files = this.#files ?? (await this.#open());
     this.#files = undefined;
     let last = files.at(-1);
-    if (last === undefined || last.bytes >= this.#limits.fileBytes) {
-      last = { number: (last?.number ?? 0) + 1, bytes: 0 };
+    if (last === undefined || last.isCompacted || last.bytes >= this.#limits.fileBytes) {
+      const number = (last?.last ?? 0) + 1;
+      last = { first: number, last: number, isCompacted: false, bytes: 0 };
       files.push(last);
     }
     last.bytes += Buffer.byteLength(text);
     while (files.length > 1 && files.reduce((sum, { bytes }) => sum + bytes, 0) > this.#limits.totalBytes)
-      await rm(this.#pathOf(files.shift()?.number ?? 0), { force: true });
-    await appendFile(this.#pathOf(last.number), text, { mode: 0o600 });
+      await this.#shrink(files);
+    await appendFile(this.#pathOf(last), text, { mode: 0o600 });
     this.#files = files;
   }
 
   async *chunks(): AsyncGenerator<{ readonly bytes: Buffer; readonly isCut: boolean }, void, void> {
-    const numbers = await this.#numbers().catch((): number[] => []);
-    for (const number of numbers.toReversed()) {
-      const bytes = await readFile(this.#pathOf(number)).catch(() => undefined);
-      if (bytes !== undefined) yield { bytes, isCut: number > 1 && !numbers.includes(number - 1) };
+    const files = (await this.#list().catch((): Numbers[] => [])).filter(isCurrent);
+    for (const [place, file] of [...files.entries()].toReversed()) {
+      const bytes = await readFile(this.#pathOf(file)).catch(() => undefined);
+      // The oldest compacted file records what is missing before it.
+      const isCut = followsGap(files, place) && !(file.isCompacted && place === 0);
+      yield bytes === undefined ? { bytes: Buffer.alloc(0), isCut: true } : { bytes, isCut };
     }
   }
 
-  async #open(): Promise<{ readonly number: number; bytes: number }[]> {
+  /** Deletes or compacts one file, but never the newest. */
+  async #shrink(files: HistoryFile[]): Promise<void> {
+    const largest = await this.#largestCredential(files.slice(0, -1));
+    const place = files.findIndex((file) => !file.isCompacted || largest === undefined || file.sizes?.has(largest));
+    const file = files[place] as HistoryFile;
+    const hasOthers = [...(file.sizes?.keys() ?? [])].some((credential) => credential !== largest);
+    // If the next file is compacted, a search cannot detect that this one is gone.
+    if (place === 0 && !hasOthers && (largest === undefined || files[1]?.isCompacted === false)) {
+      await rm(this.#pathOf(file), { force: true });
+      files.shift();
+      return;
+    }
+    const isCut = followsGap(files, place) && !file.isCompacted;
+    let bytes = compact(await readFile(this.#pathOf(file)), largest, isCut);
+    const before = files[place - 1];
+    const isMerged =
+      before !== undefined && before.bytes + bytes.length <= this.#limits.fileBytes && !followsGap(files, place);
+    if (isMerged) bytes = compact(Buffer.concat([await readFile(this.#pathOf(before)), bytes]), undefined, false);
+    const { first } = isMerged ? before : file;
+    const compacted = { first, last: file.last, isCompacted: true, bytes: bytes.length, sizes: sizesIn(bytes) };
+    const temporary = join(this.#directory, 'compacting');
+    await writeFile(temporary, bytes, { mode: 0o600 });
+    await rename(temporary, this.#pathOf(compacted));
+    for (const replaced of isMerged ? files.splice(place - 1, 2, compacted) : files.splice(place, 1, compacted))
+      if (this.#pathOf(replaced) !== this.#pathOf(compacted)) await rm(this.#pathOf(replaced), { force: true });
+  }
+
+  /** Returns undefined if the files have no holds. */
+  async #largestCredential(files: readonly HistoryFile[]): Promise<string | undefined> {
+    const totals = new Map<string, number>();
+    for (const file of files) {
+      file.sizes ??= sizesIn(await readFile(this.#pathOf(file)));
+      for (const [credential, size] of file.sizes) totals.set(credential, (totals.get(credential) ?? 0) + size);
+    }
+    return [...totals].sort(([, a], [, b]) => b - a)[0]?.[0];
+  }
+
+  async #open(): Promise<HistoryFile[]> {
     // Not recursive: a data directory that was moved away must not reappear.
     await mkdir(this.#directory, { mode: 0o700 }).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'EEXIST') throw error;
     });
-    const numbers = await this.#numbers();
-    return Promise.all(numbers.map(async (number) => ({ number, bytes: (await stat(this.#pathOf(number))).size })));
+    const all = await this.#list();
+    const files = all.filter(isCurrent);
+    for (const file of all) if (!files.includes(file)) await rm(this.#pathOf(file), { force: true });
+    return Promise.all(files.map(async (file) => ({ ...file, bytes: (await stat(this.#pathOf(file))).size })));
   }
 
-  async #numbers(): Promise<number[]> {
-    const names = (await readdir(this.#directory)).filter((name) => /^\d{10}\.jsonl$/.test(name));
-    return names.sort().map((name) => Number.parseInt(name, 10));
+  /** Oldest first. A compacted file comes before those that it replaces. */
+  async #list(): Promise<Numbers[]> {
+    const files = (await readdir(this.#directory)).flatMap((name) => {
+      const [, first, last] = /^(\d{10})(?:-(\d{10}))?\.jsonl$/.exec(name) ?? [];
+      return first === undefined
+        ? []
+        : [{ first: Number(first), last: Number(last ?? first), isCompacted: last !== undefined }];
+    });
+    return files.sort((a, b) => a.first - b.first || b.last - a.last || Number(b.isCompacted) - Number(a.isCompacted));
   }
 
-  #pathOf(number: number): string {
-    return join(this.#directory, `${String(number).padStart(10, '0')}.jsonl`);
+  #pathOf({ first, last, isCompacted }: Numbers): string {
+    const numbers = (isCompacted ? [first, last] : [first]).map((number) => String(number).padStart(10, '0'));
+    return join(this.#directory, `${numbers.join('-')}.jsonl`);
   }
+}
+
+/** False for a file that was compacted, but not yet deleted. */
+function isCurrent(file: Numbers, place: number, files: readonly Numbers[]): boolean {
+  return !files.slice(0, place).some(({ last }) => last >= file.last);
+}
+
+function followsGap(files: readonly Numbers[], place: number): boolean {
+  return files[place]?.first !== (files[place - 1]?.last ?? 0) + 1;
 }

@@ -1,37 +1,62 @@
-import type { EndReason, HoldCause, HoldInfo, Owner, PastHold } from '@lockd/client/protocol';
+import {
+  type EndReason,
+  type HoldCause,
+  type HoldInfo,
+  isLossCause,
+  type Owner,
+  type PastHold,
+} from '@lockd/client/protocol';
 import { keyedMark, metadataOf } from '../lock-table/apply/acquire.ts';
+import { MODE } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
-import { identityFrom } from '../lock-table/state/identity.ts';
-import { FLAG, type LockRequest, modeName } from '../lock-table/state/lock-request.ts';
+import { identityFrom, valueIn } from '../lock-table/state/identity.ts';
+import { KeyedLock } from '../lock-table/state/keyed-lock.ts';
+import { FLAG, type LockRequest, modeName, partsOf } from '../lock-table/state/lock-request.ts';
+import type { Session } from '../lock-table/state/session.ts';
+import type { Force } from '../lock-table/state/sink.ts';
 import type { Clock } from '../support/clock.ts';
 import { type EntryTimes, LONG_MS } from '../support/entry-times.ts';
 import type { Logger } from '../support/log.ts';
-import type { HistoryStore } from './history-files.ts';
-import { beganBy, type HistoryQuery, holdLine, type Records, type Span, search, spanLine } from './history-lines.ts';
+import {
+  beganBy,
+  type HistoryQuery,
+  type HistoryStore,
+  holdLine,
+  type Records,
+  type Span,
+  search,
+  spanLine,
+} from './history-lines.ts';
+import { NameCover } from './name-cover.ts';
 
-/** The rate limit for each kind of hold, so that frequent kinds cannot displace rare ones. */
+/** The rate limit for each credential and kind of hold, so that frequent ones cannot displace rare ones. */
 const LINES_PER_SECOND = 10;
 const BURST_LINES = 2000;
 /** Holds of this length share the rate limit of lost ones. */
 const VERY_LONG_MS = 60_000;
-/** If the rate limit drops holds of more names than this in one span, the span is a gap for all names. */
-const MAX_EXCEPTIONS = 8;
 const FLUSH_MS = 1000;
 /** Length of a span with and without holds. After a crash, the unwritten span is a gap. */
 const BUSY_SPAN_MS = 60_000;
 const IDLE_SPAN_MS = 600_000;
-/** Bounds the lines that wait for a slow disk, in UTF-16 code units. */
-const MAX_PENDING_LENGTH = 8_388_608;
+/** Bounds the lines that wait for a slow disk, in UTF-16 code units. One credential may use a quarter. */
+const MAX_PENDING_LENGTH = 16_777_216;
 /** Metadata in one line: keys and values, in UTF-16 code units. */
 const MAX_METADATA_LENGTH = 600;
-const MAX_CURRENT_HOLDS = 20;
+/** A higher limit of the query lists more. */
+const MIN_CURRENT_HOLDS = 20;
 const MAX_WAITING_SEARCHES = 16;
 
 type Kind = 'lost' | 'long' | 'contended';
 
+/** For each kind, the time at which the budget will be full again. */
+type Budget = Record<Kind, number> & { pendingLength: number };
+
 /** One node's answer about a name. `current` is null if the node is not live. */
 export interface NodeHistory extends Records {
   readonly current: readonly HoldInfo[] | null;
+  /** Both are absent before 0.4.0. `index` is the last entry that the node had applied. */
+  readonly currentCount?: number;
+  readonly index?: number;
 }
 
 export interface HistoryDependencies {
@@ -50,15 +75,18 @@ interface OpenSpan {
   until: number;
   hasHolds: boolean;
   /** Names whose holds the rate limit has dropped, and the time of the last drop. */
-  readonly except: Set<string>;
+  dropped: NameCover;
   droppedAt: number;
 }
 
 /** Records this node's history: holds that were long, kept others waiting or were lost. No turn waits for its writes. */
 export class History {
   readonly #dependencies: HistoryDependencies;
-  /** For each kind, the time at which its budget will be full again. */
-  readonly #refilledAtMs: Record<Kind, number> = { lost: 0, long: 0, contended: 0 };
+  /** By credential. Clients without one share a budget. */
+  readonly #budgets = new Map<string, Budget>();
+  /** The entry at which a hold got its mode, where the table does not have it. `isSequel`: the previous mode was notable. */
+  readonly #periods = new WeakMap<LockRequest, { readonly index: number; readonly isSequel: boolean }>();
+  readonly #expired = new WeakSet<Session>();
   #span: OpenSpan | undefined;
   #pending = '';
   #flushAtMs = 0;
@@ -72,48 +100,104 @@ export class History {
     this.#dependencies = dependencies;
   }
 
-  /** Records the hold if it is notable. Call this only while the node is live. */
-  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean): void {
-    const isLong = request.grantIndex <= this.#dependencies.times.longIndex;
-    if (!isLong && !isUnclean && request.isAlone) return;
-    const parts = request.extra?.parts;
-    if (parts === undefined) this.#consider(request, reason, isUnclean, isLong);
-    else for (const part of parts) this.#consider(part, reason, isUnclean, isLong);
+  holdBegan(request: LockRequest): void {
+    // At cluster level 1, a shared grant has only the fencing token of the first reader.
+    if (request.mode === MODE.shared && !request.extra?.grantedAt)
+      this.#periods.set(request, { index: this.#dependencies.table.index, isSequel: false });
   }
 
-  #consider(part: LockRequest, reason: EndReason | undefined, isUnclean: boolean, isLong: boolean): void {
-    const { times, clock, store } = this.#dependencies;
+  /** Ends the record of the old mode. Call this also while the node is not live. */
+  modeChanging(request: LockRequest): void {
+    const { times, table } = this.#dependencies;
+    if (!times.isLive) this.interrupt();
+    const cause = request.mode === MODE.shared ? 'upgraded' : 'downgraded';
+    for (const part of partsOf(request))
+      this.#periods.set(part, { index: table.index, isSequel: times.isLive && this.#consider(part, cause) });
+  }
+
+  sessionExpiring(session: Session): void {
+    this.#expired.add(session);
+  }
+
+  /** Records the hold if it is notable. Call this only while the node is live. */
+  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean, force?: Force): void {
+    const isOrdinary = reason === undefined && force === undefined;
+    if (isOrdinary && request.isAlone && request.token > this.#dependencies.times.longIndex) return;
+    const cause = this.#causeOf(request, reason, isUnclean, force);
+    for (const part of partsOf(request)) this.#consider(part, cause, force);
+  }
+
+  #causeOf(
+    { session, flags }: LockRequest,
+    reason: EndReason | undefined,
+    isUnclean: boolean,
+    force?: Force,
+  ): HoldCause {
+    if (reason === undefined) {
+      if (force !== undefined) return 'deleted';
+      return (flags & FLAG.unconfirmed) === 0 || session instanceof KeyedLock ? 'released' : 'cancelled';
+    }
+    if (reason !== 'session-ended') return reason as HoldCause;
+    if (session.ending !== undefined) return 'session-ended';
+    if (!isUnclean) return 'closed';
+    return session.isReleasedOnDisconnect && !this.#expired.has(session) ? 'disconnected' : 'session-expired';
+  }
+
+  /** Returns the entry from which the hold has had its present mode, or a later one if that is unknown. */
+  #startIndexOf(part: LockRequest): number {
+    const { token, extra } = part;
+    // An upgrade issues a new fencing token.
+    if (part.mode !== MODE.shared) return token;
+    const grantedAt = extra?.grantedAt ?? 0;
+    // A snapshot does not contain the time of a downgrade.
+    return (
+      this.#periods.get(part)?.index ??
+      (grantedAt >= token ? grantedAt : Math.max(token, this.#dependencies.times.snapshotIndex))
+    );
+  }
+
+  /** Returns whether the hold is notable. */
+  #consider(part: LockRequest, cause: HoldCause, force?: Force): boolean {
+    const { times, clock, store, table } = this.#dependencies;
+    if (store === undefined) return false;
     const queue = part.isAlone ? undefined : part.record.queue;
-    // A stealing request is in front, but has not waited.
-    const stealer = queue?.head !== undefined && (queue.head.flags & FLAG.steal) !== 0 ? queue.head : undefined;
-    const waiter = stealer === undefined ? queue?.head : stealer.next;
+    // The stealing request is in the queue, but is no waiter.
+    const stealer = force?.stealer?.name === part.name ? force.stealer : undefined;
+    const waiter = stealer !== undefined && queue?.head === stealer ? stealer.next : queue?.head;
     const isContended = waiter !== undefined && Math.abs(waiter.order) <= times.longIndex;
-    if ((!isUnclean && !isLong && !isContended) || store === undefined) return;
+    const isLost = isLossCause(cause);
+    const isDue = isLost || (!part.isAlone && this.#periods.get(part)?.isSequel === true);
+    const index = this.#startIndexOf(part);
+    if (!isDue && index > times.longIndex && !isContended) return false;
     const until = clock.wallMs();
-    const start = this.#startOf(part.grantIndex, until);
+    const start = this.#startOf(index, until);
     const heldMs = until - start.since;
     const waitedMs = waiter === undefined ? 0 : until - this.#startOf(Math.abs(waiter.order), until).since;
-    if (!isUnclean && heldMs <= LONG_MS && waitedMs <= LONG_MS) return;
-    const kind = isUnclean || heldMs >= VERY_LONG_MS ? 'lost' : heldMs > LONG_MS ? 'long' : 'contended';
-    if (!this.#spend(kind)) {
+    if (!isDue && heldMs <= LONG_MS && waitedMs <= LONG_MS) return false;
+    const kind = isLost || heldMs >= VERY_LONG_MS ? 'lost' : heldMs > LONG_MS ? 'long' : 'contended';
+    const budget = this.#budgetOf(valueIn(part.session.identity, 'credential') ?? '');
+    if (!spend(budget, kind, times.nowMs)) {
       this.#drop(part.name, until);
-      return;
+      return true;
     }
     const { ending } = part.session;
-    const cause = causeOf(part, reason, isUnclean);
-    const hold: PastHold = {
+    const key = part.extra?.onceKey ?? '';
+    const line = holdLine(part.name, {
       ...start,
       until,
       cause,
       waiters: (queue?.count ?? 0) - (stealer === undefined ? 0 : 1),
       waitedMs,
-      ...(cause === 'stolen' && stealer !== undefined ? { takenBy: ownerOf(stealer) } : {}),
+      ...(force && forceOf(force, stealer)),
       ...(cause === 'session-ended' && ending !== undefined ? { ending: metadataOf(ending) } : {}),
+      ...(key === '' ? {} : { isCompleted: table.isCompleted(part.name, key) }),
       ...holderOf(part),
-    };
+    });
     if (this.#span !== undefined) this.#span.hasHolds = true;
-    this.#pending += holdLine(part.name, hold);
+    budget.pendingLength += line.length;
+    this.#pending += line;
     if (this.#pending.length > MAX_PENDING_LENGTH) this.#lose();
+    return true;
   }
 
   /** Returns the wall-clock time of an entry. For one that was replayed, the times in the log give an upper bound. */
@@ -124,22 +208,31 @@ export class History {
     return { since: Math.min(since, table.timeOf(index) ?? since), isApproximate: true };
   }
 
-  #spend(kind: Kind): boolean {
-    const { nowMs } = this.#dependencies.times;
-    const lineMs = 1000 / LINES_PER_SECOND;
-    const refilledAtMs = Math.max(this.#refilledAtMs[kind], nowMs) + lineMs;
-    if (refilledAtMs > nowMs + BURST_LINES * lineMs) return false;
-    this.#refilledAtMs[kind] = refilledAtMs;
-    return true;
+  #budgetOf(credential: string): Budget {
+    const budget = this.#budgets.get(credential) ?? { lost: 0, long: 0, contended: 0, pendingLength: 0 };
+    this.#budgets.set(credential, budget);
+    return budget;
+  }
+
+  /** Returns the unwritten lines, and forgets them. */
+  #takePending(): string {
+    const lines = this.#pending;
+    this.#pending = '';
+    for (const [credential, budget] of this.#budgets) {
+      budget.pendingLength = 0;
+      if (Math.max(budget.lost, budget.long, budget.contended) <= this.#dependencies.times.nowMs)
+        this.#budgets.delete(credential);
+    }
+    return lines;
   }
 
   #drop(name: string, wallMs: number): void {
     // The time before the first drop is complete.
-    if (this.#span?.except.size === 0) this.#nextSpan(wallMs - 1);
+    if (this.#span?.dropped.isEmpty === true) this.#nextSpan(wallMs - 1);
     const span = this.#span;
     if (span === undefined) return;
     span.droppedAt = wallMs;
-    if (span.except.size <= MAX_EXCEPTIONS) span.except.add(name);
+    span.dropped.add(name);
   }
 
   /** Ends the span, because holds have ended that this node did not see when it happened. */
@@ -160,7 +253,7 @@ export class History {
     const span = this.#span;
     if (span !== undefined && times.isLive) {
       span.until = Math.max(span.until, clock.wallMs() - lagMs);
-      const hasRecovered = span.except.size > 0 && span.until > span.droppedAt + FLUSH_MS;
+      const hasRecovered = !span.dropped.isEmpty && span.until > span.droppedAt + FLUSH_MS;
       const isDue = span.until - span.since >= (span.hasHolds ? BUSY_SPAN_MS : IDLE_SPAN_MS);
       if (hasRecovered || isDue) this.#nextSpan(span.until);
     }
@@ -176,20 +269,19 @@ export class History {
     // A span may end a moment ago, so its latest drops belong to the next one too.
     if (span.droppedAt < span.until) return;
     this.#span.droppedAt = span.droppedAt;
-    for (const name of span.except) this.#span.except.add(name);
+    this.#span.dropped = span.dropped;
   }
 
-  /** Returns the open span as it would be written, or undefined if it covers nothing. */
+  /** Returns the open span as it would be written, or undefined if there is none. */
   #closed(): Span | undefined {
     if (this.#span === undefined) return undefined;
-    const { since, until, except } = this.#span;
-    if (except.size > MAX_EXCEPTIONS) return undefined;
-    return except.size === 0 ? { since, until } : { since, until, except: [...except] };
+    const { since, until, dropped } = this.#span;
+    return { since, until, ...dropped.toJSON() };
   }
 
   /** Gives up the unwritten lines. Later spans must not cover their time. */
   #lose(): void {
-    this.#pending = '';
+    this.#takePending();
     this.#span = undefined;
   }
 
@@ -199,8 +291,7 @@ export class History {
     // The rest of a nearly full disk is for the log.
     if (this.#isDiskFull && this.#pending !== '') this.#lose();
     if (this.#writing !== undefined || this.#pending === '') return this.#writing;
-    const lines = this.#pending;
-    this.#pending = '';
+    const lines = this.#takePending();
     const finish = (error?: unknown): void => {
       this.#writing = undefined;
       if (error !== undefined) this.#lose();
@@ -237,35 +328,70 @@ export class History {
   }
 
   async #read(query: HistoryQuery): Promise<NodeHistory> {
-    const { store, times, table, clock } = this.#dependencies;
+    const { store, times, table } = this.#dependencies;
     // Read the holders first. A hold that ends in between is then in both lists, instead of in neither.
-    const [wallMs, nowMs] = [clock.wallMs(), clock.nowMs()];
-    const holds = table
-      .holdsOf(query.name, MAX_CURRENT_HOLDS)
-      .map((hold) => ({ ...this.#startOf(hold.grantIndex, wallMs, nowMs), ...holderOf(hold) }));
-    const current = times.isLive ? holds.filter((hold) => beganBy(hold, query.until, wallMs)) : null;
-    if (store === undefined) return { current, holds: [], covered: [] };
+    const now = {
+      index: table.index,
+      ...(times.isLive && query.search === undefined ? this.#current(query) : { current: null }),
+    };
+    if (store === undefined) return { ...now, holds: [], covered: [] };
     await this.#flushAll();
     const span = this.#closed();
     // The node that merges the answers has another clock, so a live span has no end.
     const open = span !== undefined && times.isLive ? { ...span, until: Number.MAX_SAFE_INTEGER } : span;
-    return { current, ...(await search(store, query, open)) };
+    return { ...now, ...(await search(store, query, open)) };
+  }
+
+  #current({ name, until, limit }: HistoryQuery): Pick<NodeHistory, 'current' | 'currentCount'> {
+    const { table, clock } = this.#dependencies;
+    const [wallMs, nowMs] = [clock.wallMs(), clock.nowMs()];
+    const holds = table.holdsOf(name, Number.POSITIVE_INFINITY);
+    const begun = holds
+      .map((hold) => ({ hold, start: this.#startOf(this.#startIndexOf(hold), wallMs, nowMs) }))
+      .filter(({ start }) => beganBy(start, until, wallMs));
+    const [first] = holds;
+    // The table lists only the oldest holders.
+    const isAll = begun.length === holds.length && first?.isAlone === false;
+    return {
+      current: begun
+        .slice(0, Math.max(MIN_CURRENT_HOLDS, limit))
+        .map(({ hold, start }) => ({ ...start, ...holderOf(hold) })),
+      currentCount: isAll ? first.record.holderCount : begun.length,
+    };
   }
 }
 
 function openSpan(wallMs: number): OpenSpan {
-  return { since: wallMs, until: wallMs, hasHolds: false, except: new Set(), droppedAt: 0 };
+  return { since: wallMs, until: wallMs, hasHolds: false, dropped: new NameCover(), droppedAt: 0 };
 }
 
-function causeOf({ session }: LockRequest, reason: EndReason | undefined, isUnclean: boolean): HoldCause {
-  if (reason !== 'session-ended') return (reason ?? 'released') as HoldCause;
-  if (session.ending !== undefined) return 'session-ended';
-  if (!isUnclean) return 'closed';
-  return session.isReleasedOnDisconnect ? 'disconnected' : 'session-expired';
+/** Returns false if the budget has no room for another line. */
+function spend(budget: Budget, kind: Kind, nowMs: number): boolean {
+  const lineMs = 1000 / LINES_PER_SECOND;
+  const refilledAtMs = Math.max(budget[kind], nowMs) + lineMs;
+  if (refilledAtMs > nowMs + BURST_LINES * lineMs || budget.pendingLength > MAX_PENDING_LENGTH / 4) return false;
+  budget[kind] = refilledAtMs;
+  return true;
+}
+
+/** `stealer` is undefined unless it has taken this very name. */
+function forceOf(force: Force, stealer: LockRequest | undefined): Partial<PastHold> {
+  if (force.stealer === stealer)
+    return { ...(stealer && { takenBy: ownerOf(stealer) }), ...(force.by && { forcedBy: force.by }) };
+  // The reason is about the other name, which a reader of this one may not be allowed to see.
+  return { isOtherNameStolen: true, ...(force.by && { forcedBy: { ...force.by, reason: undefined } }) };
 }
 
 function holderOf(part: LockRequest): Omit<HoldInfo, 'since' | 'isApproximate'> {
-  return { mode: modeName(part.mode), ...ownerOf(part), handle: part.handle, token: part.token };
+  const { count = 1, onceKey = '' } = part.extra ?? {};
+  return {
+    mode: modeName(part.mode),
+    ...ownerOf(part),
+    handle: part.handle,
+    token: part.token,
+    ...(part.mode === MODE.permit && count > 1 ? { permits: count } : {}),
+    ...(onceKey === '' ? {} : { key: onceKey }),
+  };
 }
 
 function ownerOf(request: LockRequest): Owner {

@@ -281,13 +281,21 @@ The command prints the address of the page, and a key that the page asks for.`,
   command({
     name: 'history',
     summary: 'show past holders of a lock that held it for long, made others wait, or lost it',
-    arguments: ['<NAME>'],
+    arguments: ['[NAME] name of the lock; with --prefix, the start of the names'],
     flags: [
+      flag('--prefix', 'show the past holders of all locks whose names start with NAME', FLAG_ONLY),
+      flag('--lost', 'only holds that were lost: expired, disconnected or ended by force', FLAG_ONLY),
       flag('--at <TIME>', `only holds at this time, such as ${TIME_FORMS}`, FLAG_ONLY),
+      flag('--since <TIME>', 'only holds that lasted until this time or later; also takes a date, or 12h', FLAG_ONLY),
+      flag('--until <TIME>', 'only holds that began by this time', FLAG_ONLY),
       rowLimit(DEFAULT_ROWS.history),
       ...CONNECTION,
       OUTPUT,
     ],
+    details: `
+Examples:
+  lockd history report --at 03:10                         who held this lock then?
+  lockd history --prefix billing/ --lost --since 12h      which of these locks were lost?`,
     load: async () => (await import('./commands/history.ts')).history,
   }),
   command({

@@ -1,6 +1,6 @@
 import { nodeId } from '@lockd/raft';
 import { DRIVER_DEFAULTS, type LogStorage } from '@lockd/raft/node';
-import type { HistoryStore } from '../activity/history-files.ts';
+import type { HistoryStore } from '../activity/history-lines.ts';
 import type { SeatRequest } from '../autopilot/seats.ts';
 import { firstIndex } from '../backup/first-index.ts';
 import { beginCluster, recoveredCluster } from '../backup/new-cluster.ts';

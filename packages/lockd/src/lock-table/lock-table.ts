@@ -499,6 +499,11 @@ export class LockTable {
     return this.#state.recordOf(name)?.sharing?.count ?? 0;
   }
 
+  /** Whether the job with this key has a completion record. */
+  isCompleted(name: string, key: string): boolean {
+    return this.#state.completions.has(completionKey(name, key));
+  }
+
   askRequest(session: number, handle: number): RequestState {
     return requestState(this.#state, session, handle);
   }

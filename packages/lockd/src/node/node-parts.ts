@@ -12,7 +12,7 @@ import {
 import type { AccessFile } from '../access/access-file.ts';
 import { Activity } from '../activity/activity.ts';
 import { ClusterHistory } from '../activity/cluster-history.ts';
-import type { HistoryStore } from '../activity/history-files.ts';
+import type { HistoryStore } from '../activity/history-lines.ts';
 import { Operations } from '../admin/operations.ts';
 import { Autopilot } from '../autopilot/autopilot.ts';
 import { ListedMembers } from '../autopilot/listed-members.ts';

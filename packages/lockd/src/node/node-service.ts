@@ -1,6 +1,8 @@
+import type { LockHistory } from '@lockd/client/protocol';
 import { codecFor, type NodeStatus } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
+import type { HistoryQuery } from '../activity/history-lines.ts';
 import type { Seats } from '../autopilot/seats.ts';
 import { DEFAULTS } from '../config/settings.ts';
 import type { Arrival } from '../gateway/authentication.ts';
@@ -131,6 +133,15 @@ export class NodeService {
     const { gateway, transport } = this.#parts;
     const others = gateway.members().filter(({ name }) => name !== this.name);
     return others.map(({ name, client }) => ({ name, client, isConnected: transport.isConnected(name as NodeId) }));
+  }
+
+  /** The lock history of all members, for observers. Resolves to undefined if too many reads are in progress. */
+  history(query: HistoryQuery): Promise<LockHistory | undefined> {
+    const { gateway, histories } = this.#parts;
+    return histories.collect(
+      gateway.members().map(({ name }) => name),
+      query,
+    );
   }
 
   /** The Raft driver, for observers. */

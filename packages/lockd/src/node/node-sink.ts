@@ -3,7 +3,8 @@ import type { Activity } from '../activity/activity.ts';
 import type { LeaseManager } from '../leases/lease-manager.ts';
 import { KEYED_HANDLE } from '../lock-table/state/keyed-lock.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';
-import type { DeadlineKind, KeyedAnswer, TableSink } from '../lock-table/state/sink.ts';
+import type { Session } from '../lock-table/state/session.ts';
+import type { DeadlineKind, Force, KeyedAnswer, TableSink } from '../lock-table/state/sink.ts';
 import type { LockTimings } from '../metrics/lock-timings.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import type { KeyedRequests } from '../requests/keyed-requests.ts';
@@ -51,9 +52,17 @@ export class NodeSink implements TableSink, StateMachineEvents {
     this.activity?.holdBegan(request);
   }
 
-  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean): void {
-    this.activity?.holdEnded(request, reason, isUnclean);
+  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean, force?: Force): void {
+    this.activity?.holdEnded(request, reason, isUnclean, force);
     this.timings?.holdEnded(request, reason, isUnclean);
+  }
+
+  modeChanging(request: LockRequest): void {
+    this.activity?.history.modeChanging(request);
+  }
+
+  sessionExpiring(session: Session): void {
+    this.activity?.history.sessionExpiring(session);
   }
 
   waitEnded(request: LockRequest): void {

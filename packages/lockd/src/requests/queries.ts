@@ -10,11 +10,12 @@ import {
   type RequestOf,
   type TopOrder,
   type TopReport,
+  TYPE,
   type WatchScope,
 } from '@lockd/client/protocol';
 import type { TurnSchedule } from '@lockd/raft/node';
 import { type NameFilter, redacted, visibleTo } from '../access/credential.ts';
-import type { HistoryQuery } from '../activity/history-lines.ts';
+import { type HistoryQuery, MAX_SEARCH_PREFIXES } from '../activity/history-lines.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Audit } from './audit.ts';
@@ -94,16 +95,26 @@ export class Queries {
     if (responder.admit(message[REQUEST.top.id])) this.#answerSoon(responder, this.#top(responder, message));
   }
 
-  history(responder: Responder, message: RequestOf<'history'>): void {
+  history(responder: Responder, message: RequestOf<'history' | 'search-history'>): void {
     const at = REQUEST.history;
     const id = message[at.id];
+    const name = storedName(message[at.name]);
+    const isSearch = message[TYPE] === 'search-history';
+    const isPrefix = isSearch && message[REQUEST['search-history'].isPrefix];
+    const prefixes = isPrefix ? (responder.caller.credential?.visibleUnder(name) ?? [name]) : undefined;
+    if (prefixes !== undefined && prefixes.length > MAX_SEARCH_PREFIXES) {
+      const text = `this credential has more than ${MAX_SEARCH_PREFIXES} prefixes that match: give a longer prefix`;
+      responder.sendError(0, id, 'LOCKD_LIMIT', text, 'not-applied', false);
+      return;
+    }
     if (!responder.admit(id)) return;
     const { reports, cluster } = this.#dependencies;
-    const query = {
-      name: storedName(message[at.name]),
+    const query: HistoryQuery = {
+      name,
       since: message[at.since] ?? 0,
       until: message[at.until] ?? Number.MAX_SAFE_INTEGER,
       limit: Math.min(message[at.limit], LIMITS.maxRowsPerReport),
+      ...(isSearch && { search: { prefixes, isLostOnly: message[REQUEST['search-history'].isLostOnly] } }),
     };
     const members = cluster.members().map(({ name }) => name);
     void reports.history(members, query).then((history) => {

@@ -513,6 +513,14 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     names: (message) => [message[REQUEST.history.name]],
     handle: ({ queries }, responder, message) => queries.history(responder, message),
   },
+  'search-history': {
+    kind: 'query',
+    level: 1,
+    access: () => 'see',
+    // With a prefix, the names are in the answer.
+    names: (message) => (message[REQUEST['search-history'].isPrefix] ? NO_NAMES : [message[REQUEST.history.name]]),
+    handle: ({ queries }, responder, message) => queries.history(responder, message),
+  },
   status: {
     kind: 'query',
     level: 1,

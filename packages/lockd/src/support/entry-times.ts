@@ -18,6 +18,8 @@ export class EntryTimes {
   nowMs = 0;
   /** Entries up to this index were applied more than `LONG_MS` before the latest ones, or may have committed that early. */
   longIndex = 0;
+  /** The last entry of the latest snapshot that replaced the table, or 0. */
+  snapshotIndex = 0;
   /** Each mark has the first index that was applied at its time. */
   #indexes: number[] = [];
   #times: number[] = [];
@@ -40,6 +42,13 @@ export class EntryTimes {
     this.#times.push(nowMs);
     const firstRecent = lastAtMost(this.#times, nowMs - LONG_MS - 1) + 1;
     this.longIndex = Math.max(this.longIndex, (this.#indexes[firstRecent] as number) - 1);
+  }
+
+  /** Call this when a snapshot has replaced the table. Otherwise its entries would get the time of the last entry before them. */
+  onReplaced(index: number, nowMs: number): void {
+    this.isLive = false;
+    this.snapshotIndex = index;
+    this.onApply(Math.min(this.#lastIndex + 1, index), index, nowMs);
   }
 
   /** Milliseconds since the entry was applied. Unless it `isExact`, the entry may have committed much earlier. */

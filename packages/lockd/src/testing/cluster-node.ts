@@ -1,5 +1,6 @@
 import { LogStore } from '@lockd/raft/node';
 import { Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
+import type { HistoryStore } from '../activity/history-lines.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import type { NodeService } from '../node/node-service.ts';
 import { type Logger, silentLogger } from '../support/log.ts';
@@ -17,6 +18,8 @@ export interface ClusterParts {
   readonly clusterLevel: number | undefined;
   /** Default false. */
   readonly autopilot?: boolean;
+  /** Whether the nodes record the lock history, in memory. */
+  readonly hasHistory?: boolean;
 }
 
 /** One node of a test cluster: its disk, and its process while that is alive. */
@@ -26,6 +29,7 @@ export class ClusterNode {
   readonly #parts: ClusterParts;
   readonly #chance: Chance;
   readonly #log: Logger;
+  readonly #historyLines: string[] = [];
   #process: SimulatedProcess | undefined;
   #service: NodeService | undefined;
 
@@ -88,6 +92,7 @@ export class ClusterNode {
           latestFormat: LATEST_LEVEL,
         }),
         newClusterId: () => `test-${chance.below(1_000_000_000)}`,
+        historyStore: this.#parts.hasHistory === true ? storeIn(this.#historyLines) : undefined,
         pid: 0,
         mayGather: false,
         onFatal: (reason) => time.fail(new Error(`node ${this.#name} of the test cluster has stopped: ${reason}`)),
@@ -97,4 +102,13 @@ export class ClusterNode {
     this.#service = service;
     startNode(internet, party, service);
   }
+}
+
+function storeIn(lines: string[]): HistoryStore {
+  return {
+    append: async (text) => void lines.push(text),
+    async *chunks() {
+      yield { bytes: Buffer.from(lines.join('')), isCut: false };
+    },
+  };
 }

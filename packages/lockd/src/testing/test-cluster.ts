@@ -1,6 +1,7 @@
 import { type ConnectOptions, connect, type Duration, type LockClient, LockdError } from '@lockd/client';
-import { DURATION_UNITS, durationMs, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
+import { DURATION_UNITS, durationMs, type LockHistory, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
+import type { HistoryQuery } from '../activity/history-lines.ts';
 import { realClock } from '../support/clock.ts';
 import { afterStandstill, dateOf } from './clock.ts';
 import { ClusterNode } from './cluster-node.ts';
@@ -48,6 +49,8 @@ export interface OpenTestCluster {
   readonly nodes: readonly string[];
   readonly hostOf: (client: LockClient) => string;
   readonly nowMs: () => number;
+  /** Reads the lock history through the leader. Resolves to undefined if there is none. */
+  readonly history: (query: HistoryQuery) => Promise<LockHistory | undefined>;
 }
 
 const NODES: readonly string[] = ['n1', 'n2', 'n3'];
@@ -84,14 +87,16 @@ export class TestCluster {
     (message) => process.emitWarning(message, { type: 'LockdWarning' }),
   );
 
-  private constructor(seed: number, clusterLevel?: number) {
+  private constructor(seed: number, clusterLevel?: number, hasHistory = false) {
     this.#seed = seed;
     const time = this.#time;
     const internet = new Internet(time, Chance.of(seed, 'internet'), AT_ONCE, { add: () => {} });
     this.#internet = internet;
     this.#application = new SimulatedProcess('application', time, { originMs: 0, ratePpm: 0 });
     this.#clock = new ClientClock(time, this.#application);
-    this.#nodes = NODES.map((name) => new ClusterNode(name, { time, internet, seed, names: NODES, clusterLevel }));
+    this.#nodes = NODES.map(
+      (name) => new ClusterNode(name, { time, internet, seed, names: NODES, clusterLevel, hasHistory }),
+    );
   }
 
   /** Starts a cluster for a test. Resolves when the cluster serves clients. */
@@ -111,12 +116,13 @@ export class TestCluster {
 
   /** Starts a cluster at this level, or the latest. `lockd/testing` exports only the type of this class, not this method. */
   static async open(clusterLevel?: number): Promise<OpenTestCluster> {
-    const cluster = new TestCluster(1, clusterLevel);
+    const cluster = new TestCluster(1, clusterLevel, true);
     await cluster.restartNodes();
     return {
       cluster,
       internet: cluster.#internet,
       nodes: NODES,
+      history: async (query) => cluster.#nodes.find((node) => node.isServing)?.service?.history(query),
       hostOf: (client) => cluster.#clients.get(client)?.host as string,
       nowMs: () => cluster.#application.nowMs(),
     };

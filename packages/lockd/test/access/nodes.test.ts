@@ -13,6 +13,7 @@ import { HttpClient } from '../support/http-client.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { freePorts } from '../support/ports.ts';
 import { lockd, Process } from '../support/processes.ts';
+import { runMain } from '../support/run-main.ts';
 import { until } from '../support/until.ts';
 import { accessText, type Entries, tokenOf } from './access-bench.ts';
 
@@ -123,6 +124,36 @@ test("the dashboard's requests, /metrics and status show a viewer nothing of oth
   expect(metrics).toMatch(/^lockd_refused_forbidden_total 1$/m);
   expect(metrics).toMatch(/^lockd_access_file_info\{hash="[\da-f]{12}"\} 1$/m);
   expect(metrics).not.toMatch(/app:|billing/);
+});
+
+test('history --prefix lists the lost locks that a credential may see, and every filtered answer has a note', async () => {
+  const { cluster, client } = await setUp(1);
+  const [billing, secret, oncall] = [await client('billing'), await client('secret'), await client('oncall')];
+  const { clientUrl } = await cluster.leader();
+  const run = (name: string, ...args: string[]) =>
+    runMain(...args, '--endpoints', clientUrl, '--credentials', tokenOf(name));
+  const note = 'lockd: this answer is filtered: credential "viewer" may see only locks that start with app:billing:\n';
+  const one = 'app:billing:1';
+  for (const args of [['ls'], ['top'], ['sessions'], ['history', one], ['why', one], ['inspect', one]]) {
+    expect(await run('viewer', ...args)).toMatchObject({
+      code: 0,
+      stderr: note,
+      stdout: expect.not.stringContaining('filtered'),
+    });
+    expect((await run('oncall', ...args)).stderr).toBe('');
+  }
+
+  await Promise.all([billing.acquire(one), secret.acquire('app:secret:1')]);
+  for (const name of [one, 'app:secret:1']) await oncall.acquire(name, { steal: true });
+  const lost = ['history', '--prefix', 'app:', '--lost', '--since', '12h'];
+  const seen = await run('viewer', ...lost);
+  expect(seen).toMatchObject({
+    stderr: note,
+    stdout: expect.stringMatching(/\n {2}app:billing:1 .*\n +lost: taken by force/),
+  });
+  expect(seen.stdout).not.toContain('secret');
+  expect((await run('oncall', ...lost)).stdout).toContain('app:secret:1');
+  expect((await run('viewer', 'history', 'app:billing:')).stderr).toContain('use lockd history --prefix app:billing:');
 });
 
 test('rights and the quota hold after a failover', async () => {

@@ -82,6 +82,10 @@ const CASES: Readonly<Record<ClientMessage[0], readonly Case[]>> = {
   watch: [['see', NAME]],
   unwatch: [['own']],
   history: [['see', NAME, null, null, 10]],
+  'search-history': [
+    ['see', NAME, null, null, 10, false, true],
+    ['filtered', '', null, null, 10, true, false],
+  ],
   list: [['filtered', '', 10]],
   sessions: [['filtered', 10]],
   top: [['filtered', '', 'wait', 10]],

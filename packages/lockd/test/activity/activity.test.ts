@@ -1,74 +1,10 @@
-import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { appendFileSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { nodeId } from '@lockd/raft';
-import { expect, onTestFinished, test } from 'vitest';
-import { Activity } from '../../src/activity/activity.ts';
-import { ClusterHistory } from '../../src/activity/cluster-history.ts';
-import { HistoryFiles, type HistoryStore } from '../../src/activity/history-files.ts';
+import { expect, test } from 'vitest';
+import { HistoryFiles } from '../../src/activity/history-files.ts';
 import { prefixOf } from '../../src/activity/hot-names.ts';
-import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
-import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
-import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
-import type { Clock } from '../../src/support/clock.ts';
 import { EntryTimes } from '../../src/support/entry-times.ts';
-import { silentLogger } from '../../src/support/log.ts';
-import { tableAt } from '../lock-table/bench-client.ts';
-
-const START_MS = 1_800_000_000_000;
-
-function directory(): string {
-  const path = mkdtempSync(join(tmpdir(), 'lockd-history-'));
-  onTestFinished(() => rmSync(path, { recursive: true }));
-  return path;
-}
-
-/** A live node with one session, in virtual time. */
-function setUp(store?: HistoryStore, startMs = 0) {
-  let nowMs = startMs;
-  const clock: Clock = {
-    nowMs: () => nowMs,
-    wallMs: () => START_MS + nowMs,
-    after: () => () => {},
-    endOfTurn: () => {},
-  };
-  const table = tableAt(LATEST_LEVEL);
-  const activity = new Activity({ clock, log: silentLogger, table, electionTimeoutMs: 1e9, store });
-  const sink = {
-    ...SILENT_SINK,
-    holdBegan: activity.holdBegan.bind(activity),
-    holdEnded: activity.holdEnded.bind(activity),
-    waitEnded: activity.waitEnded.bind(activity),
-  };
-  const apply = (command: Command): number => {
-    const index = table.index + 1;
-    activity.onApply(index, index, nowMs);
-    table.apply(command, index, 1, sink);
-    return index;
-  };
-  const peers = { sendApp: () => false, versionOf: () => undefined };
-  const histories = new ClusterHistory({ self: nodeId('n1'), clock, own: activity.history, peers });
-  const history = (name: string, limit = 200) => histories.collect([], { name, since: 0, until: 2 * START_MS, limit });
-  activity.times.isLive = true;
-  activity.history.tick(nowMs, 0, false);
-  const session = apply([OP.open, 'nonce', 15_000, table.index, 0, []]);
-  let seq = 0;
-  return {
-    activity,
-    history,
-    acquire: (name: string): number => {
-      apply([OP.acquire, session, 1, ++seq, seq - 1, name, 60_000]);
-      return seq;
-    },
-    release: (handle: number) => apply([OP.release, session, 1, ++seq, seq - 1, handle]),
-    /** Also waits for the writes. */
-    pass: async (ms: number): Promise<void> => {
-      nowMs += ms;
-      activity.history.tick(nowMs, 0, false);
-      await history('', 0);
-    },
-  };
-}
+import { directory, START_MS, setUp } from './activity-bench.ts';
 
 test('the age of an entry stays within its stated error', () => {
   const times = new EntryTimes();
@@ -145,19 +81,16 @@ test('holds beyond the rate limit are a gap for their own name only', async () =
   expect((await history('hot'))?.gaps).toEqual([{ since: START_MS + 2000, until: START_MS + 4000 }]);
 });
 
-test.each([
-  [8, false],
-  [9, true],
-])('if the rate limit drops holds of %i names, other names have a gap too: %s', async (count, hasGap) => {
+test('if the rate limit drops holds of many names, only names with their prefix have a gap', async () => {
   const { acquire, release, pass, history } = setUp(new HistoryFiles(directory()));
   // The first 2,000 holds use up the burst.
-  const handles = Array.from({ length: 2000 + count }, (_, at) => acquire(`${at}`));
+  const handles = Array.from({ length: 2100 }, (_, at) => acquire(`${at}`));
   await pass(2000);
   for (const handle of handles) release(handle);
   await pass(2000);
   await pass(2000);
-  const gaps = (await history('other'))?.gaps.filter(({ until }) => until > START_MS);
-  expect(gaps).toHaveLength(hasGap ? 1 : 0);
+  const gapsOf = async (name: string) => (await history(name))?.gaps.filter(({ until }) => until > START_MS);
+  expect([await gapsOf('other'), await gapsOf('2001x')]).toMatchObject([{ length: 0 }, { length: 1 }]);
 });
 
 test('a failed write, and holds that end while the node catches up, are gaps', async () => {

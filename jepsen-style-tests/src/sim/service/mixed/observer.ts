@@ -288,6 +288,22 @@ export class Observer implements Witness {
     if (!isJustified) throw new Violation('no undue refusal', `${actor.name} gets from ${step.call}: ${String(cause)}`);
   }
 
+  /** All requests so far. */
+  get requests(): readonly Request[] {
+    return [...this.#requests.keys()];
+  }
+
+  /** The names that programs hold now, and that nobody may have taken from them. */
+  certainHolds(): { readonly name: string; readonly grant: Grant }[] {
+    return [...this.#seen.values()]
+      .filter(isHeld)
+      .flatMap((seen) =>
+        seen.grant.request.names
+          .filter((name) => this.#isCertain(seen, name))
+          .map((name) => ({ name, grant: seen.grant })),
+      );
+  }
+
   /** Notes which locks are still held. To be called often. */
   sample(): void {
     const nowMs = this.#parts.nowMs();

@@ -4,6 +4,7 @@ import { type LockClient, LockdError } from '@lockd/client';
 import { LATEST_LEVEL, type OpenTestCluster, TestCluster } from 'lockd/service';
 import { Violation } from '../../world/violation.ts';
 import { runSteps } from './calls.ts';
+import { HistoryCheck } from './history-check.ts';
 import { LatchBook } from './latch-book.ts';
 import { Observer } from './observer.ts';
 import type { Fault, Program, ProgramClient, Step } from './program.ts';
@@ -43,6 +44,7 @@ class ProgramRun implements Stage {
   readonly #lags = new Map<Actor, number>();
   readonly #failures: unknown[] = [];
   readonly #originMs: number;
+  readonly #history: HistoryCheck;
   #running = 0;
   #auditor: LockClient | undefined;
   #isAuditDue = false;
@@ -60,6 +62,7 @@ class ProgramRun implements Stage {
         this.#auditSoon();
       },
     });
+    this.#history = new HistoryCheck(this.witness, opened, this.#originMs);
   }
 
   nowMs(): number {
@@ -119,6 +122,7 @@ class ProgramRun implements Stage {
       const left = { sessions: sessions - sessionsBefore, held, waiting };
       return left.sessions + held + waiting === 0 ? undefined : `all clients are closed: ${JSON.stringify(left)}`;
     });
+    await this.#history.check();
   }
 
   /** Compares the held locks with the cluster, once everything that programs have just sent has taken effect. */
@@ -194,6 +198,7 @@ class ProgramRun implements Stage {
       if (this.nowMs() > Math.max(sinceMs, this.witness.lastEventMs) + STUCK_MS) throw new Violation(promise, what);
       await this.#opened.cluster.advance(TICK_MS);
       this.witness.sample();
+      this.#history.sample();
     }
   }
 }

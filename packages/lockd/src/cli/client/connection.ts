@@ -1,8 +1,10 @@
 import { type ConnectOptions, connect, endpointsFrom, type LockClient, LockdError } from '@lockd/client';
 import { keepAlive } from '../../support/clock.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { printError } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
 import { accessOf } from './access.ts';
+import { queryFor } from './query.ts';
 import { endpointsOf, givenEndpoints, peersOf } from './target.ts';
 
 /** Connects a client for one command. Rejects with a {@link CommandFailure}. */
@@ -24,23 +26,39 @@ export async function connectFor(settings: Settings, more: Partial<ConnectOption
   }
 }
 
-/** Connects a client for as long as `use` takes. Rejects with a {@link CommandFailure}. */
+/**
+ * Connects a client for as long as `use` takes. Rejects with a {@link CommandFailure}. If the credential hides locks, a
+ * note on stderr states that, unless `isRead` is false.
+ */
 export async function withClient<Value>(
   settings: Settings,
   use: (client: LockClient) => Promise<Value>,
+  { isRead = true }: { readonly isRead?: boolean } = {},
 ): Promise<Value> {
   const release = keepAlive();
   try {
     const client = await connectFor(settings);
+    const noted = isRead ? noteFiltering(settings) : undefined;
     try {
       return await use(client);
     } catch (error) {
       throw failureOf(error);
     } finally {
-      await client.close();
+      await Promise.all([client.close(), noted]);
     }
   } finally {
     release();
+  }
+}
+
+/** The SDK does not expose the `welcome`, so this takes a request of its own. Never rejects. */
+async function noteFiltering(settings: Settings): Promise<void> {
+  try {
+    const { credentials, credentialsFile, tls } = accessOf(settings);
+    if ((credentials ?? credentialsFile ?? tls?.cert) !== undefined)
+      await (await queryFor(settings))((id) => ['status', id]);
+  } catch (error) {
+    printError(`lockd: cannot check whether this credential hides locks: ${(error as Error).message}`);
   }
 }
 

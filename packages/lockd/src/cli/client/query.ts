@@ -1,7 +1,14 @@
-import { type ClientMessage, withoutSecrets } from '@lockd/client/protocol';
+import {
+  type ClientMessage,
+  type CredentialInfo,
+  originalName,
+  printable,
+  withoutSecrets,
+} from '@lockd/client/protocol';
 import { realClock } from '../../support/clock.ts';
 import { detailsOf, NodeConnection, reasonOf } from '../../support/node-connection.ts';
 import { CommandFailure, EXIT } from '../common/exit-codes.ts';
+import { printError } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 import { knownNodesOf, throwIfDenied } from './admin-client.ts';
 
@@ -11,12 +18,23 @@ const TIMEOUT_MS = 10_000;
 /** Sends a request to the cluster, and resolves to its value. Rejects with a {@link CommandFailure}. */
 export type Query = <Value>(build: (id: number) => ClientMessage, isGood?: (value: Value) => boolean) => Promise<Value>;
 
+export interface QueryOptions {
+  /** What a node may be too old for, and the version that introduced it. */
+  readonly feature?: string;
+  readonly version?: string;
+}
+
 /**
  * Returns a function for requests that any node can answer, and that are safe to repeat. It tries one node after
  * another, beginning with the last one that answered. A value that is not `isGood` is used only if no node has a better one.
+ * If the credential hides locks, the first answer comes with a note on stderr.
  */
-export async function queryFor(settings: Settings): Promise<Query> {
+export async function queryFor(
+  settings: Settings,
+  { feature = 'this command', version = '0.3.0' }: QueryOptions = {},
+): Promise<Query> {
   const nodes = await knownNodesOf(settings);
+  let note: string | undefined;
   return async <Value>(build: (id: number) => ClientMessage, isGood: (value: Value) => boolean = () => true) => {
     const reasons: string[] = [];
     let fallback: { readonly value: Value } | undefined;
@@ -25,17 +43,21 @@ export async function queryFor(settings: Settings): Promise<Query> {
       try {
         const value = (await connection.query(build, TIMEOUT_MS)) as Value;
         fallback ??= { value };
+        const filter = filterNote(connection.welcome?.credential);
+        if (filter !== undefined && filter !== note) printError(filter);
+        note = filter;
         if (!isGood(value)) continue;
         nodes.startWith(url);
         return value;
       } catch (error) {
         throwIfDenied(error);
         const { code } = detailsOf(error);
-        if (code === 'LOCKD_UNSUPPORTED') throw new CommandFailure((error as Error).message, EXIT.failed);
+        if (code === 'LOCKD_UNSUPPORTED' || code === 'LOCKD_LIMIT')
+          throw new CommandFailure((error as Error).message, EXIT.failed);
         // A node that has accepted the `hello` reports a protocol error only for a request that it does not know.
         const isOld = code === 'LOCKD_PROTOCOL' && connection.welcome !== undefined;
         reasons.push(
-          `${withoutSecrets(url)}: ${isOld ? 'this command needs lockd 0.3.0 or later on the node' : reasonOf(error)}`,
+          `${withoutSecrets(url)}: ${isOld ? `${feature} needs lockd ${version} or later on the node` : reasonOf(error)}`,
         );
       } finally {
         nodes.addMembers(connection);
@@ -45,6 +67,16 @@ export async function queryFor(settings: Settings): Promise<Query> {
     if (fallback !== undefined) return fallback.value;
     throw new CommandFailure(`no node could answer (${reasons.join('; ')})`, EXIT.unavailable);
   };
+}
+
+/** Returns undefined if the credential hides nothing. The note does not depend on which locks exist. */
+function filterNote(credential: CredentialInfo | undefined): string | undefined {
+  if (!Array.isArray(credential?.prefixes) || credential.prefixes[0] === '') return undefined;
+  const { name, prefixes, prefixCount } = credential;
+  const listed = prefixes.map((prefix) => printable(originalName(String(prefix)), 'name')).join(', ');
+  const more = prefixCount > prefixes.length ? ` and ${prefixCount - prefixes.length} more prefixes` : '';
+  const visible = prefixes.length === 0 ? 'no locks' : `only locks that start with ${listed}${more}`;
+  return `lockd: this answer is filtered: credential "${name}" may see ${visible}`;
 }
 
 /** Reads `--limit`. */

@@ -6,6 +6,7 @@ import {
   type LockHistory,
   metadataWords,
   nameProblem,
+  originalName,
   type PastHold,
   type Period,
   printable,
@@ -13,9 +14,10 @@ import {
 import { realClock } from '../../support/clock.ts';
 import { preciseDurationText } from '../../support/duration-text.ts';
 import { ownerText } from '../../support/owner-text.ts';
+import { shellWord } from '../../support/shell-word.ts';
 import { limitOf, queryFor } from '../client/query.ts';
 import { EXIT } from '../common/exit-codes.ts';
-import { localTime, periodOf, zoneText } from '../common/local-time.ts';
+import { localTime, periodOf, zonedTime, zoneText } from '../common/local-time.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { DEFAULT_ROWS, type Settings, TIME_FORMS, usage } from '../common/settings.ts';
 import { noteQuoting, unescaped } from './copied-name.ts';
@@ -25,6 +27,10 @@ const GAPS_SHOWN = 5;
 const CAUSES: Readonly<Record<HoldCause, string>> = {
   released: 'released',
   closed: 'released by closing the client',
+  cancelled: 'cancelled by its client',
+  upgraded: 'upgraded to exclusive',
+  downgraded: 'downgraded to shared',
+  deleted: 'lost: another client sent a Redis DEL',
   'session-expired': 'lost: the session expired',
   disconnected: 'lost: the client disconnected',
   'session-ended': 'lost: an operator ended the session',
@@ -34,68 +40,125 @@ const CAUSES: Readonly<Record<HoldCause, string>> = {
   forced: 'lost: the permit was revoked',
 };
 
-/** `lockd history NAME`: shows who held a lock. */
-export async function history(name: string, settings: Settings): Promise<number> {
-  const problem = nameProblem(canonicalName(name));
+/** What the user has asked for. */
+interface Selection {
+  readonly name: string;
+  readonly isPrefix: boolean;
+  readonly isLostOnly: boolean;
+  readonly since: number | undefined;
+  readonly until: number | undefined;
+}
+
+/** `lockd history NAME`: shows who held a lock, or the locks with a prefix. */
+export async function history(given: string | undefined, settings: Settings): Promise<number> {
+  const [isPrefix, isLostOnly] = [settings.flag('prefix'), settings.flag('lost')];
+  if (given === undefined && !isPrefix)
+    throw usage('give the name of a lock, or use --prefix, as in: lockd history --prefix billing/ --lost');
+  const name = given ?? '';
+  const problem = isPrefix && name === '' ? undefined : nameProblem(canonicalName(name));
   if (problem !== undefined) throw usage(problem);
   const limit = limitOf(settings, DEFAULT_ROWS.history, LIMITS.maxRowsPerReport);
-  const at = periodIn(settings);
-  const query = await queryFor(settings);
-  const read = (each: string): Promise<LockHistory> =>
-    query<LockHistory>(
-      (id) => ['history', id, canonicalName(each), at?.since ?? null, at?.until ?? null, limit],
+  const selection = { name, isPrefix, isLostOnly, ...periodIn(settings) };
+  const isSearch = isPrefix || isLostOnly;
+  const query = await queryFor(
+    settings,
+    isSearch ? { feature: `--${isPrefix ? 'prefix' : 'lost'}`, version: '0.4.0' } : {},
+  );
+  const read = (each: string): Promise<LockHistory> => {
+    const fields = [canonicalName(each), selection.since ?? null, selection.until ?? null, limit] as const;
+    return query<LockHistory>(
+      (id) => (isSearch ? ['search-history', id, ...fields, isPrefix, isLostOnly] : ['history', id, ...fields]),
       // A node that is cut off knows only its own records.
       ({ nodes, missingNodes }) => nodes.length > missingNodes.length,
     );
+  };
   const found = await read(name);
-  if (settings.isJson) printJson({ ...found, name });
-  else print(...describeHistory({ ...found, name }, at, realClock.wallMs()));
+  const shown = {
+    ...found,
+    name,
+    current: found.current.map(withOriginalTexts),
+    holds: found.holds.map(withOriginalTexts),
+  };
+  if (settings.isJson) printJson(shown);
+  else print(...describeHistory(shown, selection, realClock.wallMs()));
   if (hasHolds(found)) return EXIT.ok;
   const original = unescaped(name);
+  const prefix = name.split('*')[0] ?? '';
   if (original !== name && hasHolds(await read(original))) noteQuoting(original, 'has a history');
-  else if (name.includes('*'))
-    printError('lockd: history takes one name, not a pattern: to find names, use lockd top or lockd ls');
+  else if (prefix !== name)
+    printError(
+      `lockd: history takes a name or a prefix, not a pattern: use lockd history --prefix ${shellWord(prefix)}`,
+    );
+  else if (!isPrefix && /[/:._-]$/.test(name))
+    printError(`lockd: for all locks whose names start with this, use lockd history --prefix ${shellWord(name)}`);
   return EXIT.ok;
+}
+
+function withOriginalTexts<Hold extends HoldInfo & Pick<PastHold, 'name'>>(hold: Hold): Hold {
+  const { name, key } = hold;
+  return { ...hold, ...(name && { name: originalName(name) }), ...(key && { key: originalName(key) }) };
 }
 
 function hasHolds({ current, holds }: LockHistory): boolean {
   return current.length + holds.length > 0;
 }
 
-function periodIn(settings: Settings): Period | undefined {
-  if (settings.sourceOf('at') === undefined) return undefined;
-  const text = settings.text('at') ?? '';
+function periodIn(settings: Settings): Pick<Selection, 'since' | 'until'> {
   const wallMs = realClock.wallMs();
-  const period = periodOf(text, wallMs);
-  if (period === undefined) throw usage(`--at ${text}: expected a time such as ${TIME_FORMS}`);
-  if (period.since > wallMs)
-    throw usage(`--at ${text} is in the future: it is ${localTime(wallMs)} ${zoneText(wallMs)} on this machine`);
-  return period;
+  const [at, since, until] = ['at', 'since', 'until'].map((flag) => {
+    if (settings.sourceOf(flag) === undefined) return undefined;
+    const text = settings.text(flag) ?? '';
+    // As in `--since 12h` and `--since 2026-01-31`.
+    const completed = flag === 'at' ? [] : [`${text} ago`, `${text} ${flag === 'since' ? '00:00' : '23:59'}`];
+    const period = [text, ...completed].map((each) => periodOf(each, wallMs)).find((each) => each !== undefined);
+    if (period === undefined) throw usage(`--${flag} ${text}: expected a time such as ${TIME_FORMS}`);
+    if (period.since > wallMs && flag !== 'until')
+      throw usage(`--${flag} ${text} is in the future: it is ${zonedTime(wallMs)} on this machine`);
+    return period;
+  });
+  if (at !== undefined && (since ?? until) !== undefined) throw usage('give either --at, or --since and --until');
+  if (since !== undefined && until !== undefined && since.since > until.until)
+    throw usage(`--since is ${localTime(since.since)}, which is after --until, ${localTime(until.until)}: add a date`);
+  return at ?? { since: since?.since, until: until?.until };
 }
 
-function describeHistory(found: LockHistory, at: Period | undefined, wallMs: number): readonly string[] {
-  const { current, holds, gaps, missingNodes } = found;
-  const name = printable(found.name, 'name');
-  const lines = [
-    at === undefined
-      ? `Holds of ${name}, latest first (times in ${zoneText(wallMs)}):`
-      : `Holds of ${name} at ${periodText(at)} ${zoneText(at.since)}:`,
-    ...current.map((hold) => holdText(hold, 'now', wallMs)),
-    ...holds.flatMap((hold) => [holdText(hold, endText(hold), hold.until), `    ${causeText(hold)}`]),
-  ];
+function heading({ name, isPrefix, isLostOnly, since, until }: Selection, wallMs: number): string {
+  const shown = printable(name, 'name');
+  const locks = !isPrefix ? shown : name === '' ? 'all locks' : `locks that start with ${shown}`;
+  const subject = `${isLostOnly ? 'Lost holds' : 'Holds'} of ${locks}`;
+  if (since !== undefined && until !== undefined)
+    return `${subject} at ${periodText({ since, until })} ${zoneText(since)}:`;
+  const bound =
+    since !== undefined ? ` since ${localTime(since)}` : until !== undefined ? ` until ${localTime(until)}` : '';
+  return `${subject}${bound}, latest first (times in ${zoneText(wallMs)}):`;
+}
+
+function describeHistory(found: LockHistory, selection: Selection, wallMs: number): readonly string[] {
+  const { current, currentCount = current.length, holds, gaps, missingNodes } = found;
+  const { isPrefix, isLostOnly } = selection;
+  const lines = [heading(selection, wallMs), ...current.map((hold) => holdText(hold, 'now', wallMs))];
+  if (currentCount === null)
+    lines.push('  The current holders are unknown, because no node that responded follows a leader.');
+  else if (currentCount > current.length)
+    lines.push(`  ${current.length} of ${currentCount} current holders are shown: use --limit, or lockd inspect.`);
+  lines.push(...holds.flatMap((hold) => [holdText(hold, endText(hold), hold.until), `    ${causeText(hold)}`]));
   if (!hasHolds(found)) lines.push('  none recorded');
-  if (found.isMore) lines.push('Earlier holds are not shown: use --limit or --at.');
-  lines.push('A hold is not recorded if it lasted at most 1 s, ended normally, and made nobody wait more than 1 s.');
-  for (const gap of gaps.slice(0, GAPS_SHOWN))
-    lines.push(
-      gap.since === 0
-        ? `Nothing is recorded before ${localTime(gap.until)}.`
-        : `Gap: holds that ended from ${periodText(gap)} may be missing.`,
-    );
+  if (found.isMore) lines.push('Earlier holds are not shown: use --limit, --at or --until.');
+  if (isPrefix && !isLostOnly)
+    lines.push('Current holders are not shown: use lockd ls. For lost locks only, add --lost.');
+  if (!isLostOnly)
+    lines.push('A hold is not recorded if it lasted at most 1 s, ended normally, and made nobody wait more than 1 s.');
+  for (const gap of gaps.slice(0, GAPS_SHOWN)) {
+    if (gap.since > 0) lines.push(`Gap: holds that ended from ${periodText(gap)} may be missing.`);
+    else if (holds.some(({ until }) => until < gap.until))
+      lines.push(`Gap: holds that ended before ${localTime(gap.until)} may be missing.`);
+    else lines.push(`Nothing is recorded before ${localTime(gap.until)}.`);
+  }
   if (gaps.length > GAPS_SHOWN) lines.push(`There are ${gaps.length - GAPS_SHOWN} earlier gaps: -o json lists them.`);
+  const version = isPrefix || isLostOnly ? '0.4.0' : '0.3.0';
   if (missingNodes.length > 0)
     lines.push(
-      `The records of ${missingNodes.join(', ')} are missing: each did not respond, or runs a version before 0.3.0.`,
+      `The records of ${missingNodes.join(', ')} are missing: each did not respond, or runs a version before ${version}.`,
     );
   return lines;
 }
@@ -112,16 +175,24 @@ function endText({ since, until }: Period): string {
   return start.slice(0, 10) === end.slice(0, 10) ? end.slice(11) : end;
 }
 
-function holdText(hold: HoldInfo, end: string, endMs: number): string {
+function holdText(hold: HoldInfo & Pick<PastHold, 'name'>, end: string, endMs: number): string {
   const about = hold.isApproximate === true ? 'about ' : '';
-  const length = `${about}${preciseDurationText(Math.max(0, endMs - hold.since))}`;
-  const mode = hold.mode === 'exclusive' ? '' : `, ${hold.mode}`;
-  return `  ${localTime(hold.since)} to ${end} (${length}${mode}): ${ownerText(hold, `fencing token ${hold.token}`)}`;
+  const facts = [
+    `${about}${preciseDurationText(Math.max(0, endMs - hold.since))}`,
+    ...(hold.permits !== undefined ? [`${hold.permits} permits`] : hold.mode === 'exclusive' ? [] : [hold.mode]),
+    ...(hold.key === undefined ? [] : [`key ${printable(hold.key, 'name')}`]),
+  ];
+  const name = hold.name === undefined ? '' : `${printable(hold.name, 'name')}  `;
+  return `  ${name}${localTime(hold.since)} to ${end} (${facts.join(', ')}): ${ownerText(hold, `fencing token ${hold.token}`)}`;
 }
 
-function causeText({ cause, takenBy, ending, waiters, waitedMs }: PastHold): string {
-  const statement = metadataWords(ending).join(', ');
+function causeText(hold: PastHold): string {
+  const { cause, takenBy, ending, forcedBy, isCompleted, waiters, waitedMs } = hold;
+  const known = Object.hasOwn(CAUSES, cause) ? CAUSES[cause] : cause;
+  const what = hold.isOtherNameStolen === true ? 'lost: another lock of the same request was taken by force' : known;
+  const statement = metadataWords(ending ?? ({ ...forcedBy } as Record<string, string>)).join(', ');
   const who = takenBy !== undefined ? ` by ${ownerText(takenBy)}` : statement === '' ? '' : ` (${statement})`;
+  const job = isCompleted === undefined ? '' : `; the key was ${isCompleted ? '' : 'not '}recorded as done`;
   const waited = waiters === 0 ? '' : `; ${waiters} waiting, the first for ${preciseDurationText(waitedMs)}`;
-  return `${Object.hasOwn(CAUSES, cause) ? CAUSES[cause] : cause}${who}${waited}`;
+  return `${what}${who}${job}${waited}`;
 }

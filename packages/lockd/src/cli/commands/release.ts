@@ -35,31 +35,43 @@ export async function release(name: string, settings: Settings): Promise<number>
     else print(words);
     return EXIT.ok;
   };
-  return await withClient(settings, async (client) => {
-    const info = await client.inspect(name);
-    const { kind, holders, reservationCount = 0 } = info;
-    await noteCopiedName(client, info);
-    const named = settings.sourceOf('holder') === undefined ? undefined : (settings.text('holder') ?? '');
-    const metadata = { ...statementOf(settings), ...BREAK_MARK };
-    if (named !== undefined || (kind === 'semaphore' && holders.length > 0)) {
-      const holder = permitHolder(info, named);
-      if (!(await client.revokePermit(name, holder, { lockDelay: minHold, metadata })))
-        return conclude(`session ${holder.session} no longer holds this permit of ${printable(name, 'name')}`);
-      return conclude(`taken from ${holderText(holder)}; its permit is free in ${minHold / 1000} s`, [holder], minHold);
-    }
-    if (holders.length === 0 && reservationCount > 0) {
-      await client.unreserve(name, { metadata });
-      const isRecovered = info.reservations?.some((reservation) => reservation.isRecovered === true) === true;
-      const ended = describeBreak(info) ?? (isRecovered ? `a reservation from ${RECOVERED}` : undefined);
-      const warning = ended === undefined ? '' : `. This ended ${ended}: the former holder may still be working`;
-      return conclude(`${printable(name, 'name')} was reserved, and is free now${warning}`);
-    }
-    if (holders.length === 0) return conclude(`nobody holds ${printable(name, 'name')}`);
-    const lock = await client.acquire(name, { steal: true, minHold, metadata });
-    await lock.release();
-    const from = holders.map(holderText).join(', ');
-    return conclude(`taken from ${from}; ${printable(name, 'name')} is free in ${minHold / 1000} s`, holders, minHold);
-  });
+  return await withClient(
+    settings,
+    async (client) => {
+      const info = await client.inspect(name);
+      const { kind, holders, reservationCount = 0 } = info;
+      await noteCopiedName(client, info);
+      const named = settings.sourceOf('holder') === undefined ? undefined : (settings.text('holder') ?? '');
+      const metadata = { ...statementOf(settings), ...BREAK_MARK };
+      if (named !== undefined || (kind === 'semaphore' && holders.length > 0)) {
+        const holder = permitHolder(info, named);
+        if (!(await client.revokePermit(name, holder, { lockDelay: minHold, metadata })))
+          return conclude(`session ${holder.session} no longer holds this permit of ${printable(name, 'name')}`);
+        return conclude(
+          `taken from ${holderText(holder)}; its permit is free in ${minHold / 1000} s`,
+          [holder],
+          minHold,
+        );
+      }
+      if (holders.length === 0 && reservationCount > 0) {
+        await client.unreserve(name, { metadata });
+        const isRecovered = info.reservations?.some((reservation) => reservation.isRecovered === true) === true;
+        const ended = describeBreak(info) ?? (isRecovered ? `a reservation from ${RECOVERED}` : undefined);
+        const warning = ended === undefined ? '' : `. This ended ${ended}: the former holder may still be working`;
+        return conclude(`${printable(name, 'name')} was reserved, and is free now${warning}`);
+      }
+      if (holders.length === 0) return conclude(`nobody holds ${printable(name, 'name')}`);
+      const lock = await client.acquire(name, { steal: true, minHold, metadata });
+      await lock.release();
+      const from = holders.map(holderText).join(', ');
+      return conclude(
+        `taken from ${from}; ${printable(name, 'name')} is free in ${minHold / 1000} s`,
+        holders,
+        minHold,
+      );
+    },
+    { isRead: false },
+  );
 }
 
 function holderText(holder: HolderInfo): string {

@@ -11,9 +11,12 @@ export async function reset(name: string, settings: Settings): Promise<number> {
   if ((key === undefined) !== settings.flag('latch'))
     throw usage('give either --key KEY or --latch (lockd inspect NAME shows the keys)');
   const options = { metadata: { ...statementOf(settings) } };
-  const existed = await withClient(settings, (client) =>
-    // The count does not matter for a reset.
-    key === undefined ? client.latch(name, { count: 1 }).reset(options) : client.resetCompletion(name, key, options),
+  const existed = await withClient(
+    settings,
+    (client) =>
+      // The count does not matter for a reset.
+      key === undefined ? client.latch(name, { count: 1 }).reset(options) : client.resetCompletion(name, key, options),
+    { isRead: false },
   );
   const shown = printable(name, 'name');
   const what = key === undefined ? `latch ${shown}` : `key ${printable(key, 'name')} of ${shown}`;

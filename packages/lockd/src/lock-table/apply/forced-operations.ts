@@ -35,7 +35,7 @@ export function revokePermit(
     state.touchRequest(hold);
     const extra = hold.extra as RequestExtra;
     extra.lockDelayMs = Math.max(extra.lockDelayMs, command[at.lockDelayMs]);
-    endHold(state, hold, 'forced', true, undefined, forcedBy(command[at.metadata], session.identity));
+    endHold(state, hold, 'forced', true, undefined, { by: forcedBy(command[at.metadata], session.identity) });
     if (hold.isReservation) {
       state.footprint.bytes -= reservationBytes(hold);
       (hold.extra as RequestExtra).metadata = command[at.metadata];

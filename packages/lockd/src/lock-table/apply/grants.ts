@@ -1,11 +1,4 @@
-import {
-  type EndReason,
-  type ErrorCode,
-  type ErrorDetail,
-  type ForcedBy,
-  type GrantDetail,
-  withGrace,
-} from '@lockd/client/protocol';
+import { type EndReason, type ErrorCode, type ErrorDetail, type GrantDetail, withGrace } from '@lockd/client/protocol';
 import { MODE } from '../commands/definitions.ts';
 import { endedAnswer } from '../state/answers.ts';
 import { completionKey } from '../state/completions.ts';
@@ -25,6 +18,7 @@ import {
 } from '../state/lock-request.ts';
 import type { NameRecord } from '../state/name-record.ts';
 import type { Session } from '../state/session.ts';
+import type { Force } from '../state/sink.ts';
 import { Slots } from '../state/slots.ts';
 import type { TableState } from '../state/state.ts';
 import { restMs, restOfLeaseMs } from '../state/steps.ts';
@@ -191,10 +185,11 @@ export function costOfEnding(request: LockRequest): number {
 }
 
 /** Ends a holder or a reservation because another request steals the name. */
-function revoke(state: TableState, holder: LockRequest, { extra, session }: LockRequest): void {
+function revoke(state: TableState, holder: LockRequest, stealer: LockRequest): void {
   state.budget -= costOfEnding(holder.main);
   if (!holder.isReservation) {
-    endHold(state, holder.main, 'stolen', true, holder.name, forcedBy(extra?.metadata ?? [], session.identity));
+    const by = forcedBy(stealer.extra?.metadata ?? [], stealer.session.identity);
+    endHold(state, holder.main, 'stolen', true, holder.name, { by, stealer });
     return;
   }
   endReservation(state, holder);
@@ -466,9 +461,10 @@ export function endHold(
   reason: EndReason | undefined,
   isUnclean: boolean,
   stolen?: string,
-  by?: ForcedBy,
+  force?: Force,
 ): void {
-  state.sink.holdEnded?.(request, reason, isUnclean);
+  state.sink.holdEnded?.(request, reason, isUnclean, force);
+  const by = force?.by;
   const { session, handle } = request;
   state.touchSession(session);
   state.touchRequest(request);

@@ -4,6 +4,7 @@ import type { TableState } from '../state/state.ts';
 
 /** Makes an exclusive hold shared. It keeps its fencing token, which all shared grants that join it get too. Shared requests at the head of the queue join. */
 export function makeShared(state: TableState, holder: LockRequest): void {
+  state.sink.modeChanging?.(holder);
   state.touchRequest(holder);
   for (const part of partsOf(holder)) {
     const sharing = part.record.sharingOf(0);

@@ -6,7 +6,7 @@ import { COMMAND, type CommandOf, MODE } from '../commands/definitions.ts';
 import { KEYED_HANDLE, KeyedLock } from '../state/keyed-lock.ts';
 import { LockRequest, limitOf, partsOf, RequestExtra } from '../state/lock-request.ts';
 import { NameRecord } from '../state/name-record.ts';
-import type { KeyedAnswer } from '../state/sink.ts';
+import type { Force, KeyedAnswer } from '../state/sink.ts';
 import type { TableState } from '../state/state.ts';
 import { restOfLeaseMs, STEP_MS, UNCERTAIN_STEPS } from '../state/steps.ts';
 import { describeBlocker, enqueue, forgetLimit } from './acquire.ts';
@@ -219,10 +219,10 @@ export function keyedRelease(state: TableState, key: string, attempt: number): v
 }
 
 /** Ends a keyed lock for its owner. After a steal, this frees the names that are still reserved for it. */
-export function end(state: TableState, lock: KeyedLock): void {
+export function end(state: TableState, lock: KeyedLock, force?: Force): void {
   const { request } = lock;
   if (request === undefined) acknowledgeRevocation(state, lock, KEYED_HANDLE);
-  else if (request.isGranted) endHold(state, request, undefined, false);
+  else if (request.isGranted) endHold(state, request, undefined, false, undefined, force);
   else endWaiting(state, request, 'cancelled');
 }
 

@@ -131,6 +131,7 @@ export function upgrade(state: TableState, session: Session, seq: number, handle
       state.refuse(session, seq, 'LOCKD_CONFLICT', message);
       return;
     }
+    state.sink.modeChanging?.(holder);
     state.touchRequest(holder);
     for (const part of parts) {
       (part.record.sharing as SharingState).sharedCount = 0;

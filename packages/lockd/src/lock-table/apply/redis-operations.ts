@@ -4,7 +4,7 @@
  */
 import type { RedisEntry } from '@lockd/client/protocol';
 import { COMMAND, type CommandOf, MODE } from '../commands/definitions.ts';
-import { valueIn } from '../state/identity.ts';
+import { forcedBy, valueIn } from '../state/identity.ts';
 import { KEYED_HANDLE, KeyedLock } from '../state/keyed-lock.ts';
 import { LockRequest, partsOf, type RequestExtra } from '../state/lock-request.ts';
 import type { Session } from '../state/session.ts';
@@ -96,7 +96,7 @@ export function redisDelete(state: TableState, session: Session, seq: number, co
     }
     locks.push(lock);
   }
-  endAll(state, session, seq, locks, names);
+  endAll(state, session, seq, locks, names, true);
 }
 
 /** `locks` has one entry for each name. */
@@ -106,10 +106,15 @@ function endAll(
   seq: number,
   locks: readonly KeyedLock[],
   names: ReadonlySet<string>,
+  isDelete = false,
 ): void {
   if (!areWhole(state, session, seq, locks, names)) return;
   const count = locks.filter((lock) => lock.request !== undefined).length;
-  for (const lock of new Set(locks)) end(state, lock);
+  for (const lock of new Set(locks)) {
+    // Some libraries release their own locks with DEL.
+    const isForced = isDelete && lock.identity.join('\n') !== session.identity.join('\n');
+    end(state, lock, isForced ? { by: forcedBy([], session.identity) } : undefined);
+  }
   state.done(session, seq, { count });
 }
 

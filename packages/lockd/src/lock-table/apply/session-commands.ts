@@ -170,6 +170,7 @@ export function expireSession(state: TableState, id: number, term: number, seenA
     state.refusedEnds++;
     return;
   }
+  state.sink.sessionExpiring?.(session);
   endSession(state, session, 'expired', false);
 }
 

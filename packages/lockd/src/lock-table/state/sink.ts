@@ -1,5 +1,12 @@
 import type { EndReason, ErrorCode, ErrorDetail, ForcedBy, GrantDetail } from '@lockd/client/protocol';
 import type { LockRequest } from './lock-request.ts';
+import type { Session } from './session.ts';
+
+/** Who has ended the hold of another client: by a steal, by revoking a permit, or by a Redis `DEL`. */
+export interface Force {
+  readonly by: ForcedBy | undefined;
+  readonly stealer?: LockRequest | undefined;
+}
 
 /**
  * What happens to names, for statistics. Each event is reported once, on every replica, also when a log is replayed. Keyed locks and permits are included, and
@@ -10,7 +17,11 @@ export interface LockObserver {
   /** Called after the grant. `request.grantIndex` is the index of the current entry. */
   holdBegan(request: LockRequest): void;
   /** Called before anything changes. `reason` is undefined for a release. `isUnclean` means that the owner may still act as the holder. */
-  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean): void;
+  holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean, force?: Force): void;
+  /** Called before an upgrade or a downgrade of the hold. */
+  modeChanging?(request: LockRequest): void;
+  /** Called before the holds of a session end because it was not renewed. */
+  sessionExpiring?(session: Session): void;
   /** Called before the request leaves its queues, whether for a grant or not. It has waited since the entry `Math.abs(request.order)`. */
   waitEnded(request: LockRequest): void;
   /** A request that does not wait was refused, because the name is taken. */

@@ -1,7 +1,9 @@
 import {
   canonicalName,
   type HoldInfo,
+  isLossCause,
   type LockHistory,
+  metadataWords,
   type PastHold,
   type Period,
   printable,
@@ -45,13 +47,15 @@ function endOf({ cause }: Hold): string {
 }
 
 function toneOf({ cause }: Hold): Tone {
-  return cause === undefined ? 'info' : cause === 'released' || cause === 'closed' ? 'good' : 'bad';
+  return cause === undefined ? 'info' : isLossCause(cause) ? 'bad' : 'good';
 }
 
-function notesOf({ waiters = 0, takenBy }: Hold): string[] {
+function notesOf({ waiters = 0, takenBy, forcedBy, mode, permits }: Hold): string[] {
   return [
+    ...(mode === 'shared' ? [mode] : permits === undefined ? [] : [`${countText(permits)} permits`]),
     ...(waiters > 0 ? [`${countText(waiters)} waiting at the end`] : []),
     ...(takenBy === undefined ? [] : [`taken by ${ownerParts(takenBy)[0]}`]),
+    ...(takenBy === undefined ? metadataWords({ ...forcedBy } as Record<string, string>) : []),
   ];
 }
 
@@ -91,6 +95,9 @@ export function History({ name }: { readonly name: string }): JSX.Element {
   const notes = [
     'Only holds that were long, made others wait, or were lost are recorded.',
     data.isMore ? 'Set a time to see earlier ones.' : start && `The records begin at ${clockText(start.until)}.`,
+    data.currentCount === null && 'The current holders are unknown.',
+    (data.currentCount ?? 0) > data.current.length &&
+      `${data.current.length} of ${data.currentCount} current holders are shown.`,
     gaps.length > 0 && 'Holds that ended in the hatched periods may be missing.',
     data.missingNodes.length > 0 && printable(`The records of ${data.missingNodes.join(', ')} are missing.`),
     error && `Not updated since ${clockText(atMs)}: ${error.message}.`,
@@ -101,7 +108,7 @@ export function History({ name }: { readonly name: string }): JSX.Element {
       <Table
         rows={holds}
         columns={COLUMNS}
-        keyOf={({ session, handle, token }) => `${session}/${handle}/${token}`}
+        keyOf={({ session, handle, token, mode }) => `${session}/${handle}/${token}/${mode}`}
         empty="No holds are recorded."
       />
     </Card>
@@ -138,7 +145,7 @@ function Timeline({ period, holds, gaps }: TimelineProps): JSX.Element {
         ))}
         {placed.map(({ hold, lane }) => (
           <span
-            key={`${hold.session}/${hold.handle}/${hold.token}`}
+            key={`${hold.session}/${hold.handle}/${hold.token}/${hold.mode}`}
             class={toneOf(hold)}
             style={{ ...placeOf(hold), top: `${(100 * lane) / ends.length}%`, height: `${100 / ends.length}%` }}
             title={`${ownerParts(hold)[0]}, from ${clockText(hold.since)}: ${endOf(hold)}`}

@@ -1,0 +1,72 @@
+import type { PastHold } from '@lockd/client/protocol';
+import type { OpenTestCluster } from 'lockd/service';
+import { Violation } from '../../world/violation.ts';
+import type { Observer } from './observer.ts';
+import type { Grant } from './scope.ts';
+
+/** A follower learns of a commit with the leader's next message, and records that time. */
+const DELAY_MS = 120;
+
+/** A program has relied on a lock at this time. */
+interface Sample extends Pick<Grant, 'mode'> {
+  readonly name: string;
+  readonly session: number;
+  readonly atMs: number;
+}
+
+/** Compares the lock history of the cluster with what the programs have requested and held. */
+export class HistoryCheck {
+  readonly #observer: Observer;
+  readonly #opened: OpenTestCluster;
+  readonly #originMs: number;
+  readonly #samples: Sample[] = [];
+
+  /** The times of requests count from `originMs`. */
+  constructor(observer: Observer, opened: OpenTestCluster, originMs: number) {
+    this.#observer = observer;
+    this.#opened = opened;
+    this.#originMs = originMs;
+  }
+
+  sample(): void {
+    for (const { name, grant } of this.#observer.certainHolds())
+      if (grant.lock !== undefined)
+        this.#samples.push({ name, session: grant.lock.session, mode: grant.mode, atMs: this.#opened.nowMs() });
+  }
+
+  /** Rejects with a `Violation` if the history has a hold that did not happen. */
+  async check(): Promise<void> {
+    const { cluster, history } = this.#opened;
+    for (const name of new Set(this.#observer.requests.flatMap(({ names }) => names))) {
+      const found = await cluster.advanceUntil(history({ name, since: 0, until: Number.MAX_SAFE_INTEGER, limit: 200 }));
+      for (const hold of found?.holds ?? []) {
+        const problem = this.#problemOf(name, hold);
+        if (problem !== undefined)
+          throw new Violation(
+            'history shows only what happened',
+            `${name} has ${JSON.stringify(hold)}, but ${problem}`,
+          );
+      }
+    }
+  }
+
+  #problemOf(name: string, { since, until, mode, session, cause }: PastHold): string | undefined {
+    const { requests } = this.#observer;
+    const earlier = requests.filter(
+      ({ names, askedMs }) => names.includes(name) && this.#originMs + askedMs <= since + DELAY_MS,
+    );
+    if (!earlier.some(({ limit }) => (limit !== undefined) === (mode === 'permit')))
+      return 'nobody had requested it by then';
+    if (cause === 'stolen' && !requests.some(({ options }) => options.steal !== undefined))
+      return 'nobody has stolen a lock';
+    const during = this.#samples.filter(
+      (each) => each.name === name && since + DELAY_MS < each.atMs && each.atMs < until - DELAY_MS,
+    );
+    const conflict = during.find((each) =>
+      each.session === session
+        ? each.mode === 'exclusive' && mode !== 'exclusive'
+        : each.mode === 'exclusive' || each.mode !== mode,
+    );
+    return conflict && `session ${conflict.session} held it as ${conflict.mode} at ${conflict.atMs}`;
+  }
+}
