@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { connect, type LockClient } from '@lockd/client';
+import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import { Redis } from 'ioredis';
 import { freePorts } from '../support/ports.ts';
 import { Process } from '../support/processes.ts';
@@ -15,7 +15,10 @@ export const LACKS_REDIS: boolean =
 if (LACKS_REDIS) process.stderr.write('redis-server is not installed: the comparisons with Redis are skipped\n');
 
 export interface RedisServer {
-  connect(): Redis;
+  readonly port: number;
+  /** `port` may be that of a proxy. */
+  connect(port?: number): Redis;
+  signal(signal: NodeJS.Signals): void;
   stop(): Promise<void>;
 }
 
@@ -31,8 +34,10 @@ export async function startRedis(): Promise<RedisServer> {
   await until('Redis to start', () => output.includes('Ready to accept connections'));
   const clients: Redis[] = [];
   return {
-    connect() {
-      clients.push(new Redis(port, '127.0.0.1'));
+    port,
+    signal: (signal) => void server.kill(signal),
+    connect(through = port) {
+      clients.push(new Redis(through, '127.0.0.1'));
       return clients.at(-1) as Redis;
     },
     async stop() {
@@ -50,20 +55,31 @@ export class LockdProcesses {
   readonly #nodes = new Map<string, Process>();
   readonly #clients: LockClient[] = [];
   readonly #names = ['n1', 'n2', 'n3'];
+  readonly #command: string | undefined;
 
-  private constructor(ports: readonly number[]) {
+  private constructor(ports: readonly number[], command: string | undefined) {
+    this.#command = command;
     this.#ports = ports;
   }
 
-  static async start(): Promise<LockdProcesses> {
-    const cluster = new LockdProcesses(await freePorts(6));
+  /** `command` is the `lockd` of another version. */
+  static async start(command?: string): Promise<LockdProcesses> {
+    const cluster = new LockdProcesses(await freePorts(6), command);
     await cluster.restartNodes();
     return cluster;
   }
 
-  async connect(prefix = ''): Promise<LockClient> {
+  get clientPorts(): readonly number[] {
+    return this.#ports.slice(0, this.#names.length);
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    for (const node of this.#nodes.values()) node.child.kill(signal);
+  }
+
+  async connect(prefix = '', options: ConnectOptions = {}): Promise<LockClient> {
     const endpoints = this.#names.map((_, place) => this.#address(place));
-    const client = await connect({ endpoints, ...(prefix !== '' && { prefix }) });
+    const client = await connect({ ...options, endpoints, ...(prefix !== '' && { prefix }) });
     this.#clients.push(client);
     return client;
   }
@@ -83,7 +99,7 @@ export class LockdProcesses {
       if (this.#nodes.has(name)) continue;
       const addresses = ['--listen-client', this.#address(place), '--listen-peer', this.#address(3 + place)];
       const identity = ['--name', name, '--data-dir', join(this.#directory, name), '--initial-cluster', members];
-      this.#nodes.set(name, new Process(['start', ...identity, ...addresses]));
+      this.#nodes.set(name, new Process(['start', ...identity, ...addresses], {}, [], this.#command));
     }
     for (const [place, name] of this.#names.entries()) {
       await (this.#nodes.get(name) as Process).until(`${name} to be ready`, async () => {

@@ -11,8 +11,13 @@ export class Process {
   readonly child: ChildProcess;
   #ended: { code: number | null; signal: NodeJS.Signals | null } | undefined;
 
-  constructor(args: readonly string[], environment: Record<string, string> = {}, nodeFlags: readonly string[] = []) {
-    this.child = spawn(process.execPath, [...nodeFlags, LOCKD, ...args], {
+  constructor(
+    args: readonly string[],
+    environment: Record<string, string> = {},
+    nodeFlags: readonly string[] = [],
+    command: string = LOCKD,
+  ) {
+    this.child = spawn(process.execPath, [...nodeFlags, command, ...args], {
       env: { PATH: process.env['PATH'] ?? '', ...environment },
     });
     this.child.stdout?.on('data', (chunk: Buffer) => {

@@ -8,6 +8,8 @@ const NAMES = ['keyed:1', 'keyed:2'] as const;
 /** A holder counts on its own clock, which may run fast by a twelfth. Claims are in true time. */
 const CERTAIN_SHARE = 11 / 12;
 const RELEASE = 'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) else return 0 end';
+const EXTEND =
+  'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("pexpire", KEYS[1], ARGV[2]) else return 0 end';
 
 type Program = (lane: MixedLane, name: string) => Promise<void>;
 
@@ -42,19 +44,48 @@ const keyed: Program = async ({ around }, name) => {
   throw new Violation('at most once', `${key} acquires ${name} after its release`);
 };
 
+/** Polls for the lock, extends it by random lengths, and then releases it or lets it expire. Values may be constants. */
 const adapter: Program = async ({ around }, name) => {
   const { client, random, time, stop, keyedClaims } = around;
   type Command = (...args: readonly (string | number)[]) => Promise<unknown>;
-  const redis = redisForLocks<Record<'set' | 'eval', Command>>(client, { onError: () => {} });
-  const [startNs, durationMs] = [time.nowNs(), random.between(500, 3000)];
-  const value = `value of ${around.name} at ${startNs}`;
-  if ((await redis.set(name, value, 'PX', durationMs, 'NX')) === null) return;
-  const claim = { who: value, token: undefined, untilNs: startNs + (durationMs - 2) * CERTAIN_SHARE * 1e6 };
+  const redis = redisForLocks<Record<'set' | 'eval' | 'del' | 'pexpire' | 'pttl', Command>>(client, {
+    onError: () => {},
+  });
+  const who = `value of ${around.name} at ${time.nowNs()}`;
+  const value = random.chance(0.5) ? who : 'constant';
+  const endIn = (durationMs: number): number => time.nowNs() + (durationMs - 2) * CERTAIN_SHARE * 1e6;
+  const claim = { who, token: undefined, untilNs: 0 };
+  for (;;) {
+    const durationMs = random.between(500, 3000);
+    claim.untilNs = endIn(durationMs);
+    if ((await redis.set(name, value, 'PX', durationMs, 'NX')) !== null) break;
+    if (stop.aborted || random.chance(0.3)) return;
+    await time.sleep(random.between(0, 200), stop);
+  }
   keyedClaims.add(name, claim, time.nowNs());
-  await time.sleep(random.between(0, 400), stop);
-  if (random.chance(0.2)) return;
+  /** As in Redis, a command after the end of the lease may hit the next holder. The client's clock may also jump. */
+  const isHeld = async (): Promise<boolean> => {
+    await time.sleep(random.between(0, 400), stop);
+    const ttl = await redis.pttl(name);
+    if (ttl === -2 && time.nowNs() < claim.untilNs)
+      throw new Violation('leases last', `${who} has lost ${name} before its lease ended`);
+    return Number(ttl) > 0 && time.nowNs() < claim.untilNs;
+  };
+  while (!stop.aborted && random.chance(0.5)) {
+    if (!(await isHeld())) return;
+    const durationMs = random.pick([300, 1000, 3000, 8000]);
+    const untilNs = endIn(durationMs);
+    claim.untilNs = Math.min(claim.untilNs, untilNs);
+    const extend = random.chance(0.5)
+      ? redis.pexpire(name, durationMs)
+      : redis.eval(EXTEND, 1, name, value, durationMs);
+    if ((await extend) === 0) return;
+    claim.untilNs = untilNs;
+    keyedClaims.add(name, claim, time.nowNs());
+  }
+  if (random.chance(0.2) || !(await isHeld())) return;
   claim.untilNs = 0;
-  await redis.eval(RELEASE, 1, name, value);
+  await (random.chance(0.5) ? redis.del(name) : redis.eval(RELEASE, 1, name, value));
 };
 
 const session: Program = async (lane, name) => {
