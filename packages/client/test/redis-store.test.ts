@@ -4,6 +4,7 @@ import type { ConnectOptions, LockClient } from '@lockd/client';
 import { describe, expect, test } from 'vitest';
 import { REDIS_PORT, type RedisPort } from '../src/api/redis-port.ts';
 import { Grant, Grants } from '../src/redis/grants.ts';
+import { redisForLocks } from '../src/redis/index.ts';
 import { LockStore } from '../src/redis/lock-store.ts';
 import { OldRedis, type RedisKeys } from '../src/redis/old-redis.ts';
 import type { Port } from '../src/redis/port.ts';
@@ -547,12 +548,17 @@ describe('bounds', () => {
     expect([grants.of('1'), grants.of(`${count}`)?.token]).toEqual([undefined, count]);
   });
 
-  test('an acquire and a release of one key create six promises and no timer', async () => {
-    const { world, store, now } = await open();
-    await now(store.acquire(keysOf('first'), VALUE, 9000));
+  test('an acquire and a release of one key create eight promises and no timer', async () => {
+    const { world, cluster, client, now } = await open();
+    const redis = redisForLocks(client);
+    const release = "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
+    await now(redis.set('first', VALUE, 'PX', 9000, 'NX'));
     const timers = [...world.clock.timers];
     let promiseCount = 0;
-    for (const command of [() => store.acquire(JOB, VALUE, 9000), () => store.release(JOB, VALUE)]) {
+    for (const command of [
+      () => redis.set('job', VALUE, 'PX', 9000, 'NX'),
+      () => redis.eval(release, 1, 'job', VALUE),
+    ]) {
       const stop = promiseHooks.onInit(() => promiseCount++) as () => void;
       void command();
       // The turns of `settle`, without its promises.
@@ -561,8 +567,8 @@ describe('bounds', () => {
       stop();
       await world.settle();
     }
-    expect([promiseCount, [...world.clock.timers].filter((timer) => !timers.includes(timer))]).toEqual([6, []]);
-    expect(await now(store.get('job'))).toBe(null);
+    expect([promiseCount, [...world.clock.timers].filter((timer) => !timers.includes(timer))]).toEqual([8, []]);
+    expect([cluster.sent('redis-release').length, cluster.holder('job')]).toEqual([1, undefined]);
   });
 });
 

@@ -138,7 +138,7 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
     },
   );
 
-  describe.runIf(version !== '0.3.0')('without a fault', () => {
+  describe('without a fault', () => {
     test('EXPIRE after SETNX sets the expiry in both stores, even if SETNX is not awaited', async () => {
       const { holder, also } = await connectHolder('expire:');
       expect(await Promise.all([holder.setnx('job', VALUE), holder.expire('job', 60)])).toEqual([1, 1]);
