@@ -273,22 +273,23 @@ describe('extend', () => {
   });
 
   test('a late one does not shorten the lease of a later one', async () => {
-    const { world, cluster, store, now } = await open({ sessionTtl: '60s' });
+    const { world, cluster, client, store, now } = await open({ sessionTtl: '3s' });
     await now(store.acquire(JOB, VALUE, 600_000));
+    const { session } = client;
     const late: (() => void)[] = [];
-    const oldSession = cluster.sent('redis-acquire')[0]![1];
     cluster.intercept = (connection, message) =>
-      message[1] === oldSession && late.push(() => connection.pass(message)) > 0;
-    const short = outcome(store.extend(JOB, VALUE, 5000));
-    await world.settle();
-    world.clock.freeze(61_000);
-    const long = outcome(store.extend(JOB, VALUE, 600_000));
-    await world.advance(2000);
+      message[0] !== 'renew' && message[1] === session && late.push(() => connection.pass(message)) > 0;
+    // The client gives up the session, while its renewals keep it open in the cluster.
+    cluster.loses = (message) => message[0] === 'renewed' && message[1] === session;
+    const [short, long] = [5000, 600_000].map((durationMs) => outcome(store.extend(JOB, VALUE, durationMs)));
+    // Other responses keep the connection alive.
+    for (let step = 0; step < 35; step++) await Promise.all([client.status(), world.advance(100)]);
+    expect([client.session === session, cluster.sessions.has(session!)]).toEqual([false, true]);
     cluster.intercept = undefined;
     for (const deliver of late) deliver();
     cluster.turn();
     await world.advance(20_000);
-    expect([short.value, long.value, await now(store.get('job'))]).toEqual([true, true, VALUE]);
+    expect([short?.value, long?.value, await now(store.get('job'))]).toEqual([true, true, VALUE]);
   });
 
   test('a late one does not shorten the lock of the next holder', async () => {

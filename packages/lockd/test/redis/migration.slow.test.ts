@@ -15,7 +15,7 @@ const EXTEND =
 /** All holders have the same value, so a late command matches the lock of the next one. */
 const VALUE = '1';
 const LEASE_MS = 3000;
-/** Outlasts the locks, and the session of the holder. */
+/** Outlasts the locks, and a session of 3 s. */
 const FAULT_MS = 5000;
 const SHORT_MS = 300;
 const LONG_MS = 300_000;
@@ -59,11 +59,13 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
           ...rest,
         ),
     };
-    const client = await lockd.connect(prefix, { transport, sessionTtl: '3s' });
+    // A session that outlasts the fault delivers its commands late. The other one is lost.
+    const client = await lockd.connect(prefix, { transport, sessionTtl: '60s' });
+    const shortLived = await lockd.connect(prefix, { transport, sessionTtl: '3s' });
     const also = server.connect(await proxyOf('Redis', server.port));
     await also.ping();
     onTestFinished(async () => {
-      await client.close();
+      await Promise.all([client.close(), shortLived.close()]);
       also.disconnect();
       await network.close();
     });
@@ -77,7 +79,7 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
         ] as const)
           network.set(from, to, { mode });
     };
-    return { client, also, setFault, holder: redisForLocks<Redis>(client, { also, onError: () => {} }) };
+    return { shortLived, also, setFault, holder: redisForLocks<Redis>(client, { also, onError: () => {} }) };
   }
 
   const faults: [Store, Fault][] = [
@@ -93,7 +95,7 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
     async (store, fault) => {
       const prefix = `${store} ${fault}:`;
       await server.connect().flushall();
-      const { client, also, holder, setFault } = await connectHolder(prefix);
+      const { shortLived, also, holder, setFault } = await connectHolder(prefix);
       const adapter = async (old?: Redis) =>
         redisForLocks<Redis>(await lockd.connect(prefix), { also: old, onError: () => {} });
       // The versions that run beside the holder in one of the two deploys.
@@ -108,14 +110,15 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
       );
       const take = (redis: Redis, name: string, durationMs: number) => redis.set(name, VALUE, 'PX', durationMs, 'NX');
 
-      expect(await take(holder, 'long', LEASE_MS * 20)).toBe('OK');
+      const extender = redisForLocks<Redis>(shortLived, { also, onError: () => {} });
+      expect(await take(extender, 'long', LEASE_MS * 20)).toBe('OK');
       const grants = await Promise.all(cases.map(({ name }) => take(holder, name, LEASE_MS)));
       expect(new Set(grants)).toEqual(new Set(['OK']));
-      const { session } = client;
+      const { session } = shortLived;
       setFault(store, fault, true);
       const ended = sleep(FAULT_MS).then(() => setFault(store, fault, false));
       const lastCommands = Promise.allSettled(cases.map(({ name, send }) => send(holder, name)));
-      const extended = holder.eval(EXTEND, 1, 'long', VALUE, LONG_MS);
+      const extended = extender.eval(EXTEND, 1, 'long', VALUE, LONG_MS);
       await Promise.all([
         ended,
         lastCommands,
@@ -125,7 +128,7 @@ describe.skipIf(LACKS_REDIS).each(['this version', '0.3.0'])('a migration to nod
       ]);
 
       expect(await extended, 'a lock that outlasts the fault is extended').toBe(1);
-      if (store === 'lockd') expect(client.session).not.toBe(session);
+      if (store === 'lockd') expect(shortLived.session).not.toBe(session);
       // Both stores have now received everything that the holder sent.
       await Promise.all([also.ping(), until('a read', () => holder.exists('long').catch(() => undefined))]);
       await sleep(2 * SHORT_MS);
