@@ -74,11 +74,11 @@ async function open(options: Partial<ConnectOptions> = {}, accessText?: string) 
 
 /** A Redis that records its commands, and answers them unless it is stalled. */
 function recordedRedis(client: LockClient) {
-  const redis = {
+  const redis: { isStalled: boolean; reply: number; releases: (readonly string[])[]; old: OldRedis } = {
     isStalled: false,
     reply: 1,
-    releases: [] as (readonly string[])[],
-    old: new OldRedis((lua, _keys, args) => {
+    releases: [],
+    old: new OldRedis((lua, _keys, args): Promise<unknown> => {
       if (lua.includes("'del'")) redis.releases.push(args);
       return redis.isStalled ? new Promise(() => {}) : Promise.resolve(redis.reply);
     }, portOf(client)),
