@@ -284,7 +284,7 @@ describe('extend', () => {
     const [short, long] = [5000, 600_000].map((durationMs) => outcome(store.extend(JOB, VALUE, durationMs)));
     // Other responses keep the connection alive.
     for (let step = 0; step < 35; step++) await Promise.all([client.status(), world.advance(100)]);
-    expect([client.session === session, cluster.sessions.has(session!)]).toEqual([false, true]);
+    expect([client.session === session, cluster.sessions.has(session)]).toEqual([false, true]);
     cluster.intercept = undefined;
     for (const deliver of late) deliver();
     cluster.turn();
