@@ -233,7 +233,8 @@ describe.skipIf(LACKS_REDIS)('compared with a real Redis', { timeout: 600_000 },
     const outcomes = new Set<boolean>();
     await fc.assert(
       fc.asyncProperty(mutants, async (lua) => void outcomes.add(await compareScript(lua))),
-      { numRuns: 15 * RUNS },
+      // The scripts are short, and shrinking one takes minutes.
+      { numRuns: 15 * RUNS, endOnFailure: true },
     );
     expect(outcomes.size).toBe(2);
   });

@@ -21,6 +21,8 @@ const PARTS: Readonly<Record<string, fc.Arbitrary<string>>> = {
     'local result = $reply $; if $isMine then result = $write end return result',
     'local result if $isMine then local done = $write result = done and $reply end return result',
     'return $isMine and $write or $reply',
+    'if $isMine and $isMine then return $write end return $reply',
+    'if $isNotMine then return $reply elseif $isMine then return $write end',
     'if $isMine and $count == 1 then return $reply end return $reply',
     'if $isMine then if $count > 0 then return true end end return false',
   ),

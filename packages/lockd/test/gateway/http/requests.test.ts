@@ -14,7 +14,10 @@ import { until } from '../../support/until.ts';
 
 async function setUp(requestTimeoutMs = 10_000) {
   const bench = new GatewayBench();
-  const turning = setInterval(() => bench.turn(), 1);
+  let awaitsFin = false;
+  /** Stops all nodes until a client has half-closed, so that no response precedes the FIN. */
+  const pauseUntilFin = (): void => void (awaitsFin = true);
+  const turning = setInterval(() => awaitsFin || bench.turn(), 1);
   onTestFinished(() => clearInterval(turning));
   const listen = async (node: string, arrival: HttpArrival = {}): Promise<HttpClient> => {
     const listener = await Listener.open({
@@ -23,7 +26,10 @@ async function setUp(requestTimeoutMs = 10_000) {
       maxPayloadBytes: 1024,
       requestTimeoutMs,
       onSocket: (socket) => socket.close(),
-      onRequest: (request, response) => bench.node(node).gateway.http.accept(request, response, arrival),
+      onRequest(request, response) {
+        if (awaitsFin) request.socket.once('end', () => (awaitsFin = false));
+        bench.node(node).gateway.http.accept(request, response, arrival);
+      },
     });
     onTestFinished(() => listener.close());
     return new HttpClient(`http://127.0.0.1:${listener.address.port}`);
@@ -35,7 +41,16 @@ async function setUp(requestTimeoutMs = 10_000) {
     until(`${count} waiters`, () => bench.node('n1').table.inspect('a')?.waiterCount === count);
   const open = (node: string, count: number) =>
     until(`${count} open requests`, () => bench.node(node).gateway.http.underWay === count);
-  return { bench, pass, waiters, open, listen, leader: await listen('n1'), follower: await listen('n2') };
+  return {
+    bench,
+    pass,
+    pauseUntilFin,
+    waiters,
+    open,
+    listen,
+    leader: await listen('n1'),
+    follower: await listen('n2'),
+  };
 }
 
 /** Opens a connection for hand-written requests. `received` returns all text so far. */
@@ -382,23 +397,24 @@ describe('input', () => {
 });
 
 describe('a client that half-closes its connection', () => {
-  async function responseTo(client: HttpClient, request: string): Promise<string> {
-    const { socket, received } = rawConnection(client);
-    await once(socket.end(request), 'close');
-    return received();
-  }
-
   test.each(['leader', 'follower'] as const)('gets every response that needs no wait from a %s', async (node) => {
-    const client = (await setUp())[node];
-    expect(await responseTo(client, rawAcquire('k', { waitMs: 9000 }))).toMatch(/ 200 .*"token"/s);
+    const { pauseUntilFin, [node]: client } = await setUp();
+    const responseTo = async (request: string): Promise<string> => {
+      const { socket, received } = rawConnection(client);
+      pauseUntilFin();
+      await once(socket.end(request), 'close');
+      return received();
+    };
+    expect(await responseTo(rawAcquire('k', { waitMs: 9000 }))).toMatch(/ 200 .*"token"/s);
     const read = 'GET /v1/lock?name=a HTTP/1.1\r\nHost: a\r\n\r\n';
-    expect(await responseTo(client, rawAcquire('other') + read)).toMatch(/ 409 .* 200 .*"holderCount":1/s);
+    expect(await responseTo(rawAcquire('other') + read)).toMatch(/ 409 .* 200 .*"holderCount":1/s);
   });
 
   test.each(['before', 'during'])('%s a wait gets 503, is skipped, and keeps its place', async (when) => {
-    const { waiters, leader, follower } = await setUp();
+    const { pauseUntilFin, waiters, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const { socket, received } = rawConnection(follower);
+    if (when === 'before') pauseUntilFin();
     socket.write(rawAcquire('first', { waitMs: 9000 }));
     if (when === 'during') await waiters(1);
     await once(socket.end(), 'close');
