@@ -81,6 +81,48 @@ groups:
           summary: "The leader of {{ $labels.job }} changes often"
           description: The logs give the reason for each change. If machines or links stall, raise --election-timeout.
 
+  # The conditions that lockd status and the dashboard show. Nodes export them from version 0.4.0 on.
+  - name: lockd-conditions
+    rules:
+      - alert: LockdRefusesLocks
+        # LockdMemberNotServing reports the other causes, which concern one member.
+        expr: max by (job, code) (lockd_condition{effect="refuses-locks", code!~"not-serving|disk-full|disk-stalled"}) > 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "A node of {{ $labels.job }} refuses new locks ({{ $labels.code }})"
+          description: lockd status gives the cause and the remedy.
+      - alert: LockdRefusesJobs
+        expr: max by (job, code) (lockd_condition{effect="refuses-jobs"}) > 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }} refuses new jobs and latches ({{ $labels.code }})"
+          description: Locks still work. lockd status shows which credential has the most records.
+      - alert: LockdRefusesRequests
+        # A condition lasts a minute after the last refusal. The range also catches a client that tries less often.
+        expr: max by (job, code) (max_over_time(lockd_condition{effect="refuses-requests"}[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} keeps refusing requests ({{ $labels.code }})"
+          description: lockd status gives the cause, the credential and the remedy.
+      - alert: LockdCannotRestart
+        expr: lockd_condition{effect="prevents-restart"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} could not restart ({{ $labels.code }})"
+          description: A change of the file, such as a revocation, is not in force. Repair it before you stop a node.
+      - alert: LockdNodeWarning
+        # LockdInstanceWarning reports the membership of embedded instances.
+        expr: max by (job, code) (lockd_condition{effect="warning", code!="membership"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} needs attention ({{ $labels.code }})"
+          description: Run lockd status, and follow its warning.
+
   - name: lockd-embedded
     rules:
       - alert: LockdInstanceGetsNoLocks

@@ -1,4 +1,5 @@
 /** `@lockd/client/protocol`: the wire protocol, without any I/O. See docs/protocol.md. */
+
 export {
   clientUrlProblem,
   type Endpoints,
@@ -9,6 +10,7 @@ export {
   webSocketUrl,
 } from './client-urls.ts';
 export { CODECS, type Codec, codecFor, jsonCodec, msgpackCodec, type RawMessage } from './codec.ts';
+export { CONDITION_EFFECTS, type Condition, type ConditionCode, type CredentialUsage } from './conditions.ts';
 export { DURATION_UNITS, type Duration, durationMs } from './durations.ts';
 export {
   addressFailure,
@@ -83,6 +85,7 @@ export {
   type HoldInfo,
   isLossCause,
   type LockHistory,
+  type LockSearchResult,
   type Owner,
   type PastHold,
   type Period,
@@ -102,6 +105,7 @@ export {
   tickRecordType,
   ticksOf,
 } from './schedule-records.ts';
+export type { LockOrder, LockSearch, SessionOrder } from './search.ts';
 export { parseSettings, settingIn, variableName, withoutComments } from './settings-file.ts';
 export { type TokenLine, tokenLinesIn, tokensIn } from './tokens.ts';
 export { utf8ByteLength } from './utf8.ts';

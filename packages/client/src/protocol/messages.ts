@@ -9,7 +9,9 @@
  * and applied at most once); `id` names a request of a connection (never replicated).
  * A request for a lock is named for its whole life, as waiter and as grant, by its handle: the `seq` of its acquire.
  */
+import type { Condition, CredentialUsage } from './conditions.ts';
 import type { ErrorCode, Outcome } from './error-codes.ts';
+import type { LockSearch, SessionOrder } from './search.ts';
 
 export const PROTOCOL_VERSION = 1;
 export const SUBPROTOCOL_JSON = 'lockd.v1.json';
@@ -355,10 +357,10 @@ export type ClientMessage =
   | readonly ['watch', id: number, name: string, version: string | null, scope: WatchScope]
   /** Drops a pending `watch`. No answer, but the result of that watch may already be on its way. Level 3. */
   | readonly ['unwatch', id: number]
-  /** Answer: `result` with up to `limit` {@link NameInfo} in order of names, those after `after` (null: from the start). */
-  | readonly ['list', id: number, prefix: string, limit: number, after: string | null]
+  /** Answer: `result` with up to `limit` {@link NameInfo} in order of names, those after `after` (null: from the start). With `search`, a `LockSearchResult`. */
+  | readonly ['list', id: number, prefix: string, limit: number, after: string | null, search?: LockSearch | null]
   /** Answer: `result` with a `SessionList`, linearizable. */
-  | readonly ['sessions', id: number, limit: number]
+  | readonly ['sessions', id: number, limit: number, order?: SessionOrder | null]
   /**
    * Cancels the waits of any session, and stops renewing it. Its locks stay until it is closed or expires. Safe to repeat.
    * Answer: `result` with its `SessionInfo` from before the request, or null if there is no such session. Level 3.
@@ -682,17 +684,21 @@ export interface NodeStatus {
   readonly latestLevel?: number | undefined;
   /** Whether the node keeps up with a leader, its disk works, and it is not stopping. Absent before 0.3.0, as is `peers`. */
   readonly isReady?: boolean | undefined;
+  /** Everything that is wrong with this node. Empty if it is healthy. Absent before 0.4.0. */
+  readonly conditions?: readonly Condition[] | undefined;
+  /** The caller's entry in the access file. Absent if it has none, and before 0.4.0. */
+  readonly credential?: CredentialInfo | undefined;
   /**
-   * Why the node refuses new locks or new jobs, and what to do about it: for example a full or stalled disk, a full
-   * lock table, or quarantine. Absent if it accepts them or only lacks a leader, and before 0.4.0.
+   * What each credential of the access file uses. A caller that neither sees all names nor has the right `admin` gets
+   * only its own. Absent without an access file, and before 0.4.0.
    */
-  readonly refusal?: string | undefined;
-  /** True if `refusal` concerns only new jobs (`once`, `cronJob`, `schedule`) and new latches. Locks still work. */
-  readonly refusesOnlyRecords?: true | undefined;
+  readonly usage?: readonly CredentialUsage[] | undefined;
+  /** Locks that their holders have lost in the whole cluster, as far as this node has applied them since it started. */
+  readonly lostCount?: number | undefined;
   /** Names of the members to which this node has a peer connection. */
   readonly peers?: readonly string[] | undefined;
   /**
-   * Warnings about conditions that could cause a split brain. Each also tells the operator how to fix the condition.
+   * Risks that do not stop locks, such as a possible split brain, each with its remedy. `conditions` has more.
    * Absent before 0.3.0.
    */
   readonly warnings?: readonly string[] | undefined;
@@ -751,6 +757,10 @@ export interface MemberView {
    * member that runs a version before 0.3.0.
    */
   readonly roundTripMs: number | null;
+  /** The conditions that the member has last sent. Absent for the reporting node, without a connection, and before 0.4.0. */
+  readonly conditions?: readonly Condition[] | undefined;
+  /** Requests that the member has refused since it started. Absent without a connection, and before 0.4.0. */
+  readonly refusedCount?: number | undefined;
 }
 
 /**

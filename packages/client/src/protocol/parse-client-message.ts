@@ -9,6 +9,7 @@ import type { AcquireOptions, ClientMessage, Hello, OpenOptions } from './messag
 import { shortened } from './printable.ts';
 import { ProtocolError } from './protocol-error.ts';
 import { TOP_ORDERS } from './reports.ts';
+import { LOCK_ORDERS, SESSION_ORDERS } from './search.ts';
 import { MAX_CREDENTIALS_LENGTH } from './tokens.ts';
 
 const MAX_NONCE_LENGTH = 64;
@@ -192,10 +193,16 @@ export function parseClientMessage(raw: RawMessage): ClientMessage | undefined {
       uint(raw[3], 'limit');
       if (isAbsent(raw[4])) raw[4] = null;
       else name(raw[4]);
+      if (!isAbsent(raw[5])) {
+        const search = fields(raw[5], 'search');
+        text(search['contains'], 'search.contains', LIMITS.maxFrameBytes);
+        choice(search['order'], 'search.order', LOCK_ORDERS);
+      }
       break;
     case 'sessions':
       uint(raw[1], 'id');
       uint(raw[2], 'limit');
+      if (!isAbsent(raw[3])) choice(raw[3], 'order', SESSION_ORDERS);
       break;
     case 'end-session':
       uint(raw[1], 'id');

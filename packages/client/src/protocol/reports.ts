@@ -1,5 +1,6 @@
 /** Values of the requests `sessions`, `end-session`, `top` and `history`. Times are milliseconds since the Unix epoch. */
-import type { ForcedBy, HolderInfo, Identity } from './messages.ts';
+import type { ForcedBy, HolderInfo, Identity, NameInfo } from './messages.ts';
+import type { SessionOrder } from './search.ts';
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -29,6 +30,13 @@ export interface SessionList {
   readonly sessions: readonly SessionInfo[];
   /** Number of live sessions, including those beyond the limit. */
   readonly total: number;
+  /** The order that was requested, if one was. Nodes before 0.4.0 ignore that, and omit this field. */
+  readonly order?: SessionOrder | undefined;
+}
+
+/** Value of a `list` with a `search`. */
+export interface LockSearchResult {
+  readonly locks: readonly NameInfo[];
 }
 
 export const TOP_ORDERS = ['wait', 'grants'] as const;

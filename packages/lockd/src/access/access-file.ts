@@ -41,7 +41,7 @@ export class AccessFile {
   readonly #dependencies: AccessFileDependencies;
   #proofs: Proofs = new Map();
   #hash = '';
-  #hasQuotas = false;
+  #credentials: readonly Credential[] = [];
   /** The content that was read last, valid or not. */
   #content: string | undefined;
   /** Why the file on disk is not in force. */
@@ -64,7 +64,12 @@ export class AccessFile {
   }
 
   get hasQuotas(): boolean {
-    return this.#hasQuotas;
+    return this.#credentials.some(({ quota }) => quota !== undefined);
+  }
+
+  /** The credentials in force, sorted by name. Each version of the file has a new array. */
+  get credentials(): readonly Credential[] {
+    return this.#credentials;
   }
 
   /** Returns the credential that a proof has now, or undefined if it was removed. */
@@ -141,7 +146,8 @@ export class AccessFile {
     const entries = [...this.#proofs].sort(([a], [b]) => (a < b ? -1 : 1));
     const meaning = entries.map(([proof, { credential }]) => [proof, credential]);
     this.#hash = hashOf(JSON.stringify(meaning)).slice(0, SHOWN_HASH_LENGTH);
-    this.#hasQuotas = entries.some(([, { credential }]) => credential.quota !== undefined);
+    const byName = new Map(entries.map(([, { credential }]) => [credential.name, credential]));
+    this.#credentials = [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
     this.#problem = undefined;
     this.#warned.clear();
     const [, certified] = entries.find(([proof]) => isSubject(proof)) ?? [];

@@ -41,6 +41,11 @@ export class Credential {
     return covers(prefixes, name) && (level >= 3 || covers(prefixes, name.replace(OLD_LATCH_QUEUE, '')));
   }
 
+  /** The prefixes of the names that it may use. None begins with another one. */
+  get usePrefixes(): readonly string[] {
+    return this.#prefixes.use;
+  }
+
   get seesAll(): boolean {
     return this.#prefixes.see[0] === '';
   }

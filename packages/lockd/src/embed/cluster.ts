@@ -99,7 +99,8 @@ export function clusterOf(
   const warnUnlessReady = async (): Promise<void> => {
     const { state, reason, node } = await status();
     // An instance that could not take the cluster over still gets locks from a leader.
-    const isServed = node?.role === 'leader' && (typeof node.refusal !== 'string' || node.refusesOnlyRecords === true);
+    const isServed =
+      node?.role === 'leader' && node.conditions?.some(({ effect }) => effect === 'refuses-locks') !== true;
     if (state === 'ready') recovered();
     else if (!isClosing()) warn(`this process ${isServed ? 'is not ready' : 'cannot get locks'}: ${reason}`);
   };

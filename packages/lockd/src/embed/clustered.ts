@@ -15,6 +15,7 @@ import { isDeniedByPermissionModel } from '../embedded/permission-model.ts';
 import { ServerThread } from '../embedded/server-thread.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { type Clock, keptAlive, within } from '../support/clock.ts';
+import { instanceWarnings } from '../support/conditions.ts';
 import { warnAtExit } from './exit-warning.ts';
 import { Handover } from './handover.ts';
 import { HostElection, isDirectoryLocked } from './host-election.ts';
@@ -135,7 +136,7 @@ export class Clustered implements Instance {
       state: report === undefined || (report.state === 'ready' && problem !== undefined) ? 'pending' : report.state,
       reason: problem ?? null,
       // Only the leader knows some risks, such as a dead voter.
-      warnings: [...new Set([...(report?.warnings ?? []), ...(node?.warnings ?? [])])],
+      warnings: [...new Set([...(report?.warnings ?? []), ...instanceWarnings(node)])],
       clusterId: report?.cluster?.id ?? null,
       isHost: this.#election.server !== undefined,
       dataDir: this.#settings.dataDir,

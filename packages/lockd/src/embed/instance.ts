@@ -15,7 +15,7 @@ export interface InstanceStatus {
   readonly state: SettledState | 'pending';
   /** Why this process cannot get locks, and how to fix that. Null if `state` is `'ready'`. */
   readonly reason: string | null;
-  /** Risks that do not prevent locks yet, such as a cluster with only one voter. */
+  /** Risks, such as a cluster with only one voter, and the conditions of the members, such as a full disk or refused jobs. */
   readonly warnings: readonly string[];
   readonly clusterId: string | null;
   /**

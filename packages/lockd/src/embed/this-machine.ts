@@ -14,6 +14,7 @@ import { spaceRemedy } from '../node/remedies.ts';
 import { logDirectory } from '../storage/data-directory.ts';
 import { NodeStartError } from '../storage/node-error.ts';
 import { type Clock, within } from '../support/clock.ts';
+import { instanceWarnings } from '../support/conditions.ts';
 import type { NodeAnswer } from '../support/node-connection.ts';
 import { ensureIdentity, type LocalIdentity, readIdentity } from './directory.ts';
 import { HostElection, isDirectoryLocked } from './host-election.ts';
@@ -114,7 +115,7 @@ export class ThisMachine implements Instance {
     return {
       state: problem === undefined ? 'ready' : isDown ? 'no-quorum' : 'pending',
       reason: problem ?? null,
-      warnings: node?.warnings ?? [],
+      warnings: instanceWarnings(node, problem),
       clusterId: this.#identity.clusterId,
       isHost: this.#election.server !== undefined,
       dataDir: this.#settings.dataDir,
@@ -225,10 +226,10 @@ export class ThisMachine implements Instance {
   }
 }
 
-/** A host with lockd 0.3 reports no `refusal`, and is ready although its disk is full. */
-function refusalOf({ refusal, refusesOnlyRecords, role, reason }: NodeStatus): string | undefined {
-  if (refusesOnlyRecords === true) return undefined;
-  return refusal ?? (role === 'disk-full' || role === 'quarantined' ? `${role}: ${reason}` : undefined);
+/** A host with lockd 0.3 reports no conditions, and is ready although its disk is full. */
+function refusalOf({ conditions, role, reason }: NodeStatus): string | undefined {
+  const refusal = conditions?.find(({ code, effect }) => effect === 'refuses-locks' && code !== 'no-leader');
+  return refusal?.message ?? (role === 'disk-full' || role === 'quarantined' ? `${role}: ${reason}` : undefined);
 }
 
 function isListening(port: number): Promise<boolean> {

@@ -69,6 +69,16 @@ export class ClientTokens {
     return this.#find(given);
   }
 
+  /** Whether the files were unusable when they were last read, so that the node could not start with them. */
+  get isInvalid(): boolean {
+    return this.#files.some(({ problem }) => problem !== undefined) || this.#all().length === 0;
+  }
+
+  /** Reloads the files now. */
+  check(): void {
+    this.#poll();
+  }
+
   /** Checks the files for changes once a minute. Returns a function that stops this. */
   keepFresh(): () => void {
     if (this.#files.length === 0) return () => {};

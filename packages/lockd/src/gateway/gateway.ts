@@ -29,6 +29,7 @@ import { type OperatorRequests, Queries, type Reports, type StatusSource } from 
 import { Quotas } from '../requests/quotas.ts';
 import { Reads } from '../requests/reads.ts';
 import { RecordAdmission } from '../requests/record-admission.ts';
+import { Refusals } from '../requests/refusals.ts';
 import { Renewals } from '../requests/renewals.ts';
 import { entryOf } from '../requests/request-table.ts';
 import { SessionEndings } from '../requests/session-endings.ts';
@@ -106,6 +107,7 @@ export class Gateway {
   readonly route: CommandRoute;
   readonly memory: MemoryGuard;
   readonly records: RecordAdmission;
+  readonly refusals: Refusals;
   readonly http: HttpApi;
   readonly #dependencies: GatewayDependencies;
   readonly #reads: Reads;
@@ -163,8 +165,13 @@ export class Gateway {
       log: dependencies.log,
       memory: this.memory,
       route: this.route,
+      accessFile: dependencies.accessFile,
+      turns,
     });
+    this.refusals = new Refusals(clock, metrics);
+    const onLimit = (): void => this.refusals.noteTableLimit();
     this.sessions = new Sessions({
+      onLimit,
       metrics,
       table,
       route: this.route,
@@ -188,6 +195,7 @@ export class Gateway {
       timeoutMs: electionTimeoutMs * 6,
       refusalOf: (responder, command, bytes) => this.#dispatcher.keyedRefusal(responder, command, bytes),
       onOverloaded,
+      onLimit,
     });
     this.#renewals = new Renewals({ ...common, leases, sessions: this.sessions });
     this.#cluster = new ClusterView(driver.status(), {
@@ -230,7 +238,7 @@ export class Gateway {
         route: this.route,
         timeoutMs: electionTimeoutMs * 6,
       }),
-      metrics,
+      refusals: this.refusals,
     });
     this.http = new HttpApi({
       turns,
@@ -328,6 +336,8 @@ export class Gateway {
       else if (credential !== undefined) this.#dispatcher.reauthorize(connection, credential);
     }
     this.sessions.updateIdentities();
+    // Records are counted again in the next turns.
+    this.#dependencies.turns.wake();
   }
 
   onStatus(status: RaftStatus): void {

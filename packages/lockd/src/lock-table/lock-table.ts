@@ -7,6 +7,7 @@ import type {
   RequestState,
   SessionInfo,
   SessionList,
+  SessionOrder,
   WatchScope,
 } from '@lockd/client/protocol';
 import { acquire, acquireAll } from './apply/acquire.ts';
@@ -74,18 +75,20 @@ import {
   listNames,
   requestState,
 } from './inspection.ts';
+import { rankNames } from './name-ranking.ts';
 import { oldestWaitIndex } from './oldest-wait.ts';
 import { listSessions, type SessionView, sessionInfo } from './session-list.ts';
 import { TableSnapshotReader } from './snapshot/reader.ts';
 import { Restoration } from './snapshot/restoration.ts';
 import { hashOf, quickHashOf, StateSum, stateLines } from './snapshot/state-hash.ts';
 import { TableSnapshotWriter } from './snapshot/writer.ts';
-import { completionKey } from './state/completions.ts';
+import { completionKey, recordName } from './state/completions.ts';
 import { forcedBy } from './state/identity.ts';
 import { latchKey } from './state/latches.ts';
 import { MAX_OVERTAKING_STEPS, TABLE_LIMITS, type TableLimits } from './state/limits.ts';
 import { type LockRequest, NO_EXPIRY_MS } from './state/lock-request.ts';
 import type { NameRecord } from './state/name-record.ts';
+import { type NameGroups, RecordTally } from './state/record-tally.ts';
 import type { StateRecord } from './state/records.ts';
 import type { Session } from './state/session.ts';
 import type { ChangeListener, DeadlineKind, TableSink } from './state/sink.ts';
@@ -356,6 +359,11 @@ export class LockTable {
     return this.#state.completions.has(latchKey(name));
   }
 
+  /** Whether the latch has counted this key. */
+  hasLatchKey(name: string, key: string): boolean {
+    return this.#state.completions.get(latchKey(name))?.keys?.has(key) === true;
+  }
+
   /** True if there are completion records. Leaders count minutes while this is true, so that the next leader knows the records' age. */
   get hasCompletions(): boolean {
     return this.#state.completions.size > 0;
@@ -492,6 +500,15 @@ export class LockTable {
     isVisible?: (name: string) => boolean,
   ): Generator<void, NameInfo[], void> {
     return listNames(this.#state, prefix, limit, after, wallMs, isVisible);
+  }
+
+  /** Returns the names with the most waiters, or the oldest holds. Run the generator a step at a time. */
+  rankNames(
+    order: 'waiting' | 'age',
+    limit: number,
+    isSelected: (name: string) => boolean,
+  ): Generator<void, string[], void> {
+    return rankNames(this.#state, order, limit, isSelected);
   }
 
   /** Number of holders, reservations included, if several can hold the name at once. Otherwise 0. */
@@ -662,8 +679,13 @@ export class LockTable {
   }
 
   /** The sessions that hold the most locks. Entries may be applied between the steps. */
-  listSessions(limit: number, wallMs: number, view?: SessionView): Generator<void, SessionList, void> {
-    return listSessions(this.#state, limit, wallMs, view);
+  listSessions(
+    limit: number,
+    wallMs: number,
+    view?: SessionView,
+    order?: SessionOrder,
+  ): Generator<void, SessionList, void> {
+    return listSessions(this.#state, limit, wallMs, view, order);
   }
 
   /** Returns undefined if the session is not alive. */
@@ -685,7 +707,26 @@ export class LockTable {
 
   /** Number of names that the sessions and keyed locks of a credential hold or wait for. */
   namesUsedBy(credential: string): number {
-    return this.#state.usages.get(credential)?.names ?? 0;
+    const usage = this.#state.usages.get(credential);
+    return usage === undefined ? 0 : usage.sessions.names + usage.keyed.names;
+  }
+
+  /** The part of `namesUsedBy` that keyed locks take. */
+  keyedNamesUsedBy(credential: string): number {
+    return this.#state.usages.get(credential)?.keyed.names ?? 0;
+  }
+
+  /** Number of records that the running and waiting jobs of a credential may add. */
+  recordsReservedBy(credential: string): number {
+    return this.#state.usages.get(credential)?.sessions.records ?? 0;
+  }
+
+  /** Returns the records of each group. The count starts again with other `groups`, and after the state was replaced. */
+  recordTally(groups: NameGroups): RecordTally {
+    const state = this.#state;
+    if (state.recordTally?.groups !== groups)
+      state.recordTally = new RecordTally(groups, state.completions, recordName);
+    return state.recordTally;
   }
 
   /** Whether one of these handles holds the name, so that an acquire with them is a re-entry. */

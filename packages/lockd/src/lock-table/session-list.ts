@@ -1,4 +1,4 @@
-import type { SessionInfo, SessionList } from '@lockd/client/protocol';
+import type { SessionInfo, SessionList, SessionOrder } from '@lockd/client/protocol';
 import { metadataOf } from './apply/acquire.ts';
 import { SHOWN_METADATA_LENGTH, shownSince } from './inspection.ts';
 import { identityFrom, valueIn } from './state/identity.ts';
@@ -29,17 +29,21 @@ interface Ranked {
   readonly waiting: number;
 }
 
-function byRank(a: Ranked, b: Ranked): number {
-  return b.held - a.held || b.waiting - a.waiting || a.session.id - b.session.id;
-}
+const COMPARATORS: Readonly<Record<SessionOrder, (a: Ranked, b: Ranked) => number>> = {
+  held: (a, b) => b.held - a.held || b.waiting - a.waiting || a.session.id - b.session.id,
+  waiting: (a, b) => b.waiting - a.waiting || b.held - a.held || a.session.id - b.session.id,
+  age: (a, b) => a.session.id - b.session.id,
+};
 
-/** Returns the `limit` sessions that hold the most locks. Entries may be applied between the steps. */
+/** Returns the first `limit` sessions, by default those that hold the most locks. Entries may be applied between the steps. */
 export function* listSessions(
   state: TableState,
   limit: number,
   wallMs: number,
   view?: SessionView,
+  order?: SessionOrder,
 ): Generator<void, SessionList, void> {
+  const byRank = COMPARATORS[order ?? 'held'];
   let ranked: Ranked[] = [];
   let worst: Ranked | undefined;
   let visibleCount = 0;
@@ -67,7 +71,11 @@ export function* listSessions(
     const info = sessionInfo(state, session, wallMs, view?.isVisible, room);
     if (sessions.push(view?.credential === undefined ? info : { ...info, ...counts }) % DESCRIBED_PER_STEP === 0) yield;
   }
-  return { sessions, total: view?.credential === undefined ? state.liveSessionCount : visibleCount };
+  return {
+    sessions,
+    total: view?.credential === undefined ? state.liveSessionCount : visibleCount,
+    ...(order && { order }),
+  };
 }
 
 function isStepOver(step: { visited: number }, count: number): boolean {

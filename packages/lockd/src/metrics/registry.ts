@@ -11,8 +11,13 @@ import { invariant } from '@lockd/raft';
 
 export type Labels = Readonly<Record<string, string>>;
 
+/** Whether the scraper may learn of a credential of the access file. Null stands for the names of no credential. */
+export type CredentialFilter = (credential: string | null) => boolean;
+
 /** Returns the current value at each scrape. An array gives one series per item, for label values that change, such as members. Undefined gives none. */
-export type Collector = () => number | undefined | readonly { readonly labels: Labels; readonly value: number }[];
+export type Collector = (
+  mayKnow: CredentialFilter,
+) => number | undefined | readonly { readonly labels: Labels; readonly value: number }[];
 
 export interface MetricDescription {
   readonly name: string;
@@ -22,7 +27,7 @@ export interface MetricDescription {
 
 interface Family extends MetricDescription {
   /** Renders the lines of each series, by its labels. */
-  readonly series: Map<string, () => string>;
+  readonly series: Map<string, (mayKnow: CredentialFilter) => string>;
 }
 
 export class Counter {
@@ -66,11 +71,11 @@ export class MetricsRegistry {
 
   /** Declares a counter whose value is kept elsewhere, such as in the Raft driver. */
   collectedCounter(name: string, help: string, collect: Collector): void {
-    this.#declare({ name, type: 'counter', help }, {}, () => collectedLines(name, collect));
+    this.#declare({ name, type: 'counter', help }, {}, (mayKnow) => collectedLines(name, collect(mayKnow)));
   }
 
   gauge(name: string, help: string, collect: Collector): void {
-    this.#declare({ name, type: 'gauge', help }, {}, () => collectedLines(name, collect));
+    this.#declare({ name, type: 'gauge', help }, {}, (mayKnow) => collectedLines(name, collect(mayKnow)));
   }
 
   /** `bounds` are the inclusive upper bounds of the buckets, in ascending order and without `Infinity`. */
@@ -101,16 +106,16 @@ export class MetricsRegistry {
   }
 
   /** Returns the body of `/metrics`. */
-  render(): string {
+  render(mayKnow: CredentialFilter = () => false): string {
     let text = '';
     for (const { name, type, help, series } of this.#families.values()) {
       text += `# HELP ${name} ${escaped(help)}\n# TYPE ${name} ${type}\n`;
-      for (const lines of series.values()) text += lines();
+      for (const lines of series.values()) text += lines(mayKnow);
     }
     return text;
   }
 
-  #declare(description: MetricDescription, labels: Labels, lines: () => string): void {
+  #declare(description: MetricDescription, labels: Labels, lines: (mayKnow: CredentialFilter) => string): void {
     const { name, type, help } = description;
     const family = this.#families.get(name) ?? { ...description, series: new Map() };
     const key = labelText(labels);
@@ -121,8 +126,7 @@ export class MetricsRegistry {
   }
 }
 
-function collectedLines(name: string, collect: Collector): string {
-  const collected = collect() ?? [];
+function collectedLines(name: string, collected: ReturnType<Collector> = []): string {
   if (typeof collected === 'number') return line(name, {}, collected);
   return collected.map(({ labels, value }) => line(name, labels, value)).join('');
 }

@@ -1,10 +1,11 @@
-import type { Member, NodeStatus } from '@lockd/client/protocol';
-import type { NodeId, RaftStatus } from '@lockd/raft';
+import type { Condition, ConditionCode, Member, NodeStatus } from '@lockd/client/protocol';
+import { membersOf, type NodeId, type RaftStatus } from '@lockd/raft';
 import type { NodeCondition, OpenDriver } from '@lockd/raft/node';
 import type { AccessFile } from '../access/access-file.ts';
 import type { Autopilot } from '../autopilot/autopilot.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { IDENTITY_LEVEL } from '../lock-table/state/identity.ts';
+import { encodeHealthReport } from '../peers/health-report.ts';
 import type { NodeVersion } from '../peers/node-version.ts';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import type { PeerTransport } from '../peers/peer-transport.ts';
@@ -13,6 +14,8 @@ import type { SplitBrainGuard } from '../peers/split-brain-guard.ts';
 import type { MemoryGuard } from '../requests/memory-guard.ts';
 import type { StatusSource } from '../requests/queries.ts';
 import type { RecordAdmission } from '../requests/record-admission.ts';
+import type { Refusals } from '../requests/refusals.ts';
+import { condition as conditionOf } from '../support/conditions.ts';
 import { durationText } from '../support/duration-text.ts';
 import type { ServiceConfiguration } from './node-parts.ts';
 import {
@@ -36,8 +39,15 @@ export interface HealthDependencies {
   readonly guard: Pick<SplitBrainGuard, 'alarms' | 'bootstrapWarning'>;
   readonly software: NodeVersion;
   readonly vitals: Pick<Vitals, 'status'>;
-  readonly memory: Pick<MemoryGuard, 'whyFull'>;
-  readonly records: Pick<RecordAdmission, 'whyFull'>;
+  /** A function, because the gateway is created later. */
+  readonly gateway: () => {
+    readonly memory: Pick<MemoryGuard, 'whyFull'>;
+    readonly records: Pick<RecordAdmission, 'conditions' | 'usage'>;
+    readonly refusals: Pick<Refusals, 'conditions' | 'count'>;
+  };
+  readonly sink: { readonly lostCount: number };
+  /** See `ServiceEnvironment`. */
+  readonly fileConditions?: ((isAsked: boolean) => readonly Condition[]) | undefined;
   /** Process id to report in the status. */
   readonly pid: number;
   /** Returns an external problem, such as an expired certificate, or undefined. */
@@ -58,7 +68,24 @@ const ONE_VOTER = 'the cluster has only one voter, and stops if that instance cr
 
 const NO_QUOTAS = `the quotas of the access file are not enforced below cluster level ${IDENTITY_LEVEL}: finish the upgrade`;
 
-/** Reports the health of this node, for `lockd status`, the probes and the log. */
+const INVALID_ACCESS_FILE =
+  "the access file is invalid, so the node could not restart. Its last valid version is in force: see the node's log";
+
+/** While the second condition lasts, the recent refusals of the first add nothing. */
+const LASTING_FORMS: Readonly<Record<string, ConditionCode>> = {
+  'no-memory': 'table-full',
+  'no-record-room': 'records-full',
+};
+
+/** The conditions whose messages are also in the status field `warnings`. */
+const WARNINGS: ReadonlySet<string> = new Set<ConditionCode>([
+  'split-brain-risk',
+  'membership',
+  'quotas-not-enforced',
+  'records-full',
+]);
+
+/** The only place that decides what is wrong with this node: for `lockd status`, the dashboard, the metrics, its peers, the probes and the log. */
 export class Health implements StatusSource {
   readonly #dependencies: HealthDependencies;
   /** Whether shutdown has started. */
@@ -73,8 +100,8 @@ export class Health implements StatusSource {
     const { role, term, leader, commitIndex, appliedIndex, lastIndex } = driver.status();
     const { sessions, held, waiting } = table.counters();
     const succession = driver.succession();
-    const refusal = this.whyNoLocks();
-    const noRecords = refusal === undefined ? this.#dependencies.records.whyFull() : undefined;
+    const conditions = this.conditions(true);
+    const usage = this.#dependencies.gateway().records.usage();
     return {
       name: configuration.name,
       pid,
@@ -95,11 +122,12 @@ export class Health implements StatusSource {
       latestLevel: software.level,
       isReady: this.whyNotReady() === undefined,
       peers: members.map(({ name }) => name).filter((name) => transport.isConnected(name as NodeId)),
-      warnings: [...this.#warnings(), ...(noRecords === undefined ? [] : [noRecords])],
+      warnings: conditions.filter(({ code }) => WARNINGS.has(code)).map(({ message }) => message),
+      conditions,
+      lostCount: this.#dependencies.sink.lostCount,
       ...vitals.status(members),
       ...(succession === undefined ? undefined : { succession }),
-      ...(refusal === undefined ? undefined : { refusal }),
-      ...(noRecords === undefined ? undefined : { refusal: noRecords, refusesOnlyRecords: true }),
+      ...(usage && { usage }),
       ...(hasSeats ? { isInstance: true } : undefined),
       ...(accessFile && { accessFile: accessFile.status }),
     };
@@ -134,16 +162,57 @@ export class Health implements StatusSource {
     return unapplied > UNAPPLIED_MAX ? `catching up: ${unapplied} log entries to apply` : undefined;
   }
 
-  /** Why this node refuses new locks, and what to do about it. Undefined if it accepts them, or only lacks a leader. */
-  whyNoLocks(): string | undefined {
-    const { configuration, driver, memory, isSingleNode } = this.#dependencies;
-    if (driver.isDiskStalled)
-      return `${this.#diskStall()}. ${isSingleNode ? `Check the disk of ${configuration.dataDir}` : STALL_REMEDY}`;
+  /** Returns everything that is wrong with this node, the worst first. With `isAsked`, files are checked now instead of at their next reload. */
+  conditions(isAsked = false): Condition[] {
+    const { gateway, accessFile, fileConditions } = this.#dependencies;
+    const { records, refusals } = gateway();
+    const noLocks = this.#whyNoLocks();
+    const lasting = [
+      ...(noLocks === undefined ? [] : [noLocks]),
+      ...(accessFile?.status.isStale === true ? [conditionOf('access-file-invalid', INVALID_ACCESS_FILE)] : []),
+      ...(fileConditions?.(isAsked) ?? []),
+      ...this.#warnings(),
+      ...(noLocks === undefined ? records.conditions() : []),
+    ];
+    const isExplained = ({ code, credential }: Condition): boolean =>
+      lasting.some((each) => each.code === (LASTING_FORMS[code] ?? code) && each.credential === credential);
+    return [...lasting, ...refusals.conditions().filter((each) => !isExplained(each))];
+  }
+
+  /** Returns the encoded `HealthReport` for the peers. */
+  report(): string {
+    const { driver, gateway, accessFile } = this.#dependencies;
+    // An election and an ordinary start are over before the next report would correct this one.
+    const isStarting =
+      driver.condition() === 'joining' && !driver.isFounding() && !driver.isDisowned() && !driver.isApart();
+    const isBrief = ({ code }: Condition): boolean => code === 'no-leader' || (code === 'not-serving' && isStarting);
+    return encodeHealthReport({
+      conditions: this.conditions().filter((each) => !isBrief(each)),
+      refusedCount: gateway().refusals.count,
+      accessFileHash: accessFile?.status.hash ?? null,
+    });
+  }
+
+  /** Why this node refuses new locks, and what to do about it. Undefined if it accepts them. */
+  #whyNoLocks(): Condition | undefined {
+    const { configuration, driver, gateway, isSingleNode } = this.#dependencies;
+    if (driver.isDiskStalled) {
+      const remedy = isSingleNode ? `Check the disk of ${configuration.dataDir}` : STALL_REMEDY;
+      return conditionOf('disk-stalled', `${this.#diskStall()}. ${remedy}`);
+    }
     const condition = driver.condition();
     const reason = driver.conditionReason() ?? condition;
-    if (condition === 'serving') return memory.whyFull();
-    if (condition !== 'disk-full') return this.withRemedy(condition, reason);
-    return `the disk is full: ${reason.replace(/\.$/, '')}. ${spaceRemedy(configuration.dataDir)}`;
+    if (condition === 'disk-full')
+      return conditionOf(
+        condition,
+        `the disk is full: ${reason.replace(/\.$/, '')}. ${spaceRemedy(configuration.dataDir)}`,
+      );
+    if (condition !== 'serving') return conditionOf('not-serving', this.withRemedy(condition, reason));
+    const full = gateway().memory.whyFull();
+    if (full !== undefined) return conditionOf('table-full', full);
+    return driver.status().leader === undefined
+      ? conditionOf('no-leader', this.#isolation() ?? 'no leader is elected')
+      : undefined;
   }
 
   /** Returns the reason for a condition, and what an operator can do about it. */
@@ -167,24 +236,44 @@ export class Health implements StatusSource {
     }
   }
 
-  #warnings(): string[] {
+  #warnings(): Condition[] {
     const { driver, guard, hasSeats, autopilot, table, accessFile } = this.#dependencies;
     if (driver.condition() === 'quarantined') return [];
     const isSingle = hasSeats && driver.status().configuration.voters.length === 1;
     const ignoresQuotas =
       accessFile?.hasQuotas === true && table.level < IDENTITY_LEVEL && driver.status().leader !== undefined;
+    const all = (code: ConditionCode, ...messages: (string | undefined)[]): Condition[] =>
+      messages.flatMap((message) => (message === undefined ? [] : conditionOf(code, message)));
     return [
-      ...guard.alarms(),
-      guard.bootstrapWarning(),
-      isSingle ? ONE_VOTER : undefined,
-      ...(autopilot?.warnings() ?? []),
-      ignoresQuotas ? NO_QUOTAS : undefined,
-    ].filter((text) => text !== undefined);
+      ...all('split-brain-risk', ...guard.alarms(), guard.bootstrapWarning()),
+      ...all('membership', isSingle ? ONE_VOTER : undefined, ...(autopilot?.warnings() ?? [])),
+      ...all('quotas-not-enforced', ignoresQuotas ? NO_QUOTAS : undefined),
+      ...all('access-files-differ', this.#otherAccessFiles()),
+      ...all('connectivity', driver.conditionReason() === undefined ? this.#linkProblems() : undefined),
+    ];
+  }
+
+  #otherAccessFiles(): string | undefined {
+    const { driver, transport, accessFile } = this.#dependencies;
+    const own = accessFile?.status.hash ?? null;
+    const differs = [...membersOf(driver.status().configuration)].some((member) => {
+      const report = transport.healthOf(member);
+      return report !== undefined && report.accessFileHash !== own;
+    });
+    return differs ? 'the access files of the nodes differ: deploy the same file to all nodes' : undefined;
+  }
+
+  /** Returns why peers or clients cannot connect, or undefined. */
+  #linkProblems(): string | undefined {
+    const { transport, problem } = this.#dependencies;
+    const problems = [problem?.(), this.#wrongAddress(), ...transport.copies().map(describeCopy), ...this.#refusals()];
+    const known = problems.filter((text) => text !== undefined);
+    return known.length === 0 ? undefined : known.join('; ');
   }
 
   /** Returns what is wrong with this node, and what to do about it. */
   #reason(): string | undefined {
-    const { driver, transport, problem } = this.#dependencies;
+    const { driver, problem } = this.#dependencies;
     if (driver.isDiskStalled) return `${this.#diskStall()}. ${STALL_REMEDY}`;
     const reason = driver.conditionReason();
     if (reason !== undefined) {
@@ -193,9 +282,7 @@ export class Health implements StatusSource {
       const causes = driver.condition() === 'joining' && driver.isFounding() ? [problem?.(), this.#isolation()] : [];
       return [...causes, remedy].filter((text) => text !== undefined).join('; ');
     }
-    const problems = [problem?.(), this.#wrongAddress(), ...transport.copies().map(describeCopy), ...this.#refusals()];
-    const known = problems.filter((text) => text !== undefined);
-    return known.length === 0 ? this.#isolation() : known.join('; ');
+    return this.#linkProblems() ?? this.#isolation();
   }
 
   #diskStall(): string {

@@ -80,7 +80,7 @@ export function listenForClients(
         response.writeHead(403, { 'content-type': 'text/plain', 'x-content-type-options': 'nosniff' });
         response.end(`lockd: ${NO_SECRET}\n`);
       } else {
-        handleHttp(served, request, response);
+        handleHttp(served, request, response, policy.httpArrivalOf(sender, method));
       }
     },
   });

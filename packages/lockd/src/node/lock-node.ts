@@ -28,6 +28,7 @@ import { type Clock, realClock } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import { type Logger, silentLogger } from '../support/log.ts';
 import { Certificates, declareCertificateMetrics } from '../tls/certificates.ts';
+import { fileConditions } from './file-conditions.ts';
 import { listenForClients, listenForPeers } from './listeners.ts';
 import { NodeService } from './node-service.ts';
 import { tableBudgetBytes } from './table-budget.ts';
@@ -122,6 +123,7 @@ export class LockNode {
       clientTokens,
       accessFile,
       problem: () => peerTls?.problem(clock.wallMs()) ?? clientTls?.problem(clock.wallMs()),
+      fileConditions: fileConditions({ clock, clientTls, peerTls, clientTokens }),
       pid: process.pid,
       tableBudgetBytes: tableBudgetBytes(),
       isEmbedded: environment.isEmbedded,

@@ -1,4 +1,4 @@
-import type { NodeStatus } from '@lockd/client/protocol';
+import type { Condition, NodeStatus } from '@lockd/client/protocol';
 import { type NodeId, nodeId, type Random } from '@lockd/raft';
 import {
   bootstrapHash,
@@ -30,6 +30,7 @@ import { StateComparison } from '../levels/state-comparison.ts';
 import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { LockTable } from '../lock-table/lock-table.ts';
 import { declareHeapMetrics, declareRaftMetrics, declareTableMetrics } from '../metrics/core-metrics.ts';
+import { declareHealthMetrics } from '../metrics/health-metrics.ts';
 import { LockTimings } from '../metrics/lock-timings.ts';
 import { RaftTimings } from '../metrics/raft-timings.ts';
 import { MetricsRegistry } from '../metrics/registry.ts';
@@ -115,6 +116,8 @@ export interface ServiceEnvironment {
   readonly onFatal: (reason: string) => void;
   /** Returns an external problem to report in the status, such as an expired certificate, or undefined. */
   readonly problem?: () => string | undefined;
+  /** Returns what is wrong with the certificate and auth token files, so that the node could not start again. `isAsked` if a client waits for the result. */
+  readonly fileConditions?: (isAsked: boolean) => readonly Condition[];
   /** The accepted auth tokens, if some come from files. Default: those in the configuration. */
   readonly clientTokens?: ClientTokens | undefined;
   /** Default: none. */
@@ -247,7 +250,7 @@ export async function openParts(
   const version = software.software;
   const piloting = { self, own: software, clock, log, metrics, electionTimeoutMs, driver, transport, addresses };
   const seats = hasSeats ? new Seats({ ...piloting, turns, levels }) : undefined;
-  const health = new Health({
+  const health: Health = new Health({
     configuration,
     driver,
     table,
@@ -255,9 +258,20 @@ export async function openParts(
     addresses,
     guard,
     software,
-    vitals: new Vitals({ self, version, electionTimeoutMs, clock, metrics, driver, transport, timings }),
-    memory: { whyFull: (): string | undefined => gateway.memory.whyFull() },
-    records: { whyFull: (): string | undefined => gateway.records.whyFull() },
+    vitals: new Vitals({
+      self,
+      version,
+      electionTimeoutMs,
+      clock,
+      metrics,
+      driver,
+      transport,
+      timings,
+      refusedCount: (): number => gateway.refusals.count,
+    }),
+    gateway: (): Gateway => gateway,
+    sink,
+    fileConditions: environment.fileConditions,
     pid,
     problem,
     accessFile,
@@ -265,6 +279,11 @@ export async function openParts(
     autopilot: seats?.autopilot,
     isSingleNode: environment.isSingleNode,
   });
+  declareHealthMetrics(
+    metrics,
+    () => health.conditions(),
+    () => gateway.records.usage(),
+  );
   const autopilot =
     configuration.autopilot === true
       ? new Autopilot(piloting, new ListedMembers({ ...piloting, initialCluster }))
@@ -285,7 +304,7 @@ export async function openParts(
   });
   const { machine } = environment;
   const downtime = machine && new Downtime({ machine, clock, log, turns, driver, table, leases });
-  const gateway = new Gateway({
+  const gateway: Gateway = new Gateway({
     self,
     clock,
     random,

@@ -7,6 +7,7 @@ import type { Seats } from '../autopilot/seats.ts';
 import { DEFAULTS } from '../config/settings.ts';
 import type { Arrival } from '../gateway/authentication.ts';
 import type { HttpApi } from '../gateway/http/api.ts';
+import type { Scraper } from '../gateway/http/pages.ts';
 import type { MetricsRegistry } from '../metrics/registry.ts';
 import { within } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
@@ -60,6 +61,7 @@ export class NodeService {
       identity: () => driver.identity(),
       software: parts.software,
       isDiskFull: () => driver.isDiskFull,
+      health: () => parts.health.report(),
       requiredLevel: () => levels.requiredLevel,
       isApart: () => driver.isApart(),
       clientAddress: own.client,
@@ -203,8 +205,9 @@ export class NodeService {
   }
 
   /** Returns the body of `/metrics`. */
-  metrics(): string {
-    return this.registry.render();
+  metrics(scraper?: Scraper): string {
+    const hasCredentials = this.#parts.environment.accessFile !== undefined;
+    return this.registry.render(hasCredentials && scraper ? this.httpApi.credentialsFor(scraper) : undefined);
   }
 
   /**

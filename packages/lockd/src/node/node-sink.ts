@@ -24,6 +24,8 @@ export class NodeSink implements TableSink, StateMachineEvents {
   activity: Activity | undefined;
   /** Time of the turn. Deadlines that begin in this turn count from it. */
   nowMs = 0;
+  /** Holds that have ended without a release. */
+  lostCount = 0;
   readonly #grants: Counter;
   readonly #leases: LeaseManager;
   readonly #clock: Pick<Clock, 'nowMs'>;
@@ -53,6 +55,7 @@ export class NodeSink implements TableSink, StateMachineEvents {
   }
 
   holdEnded(request: LockRequest, reason: EndReason | undefined, isUnclean: boolean, force?: Force): void {
+    if (reason !== undefined && isUnclean) this.lostCount++;
     this.activity?.holdEnded(request, reason, isUnclean, force);
     this.timings?.holdEnded(request, reason, isUnclean);
   }

@@ -15,6 +15,7 @@ export interface VitalsDependencies {
   readonly driver: OpenDriver;
   readonly transport: PeerTransport;
   readonly timings: RaftTimings;
+  readonly refusedCount: () => number;
 }
 
 /** What this node measures of itself and of the other members, for `lockd status` and `/metrics`. */
@@ -56,13 +57,16 @@ export class Vitals {
   }
 
   #viewOf(name: NodeId): MemberView {
-    const { self, version, transport } = this.#dependencies;
+    const { self, version, transport, refusedCount } = this.#dependencies;
+    const report = transport.healthOf(name);
     return {
       name,
       isConnected: name === self || transport.isConnected(name),
       version: name === self ? version : (transport.lastVersionOf(name)?.software ?? null),
       lag: this.#lagOf(name),
       roundTripMs: transport.roundTripMs(name),
+      ...(name === self && { refusedCount: refusedCount() }),
+      ...(report && { conditions: report.conditions, refusedCount: report.refusedCount }),
     };
   }
 

@@ -47,7 +47,7 @@ export type PeerItem =
   | { readonly kind: 'snapshot'; readonly transfer: SnapshotTransfer }
   | { readonly kind: 'probe'; readonly probe: JoinProbe }
   | { readonly kind: 'app'; readonly payload: AppPayload }
-  | { readonly kind: 'ping'; readonly stamp?: Stamp; readonly isDiskFull?: true };
+  | { readonly kind: 'ping'; readonly stamp?: Stamp; readonly isDiskFull?: true; readonly health?: string };
 
 /** Times in a ping, from which the round trip follows. Nodes before 0.3.0 ignore them. */
 export interface Stamp {
@@ -222,8 +222,11 @@ export function encodeApp(payload: AppPayload): Item {
 
 export const PING: Item = [ITEM.ping];
 
-/** A ping with a stamp also reports whether the sender's disk is full. Nodes before 0.4.0 ignore that field. */
-export function encodeStamp({ sentUs, echoUs, heldUs }: Stamp, isDiskFull = false): Item {
+/**
+ * A ping with a stamp also reports whether the sender's disk is full, and its `HealthReport` as JSON text if that has changed. Nodes before 0.4.0 ignore both.
+ */
+export function encodeStamp({ sentUs, echoUs, heldUs }: Stamp, isDiskFull = false, health?: string): Item {
+  if (health !== undefined) return [ITEM.ping, sentUs, echoUs, heldUs, isDiskFull, Buffer.from(health)];
   return isDiskFull ? [ITEM.ping, sentUs, echoUs, heldUs, true] : [ITEM.ping, sentUs, echoUs, heldUs];
 }
 
@@ -432,6 +435,7 @@ function decodeItem(item: unknown, from: NodeId, to: NodeId): PeerItem {
         kind: 'ping',
         stamp: { sentUs: integer(fields[1]), echoUs: integer(fields[2]), heldUs: integer(fields[3]) },
         ...(fields[4] === true ? { isDiskFull: true } : undefined),
+        ...(fields[5] instanceof Uint8Array ? { health: Buffer.from(fields[5]).toString() } : undefined),
       };
     default:
       throw new MalformedFrame(`unknown item ${String(fields[0]).slice(0, 40)}`);

@@ -7,6 +7,7 @@ import { preciseMs } from '../support/clock.ts';
 import type { FrameSocket } from '../support/frame-socket.ts';
 import type { AppPayload, AppSender } from './app-payload.ts';
 import type { PeerHello } from './handshake.ts';
+import { decodeHealthReport, type HealthReport } from './health-report.ts';
 import { PEER_LIMITS } from './limits.ts';
 import type { NodeVersion } from './node-version.ts';
 import {
@@ -37,6 +38,9 @@ interface Outbox {
   readonly meter: RoundTripMeter;
   /** From the peer's last stamp. */
   isPeerDiskFull: boolean;
+  peerHealth: HealthReport | undefined;
+  /** This node's last report on this link. */
+  sentHealth: string | undefined;
   control: Item[];
   bulk: Queued[];
   bulkBytes: number;
@@ -117,6 +121,11 @@ export class PeerTransport implements Transport, AppSender {
   /** The recent round trip to a peer. Null if it is not connected, or runs a version before 0.3.0. */
   roundTripMs(peer: NodeId): number | null {
     return this.#outboxes.get(peer)?.meter.recentMs ?? null;
+  }
+
+  /** The last report of a connected peer. Undefined for a version before 0.4.0. */
+  healthOf(peer: NodeId): HealthReport | undefined {
+    return this.#outboxes.get(peer)?.peerHealth;
   }
 
   /** Whether a connected peer reports that its disk is full. Always false for a version before 0.4.0. */
@@ -236,6 +245,8 @@ export class PeerTransport implements Transport, AppSender {
       link,
       meter,
       isPeerDiskFull: false,
+      peerHealth: undefined,
+      sentHealth: undefined,
       control: [],
       bulk: [],
       bulkBytes: 0,
@@ -301,7 +312,12 @@ export class PeerTransport implements Transport, AppSender {
     if (items.length === 0) return;
     const stamp = outbox.meter.stamp(preciseMs(this.#options.clock));
     // First in the frame, so that the work for the other items does not count as round trip.
-    if (stamp !== undefined) items.unshift(encodeStamp(stamp, this.#dependencies?.isDiskFull?.()));
+    if (stamp !== undefined) {
+      const health = this.#dependencies?.health?.();
+      const changed = health === outbox.sentHealth ? undefined : health;
+      outbox.sentHealth = health;
+      items.unshift(encodeStamp(stamp, this.#dependencies?.isDiskFull?.(), changed));
+    }
     const frame = packFrame(items);
     this.#framesSent.add();
     this.#bytesSent.add(frame.length);
@@ -346,6 +362,7 @@ export class PeerTransport implements Transport, AppSender {
           if (item.stamp === undefined || outbox === undefined) break;
           outbox.meter.onStamp(item.stamp, preciseMs(this.#options.clock));
           outbox.isPeerDiskFull = item.isDiskFull === true;
+          if (item.health !== undefined) outbox.peerHealth = decodeHealthReport(item.health);
           break;
         }
       }

@@ -58,6 +58,8 @@ export interface TransportDependencies {
   readonly software: NodeVersion;
   /** Whether this node's disk is too full to grant locks. Sent to every peer, a few times a second. */
   readonly isDiskFull?: () => boolean;
+  /** Returns this node's encoded `HealthReport`. It is called a few times a second for each peer, and sent if it has changed. */
+  readonly health?: () => string;
   /** The level of the cluster. Peers must understand it. */
   readonly requiredLevel: () => number;
   /** Returns this node's evidence for the case that two clusters meet. Sent to every peer. */

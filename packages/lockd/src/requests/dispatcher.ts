@@ -14,7 +14,6 @@ import {
   SESSION_COMMAND,
 } from '../lock-table/commands/definitions.ts';
 import { BYTES, commandBytes, completionBytes, identityBytes, textsBytes } from '../lock-table/state/footprint.ts';
-import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
 import { isOperator } from './audit.ts';
 import type { CommandRoute } from './command-route.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
@@ -22,6 +21,7 @@ import type { LocalSession } from './local-session.ts';
 import { CEILING, type MemoryGuard } from './memory-guard.ts';
 import type { Quotas } from './quotas.ts';
 import type { RecordAdmission, RecordRefusal } from './record-admission.ts';
+import type { Refusal, RefusalCause, Refusals } from './refusals.ts';
 import {
   type Entry,
   entryOf,
@@ -35,8 +35,11 @@ import { isProblem } from './validation.ts';
 
 /** Unacknowledged operations that each session may have, however full the table is. */
 const FEW_ANSWERS = 8;
-const TOO_MANY_ANSWERS =
-  'the lock table has no room for more answers that the client has not acknowledged: send fewer operations at a time';
+const TOO_MANY_ANSWERS: Refusal = {
+  cause: 'unacknowledged-answers',
+  message:
+    'the lock table has no room for more answers that the client has not acknowledged: send fewer operations at a time',
+};
 
 /**
  * Bytes to expect for the answer to an operation that adds no other state. The table keeps it until the client acknowledges it. `skipped` is the distance from
@@ -83,6 +86,10 @@ function isForcedRelease(command: Command, table: Services['table']): command is
   );
 }
 
+function causeOf({ isShare }: RecordRefusal): RefusalCause {
+  return isShare === true ? 'record-share' : 'no-record-room';
+}
+
 function lacks({ name }: Credential, right: PrefixRight, lock: string): string {
   const shown = JSON.stringify(originalName(shortened(lock, LIMITS.maxNameBytes)));
   return `credential "${name}" lacks the right "${right}" for lock ${shown}: add a prefix of that name to "${right}" in the access file`;
@@ -95,7 +102,7 @@ export interface DispatcherDependencies extends Services {
   readonly memory: MemoryGuard;
   readonly quotas: Quotas;
   readonly records: RecordAdmission;
-  readonly metrics: MetricsRegistry;
+  readonly refusals: Refusals;
 }
 
 /**
@@ -104,21 +111,11 @@ export interface DispatcherDependencies extends Services {
  */
 export class Dispatcher {
   readonly #dependencies: DispatcherDependencies;
-  readonly #overloaded: Counter;
-  readonly #denied: Counter;
   /** Why requests for more locks are refused now, or undefined. */
-  #overload: string | undefined;
+  #overload: Refusal | undefined;
 
   constructor(dependencies: DispatcherDependencies) {
     this.#dependencies = dependencies;
-    this.#overloaded = dependencies.metrics.counter(
-      'lockd_refused_overloaded_total',
-      'Requests refused because of load, the memory limit or a quota.',
-    );
-    this.#denied = dependencies.metrics.counter(
-      'lockd_refused_forbidden_total',
-      'Requests refused because their credential lacks a right.',
-    );
   }
 
   /** Handles a message that `parseClientMessage` has accepted. The answer goes to `responder`, now or later. Throws ProtocolError. */
@@ -155,7 +152,7 @@ export class Dispatcher {
   }
 
   #deny(responder: Responder, session: number, number: number, denial: string): void {
-    this.#denied.add();
+    this.#note(responder, 'forbidden');
     this.#dependencies.audit.denied(responder.caller, denial);
     responder.sendError(session, number, 'LOCKD_UNAUTHORIZED', denial, 'not-applied', false);
   }
@@ -190,38 +187,45 @@ export class Dispatcher {
     records.onApplied();
     // Keep the rest of the disk for commands that give locks back.
     if (driver.condition() === 'disk-full') {
-      this.#overload = `${self} has too little space on its disk: see lockd status`;
+      this.#overload = { cause: 'disk-full', message: `${self} has too little space on its disk: see lockd status` };
       return;
     }
     const { lastIndex, commitIndex } = driver.status();
     const isBehind =
       lastIndex - commitIndex > GATEWAY_LIMITS.maxUncommittedEntries ||
       route.waitingBytes > GATEWAY_LIMITS.overloadedBytes;
-    this.#overload = isBehind ? `${self} has too many requests in flight` : undefined;
+    this.#overload = isBehind ? { cause: 'overloaded', message: `${self} has too many requests in flight` } : undefined;
   }
 
   /** Counts a request that was refused at a limit which is checked elsewhere. */
   noteOverloaded(): void {
-    this.#overloaded.add();
+    this.#dependencies.refusals.note('pending-requests');
+  }
+
+  #note({ caller }: Responder, cause: RefusalCause): void {
+    this.#dependencies.refusals.note(cause, caller.credential?.name);
   }
 
   /** Returns why a session cannot be opened now, or undefined. */
   openRefusal(responder: Responder, command: CommandOf<'open'>): string | undefined {
     const { driver, route, sessions, table } = this.#dependencies;
     // A leader whose disk is nearly full proposes nothing. Send the client the reason, instead of letting it wait.
-    if (driver.condition() === 'disk-full' && route.isHeldUp) return 'the leader has too little space on its disk';
+    if (driver.condition() === 'disk-full' && route.isHeldUp) {
+      this.#note(responder, 'disk-full');
+      return 'the leader has too little space on its disk';
+    }
     if (table.hasSessionWith(command[COMMAND.open.nonce])) return undefined;
     const problem = this.#memoryRefusal(responder, command, commandBytes(command) + sessions.openingBytes);
-    if (problem !== undefined) this.#overloaded.add();
-    return problem;
+    if (problem !== undefined) this.#note(responder, problem.cause);
+    return problem?.message;
   }
 
   /** Returns why a new keyed lock, which adds `bytes` to the table, cannot be acquired now, or undefined. */
   keyedRefusal(responder: Responder, command: Command, bytes: number): string | undefined {
     const problem =
       this.#overload ?? this.#quotaRefusal(responder, command) ?? this.#memoryRefusal(responder, command, bytes);
-    if (problem !== undefined) this.#overloaded.add();
-    return problem;
+    if (problem !== undefined) this.#note(responder, problem.cause);
+    return problem?.message;
   }
 
   #operate(responder: Responder, entry: OperationEntry<ClientMessage>, message: OperationMessage): void {
@@ -265,7 +269,7 @@ export class Dispatcher {
   }
 
   /** Returns why the command would exceed the caller's quota, or undefined. */
-  #quotaRefusal({ caller }: Responder, command: Command): string | undefined {
+  #quotaRefusal({ caller }: Responder, command: Command): Refusal | undefined {
     if (caller.credential?.quota === undefined) return undefined;
     const { quotas, table, audit } = this.#dependencies;
     // A forced release is how a credential at its quota frees leaked locks. Without a notice period, it adds no waiter.
@@ -274,8 +278,9 @@ export class Dispatcher {
     if (options !== undefined && (options[OPTION.stealAfterMs] ?? 0) === 0) return undefined;
     const names = namesAddedBy(command, table);
     const problem = names > 0 || command[OPCODE] === OP.acquire ? quotas.refusal(caller.credential, names) : undefined;
-    if (problem !== undefined) audit.denied(caller, problem);
-    return problem;
+    if (problem === undefined) return undefined;
+    audit.denied(caller, problem);
+    return { cause: 'quota', message: problem };
   }
 
   /** Applies the limits of load, records and memory, and the quota. Returns false if it has refused the operation. */
@@ -290,17 +295,18 @@ export class Dispatcher {
     const stateBytes = commandBytes(command) + this.#ownerBytes(command);
     const bytes = stateBytes + completeBytes(command);
     const answerBytes = bytes > 0 ? 0 : answerBytesOf(command, seq - acked, seq - Math.max(sentSeq, acked));
-    const isCharged = responder.caller.credential?.quota !== undefined && session.mayRefuse(seq);
+    const { credential } = responder.caller;
+    const isCharged = credential?.quota !== undefined && session.mayRefuse(seq);
     const recordCount = records.recordsAddedBy(command);
-    const isAdding = recordCount > 0 && session.mayRefuse(seq);
-    const noRoom = isAdding ? records.refusal({ records: recordCount, bytes }) : undefined;
+    const isAdding = recordCount !== undefined && session.mayRefuse(seq);
+    const noRoom = isAdding ? records.refusal(command, { records: recordCount, bytes }, credential) : undefined;
     if (noRoom !== undefined && !session.isWindowBlocked(seq, acked)) {
       this.#refuseRecords(session, seq, command, noRoom);
       return false;
     }
     const ceiling = isNew && stateBytes > 0 && !records.isDone(command) ? CEILING.normal : CEILING.lenient;
     const problem =
-      noRoom?.message ??
+      (noRoom && { cause: causeOf(noRoom), message: noRoom.message }) ??
       overload ??
       (isCharged ? this.#quotaRefusal(responder, command) : undefined) ??
       this.#memoryRefusal(responder, command, bytes, ceiling) ??
@@ -309,12 +315,12 @@ export class Dispatcher {
       // A client repeats a resent operation until the answer is final. With a full window, it could never send the releases that make room.
       const isFinal = overload === undefined && stateBytes > 0 && session.isWindowBlocked(seq, acked);
       session.noteRefused(seq);
-      this.#overloaded.add();
+      this.#note(responder, problem.cause);
       responder.sendError(
         session.session,
         seq,
         'LOCKD_OVERLOADED',
-        problem,
+        problem.message,
         isNew ? 'not-applied' : 'unknown',
         !isFinal,
       );
@@ -322,7 +328,8 @@ export class Dispatcher {
     }
     // The answer to a lower number does not move `answeredSeq`, so its bytes count until the next operation is answered.
     if (bytes + answerBytes > 0) memory.notePending(session, isNew ? seq : sentSeq + 1, bytes + answerBytes);
-    if (isAdding) records.notePending(recordCount, () => session.mayBeInFlight(seq) && !session.isGone);
+    if (isAdding && recordCount > 0)
+      records.notePending(credential, recordCount, () => session.mayBeInFlight(seq) && !session.isGone);
     return true;
   }
 
@@ -335,21 +342,22 @@ export class Dispatcher {
   }
 
   /** Refuses a job or a latch for which there is no room. */
-  #refuseRecords(session: LocalSession, seq: number, command: Command, { cause, message }: RecordRefusal): void {
+  #refuseRecords(session: LocalSession, seq: number, command: Command, refusal: RecordRefusal): void {
+    const { cause, message } = refusal;
     const { responder } = session;
     const isLatch = command[OPCODE] === OP.countDown;
     const mayBeInFlight = session.mayBeInFlight(seq);
     // The table itself reports its limit to a latch with this code.
     const code = isLatch && cause === 'count' && !mayBeInFlight ? 'LOCKD_LIMIT' : 'LOCKD_OVERLOADED';
     session.noteRefused(seq);
-    this.#overloaded.add();
+    this.#note(responder, causeOf(refusal));
     // SDKs repeat a retryable `count-down` until it succeeds, which could take days.
     const isRetryable = mayBeInFlight || !isLatch;
     responder.sendError(session.session, seq, code, message, mayBeInFlight ? 'unknown' : 'not-applied', isRetryable);
   }
 
   /** Returns why this operation should be sent again later, or undefined. The load of others delays only requests for more locks. */
-  #refusal(session: LocalSession, seq: number, command: Command): string | undefined {
+  #refusal(session: LocalSession, seq: number, command: Command): Refusal | undefined {
     const op = command[OPCODE];
     const isAcquire = op === OP.acquire || op === OP.acquireAll || op === OP.redisAcquire;
     if (this.#overload !== undefined && isAcquire) return this.#overload;
@@ -360,16 +368,17 @@ export class Dispatcher {
     }
     const isBeyond = seq - session.answeredSeq > GATEWAY_LIMITS.maxUnansweredPerSession;
     return isBeyond && session.sentSeq - session.answeredSeq > LIMITS.window
-      ? 'too many operations are pending: wait for earlier ones'
+      ? { cause: 'pending-requests', message: 'too many operations are pending: wait for earlier ones' }
       : undefined;
   }
 
-  #optionsRefusal(name: string, options: Options): string | undefined {
+  #optionsRefusal(name: string, options: Options): Refusal | undefined {
     const { table } = this.#dependencies;
     // Nothing else bounds the reservations of shared grants. The bound is not in the table, because old logs must replay as they did.
     if (options[OPTION.mode] === MODE.shared && options[OPTION.minHoldMs] + options[OPTION.lockDelayMs] > 0) {
       const count = table.holderCount(name);
-      if (count >= GATEWAY_LIMITS.maxReservedShares) return `${count} shared grants hold this name or have reserved it`;
+      if (count >= GATEWAY_LIMITS.maxReservedShares)
+        return { cause: 'table-limit', message: `${count} shared grants hold this name or have reserved it` };
     }
     return undefined;
   }
@@ -380,10 +389,12 @@ export class Dispatcher {
     command: Command,
     bytes: number,
     ceiling: number = CEILING.normal,
-  ): string | undefined {
+  ): Refusal | undefined {
     const { memory, table } = this.#dependencies;
     if (bytes === 0 || memory.hasRoomFor(bytes, ceiling)) return undefined;
     const mayUseReserve = isForcedRelease(command, table) || isOperator(caller);
-    return mayUseReserve && memory.hasRoomFor(bytes, CEILING.operator) ? undefined : memory.refusal();
+    return mayUseReserve && memory.hasRoomFor(bytes, CEILING.operator)
+      ? undefined
+      : { cause: 'no-memory', message: memory.refusal() };
   }
 }

@@ -46,6 +46,8 @@ export interface KeyedDependencies {
   readonly refusalOf: (responder: Responder, command: Command, bytes: number) => string | undefined;
   /** Called for each request that is refused because too many are pending. */
   readonly onOverloaded: () => void;
+  /** Called when the lock table refuses a request at one of its limits. */
+  readonly onLimit: () => void;
 }
 
 /** Number of a request's attempts that are detached when its connection closes. Usually there is only one. */
@@ -415,6 +417,7 @@ export class KeyedRequests {
 
   #fail(pending: Pending, code: ErrorCode, message: string, outcome: Outcome, detail: ErrorDetail | null = null): void {
     this.#forget(pending);
+    if (code === 'LOCKD_LIMIT') this.#dependencies.onLimit();
     pending.responder.sendError(0, pending.id, code, message, outcome, code === 'LOCKD_NO_QUORUM', detail);
   }
 

@@ -15,11 +15,13 @@ import {
 } from '@lockd/client/protocol';
 import type { TurnSchedule } from '@lockd/raft/node';
 import { type NameFilter, redacted, visibleTo } from '../access/credential.ts';
+import { statusFor } from '../access/visible-status.ts';
 import { type HistoryQuery, MAX_SEARCH_PREFIXES } from '../activity/history-lines.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import type { Clock } from '../support/clock.ts';
 import type { Audit } from './audit.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
+import { searchLocks } from './lock-search.ts';
 import type { Reads } from './reads.ts';
 import type { Responder } from './responder.ts';
 
@@ -70,7 +72,7 @@ export class Queries {
 
   status(responder: Responder, id: number): void {
     const { health, cluster } = this.#dependencies;
-    responder.send(['result', id, health.status(cluster.members())]);
+    responder.send(['result', id, statusFor(responder.caller.credential, health.status(cluster.members()))]);
   }
 
   inspect(responder: Responder, message: RequestOf<'inspect'>): void {
@@ -211,7 +213,7 @@ export class Queries {
     const [isVisible, { credential }] = [this.#visibleTo(responder), responder.caller];
     // An administrator may end any session, and so must be able to find it.
     const view = isVisible && { isVisible, credential: credential?.isAdmin === true ? undefined : credential?.name };
-    const listing = table.listSessions(limit, clock.wallMs(), view);
+    const listing = table.listSessions(limit, clock.wallMs(), view, message[REQUEST.sessions.order] ?? undefined);
     let step = listing.next();
     for (; step.done !== true; step = listing.next()) yield GATEWAY_LIMITS.maxRowsPerTurn;
     responder.send(['result', message[REQUEST.sessions.id], step.value]);
@@ -236,13 +238,15 @@ export class Queries {
   *#list(responder: Responder, message: RequestOf<'list'>): Answering {
     const { table, clock } = this.#dependencies;
     const after = message[REQUEST.list.after];
-    const listing = table.list(
-      storedName(message[REQUEST.list.prefix]),
-      Math.min(message[REQUEST.list.limit], LIMITS.maxRowsPerList),
-      after === null ? undefined : storedName(after),
-      clock.wallMs(),
-      this.#visibleTo(responder),
-    );
+    const search = message[REQUEST.list.search] ?? undefined;
+    const query = {
+      prefix: storedName(message[REQUEST.list.prefix]),
+      limit: Math.min(message[REQUEST.list.limit], LIMITS.maxRowsPerList),
+      after: after === null ? undefined : storedName(after),
+      wallMs: clock.wallMs(),
+      isVisible: this.#visibleTo(responder),
+    };
+    const listing = searchLocks(table, query, search && { order: search.order, contains: storedName(search.contains) });
     let step = listing.next();
     for (; step.done !== true; step = listing.next()) yield GATEWAY_LIMITS.maxRowsPerTurn;
     responder.send(['result', message[REQUEST.list.id], step.value]);

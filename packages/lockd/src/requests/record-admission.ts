@@ -2,12 +2,19 @@
  * Admits new records: completions of jobs, and latches. Records last for days, so they must leave room for sessions and locks. A job is refused with its
  * acquire, because a job whose `complete` fails would run again. The decision is made before the log, because members have different heaps.
  */
+import type { Condition, CredentialUsage } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
+import type { TurnSchedule } from '@lockd/raft/node';
+import type { AccessFile } from '../access/access-file.ts';
+import type { Credential } from '../access/credential.ts';
+import { NO_CREDENTIAL, RecordAccounts } from '../access/record-accounts.ts';
 import { COMMAND, type Command, MODE, OP, OPCODE, OPTION } from '../lock-table/commands/definitions.ts';
 import type { LockTable, RecordCounts } from '../lock-table/lock-table.ts';
-import { recordsOfJob, recordsOfRequest } from '../lock-table/state/footprint.ts';
+import { BYTES, recordsOfJob, recordsOfRequest } from '../lock-table/state/footprint.ts';
 import type { LockRequest } from '../lock-table/state/lock-request.ts';
+import type { RecordTally } from '../lock-table/state/record-tally.ts';
 import type { Clock } from '../support/clock.ts';
+import { condition } from '../support/conditions.ts';
 import type { Logger } from '../support/log.ts';
 import { InFlight } from './in-flight.ts';
 import { type MemoryGuard, type MemoryUse, memoryText, ORDINARY_BYTES, WARN_EVERY_MS } from './memory-guard.ts';
@@ -16,9 +23,18 @@ import { type MemoryGuard, type MemoryUse, memoryText, ORDINARY_BYTES, WARN_EVER
 const FREE_SHARE = 1 / 10;
 /** Share of the table's limit that is kept for jobs which a follower admits while it is behind the log. */
 const SPARE_SHARE = 1 / 200;
+/**
+ * An account may have this many times the room that is still free. So the largest one is refused first, and however many accounts grow, room remains for a
+ * smaller one. One account alone gets eight ninths of the room.
+ */
+const SHARE_FACTOR = 8;
+/** A further key of a latch reports work that is done. It may use twice the share, and half of the memory that is kept free. */
+const LATCH_LENIENCE = 2;
+const ORDINARY_JOB: RecordDemand = { records: 1, bytes: ORDINARY_BYTES };
 
 /** What a request would add. */
 export interface RecordDemand {
+  /** 0 for a further key of a latch. */
   readonly records: number;
   readonly bytes: number;
 }
@@ -30,35 +46,58 @@ export interface RecordRoom extends RecordCounts {
   readonly inFlight: number;
   readonly memberCount: number;
   readonly isLeader: boolean;
+  /** What the request's account has, including its running jobs. Undefined without an access file. */
+  readonly account?: RecordDemand | undefined;
 }
 
 export interface RecordRefusal {
   readonly cause: 'count' | 'memory';
+  /** Set if smaller users still have room. */
+  readonly isShare?: true;
   readonly message: string;
 }
 
 /** Returns why there is no room for `demand`, or undefined. */
 export function recordRefusal(demand: RecordDemand, room: RecordRoom): RecordRefusal | undefined {
-  const { stored, reserved, limit, memory, inFlight, memberCount, isLeader } = room;
+  const { stored, reserved, limit, memory, inFlight, memberCount, isLeader, account } = room;
   const usable = limit - Math.floor(limit * SPARE_SHARE);
   const free = usable - stored - reserved;
   // All members admit requests at the same time, so each has a share of the room. The leader also has the remainder.
   const share = Math.floor(free / memberCount) + (isLeader ? free % memberCount : 0);
-  if (inFlight + demand.records > share) {
+  if (demand.records > 0 && inFlight + demand.records > share) {
     const message = `the cluster refuses new jobs and latches, because it is at its limit of ${usable} completions (records of finished jobs) and latches: ${stored} are stored, and ${reserved + inFlight} are reserved for running and waiting jobs. Locks still work. Try again when some have expired, and use a shorter \`keep\``;
     return { cause: 'count', message };
   }
-  if (memory.tableBytes + memory.inFlightBytes + demand.bytes <= memory.budgetBytes * (1 - FREE_SHARE))
-    return undefined;
-  const message = `the cluster refuses new jobs and latches, because the last tenth of the lock table's memory is kept for locks and sessions: ${memoryText(memory)}`;
-  return { cause: 'memory', message };
+  const lenience = demand.records === 0 ? LATCH_LENIENCE : 1;
+  const usedBytes = memory.tableBytes + memory.inFlightBytes + demand.bytes;
+  if (usedBytes > memory.budgetBytes * (1 - FREE_SHARE / lenience)) {
+    const message = `the cluster refuses new jobs and latches, because the last tenth of the lock table's memory is kept for locks and sessions: ${memoryText(memory)}`;
+    return { cause: 'memory', message };
+  }
+  if (account === undefined) return undefined;
+  if (demand.records > 0 && account.records > SHARE_FACTOR * (free - inFlight - demand.records))
+    return { cause: 'count', isShare: true, message: shareText('these names', 'count') };
+  const freeBytes = Math.max(0, memory.budgetBytes * (1 - FREE_SHARE) - usedBytes);
+  return account.bytes > SHARE_FACTOR * lenience * freeBytes
+    ? { cause: 'memory', isShare: true, message: shareText('these names', 'memory') }
+    : undefined;
+}
+
+function shareText(names: string, cause: RecordRefusal['cause']): string {
+  const [room, more] =
+    cause === 'count'
+      ? ['its limit of completions (records of finished jobs) and latches', '']
+      : ["the limit of the lock table's memory", ', or raise --max-old-space-size in NODE_OPTIONS'];
+  return `the cluster refuses new jobs and latches for ${names}, because it is near ${room}, and keeps the rest for credentials with fewer records. Locks still work, and lockd status shows the usage. Use a shorter \`keep\`${more}`;
 }
 
 export interface RecordAdmissionDependencies {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly log: Logger;
-  readonly table: Pick<LockTable, 'recordCounts' | 'hasCompletion' | 'hasLatch' | 'requestOf'>;
+  readonly table: LockTable;
+  readonly accessFile: Pick<AccessFile, 'credentials'> | undefined;
+  readonly turns: Pick<TurnSchedule, 'wake'>;
   readonly memory: Pick<MemoryGuard, 'use' | 'memberCount'>;
   readonly route: { readonly leader: NodeId | undefined };
 }
@@ -67,6 +106,9 @@ export interface RecordAdmissionDependencies {
 export class RecordAdmission {
   readonly #dependencies: RecordAdmissionDependencies;
   readonly #inFlight = new InFlight();
+  readonly #inFlightByCredential = new Map<string, InFlight>();
+  /** The accounts, and the version of the access file for which they were last checked. */
+  #attribution: { readonly credentials: readonly Credential[]; readonly accounts: RecordAccounts } | undefined;
   /** The keys that each running job has completed through this node, out of those reserved for it. */
   readonly #completed = new WeakMap<LockRequest, string[]>();
   #turn = 0;
@@ -79,14 +121,36 @@ export class RecordAdmission {
   /** Call after entries were applied. */
   onApplied(): void {
     this.#turn++;
+    const { tally } = this.#accounting() ?? {};
+    tally?.step();
+    if (tally?.isComplete === false) this.#dependencies.turns.wake();
   }
 
-  /** Returns the number of records for which a command needs room. That is 0 for a job that is done, and for a latch that exists. */
-  recordsAddedBy(command: Command): number {
-    if (command[OPCODE] === OP.countDown)
-      return this.#dependencies.table.hasLatch(command[COMMAND.countDown.name]) ? 0 : 1;
+  /** Returns undefined without an access file. */
+  #accounting(): { readonly accounts: RecordAccounts; readonly tally: RecordTally } | undefined {
+    const { accessFile, table } = this.#dependencies;
+    if (accessFile === undefined) return undefined;
+    const { credentials } = accessFile;
+    if (this.#attribution?.credentials !== credentials) {
+      const [before, fresh] = [this.#attribution?.accounts, new RecordAccounts(credentials)];
+      this.#attribution = { credentials, accounts: before?.signature === fresh.signature ? before : fresh };
+    }
+    const { accounts } = this.#attribution;
+    return { accounts, tally: table.recordTally(accounts) };
+  }
+
+  /**
+   * Returns the number of records for which a command needs room, which is 0 for a further key of a latch. Returns undefined if the command adds nothing to
+   * the records, as for a job that is done.
+   */
+  recordsAddedBy(command: Command): number | undefined {
+    const { table } = this.#dependencies;
+    if (command[OPCODE] === OP.countDown) {
+      const name = command[COMMAND.countDown.name];
+      return table.hasLatchKey(name, command[COMMAND.countDown.key]) ? undefined : Number(!table.hasLatch(name));
+    }
     const key = jobKeyOf(command);
-    return key === '' || this.isDone(command) ? 0 : recordsOfJob(key);
+    return key === '' || this.isDone(command) ? undefined : recordsOfJob(key);
   }
 
   /** Whether the command is the acquire of a job that is recorded as done. The table only answers it. */
@@ -96,35 +160,108 @@ export class RecordAdmission {
   }
 
   /** Returns why a request must be refused, or undefined. Logs the reason at most once a minute. */
-  refusal(demand: RecordDemand): RecordRefusal | undefined {
+  refusal(command: Command, demand: RecordDemand, credential: Credential | undefined): RecordRefusal | undefined {
     const { clock, log } = this.#dependencies;
-    const refusal = this.#decide(demand);
+    const name = command[command[OPCODE] === OP.countDown ? COMMAND.countDown.name : COMMAND.acquire.name] as string;
+    const account = this.#usedBy(name, credential, demand);
+    const refusal = recordRefusal(demand, { ...this.#room(), account });
     if (refusal !== undefined && clock.nowMs() - this.#warnedMs >= WARN_EVERY_MS) {
       this.#warnedMs = clock.nowMs();
-      log.warn('refusing new jobs and latches', { reason: refusal.message });
+      log.warn('refusing new jobs and latches', {
+        reason: refusal.message,
+        ...(refusal.isShare && { credential: credential?.name }),
+      });
     }
     return refusal;
   }
 
-  #decide(demand: RecordDemand): RecordRefusal | undefined {
+  /** Returns the records of a name's account, and those that the caller's unfinished jobs will add if they are like `demand`. */
+  #usedBy(name: string, credential: Credential | undefined, demand: RecordDemand): RecordDemand | undefined {
+    const accounting = this.#accounting();
+    if (accounting === undefined) return undefined;
+    const { accounts, tally } = accounting;
+    const account = accounts.groupOf(name);
+    const coming =
+      credential === undefined
+        ? 0
+        : this.#dependencies.table.recordsReservedBy(credential.name) +
+          (this.#inFlightByCredential.get(credential.name)?.total(this.#turn) ?? 0);
+    return {
+      records: tally.recordsOf(account) + coming,
+      bytes: tally.bytesOf(account) + (coming * demand.bytes) / Math.max(1, demand.records),
+    };
+  }
+
+  #room(): RecordRoom {
     const { self, table, memory, route } = this.#dependencies;
-    return recordRefusal(demand, {
+    return {
       ...table.recordCounts(),
       memory: memory.use(),
       inFlight: this.#inFlight.total(this.#turn),
       memberCount: memory.memberCount,
       isLeader: route.leader === self,
-    });
+    };
   }
 
-  /** Returns why an ordinary job would be refused now, or undefined. */
-  whyFull(): string | undefined {
-    return this.#decide({ records: 1, bytes: ORDINARY_BYTES })?.message;
+  /** Returns for whom an ordinary job would be refused now, and why. */
+  conditions(): Condition[] {
+    const room = this.#room();
+    const full = recordRefusal(ORDINARY_JOB, room);
+    if (full !== undefined) return [condition('records-full', full.message)];
+    const accounting = this.#accounting();
+    if (accounting === undefined) return [];
+    const { accounts, tally } = accounting;
+    const conditions = new Map<string, Condition>();
+    const note = (owner: string, account: RecordDemand): void => {
+      const cause = recordRefusal(ORDINARY_JOB, { ...room, account })?.cause;
+      if (cause === undefined) return;
+      const names = owner === '' ? 'names that no credential may use' : `credential "${owner}"`;
+      conditions.set(owner, condition('record-share', shareText(names, cause), owner));
+    };
+    for (const [account, owners] of accounts.owners.entries()) {
+      const [records, bytes] = [tally.recordsOf(account), tally.bytesOf(account)];
+      if (account === NO_CREDENTIAL) note('', { records, bytes });
+      for (const owner of owners) {
+        const reserved = this.#dependencies.table.recordsReservedBy(owner);
+        note(owner, { records: records + reserved, bytes: bytes + reserved * BYTES.completion });
+      }
+    }
+    return [...conditions.values()];
+  }
+
+  /** Returns what each credential uses, or undefined without an access file. */
+  usage(): CredentialUsage[] | undefined {
+    const { table, accessFile } = this.#dependencies;
+    const accounting = this.#accounting();
+    if (accessFile === undefined || accounting === undefined) return undefined;
+    const { accounts, tally } = accounting;
+    const stored = new Map<string | null, RecordDemand>();
+    for (const [account, owners] of accounts.owners.entries())
+      for (const owner of account === NO_CREDENTIAL ? [null] : owners) {
+        const { records = 0, bytes = 0 } = stored.get(owner) ?? {};
+        stored.set(owner, { records: records + tally.recordsOf(account), bytes: bytes + tally.bytesOf(account) });
+      }
+    const recordsOf = (owner: string | null): Pick<CredentialUsage, 'records' | 'recordBytes'> => {
+      const { records = 0, bytes = 0 } = stored.get(owner) ?? {};
+      return tally.isComplete ? { records, recordBytes: bytes } : { records: null, recordBytes: null };
+    };
+    const usage: CredentialUsage[] = accessFile.credentials.map(({ name, quota = null }) => {
+      const keyedLocks = table.keyedNamesUsedBy(name);
+      const sessionLocks = table.namesUsedBy(name) - keyedLocks;
+      return { credential: name, quota, sessionLocks, keyedLocks, ...recordsOf(name) };
+    });
+    if (tally.recordsOf(NO_CREDENTIAL) > 0)
+      usage.push({ credential: null, quota: null, sessionLocks: 0, keyedLocks: 0, ...recordsOf(null) });
+    return usage;
   }
 
   /** Counts `records` as used while `isPending` returns true. */
-  notePending(records: number, isPending: () => boolean): void {
+  notePending(credential: Credential | undefined, records: number, isPending: () => boolean): void {
     this.#inFlight.add(this.#turn, records, isPending);
+    if (credential === undefined) return;
+    const own = this.#inFlightByCredential.get(credential.name) ?? new InFlight();
+    this.#inFlightByCredential.set(credential.name, own);
+    own.add(this.#turn, records, isPending);
   }
 
   /** Returns true if the command is a `complete` for which its job has reserved room, and marks that room as taken. */

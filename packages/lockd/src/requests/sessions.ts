@@ -29,6 +29,8 @@ export interface SessionsDependencies {
   readonly metrics: MetricsRegistry;
   /** Returns why the session cannot be opened now, or undefined. The client tries again later. */
   readonly refusalOf: (responder: Responder, command: CommandOf<'open'>) => string | undefined;
+  /** Called when the lock table refuses a request of this node's client at one of its limits. */
+  readonly onLimit: () => void;
   /** Whether the lock table may grow by this many bytes. */
   readonly hasRoomFor: (bytes: number) => boolean;
   /** Shorter TTLs are raised to this one, because a session must outlive an election. */
@@ -261,6 +263,7 @@ export class Sessions {
 
   openRefused(nonce: string, code: ErrorCode, message: string): void {
     const pending = this.#forgetOpening(nonce);
+    if (pending !== undefined && code === 'LOCKD_LIMIT') this.#dependencies.onLimit();
     pending?.responder.sendError(0, pending.id, code, message, 'not-applied', false);
   }
 
@@ -327,6 +330,7 @@ export class Sessions {
     const local = this.#attached.get(session);
     if (local === undefined) return;
     local.noteAnswered(seq);
+    if (code === 'LOCKD_LIMIT') this.#dependencies.onLimit();
     const isVisible = visibleTo(local.responder.caller, this.#dependencies.table.level);
     const shown = isVisible && detail?.cycle ? { ...detail, cycle: detail.cycle.filter(isVisible) } : detail;
     local.responder.send(['error', session, seq, code, message, 'not-applied', false, shown]);

@@ -37,6 +37,7 @@ export class Certificates {
   readonly #files: TlsFiles;
   readonly #flags: string;
   #current: Pem;
+  #isInvalid = false;
   /** Files that contain unreadable certificates, which are skipped. */
   #unreadable: readonly string[] = [];
   /** Of the certificates that this port needs, the one that expires first. */
@@ -75,6 +76,20 @@ export class Certificates {
       return `its certificate ${file} is not valid before ${isoTime(validFromMs)}, but the system time is ${isoTime(wallMs)}: correct the clock`;
     if (wallMs < expiresMs) return undefined;
     return `its certificate ${file} has expired (${isoTime(expiresMs)}): replace the file, no restart is needed`;
+  }
+
+  /** Whether the files were unusable when they were last read, so that the node could not start with them. */
+  get isInvalid(): boolean {
+    return this.#isInvalid;
+  }
+
+  /** Reads the files now, only to update `isInvalid`. */
+  check(): void {
+    try {
+      this.#read();
+    } catch {
+      // The next reload logs the reason.
+    }
   }
 
   /**
@@ -126,6 +141,7 @@ export class Certificates {
   #read(): Pem {
     const { cert, key, ca } = this.#files;
     const unreadable: string[] = [];
+    this.#isInvalid = true;
     const pem = {
       cert: this.#file('cert', cert, unreadable),
       key: this.#file('key', key, unreadable),
@@ -134,6 +150,7 @@ export class Certificates {
     const problem = pemProblem(this.#files, pem);
     if (problem !== undefined) throw new ConfigurationError(`${this.#flags}-${problem.part}: ${problem.text}`);
     this.#unreadable = unreadable;
+    this.#isInvalid = false;
     return pem;
   }
 

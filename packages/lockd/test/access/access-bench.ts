@@ -1,5 +1,6 @@
 import { type ClientMessage, REPLY, type ServerMessage, TYPE } from '@lockd/client/protocol';
 import { hashOf } from '../../src/access/parse-access-file.ts';
+import type { TableLimits } from '../../src/lock-table/state/limits.ts';
 import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts';
 
 export type Entries = Readonly<Record<string, object>>;
@@ -19,8 +20,13 @@ export function accessText(entries: Entries): string {
 export class AccessBench extends GatewayBench {
   #clients = 0;
 
-  constructor(entries: Entries, level?: number) {
-    super(undefined, { accessText: accessText(entries), clientToken: tokenOf(ROOT), ...(level && { level }) });
+  constructor(entries: Entries, level?: number, limits?: TableLimits) {
+    super(undefined, {
+      accessText: accessText(entries),
+      clientToken: tokenOf(ROOT),
+      ...(level && { level }),
+      ...(limits && { limits }),
+    });
   }
 
   client(name: string, node = 'n1', metadata?: Record<string, string>): Client {

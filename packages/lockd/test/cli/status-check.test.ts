@@ -22,6 +22,16 @@ test.each<[string, Given[], RegExp]>([
   ['a hung disk that no node has noticed', [{}, { hasStored: false }, {}], /^Do not stop.*n2 has not stored/],
   ['a voter that may be a copy', [{}, {}, { role: 'joining' }], /^Do not stop.*n3 is joining/],
   ['a voter that still applies its log', [{}, {}, { ready: false }], /^Do not stop.*n3 is not ready/],
+  [
+    'a node of 0.3.0 whose access file is invalid',
+    [{}, {}, { accessFile: { hash: 'a', isStale: true } }],
+    /^Do not stop.*n3: the access file/,
+  ],
+  [
+    'a condition with an unknown effect',
+    [{}, {}, { conditions: [{ code: 'new', effect: 'new', message: 'new' }] }],
+    /^One node may stop/,
+  ],
   ['followers that reach only the leader', [{}, { peers: ['n1'] }, { peers: ['n1'] }], /^Do not stop.*without n1/],
 ])('status --check with %s', (_what, nodes, expected) => {
   const rows = rowsOf(nodes);

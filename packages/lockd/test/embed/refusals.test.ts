@@ -81,7 +81,7 @@ describe("status() of 'this-machine'", () => {
     const refusal = expect.stringMatching(/refuses new jobs and latches.* shorter `keep`/);
     expect(await client.cluster.status()).toMatchObject({
       ...{ state: 'ready', reason: null, warnings: [refusal] },
-      node: { isReady: true, refusal, refusesOnlyRecords: true },
+      node: { isReady: true, conditions: [{ code: 'records-full', effect: 'refuses-jobs', message: refusal }] },
     });
     for (let lock = 0; lock < 20; lock++) await client.acquire(`${lock}`.padEnd(500, 'y'));
     await expect(client.latch('shards', { count: 2 }).countDown('a')).rejects.toMatchObject({ message: refusal });

@@ -53,7 +53,10 @@ describe('when records have filled the memory', () => {
     const { webhooks, node } = full();
     const cause = expect.stringMatching(/last tenth .* Completions .* take 0.2 MiB .* shorter `keep`.* of n2$/);
     expect(lastError(webhooks)).toEqual(['LOCKD_OVERLOADED', cause, 'not-applied', true]);
-    expect([node.gateway.records.whyFull(), node.gateway.memory.whyFull()]).toEqual([cause, undefined]);
+    expect([node.gateway.records.conditions(), node.gateway.memory.whyFull()]).toMatchObject([
+      [{ message: cause }],
+      undefined,
+    ]);
     start(webhooks, 'another');
     expect(node.lines.filter((line) => line.includes('refusing new jobs'))).toHaveLength(1);
   });
@@ -64,6 +67,13 @@ describe('when records have filled the memory', () => {
     expect(early.call('count-down', 'new', 'a', KEEP_MS)).toBe('LOCKD_OVERLOADED');
     expect(lastError(early)?.slice(2)).toEqual(['not-applied', false]);
     expect(early.call('count-down', 'shards', 'b', KEEP_MS)).toBe('ok');
+  });
+
+  test('an existing latch leaves half of the last tenth to sessions and locks', () => {
+    const { early, node } = full();
+    for (let key = 0; key < 100; key++) early.call('count-down', 'shards', `${key}`.padEnd(500), KEEP_MS);
+    expect(lastError(early)?.slice(2)).toEqual(['not-applied', false]);
+    expect(node.table.estimatedBytes).toBeLessThanOrEqual(0.95 * BUDGET);
   });
 
   test('a refused job that is sent again after later operations is refused again', () => {
@@ -93,7 +103,7 @@ describe('when records have filled the memory', () => {
   test('jobs are admitted again when records are gone', () => {
     const { webhooks, node } = full();
     for (let job = 0; job < 40; job++) webhooks.call('reset-completion', `job ${job}`, 'key', null);
-    expect(node.gateway.records.whyFull()).toBeUndefined();
+    expect(node.gateway.records.conditions()).toEqual([]);
     expect(start(webhooks, 'new')).toBe('granted');
   });
 });

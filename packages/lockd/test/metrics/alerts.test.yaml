@@ -185,3 +185,22 @@ tests:
         eval_time: 49h
         exp_samples:
           - { labels: '{alertname="LockdBackupOverdue", job="restarted"}', value: 1 }
+
+  - name: each effect of a condition has its alert, and one refusal raises none
+    interval: 1m
+    input_series:
+      - { series: 'lockd_condition{job="lockd", code="table-full", effect="refuses-locks"}', values: 1x20 }
+      - { series: 'lockd_condition{job="lockd", code="record-share", effect="refuses-jobs"}', values: 1x20 }
+      - { series: 'lockd_condition{job="lockd", code="quota", effect="refuses-requests"}', values: 1 0 0 0 1 0 0 0 1 0 0 0 1 0 0 0 1 0 }
+      - { series: 'lockd_condition{job="lockd", code="forbidden", effect="refuses-requests"}', values: 0x10 1 0x10 }
+      - { series: 'lockd_condition{job="lockd", code="access-file-invalid", effect="prevents-restart"}', values: 1x20 }
+      - { series: 'lockd_condition{job="lockd", code="access-files-differ", effect="warning"}', values: 1x20 }
+    promql_expr_test:
+      - expr: count by (alertname, code) (ALERTS{alertstate="firing"})
+        eval_time: 16m
+        exp_samples:
+          - { labels: '{alertname="LockdRefusesLocks", code="table-full"}', value: 1 }
+          - { labels: '{alertname="LockdRefusesJobs", code="record-share"}', value: 1 }
+          - { labels: '{alertname="LockdRefusesRequests", code="quota"}', value: 1 }
+          - { labels: '{alertname="LockdCannotRestart", code="access-file-invalid"}', value: 1 }
+          - { labels: '{alertname="LockdNodeWarning", code="access-files-differ"}', value: 1 }

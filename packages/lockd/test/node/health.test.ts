@@ -1,6 +1,19 @@
 import { expect, test } from 'vitest';
 import { Health } from '../../src/node/health.ts';
 
+const configuration = { voters: [], outgoing: [], learners: [], learnersNext: [] };
+
+/** The dependencies of a node that has refused nothing. */
+const quiet = (full?: unknown) => ({
+  gateway: () => ({
+    memory: { whyFull: () => full },
+    records: { conditions: () => [], usage: () => undefined },
+    refusals: { conditions: () => [] },
+  }),
+  sink: {},
+  guard: { alarms: () => [], bootstrapWarning: () => undefined },
+});
+
 /** The health of a follower that hears a leader and has applied its log up to `appliedIndex`. */
 function follower(commitIndex: number, appliedIndex: number): Health {
   const status = { role: 'follower', leader: 'n1', isReady: false, commitIndex, appliedIndex };
@@ -20,11 +33,11 @@ test('a node that waits for the initial members reports why they are unreachable
   const driver = {
     ...{ condition: () => 'joining', conditionReason: () => 'waiting for n2', clusterId: () => undefined },
     ...{ isDisowned: () => false, isApart: () => false, isFounding: () => true },
-    ...{ status: () => ({ role: 'follower', leader: undefined }), succession: () => undefined },
+    ...{ status: () => ({ role: 'follower', leader: undefined, configuration }), succession: () => undefined },
   };
   const health = new Health({
     vitals: { status: () => ({}) },
-    guard: { alarms: () => [], bootstrapWarning: () => undefined },
+    ...quiet(),
     ...{ driver, transport: { failures: () => failures }, table: { counters: () => ({}) } },
     ...{ configuration: { initialCluster: new Map() }, software: {} },
   } as unknown as ConstructorParameters<typeof Health>[0]);
@@ -48,7 +61,7 @@ test('members report why they refuse a node that never connected, such as one wi
   const clients = new Map([['n3', 'ws://10.0.0.3:7101']]);
   const driver = {
     ...{ condition: () => 'serving', conditionReason: () => undefined, clusterId: () => 'c' },
-    ...{ status: () => ({ role: 'leader', leader: 'n1' }), succession: () => undefined },
+    ...{ status: () => ({ role: 'leader', leader: 'n1', configuration }), succession: () => undefined },
   };
   const refusals = new Map([
     ['n3', 'removed'],
@@ -56,9 +69,7 @@ test('members report why they refuse a node that never connected, such as one wi
   ]);
   const health = new Health({
     vitals: { status: () => ({}) },
-    memory: { whyFull: () => undefined },
-    records: { whyFull: () => undefined },
-    guard: { alarms: () => [], bootstrapWarning: () => undefined },
+    ...quiet(),
     ...{ driver, table: { counters: () => ({}) }, configuration: {}, software: {} },
     transport: { dialingWrongAddress: () => [], copies: () => [], refusals: () => refusals, isConnected: () => false },
     addresses: { clientAddressOf: (name: string) => clients.get(name) },
@@ -83,9 +94,10 @@ test.each([
   const health = new Health({
     driver: {
       ...{ condition: () => condition, conditionReason: () => reason, quarantined: () => undefined },
-      ...{ isDiskStalled, pendingWriteMs: 3000 },
+      ...{ isDiskStalled, pendingWriteMs: 3000, status: () => ({ leader: 'n1', configuration }) },
     },
-    ...{ memory: { whyFull: () => full }, configuration: { name: 'n1', dataDir: '/data' }, isSingleNode: true },
+    transport: { dialingWrongAddress: () => [], copies: () => [], refusals: () => [] },
+    ...{ ...quiet(full), configuration: { name: 'n1', dataDir: '/data' }, isSingleNode: true },
   } as unknown as ConstructorParameters<typeof Health>[0]);
-  expect(health.whyNoLocks() ?? 'none').toMatch(expected);
+  expect(health.conditions()[0]?.message ?? 'none').toMatch(expected);
 });

@@ -112,12 +112,13 @@ export class ClusterReader {
     others.delete(`${best.status.name} ${best.status.pid}`);
     return {
       ...best.status,
-      others: [...others.values()].map(({ name, role, reason, version, warnings }) => ({
+      others: [...others.values()].map(({ name, role, reason, version, warnings, conditions }) => ({
         name,
         role,
         reason,
         version,
         warnings,
+        conditions,
       })),
     };
   }

@@ -37,6 +37,8 @@ export interface StatusRow {
   readonly peers: readonly string[] | null;
   /** Risks of a split brain. Null before 0.3.0. */
   readonly warnings: readonly string[] | null;
+  /** Everything that is wrong with the node. Absent if it is unreachable, and before 0.4.0. */
+  readonly conditions?: NodeStatus['conditions'];
   /** Committed entries that the node has not stored yet. Null unless a leader from 0.3.0 on reports it. */
   readonly lag: number | null;
   /** Recent duration of a log write, recent delay of the event loop, and free disk space. Null before 0.3.0. */
@@ -60,6 +62,9 @@ export interface ClusterStatus {
   readonly term: number | null;
   readonly clusterId: string | null;
   readonly nodes: readonly StatusRow[];
+  /** The command's own entry in the access file, and what the credentials use. Both are from the leader, if it responds. */
+  readonly credential?: NodeStatus['credential'];
+  readonly usage?: NodeStatus['usage'];
 }
 
 /** A member, with the cluster of the node that named it. */
@@ -174,7 +179,10 @@ export async function clusterStatusBy(
   const nodes = [...[...rows.values()].map((row) => ({ ...row, lag: lagOf(row) })), ...copies]
     .map((row) => ({ ...row, name: shown(row.name), client: row.client === null ? null : shown(row.client) }))
     .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
-  return { leader: leaderName, term: newestTerm === -1 ? null : newestTerm, clusterId, nodes };
+  const statuses = [leader, ...[...answers.values()].map((answer) => (answer.isReachable ? answer.status : undefined))];
+  const { credential, usage } = statuses.find((status) => Array.isArray(status?.usage)) ?? {};
+  const term = newestTerm === -1 ? null : newestTerm;
+  return { leader: leaderName, term, clusterId, nodes, ...(credential && { credential }), ...(usage && { usage }) };
 }
 
 export function isNotServing({ role }: StatusRow): boolean {
@@ -230,6 +238,7 @@ function reachableRow(status: NodeStatus, address: string): StatusRow {
     ready: status.isReady ?? null,
     peers: Array.isArray(status.peers) ? status.peers : null,
     warnings: Array.isArray(status.warnings) ? status.warnings : null,
+    ...(Array.isArray(status.conditions) ? { conditions: status.conditions } : undefined),
     lag: null,
     syncMs: numberOrNull(status.syncMs),
     eventLoopDelayMs: numberOrNull(status.eventLoopDelayMs),

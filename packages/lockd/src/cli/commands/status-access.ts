@@ -1,4 +1,26 @@
-import type { StatusRow } from '../client/cluster-status.ts';
+import { printable } from '@lockd/client/protocol';
+import type { ClusterStatus, StatusRow } from '../client/cluster-status.ts';
+import { table } from '../common/output.ts';
+
+const USAGE_HEADER = ['CREDENTIAL', 'QUOTA', 'USED', 'BY SESSIONS', 'BY KEYED LOCKS', 'RECORDS', 'RECORD MEMORY'];
+const MIB = 1024 * 1024;
+
+/** Returns the lines that show what each credential uses. Returns none without an access file. */
+export function describeUsage({ credential: own, usage = [] }: ClusterStatus): string[] {
+  if (usage.length === 0) return [];
+  const rows = usage.map(({ credential, quota, sessionLocks, keyedLocks, records, recordBytes }) => [
+    credential === null
+      ? '(other names)'
+      : `${printable(credential, 'name')}${credential === own?.name ? ' (in use)' : ''}`,
+    quota ?? '-',
+    sessionLocks + keyedLocks,
+    sessionLocks,
+    keyedLocks,
+    records ?? 'counting',
+    recordBytes === null ? '-' : `${(recordBytes / MIB).toFixed(1)} MiB`,
+  ]);
+  return ['', ...table([USAGE_HEADER, ...rows])];
+}
 
 /** Returns warnings about the nodes that do not enforce the same access file. Returns none if no node has one. */
 export function accessWarnings(nodes: readonly StatusRow[]): string[] {

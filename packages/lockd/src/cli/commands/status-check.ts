@@ -1,4 +1,5 @@
 import { pause, realClock } from '../../support/clock.ts';
+import { conditionText, sharedConditions } from '../../support/conditions.ts';
 import { askCluster } from '../client/admin-client.ts';
 import { type ClusterStatus, type StatusRow, statusExitCode } from '../client/cluster-status.ts';
 import { withClient } from '../client/connection.ts';
@@ -30,7 +31,7 @@ interface Voter {
   readonly hasStored: boolean;
 }
 
-/** `lockd status --check`: checks whether any one node can stop without a loss of quorum. */
+/** `lockd status --check`: checks whether any one node can stop without a loss of quorum, and start again. */
 export async function statusCheck(
   status: ClusterStatus,
   settings: Settings,
@@ -87,6 +88,8 @@ export function judge(voters: readonly Voter[], nodes: readonly StatusRow[]): Ch
   const count = `${healthy.length} of ${voters.length} voters are healthy, and a quorum needs ${quorum}`;
   const summary = problems.length === 0 ? count : `${count} (${problems.join('; ')})`;
   if (healthy.length <= quorum) return refusal(summary);
+  const obstacles = restartObstacles(nodes);
+  if (obstacles.length > 0) return refusal(obstacles.join('; '));
   const needed = healthy.find((stopped) => {
     const rest = healthy.filter((node) => node !== stopped);
     return !rest.some((candidate) => rest.filter((other) => isLinked(candidate, other)).length >= quorum);
@@ -96,6 +99,17 @@ export function judge(voters: readonly Voter[], nodes: readonly StatusRow[]): Ch
     : refusal(
         `without ${needed.name}, no voter would be connected to a quorum: check the peer addresses and firewalls`,
       );
+}
+
+/** Returns why nodes that run now could not start again. */
+function restartObstacles(nodes: readonly StatusRow[]): string[] {
+  const reported = sharedConditions(nodes).filter(({ effect }) => effect === 'prevents-restart');
+  // Version 0.3 has no conditions, but reports this one fault.
+  const old = nodes.filter(({ conditions, accessFile }) => conditions === undefined && accessFile?.isStale === true);
+  return [
+    ...reported.map(conditionText),
+    ...old.map(({ name }) => `${name}: the access file is invalid, so the node could not restart`),
+  ];
 }
 
 function problemOf(row: StatusRow | undefined, hasStored: boolean): string | undefined {

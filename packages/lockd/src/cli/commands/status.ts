@@ -2,6 +2,7 @@ import { printable, withoutSecrets } from '@lockd/client/protocol';
 import { FIRST_LEVEL, LATEST_LEVEL } from '../../lock-table/commands/levels.ts';
 import { QUORUM_LOSS_REMEDY } from '../../node/remedies.ts';
 import { realClock } from '../../support/clock.ts';
+import { conditionText, sharedConditions } from '../../support/conditions.ts';
 import { latencyText } from '../../support/duration-text.ts';
 import { VERSION } from '../../support/version.ts';
 import { accessOf } from '../client/access.ts';
@@ -17,7 +18,7 @@ import {
 import { endpointsOf, peersOf } from '../client/target.ts';
 import { print, printJson, table } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
-import { accessWarnings } from './status-access.ts';
+import { accessWarnings, describeUsage } from './status-access.ts';
 import { describeSlowness } from './status-latency.ts';
 
 const HEADER = 'NODE ROLE TERM COMMITTED APPLIED HELD WAITING SESSIONS CLIENTS VERSION LAG DISK RTT NOTE'.split(' ');
@@ -76,12 +77,22 @@ export function describeStatus(status: ClusterStatus, usesPeers = false): string
       : [describeQuorumLoss(status), describeLearners(status.nodes), describeUpgrade(status.nodes, status.leader)]),
     ...warningsOf(status).map((warning) => `Warning: ${warning}.`),
   ].filter((sentence) => sentence !== undefined);
-  return `${[...table([HEADER, ...lines]), '', ...sentences.map((sentence) => printable(sentence))].join('\n')}\n`;
+  return `${[...table([HEADER, ...lines]), '', ...sentences.map((sentence) => printable(sentence)), ...describeUsage(status)].join('\n')}\n`;
 }
 
-/** Returns the warnings of all nodes and those about their access files, each once. */
-function warningsOf({ nodes }: ClusterStatus): string[] {
-  return [...new Set([...nodes.flatMap(({ warnings }) => warnings ?? []), ...accessWarnings(nodes)])];
+/** Returns the warnings and conditions of all nodes, each once, except for those that the NOTE column and the verdict have. */
+function warningsOf({ nodes, leader }: ClusterStatus): string[] {
+  const warnings = nodes.flatMap((node) => node.warnings ?? []);
+  // This comparison also covers nodes before 0.4.0, and can name the files' hashes.
+  const compared = accessWarnings(nodes);
+  const reports = nodes.map(({ name, reason, conditions }) => ({
+    name,
+    conditions: conditions?.filter(({ code, message }) => {
+      if (code === 'access-file-invalid' || (code === 'access-files-differ' && compared.length > 0)) return false;
+      return !(code === 'no-leader' && leader === null) && !warnings.includes(message) && !reason?.includes(message);
+    }),
+  }));
+  return [...new Set([...warnings, ...sharedConditions(reports).map(conditionText), ...compared])];
 }
 
 /**

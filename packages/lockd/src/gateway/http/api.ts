@@ -2,7 +2,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { type ClientMessage, REQUEST, TYPE } from '@lockd/client/protocol';
 import type { TurnSchedule } from '@lockd/raft/node';
-import type { Counter, MetricsRegistry } from '../../metrics/registry.ts';
+import { mayKnow } from '../../access/visible-status.ts';
+import type { Counter, CredentialFilter, MetricsRegistry } from '../../metrics/registry.ts';
 import type { Dispatcher } from '../../requests/dispatcher.ts';
 import type { KeyedRequests } from '../../requests/keyed-requests.ts';
 import { GATEWAY_LIMITS } from '../../requests/limits.ts';
@@ -10,6 +11,7 @@ import type { Responder } from '../../requests/responder.ts';
 import type { Authenticator, HttpArrival } from '../authentication.ts';
 import { BadInput, CALLS, type Call, fieldsOfBody, fieldsOfQuery } from './calls.ts';
 import { Exchange, type ExchangeEvents } from './exchange.ts';
+import type { Scraper } from './pages.ts';
 
 /** `Caller.client` of all HTTP requests. */
 const HTTP_CLIENT = 'http';
@@ -136,6 +138,16 @@ export class HttpApi {
     }
     const headers = { 'access-control-allow-headers': 'authorization, content-type', 'access-control-max-age': '600' };
     exchange.response.writeHead(204, headers).end();
+  }
+
+  /** `/metrics` is public, but the names of credentials are not. A scraper gets those that `status` would show it. */
+  credentialsFor({ arrival, authorization = '' }: Scraper): CredentialFilter {
+    const { authenticator } = this.#dependencies;
+    const credentials = bearerToken(authorization);
+    const caller =
+      arrival.refusal === undefined ? authenticator.authenticate(arrival, credentials, HTTP_CLIENT) : undefined;
+    if (caller === undefined && credentials !== '') authenticator.noteRefused(arrival);
+    return (credential) => caller !== undefined && mayKnow(caller.credential, credential);
   }
 
   /** Sets the caller. Returns false if it has refused the request. */

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { printable } from '@lockd/client/protocol';
 import { PAGE, PAGE_POLICY } from '../../page/page.ts';
+import type { HttpArrival } from '../authentication.ts';
 
 /** What the probes and `/metrics` show. */
 export interface HttpViews {
@@ -10,7 +11,13 @@ export interface HttpViews {
   whyOut(): string | undefined;
   /** Why this node does not serve requests, or undefined if it does. */
   whyNotReady(): string | undefined;
-  metrics(): string;
+  metrics(scraper?: Scraper): string;
+}
+
+/** The sender of a request for `/metrics`. */
+export interface Scraper {
+  readonly arrival: HttpArrival;
+  readonly authorization: string | undefined;
 }
 
 const HELP = `lockd: clients connect with WebSocket (subprotocol lockd.v1.json or lockd.v1.msgpack).
@@ -36,7 +43,13 @@ const HEADERS = {
 const PATHS: ReadonlySet<string> = new Set(['/', '/livez', '/readyz', '/metrics']);
 
 /** Serves every path outside the HTTP API. */
-export function handleHttp(views: HttpViews, request: IncomingMessage, response: ServerResponse): void {
+export function handleHttp(
+  views: HttpViews,
+  request: IncomingMessage,
+  response: ServerResponse,
+  arrival?: HttpArrival,
+): void {
+  const { authorization } = request.headers;
   const [path = ''] = (request.url ?? '').split('?', 1);
   if (PATHS.has(path) && refuseUnlessRead(request, response)) return;
   switch (path) {
@@ -49,7 +62,12 @@ export function handleHttp(views: HttpViews, request: IncomingMessage, response:
       health(response, views.whyNotLive() ?? views.whyOut() ?? views.whyNotReady());
       break;
     case '/metrics':
-      reply(response, 200, views.metrics(), 'text/plain; version=0.0.4; charset=utf-8');
+      reply(
+        response,
+        200,
+        views.metrics(arrival && { arrival, authorization }),
+        'text/plain; version=0.0.4; charset=utf-8',
+      );
       break;
     case '/':
       if (request.headers.accept?.includes('text/html') === true) replyWithPage(response, PAGE);

@@ -34,7 +34,7 @@ export function countDown(
     return;
   }
   latch.keys.add(key);
-  state.recordBytes += latchKeyBytes(key);
+  state.countRecords(latch.key, 0, latchKeyBytes(key));
   // Only this queue is due. Requests that wait for fewer keys have been answered, and those that wait for more are in other queues.
   // Requests from before level 3 are still in the queue of level 2.
   for (const level of state.level < 3 ? [2] : [2, 3]) {

@@ -18,6 +18,12 @@ function nameIn(key: string): string {
   return key.slice(start, start + Number.parseInt(key, 10));
 }
 
+/** Returns the name in the key of a completion or a latch. */
+export function recordName(key: string): string {
+  const prefix = latchKey('');
+  return key.startsWith(prefix) ? key.slice(prefix.length) : nameIn(key);
+}
+
 /** Returns the key of `once` in a key that `completionKey` has made. */
 export function onceKeyIn(key: string): string {
   return key.slice(key.indexOf(':') + 1 + Number.parseInt(key, 10));
@@ -32,7 +38,7 @@ export function complete(state: TableState, key: string, keepMs: number, keys?: 
   } else if (state.completions.size >= state.limits.maxCompletions) {
     return undefined;
   } else {
-    state.recordBytes += completionBytes({ key, keys });
+    state.countRecords(key, 1, completionBytes({ key, keys }));
   }
   const { index, minutes, freshStamp } = state;
   const completion: Completion = {
@@ -60,7 +66,7 @@ export function restMs(state: TableState, completion: Completion): number {
 }
 
 export function dropCompletion(state: TableState, completion: Completion): void {
-  state.recordBytes -= completionBytes(completion);
+  state.countRecords(completion.key, -1, -completionBytes(completion));
   remove(state, completion);
 }
 
@@ -72,8 +78,8 @@ function remove(state: TableState, completion: Completion): void {
   state.sink.deadlineEnded('once', 0, 0, completion.key);
 }
 
-function noteChange(state: TableState, { key, keys }: Completion): void {
-  state.changeListener?.changed(keys === undefined ? nameIn(key) : key.slice(latchKey('').length));
+function noteChange(state: TableState, { key }: Completion): void {
+  state.changeListener?.changed(recordName(key));
 }
 
 /** Adds a completion to the list of its name, as the newest. */

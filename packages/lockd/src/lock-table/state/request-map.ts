@@ -8,9 +8,12 @@ const PAGE_HANDLES = 768;
 /** Pages of every session that has none. Never changed. An empty Map takes 184 bytes, and there can be a million sessions. */
 const NO_PAGES: Map<number, HandleTable<LockRequest>> = new Map();
 
-/** The number of names that the sessions and keyed locks of one credential hold or wait for. */
+/** What the sessions, or the keyed locks, of one credential use. */
 export interface Usage {
+  /** Names that they hold or wait for. */
   names: number;
+  /** Records that their running and waiting jobs may add. */
+  records: number;
 }
 
 /**
@@ -27,6 +30,7 @@ export class RequestMap {
   #timedCount = 0;
   /** Names that the session holds or waits for, minus `#size`. */
   #moreNames = 0;
+  #reservedRecords = 0;
   #usage: Usage | undefined = undefined;
   #highestPage = 0;
   #arePagesOrdered = true;
@@ -48,10 +52,15 @@ export class RequestMap {
 
   /** Moves the names of this session to another credential's count, or to none. */
   chargeTo(usage: Usage | undefined): void {
-    const names = this.#size + this.#moreNames;
-    if (this.#usage !== undefined) this.#usage.names -= names;
-    if (usage !== undefined) usage.names += names;
+    this.#addToUsage(-1);
     this.#usage = usage;
+    this.#addToUsage(1);
+  }
+
+  #addToUsage(sign: 1 | -1): void {
+    if (this.#usage === undefined) return;
+    this.#usage.names += sign * (this.#size + this.#moreNames);
+    this.#usage.records += sign * this.#reservedRecords;
   }
 
   /** Counts names that the session holds without a request for each. A negative number removes them. */
@@ -90,7 +99,10 @@ export class RequestMap {
     if (this.#usage !== undefined) this.#usage.names += sign;
     if (request.extra === undefined) return;
     this.#footprint.bytes += sign * requestBytes(request);
-    this.#footprint.reservedRecords += sign * recordsOfRequest(request);
+    const records = sign * recordsOfRequest(request);
+    this.#footprint.reservedRecords += records;
+    this.#reservedRecords += records;
+    if (this.#usage !== undefined) this.#usage.records += records;
     if (isTimed(request)) this.#timedCount += sign;
     if (request.nameCount !== 1) this.countNames(sign * (request.nameCount - 1));
   }

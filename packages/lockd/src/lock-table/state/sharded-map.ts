@@ -60,11 +60,16 @@ export class ShardedMap<Key extends string | number, Value> {
   }
 
   #mapOf(key: Key): Map<Key, Value> {
-    if (this.#few !== undefined) return this.#few;
+    return this.#few ?? (this.#shards[this.shardOf(key)] as Map<Key, Value>);
+  }
+
+  /** Position in `maps()` of the Map for this key. */
+  shardOf(key: Key): number {
+    if (this.#few !== undefined) return 0;
     const hash = typeof key === 'number' ? key : hashOf(key);
     const share = (Math.imul(hash, SPREAD) >>> 8) / 2 ** 24;
     // The last shard gets twice as many keys as the first. Equal shards would all grow within a few entries.
-    return this.#shards[Math.floor((SHARDS * share * (4 - share)) / 3)] as Map<Key, Value>;
+    return Math.floor((SHARDS * share * (4 - share)) / 3);
   }
 }
 

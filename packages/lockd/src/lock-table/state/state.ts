@@ -9,6 +9,7 @@ import type { TableLimits } from './limits.ts';
 import { LockRequest, partsOf } from './lock-request.ts';
 import { NameMap } from './name-map.ts';
 import type { NameRecord, SharingState } from './name-record.ts';
+import type { RecordTally } from './record-tally.ts';
 import {
   completionRecord,
   endedKeyRecord,
@@ -140,8 +141,10 @@ export class TableState {
   readonly footprint: Footprint = { bytes: 0, answerBytes: 0, reservedRecords: 0 };
   /** Estimated heap bytes of completions and latches. */
   recordBytes = 0;
+  /** Undefined unless the node has an access file. */
+  recordTally: RecordTally | undefined = undefined;
   /** By the name of the credential. It derives from identities and requests, and never affects `apply`. */
-  readonly usages: Map<string, Usage> = new Map();
+  readonly usages: Map<string, { readonly sessions: Usage; readonly keyed: Usage }> = new Map();
   /** Grants made so far. Each grant is numbered with it. */
   grantCount = 0;
   /** Minutes that leaders have counted while there were completions. They give the next leader the minimum age of each completion. */
@@ -224,10 +227,18 @@ export class TableState {
   }
 
   /** Counts the names of a session or keyed lock for the credential in its identity. Call this whenever that is set. */
-  charge({ identity, requests }: Session): void {
+  charge({ id, identity, requests }: Session): void {
     const credential = valueIn(identity, 'credential');
-    if (credential !== undefined && !this.usages.has(credential)) this.usages.set(credential, { names: 0 });
-    requests.chargeTo(credential === undefined ? undefined : this.usages.get(credential));
+    if (credential !== undefined && !this.usages.has(credential))
+      this.usages.set(credential, { sessions: { names: 0, records: 0 }, keyed: { names: 0, records: 0 } });
+    const usage = credential === undefined ? undefined : this.usages.get(credential);
+    requests.chargeTo(usage?.[this.keyedLocks.has(id) ? 'keyed' : 'sessions']);
+  }
+
+  /** Call this when the record with this key is added, grows or is dropped. */
+  countRecords(key: string, records: number, bytes: number): void {
+    this.recordBytes += bytes;
+    this.recordTally?.change(key, records, bytes);
   }
 
   /** Deletes an ended session that has no requests. Call `touchSession` first. */

@@ -1,0 +1,66 @@
+import { completionBytes } from './footprint.ts';
+import type { ShardedMap } from './sharded-map.ts';
+
+type Shards = Pick<ShardedMap<string, Parameters<typeof completionBytes>[0]>, 'maps' | 'shardOf'>;
+
+/** Divides all names into groups, which are numbered from 0. */
+export interface NameGroups {
+  readonly count: number;
+  groupOf(name: string): number;
+}
+
+/**
+ * Counts the completions and latches of each group of names. It is local to a replica, and never affects `apply`. Existing records are counted one shard at a
+ * time. A change counts only if its shard has been visited, so the result is exact although the table changes in between.
+ */
+export class RecordTally {
+  readonly groups: NameGroups;
+  readonly #completions: Shards;
+  readonly #nameOf: (key: string) => string;
+  readonly #counts: Float64Array;
+  readonly #bytes: Float64Array;
+  /** Undefined once all shards are counted. */
+  #nextShard: number | undefined = 0;
+
+  /** `nameOf` returns the name in a record's key. */
+  constructor(groups: NameGroups, completions: Shards, nameOf: (key: string) => string) {
+    this.#nameOf = nameOf;
+    this.groups = groups;
+    this.#completions = completions;
+    this.#counts = new Float64Array(groups.count);
+    this.#bytes = new Float64Array(groups.count);
+  }
+
+  /** Until then, the numbers are too low. */
+  get isComplete(): boolean {
+    return this.#nextShard === undefined;
+  }
+
+  recordsOf(group: number): number {
+    return this.#counts[group] as number;
+  }
+
+  bytesOf(group: number): number {
+    return this.#bytes[group] as number;
+  }
+
+  /** Counts the records of the next shard: a few thousand at most. */
+  step(): void {
+    if (this.#nextShard === undefined) return;
+    const shards = this.#completions.maps();
+    for (const record of shards[this.#nextShard]?.values() ?? []) this.#add(record.key, 1, completionBytes(record));
+    this.#nextShard = this.#nextShard + 1 < shards.length ? this.#nextShard + 1 : undefined;
+  }
+
+  /** Notes a change of the record with this key. */
+  change(key: string, records: number, bytes: number): void {
+    if (this.#nextShard === undefined || this.#completions.shardOf(key) < this.#nextShard)
+      this.#add(key, records, bytes);
+  }
+
+  #add(key: string, records: number, bytes: number): void {
+    const group = this.groups.groupOf(this.#nameOf(key));
+    (this.#counts[group] as number) += records;
+    (this.#bytes[group] as number) += bytes;
+  }
+}

@@ -1,0 +1,37 @@
+import { type Condition, shortened } from '@lockd/client/protocol';
+import { isCount } from '../lock-table/commands/shape.ts';
+import { payloadContent } from './app-payload.ts';
+
+/** A node's health, as it sends it to its peers. */
+export interface HealthReport {
+  readonly conditions: readonly Condition[];
+  /** Requests that the node has refused since it started. */
+  readonly refusedCount: number;
+  /** Null if the node has no access file. */
+  readonly accessFileHash: string | null;
+}
+
+const MAX_CONDITIONS = 64;
+const MAX_MESSAGE_LENGTH = 2000;
+
+/** Conditions that affect everybody come first in a node's list, so they are never cut off. */
+export function encodeHealthReport(report: HealthReport): string {
+  const conditions = report.conditions.slice(0, MAX_CONDITIONS).map((each) => ({
+    ...each,
+    message: shortened(each.message, MAX_MESSAGE_LENGTH),
+  }));
+  return JSON.stringify({ ...report, conditions });
+}
+
+/** Returns undefined if the report is malformed. It is only displayed, so that is no reason to close the link. */
+export function decodeHealthReport(json: string): HealthReport | undefined {
+  const { conditions, refusedCount, accessFileHash } = (payloadContent(json) ?? {}) as Record<string, unknown>;
+  if (!Array.isArray(conditions) || !isCount(refusedCount)) return undefined;
+  if (accessFileHash !== null && typeof accessFileHash !== 'string') return undefined;
+  return { conditions: conditions.slice(0, MAX_CONDITIONS).filter(isCondition), refusedCount, accessFileHash };
+}
+
+function isCondition(value: unknown): value is Condition {
+  const { code, effect, message, credential = '' } = (value ?? {}) as Record<string, unknown>;
+  return [code, effect, message, credential].every((text) => typeof text === 'string');
+}

@@ -1,0 +1,90 @@
+import type { Condition } from '@lockd/client/protocol';
+import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
+import type { Clock } from '../support/clock.ts';
+import { condition } from '../support/conditions.ts';
+
+/** A refusal stays among the node's conditions for this long. */
+export const RECENT_MS = 60_000;
+
+/** Every cause for which a node refuses a valid request, and how its condition describes it. No text names a lock. */
+export const REFUSAL_CAUSES = {
+  // The node reports this one for as long as it lasts.
+  'disk-full': undefined,
+  'record-share': 'its records are above its share of the remaining room. Use a shorter `keep`',
+  quota: 'its quota is used up. Release locks, or raise "quota" in the access file',
+  forbidden: 'it lacks a right. The log of the node names the right and the lock',
+  overloaded: 'too many requests were in flight. Compare the DISK and RTT columns of lockd status',
+  'no-memory': 'they did not fit into the lock table. Release locks, or raise --max-old-space-size in NODE_OPTIONS',
+  'no-record-room': 'there was no room for their records. Use a shorter `keep` for jobs and latches',
+  'unacknowledged-answers':
+    'the lock table had no room for answers that a client has not acknowledged. Send fewer operations at a time',
+  'pending-requests':
+    'a session, a connection or the node was at its limit of pending requests. Send fewer requests at a time',
+  'table-limit':
+    'the lock table was at one of its limits, such as the waiters of one lock. The errors of the clients name the limit',
+} as const;
+
+export type RefusalCause = keyof typeof REFUSAL_CAUSES;
+
+const OF_CREDENTIAL: ReadonlySet<RefusalCause> = new Set(['record-share', 'quota', 'forbidden']);
+
+/** Why a request is refused. `message` is for its client. */
+export interface Refusal {
+  readonly cause: RefusalCause;
+  readonly message: string;
+}
+
+/** Counts the requests that this node refuses, and keeps their recent causes. */
+export class Refusals {
+  /** Since the node started. */
+  count = 0;
+  readonly #clock: Pick<Clock, 'nowMs'>;
+  readonly #overloaded: Counter;
+  readonly #forbidden: Counter;
+  /** When each cause last applied, by credential. The key is '' for a cause that can hit any client. */
+  readonly #lastMs = new Map<RefusalCause, Map<string, number>>();
+
+  constructor(clock: Pick<Clock, 'nowMs'>, metrics: MetricsRegistry) {
+    this.#clock = clock;
+    this.#overloaded = metrics.counter(
+      'lockd_refused_overloaded_total',
+      'Requests refused because of load, the memory limit or a quota.',
+    );
+    this.#forbidden = metrics.counter(
+      'lockd_refused_forbidden_total',
+      'Requests refused because their credential lacks a right.',
+    );
+  }
+
+  /** `credential` is the caller's, if it has one. */
+  note(cause: RefusalCause, credential = ''): void {
+    (cause === 'forbidden' ? this.#forbidden : this.#overloaded).add();
+    this.#remember(cause, OF_CREDENTIAL.has(cause) ? credential : '');
+  }
+
+  /** Notes that the lock table itself has refused a request of this node's client with LOCKD_LIMIT. */
+  noteTableLimit(): void {
+    this.#remember('table-limit', '');
+  }
+
+  #remember(cause: RefusalCause, credential: string): void {
+    this.count++;
+    const lastMs = this.#lastMs.get(cause) ?? new Map<string, number>();
+    this.#lastMs.set(cause, lastMs.set(credential, this.#clock.nowMs()));
+  }
+
+  conditions(): Condition[] {
+    const conditions: Condition[] = [];
+    for (const [cause, lastMs] of this.#lastMs) {
+      const text = REFUSAL_CAUSES[cause];
+      for (const [credential, atMs] of lastMs) {
+        if (text === undefined || this.#clock.nowMs() - atMs >= RECENT_MS) lastMs.delete(credential);
+        else {
+          const whose = credential === '' ? '' : ` of credential "${credential}"`;
+          conditions.push(condition(cause, `requests${whose} were refused in the last minute: ${text}`, credential));
+        }
+      }
+    }
+    return conditions;
+  }
+}
