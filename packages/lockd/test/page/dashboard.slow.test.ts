@@ -2,8 +2,9 @@
 import os from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type LockClient } from '@lockd/client';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { LockNode } from '../../src/node/lock-node.ts';
+import { Queries } from '../../src/requests/queries.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 import { LACKS_CHROMIUM, SCREENSHOTS, type Tab, useBrowser } from './browser.ts';
@@ -130,9 +131,9 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await page.getByText('No holds are recorded.').waitFor();
   });
 
-  test('searches by prefix, page by page', async () => {
+  test('searches by substring, page by page', async () => {
     const { page, screenshot, overflow } = await signIn('', 390);
-    await page.getByRole('searchbox').pressSequentially('order:199');
+    await page.getByRole('searchbox').pressSequentially('DER:199');
     await page.getByRole('link', { name: 'order:19900' }).waitFor();
     await page.getByRole('button', { name: 'Next' }).click();
     await page.getByRole('link', { name: 'order:19999' }).waitFor();
@@ -141,6 +142,34 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await page.getByRole('searchbox').fill('stock');
     await page.getByRole('link', { name: HOT }).waitFor();
     await screenshot('locks');
+  });
+
+  test('sorts all locks and sessions, also on a phone', async () => {
+    const { page, overflow } = await signIn('locks', 390);
+    const first = page.locator('tbody tr').first();
+    await page.getByRole('button', { name: 'Waiting' }).click();
+    await first.getByText(HOT).waitFor();
+    await page.getByRole('button', { name: 'Held for' }).click();
+    await first.getByText('order:10000').waitFor();
+    expect(await overflow()).toBe(0);
+    await page.getByRole('link', { name: 'Sessions' }).click();
+    await first.getByText('import.js').waitFor();
+    await page.getByRole('button', { name: 'Waiting' }).click();
+    await first.getByText('server.js').waitFor();
+  });
+
+  test('searches by prefix on a node that ignores a search, and shows a note', async () => {
+    // Like a node of version 0.3, which ignores the fields that it does not know.
+    // oxlint-disable-next-line typescript/unbound-method -- it is called with its instance
+    const list = Queries.prototype.list;
+    const old = vi.spyOn(Queries.prototype, 'list').mockImplementation(function (this: Queries, responder, message) {
+      list.call(this, responder, message.slice(0, 5) as unknown as typeof message);
+    });
+    onTestFinished(() => old.mockRestore());
+    const { page } = await signIn('locks/stock');
+    await page.getByText('it searches only by prefix').waitFor();
+    await page.getByRole('link', { name: HOT }).waitFor();
+    expect(await page.getByRole('button', { name: 'Waiting' }).count()).toBe(0);
   });
 
   test('lists the session with the most locks first', async () => {

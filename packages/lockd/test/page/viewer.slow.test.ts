@@ -29,7 +29,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard with a credential that may see on
     both.acquire('hidden/1', { wait: '1h' }).catch(() => {});
     await until('the waiter', () => node.status().waiting === 1);
 
-    const { page } = await browser.open(node);
+    const { page, screenshot, overflow } = await browser.open(node);
     await page.getByLabel('Auth token').fill(tokenOf('viewer'));
     await page.getByRole('button', { name: 'Sign in' }).click();
     const link = page.getByRole('link', { name: 'billing/1' }).first();
@@ -38,6 +38,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard with a credential that may see on
       expect(await page.getByRole('alert').count()).toBe(0);
     };
     await page.getByRole('heading', { name: 'Healthy' }).waitFor();
+    await page.getByText('The credential viewer sees only locks that start with billing/').waitFor();
     await page.getByRole('link', { name: 'Sessions' }).click();
     await page.getByText('1 open').waitFor();
     await expectNothingHidden();
@@ -52,6 +53,21 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard with a credential that may see on
     await page.getByRole('button', { name: 'Sort by grants' }).click();
     await link.waitFor();
     await expectNothingHidden();
+
+    await using viewer = await connect({ ...options, credentials: tokenOf('viewer') });
+    for (let count = 0; count < 3; count++) await viewer.acquire('billing/2').catch(() => {});
+    await other.acquire('billing/1', { steal: true });
+    await page.getByRole('heading', { name: 'Refusing requests' }).waitFor();
+    await expect.poll(() => page.locator('.bars strong').allTextContents(), { timeout: 20_000 }).toEqual(['3', '1']);
+    expect(await page.locator('.ticks').textContent()).toMatch(/(\d\d:\d\d:\d\d.*){4}/);
+    const [card, axis] = [
+      await page.locator('.card:has(.ticks)').boundingBox(),
+      await page.locator('.ticks').boundingBox(),
+    ];
+    expect(axis?.y).toBeLessThan((card?.y ?? 0) + (card?.height ?? 0));
+    await screenshot('viewer');
+    await page.setViewportSize({ width: 390, height: 600 });
+    expect(await overflow()).toBe(0);
 
     writeFileSync(accessFile, '{}');
     await page.getByText('was removed from the access file').waitFor();

@@ -3,12 +3,12 @@ import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { MAX_SPAN_MS } from './chart.tsx';
 import { connection, type RequestError } from './connection.ts';
-import { verdictOf } from './health.ts';
+import { type Sample, verdictOf } from './health.ts';
 import { LockView } from './lock-view.tsx';
 import { LocksView } from './locks-view.tsx';
 import { Login } from './login.tsx';
-import { Overview, type Sample } from './overview.tsx';
-import { clockText, Logo } from './parts.tsx';
+import { Overview } from './overview.tsx';
+import { Badge, clockText, Logo } from './parts.tsx';
 import { type Polled, ReportFreshness, usePoll } from './polling.ts';
 import { linkTo, type Route, useRoute } from './route.ts';
 import { SessionsView } from './sessions-view.tsx';
@@ -18,6 +18,8 @@ const TABS = [
   ['locks', 'Locks'],
   ['sessions', 'Sessions'],
 ] as const;
+
+const PREFIXES_SHOWN = 3;
 
 export function App(): JSX.Element {
   const [login, setLogin] = useState<{ readonly problem: RequestError | undefined }>();
@@ -68,6 +70,11 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
               {notice === undefined ? 'Live' : 'Not live'}
               {status && ` · ${printable(status.name, 'name')}`}
             </span>
+            {status?.credential !== undefined && (
+              <span class="row" title="The credential in use">
+                <Badge tone="info">{printable(status.credential.name, 'name')}</Badge>
+              </span>
+            )}
             {connection.hasCredentials && (
               <button type="button" onClick={onSignOut}>
                 Sign out
@@ -75,6 +82,9 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
             )}
           </div>
         </div>
+        {status?.credential !== undefined && status.credential.prefixes[0] !== '' && (
+          <p class="scope soft">{scopeText(status.credential)}</p>
+        )}
         {notice && (
           <p class="notice bad" role="alert">
             <strong>{notice.title}</strong> {notice.text}
@@ -84,13 +94,21 @@ function Dashboard({ onSignOut }: { readonly onSignOut: () => void }): JSX.Eleme
       <main>
         <ReportFreshness.Provider value={setView}>
           {route.view === 'overview' && status && <Overview status={status} samples={samples} />}
-          {route.view === 'locks' && <LocksView prefix={route.text} />}
+          {route.view === 'locks' && <LocksView text={route.text} />}
           {route.view === 'lock' && <LockView key={route.text} name={route.text} />}
           {route.view === 'sessions' && <SessionsView />}
         </ReportFreshness.Provider>
       </main>
     </div>
   );
+}
+
+/** A hidden lock must not look like one that is not in use. */
+function scopeText({ name, prefixes, prefixCount }: NonNullable<NodeStatus['credential']>): string {
+  const shown = prefixes.slice(0, PREFIXES_SHOWN).map((prefix) => printable(prefix, 'name'));
+  const more = prefixCount > shown.length ? ` and ${prefixCount - shown.length} more` : '';
+  const locks = prefixCount === 0 ? 'no locks' : `only locks that start with ${shown.join(', ')}${more}`;
+  return `The credential ${printable(name, 'name')} sees ${locks}`;
 }
 
 /** Polls the node's status, also in a hidden tab, which keeps the charts and the title current. */
@@ -127,12 +145,12 @@ function noticeOf(node: Polled<NodeStatus>, view: Polled<unknown>): { title: str
 
 function Search({ route }: { readonly route: Route }): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
-  const prefix = route.view === 'locks' ? route.text : '';
+  const searched = route.view === 'locks' ? route.text : '';
   useEffect(() => {
     // The route follows the field with a delay, so writing it back could drop characters.
     if (input.current !== null && (input.current !== document.activeElement || route.view !== 'locks'))
-      input.current.value = prefix;
-  }, [prefix, route.view]);
+      input.current.value = searched;
+  }, [searched, route.view]);
   const search = (text: string): void => {
     // One entry in the browser's history for the whole search.
     if (route.view === 'locks') location.replace(linkTo('locks', text));
@@ -143,8 +161,8 @@ function Search({ route }: { readonly route: Route }): JSX.Element {
       ref={input}
       class="search"
       type="search"
-      placeholder="Lock prefix"
-      aria-label="Search locks by prefix"
+      placeholder="Search locks"
+      aria-label="Search locks by name"
       autocapitalize="off"
       spellcheck={false}
       onInput={({ currentTarget }) => search(currentTarget.value)}

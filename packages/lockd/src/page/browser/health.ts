@@ -1,10 +1,38 @@
 import type { Member, NodeStatus } from '@lockd/client/protocol';
+import { conditionText, reportsIn, sharedConditions } from '../../support/conditions.ts';
 import { type DashboardStatus, isServing } from '../dashboard-status.ts';
 
 export interface Verdict {
   readonly tone: 'good' | 'warn' | 'bad';
   readonly headline: string;
   readonly sentences: readonly string[];
+}
+
+/** `status` is undefined if the node did not respond. */
+export interface Sample {
+  readonly atMs: number;
+  readonly status: NodeStatus | undefined;
+}
+
+/** Returns the requests that were refused, and the locks that were lost, before each sample. */
+export function troubleIn(samples: readonly Sample[]): { atMs: number; refused: number; lost: number }[] {
+  const refusedBy = new Map<string, number>();
+  let before: NodeStatus | undefined;
+  return samples.flatMap(({ atMs, status }) => {
+    if (status === undefined) return [];
+    let refused = 0;
+    for (const { name, refusedCount } of status.memberViews ?? []) {
+      if (refusedCount === undefined) continue;
+      // The count of a member that has restarted is lower.
+      refused += Math.max(0, refusedCount - (refusedBy.get(name) ?? refusedCount));
+      refusedBy.set(name, refusedCount);
+    }
+    // Behind a load balancer the node may change, and a node that starts counts the losses in its log again.
+    const isComparable = before?.name === status.name && before.pid === status.pid;
+    const lost = isComparable ? Math.max(0, (status.lostCount ?? 0) - (before?.lostCount ?? 0)) : 0;
+    if (status.isReady === true || isComparable) before = status;
+    return { atMs, refused, lost };
+  });
 }
 
 export function isReachable({ name: own, peers = [] }: NodeStatus, { name }: Member): boolean {
@@ -15,13 +43,25 @@ export function isReachable({ name: own, peers = [] }: NodeStatus, { name }: Mem
 export function verdictOf(status: DashboardStatus): Verdict {
   const { name, role, leader, members, others } = status;
   const nodes = [status, ...(others ?? [])];
-  const reasons = new Set(nodes.flatMap(({ reason }) => reason ?? []));
+  // What a node reports itself is newer than what it has sent to its peers.
+  const relayed = reportsIn(status).filter((report) => !nodes.some((node) => node.name === report.name));
+  const conditions = sharedConditions([...nodes, ...relayed]).filter(
+    ({ code }) => code !== 'no-leader' || leader !== null,
+  );
+  // Old nodes and embedded instances report problems that are in no condition.
+  const isListed = (text: string): boolean =>
+    conditions.some(({ message }) => message.includes(text.replace(/\.$/, '')));
+  const reasons = [...new Set(nodes.flatMap(({ reason }) => reason ?? []))].filter((reason) => !isListed(reason));
   const namesWith = (reason: string): string[] => nodes.flatMap((node) => (node.reason === reason ? node.name : []));
+  const warnings = new Set(nodes.flatMap((node) => node.warnings ?? []).filter((text) => !isListed(text)));
   const notes = [
-    ...[...reasons].map((reason) => `${namesWith(reason).join(', ')}: ${reason}.`),
-    ...new Set(nodes.flatMap(({ warnings = [] }) => warnings.map((text) => `Warning: ${text}.`))),
+    ...reasons.map((reason) => `${namesWith(reason).join(', ')}: ${reason}.`),
+    ...conditions
+      .filter(({ message }) => !reasons.some((reason) => reason.includes(message)))
+      .map((each) => `${conditionText(each)}.`),
+    ...[...warnings].map((text) => `Warning: ${text}.`),
   ];
-  if (status.accessFile?.isStale === true)
+  if (status.conditions === undefined && status.accessFile?.isStale === true)
     notes.push(
       `Warning: the access file on ${name} is invalid, and its last valid version is in force: see the node's log.`,
     );
@@ -41,20 +81,32 @@ export function verdictOf(status: DashboardStatus): Verdict {
     return { tone: 'bad', headline: 'No leader', sentences: [cause, ...notes] };
   }
   const missing = members.filter((member) => !isReachable(status, member)).map((member) => member.name);
-  const spare = reached - quorum;
+  const withEffect = (effect: string): string[] =>
+    conditions.flatMap((each) => (each.effect === effect ? each.nodes : []));
+  const isOut = (member: Member): boolean =>
+    conditions.some(
+      ({ code, effect, nodes: names }) =>
+        effect === 'refuses-locks' && code !== 'table-full' && names.includes(member.name),
+    );
+  const working = voters.filter((member) => isReachable(status, member) && !isOut(member)).length;
+  const spare = working - quorum;
   const tolerance =
     voters.length === 1
       ? 'It is the only voter, so the cluster stops if it fails.'
       : spare > 0
-        ? `The cluster tolerates the failure of ${spare} of its ${reached} ${missing.length > 0 ? 'reachable ' : ''}voters.`
-        : `Any ${reached < voters.length ? 'further ' : ''}failure of a voter may stop the cluster.`;
+        ? `The cluster tolerates the failure of ${spare} of its ${working} ${working < reached ? 'working ' : missing.length > 0 ? 'reachable ' : ''}voters.`
+        : `Any ${working < voters.length ? 'further ' : ''}failure of a voter may stop the cluster.`;
   const state = [
     ...(missing.length === 0 ? [] : [`${name} cannot reach ${missing.join(', ')}.`]),
     `${leader} is the leader.`,
     tolerance,
   ].join(' ');
   const sentences = [state, ...notes];
-  if (missing.length > 0) return { tone: 'warn', headline: 'Degraded', sentences };
+  if (withEffect('refuses-locks').includes(leader)) return { tone: 'bad', headline: 'Refusing locks', sentences };
+  if (withEffect('refuses-jobs').length > 0) return { tone: 'warn', headline: 'Refusing jobs', sentences };
+  if (missing.length > 0 || withEffect('refuses-locks').length > 0)
+    return { tone: 'warn', headline: 'Degraded', sentences };
+  if (withEffect('refuses-requests').length > 0) return { tone: 'warn', headline: 'Refusing requests', sentences };
   if (notes.length > 0) return { tone: 'warn', headline: 'Needs attention', sentences };
   return { tone: 'good', headline: 'Healthy', sentences };
 }

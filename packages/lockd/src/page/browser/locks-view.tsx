@@ -1,4 +1,4 @@
-import { canonicalName, type NameInfo } from '@lockd/client/protocol';
+import { canonicalName, type LockOrder, type LockSearchResult, type NameInfo } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { reservedText } from '../../support/lock-text.ts';
@@ -8,9 +8,10 @@ import { useViewData } from './polling.ts';
 
 const PAGE_ROWS = 50;
 
-const COLUMNS: readonly Column<NameInfo>[] = [
+const COLUMNS: readonly Column<NameInfo, LockOrder>[] = [
   {
     title: 'Lock',
+    order: 'name',
     cell: (info) => (
       <div class="row">
         <LockLink name={info.name} />
@@ -19,8 +20,13 @@ const COLUMNS: readonly Column<NameInfo>[] = [
     ),
   },
   { title: 'Holder', cell: holderOf },
-  { title: 'Held for', kind: 'number', cell: ({ holders: [holder] }) => ageText(holder?.since) || undefined },
-  { title: 'Waiting', kind: 'number', cell: ({ waiterCount }) => countText(waiterCount) },
+  {
+    title: 'Held for',
+    order: 'age',
+    kind: 'number',
+    cell: ({ holders: [holder] }) => ageText(holder?.since) || undefined,
+  },
+  { title: 'Waiting', order: 'waiting', kind: 'number', cell: ({ waiterCount }) => countText(waiterCount) },
 ];
 
 export function KindBadge({ info: { limit, holders } }: { readonly info: NameInfo }): JSX.Element | null {
@@ -37,68 +43,95 @@ function holderOf({ holders: [holder], holderCount, reservations: [reservation] 
   );
 }
 
-/** The locks in use whose names start with `prefix`, page by page. */
-export function LocksView({ prefix }: { readonly prefix: string }): JSX.Element {
-  const [paging, setPaging] = useState({ prefix, cursors: [] as readonly string[] });
+interface Page extends LockSearchResult {
+  /** Set if the node is older than 0.4.0. The locks then start with the text, and are sorted by name. */
+  readonly isByPrefix?: true;
+}
+
+async function loadPage(text: string, order: LockOrder, after: string | undefined): Promise<Page> {
+  const [contains, cursor] = [canonicalName(text), after === undefined ? null : canonicalName(after)];
+  // One more row shows whether there is another page.
+  const limit = PAGE_ROWS + 1;
+  const found = await connection.request<LockSearchResult | NameInfo[]>((id) => [
+    'list',
+    id,
+    '',
+    limit,
+    cursor,
+    { contains, order },
+  ]);
+  if (!Array.isArray(found)) return found;
+  const locks =
+    text === '' ? found : await connection.request<NameInfo[]>((id) => ['list', id, contains, limit, cursor]);
+  return { locks, isByPrefix: true };
+}
+
+/** The locks in use whose names contain `text`. Sorted by name they have pages, and otherwise the first ones are shown. */
+export function LocksView({ text }: { readonly text: string }): JSX.Element {
+  const [order, select] = useState<LockOrder>('name');
+  const query = JSON.stringify([text, order]);
+  const [paging, setPaging] = useState({ query, cursors: [] as readonly string[] });
   /** The last name of each earlier page. */
-  const cursors = paging.prefix === prefix ? paging.cursors : [];
+  const cursors = paging.query === query ? paging.cursors : [];
   const after = cursors.at(-1);
-  const polled = useViewData(JSON.stringify([prefix, after]), () =>
-    // One more row shows whether there is another page.
-    connection.request<readonly NameInfo[]>((id) => [
-      'list',
-      id,
-      canonicalName(prefix),
-      PAGE_ROWS + 1,
-      after === undefined ? null : canonicalName(after),
-    ]),
-  );
-  const rows = polled.data?.slice(0, PAGE_ROWS);
-  const last = (polled.data?.length ?? 0) > PAGE_ROWS ? rows?.at(-1)?.name : undefined;
+  const polled = useViewData(JSON.stringify([query, after]), () => loadPage(text, order, after));
+  const { locks, isByPrefix = false } = polled.data ?? {};
+  const rows = locks?.slice(0, PAGE_ROWS);
+  const hasMore = (locks?.length ?? 0) > PAGE_ROWS;
+  const last = hasMore && (order === 'name' || isByPrefix) ? rows?.at(-1)?.name : undefined;
   const pager = (cursors.length > 0 || last !== undefined) && (
     <div class="row">
       <small>page {cursors.length + 1}</small>
       <button
         type="button"
         disabled={after === undefined}
-        onClick={() => setPaging({ prefix, cursors: cursors.slice(0, -1) })}
+        onClick={() => setPaging({ query, cursors: cursors.slice(0, -1) })}
       >
         Previous
       </button>
       <button
         type="button"
         disabled={last === undefined || last === after}
-        onClick={() => setPaging({ prefix, cursors: [...cursors, last as string] })}
+        onClick={() => setPaging({ query, cursors: [...cursors, last as string] })}
       >
         Next
       </button>
     </div>
   );
-  const isListed = prefix === '' || rows === undefined || after !== undefined || rows[0]?.name === prefix;
+  const isListed = text === '' || rows === undefined || after !== undefined || rows.some(({ name }) => name === text);
   return (
     <Card
       title={
-        prefix === '' ? (
+        text === '' ? (
           'Locks in use'
         ) : (
           <>
-            Locks that start with <Name name={prefix} />
+            Locks that {isByPrefix ? 'start with' : 'contain'} <Name name={text} />
           </>
         )
       }
-      aside={pager}
+      aside={pager || (hasMore && <small>first {PAGE_ROWS}</small>)}
       footer={
         !isListed && (
           <span>
-            A lock or a schedule that is not in use may have a history: open <LockLink name={prefix} />
+            A lock or a schedule that is not in use may have a history: open <LockLink name={text} />
           </span>
         )
       }
     >
+      {isByPrefix && (
+        <p class="remark soft">This node is older than 0.4.0: it searches only by prefix, and sorts only by name.</p>
+      )}
       {rows === undefined ? (
         <Missing polled={polled} />
       ) : (
-        <Table rows={rows} columns={COLUMNS} keyOf={({ name }) => name} empty="No such lock is held or awaited." />
+        <Table
+          rows={rows}
+          columns={COLUMNS}
+          sorting={isByPrefix ? undefined : { order, select }}
+          keyOf={({ name }) => name}
+          empty="No such lock is held or awaited."
+        />
       )}
     </Card>
   );

@@ -1,4 +1,5 @@
 import {
+  type CredentialUsage,
   type HolderInfo,
   type Member,
   type NodeStatus,
@@ -14,19 +15,14 @@ import { ownerParts } from '../../support/owner-text.ts';
 import { type DashboardStatus, type NodeSummary } from '../dashboard-status.ts';
 import { Chart, type Point } from './chart.tsx';
 import { connection, IS_FROM_COMMAND } from './connection.ts';
-import { isReachable, type Verdict, verdictOf } from './health.ts';
+import { isReachable, type Sample, type Verdict, verdictOf } from './health.ts';
 import { ageText, Badge, Card, type Column, countText, LockLink, Missing, Name, Table } from './parts.tsx';
 import { useViewData } from './polling.ts';
+import { RefusalsChart } from './refusals-chart.tsx';
 import { linkTo } from './route.ts';
 
 const TOP_ROWS = 10;
 const ICONS = { good: 'M4 13l5 5L20 7', warn: 'M12 4v10m0 6v.01', bad: 'M6 6l12 12M18 6L6 18' } as const;
-
-/** `status` is undefined if the node did not respond. */
-export interface Sample {
-  readonly atMs: number;
-  readonly status: NodeStatus | undefined;
-}
 
 interface OverviewProps {
   readonly status: DashboardStatus;
@@ -45,8 +41,31 @@ export function Overview({ status, samples }: OverviewProps): JSX.Element {
         <Chart title="Commands/s" points={commandRates(samples)} format={countText} />
         <Chart title="Disk write" points={points(({ syncMs }) => syncMs)} format={latencyText} />
       </div>
+      <RefusalsChart samples={samples} />
       <Contention />
+      {status.usage !== undefined && <Usage usage={status.usage} />}
     </>
+  );
+}
+
+const USAGE_COLUMNS: readonly Column<CredentialUsage>[] = [
+  { title: 'Credential', cell: ({ credential }) => (credential === null ? 'Other names' : <Name name={credential} />) },
+  { title: 'Quota', kind: 'number', cell: ({ quota }) => (quota === null ? 'none' : countText(quota)) },
+  { title: 'In sessions', kind: 'number', cell: ({ sessionLocks }) => countText(sessionLocks) },
+  { title: 'Keyed', kind: 'number', cell: ({ keyedLocks }) => countText(keyedLocks) },
+  { title: 'Records', kind: 'number', cell: ({ records }) => (records === null ? 'counting' : countText(records)) },
+];
+
+function Usage({ usage }: { readonly usage: readonly CredentialUsage[] }): JSX.Element {
+  return (
+    <Card title="Usage by credential">
+      <Table
+        rows={usage}
+        columns={USAGE_COLUMNS}
+        keyOf={({ credential }) => credential ?? ''}
+        empty="The access file is empty."
+      />
+    </Card>
   );
 }
 
@@ -122,7 +141,8 @@ function MemberItem({ status, member, own }: MemberProps): JSX.Element {
   ];
   if (!isConnected && own === undefined)
     return <NodeItem name={name} role="unreachable" tone="bad" details={details} />;
-  const isWell = isConnected && (own?.reason ?? null) === null;
+  const isWell =
+    isConnected && (own?.reason ?? null) === null && (own?.conditions ?? view?.conditions ?? []).length === 0;
   return <NodeItem name={name} role={own?.role ?? assumed} tone={isWell ? 'good' : 'warn'} details={details} />;
 }
 

@@ -106,32 +106,55 @@ export function Missing({ polled: { error } }: { readonly polled: Polled<unknown
   return <p class="empty">{error === undefined ? 'Loading…' : `Not available: ${error.message}.`}</p>;
 }
 
-export interface Column<Row> {
+export interface Column<Row, Order = never> {
   readonly title: string;
   /** Narrow columns. The others share the rest of the width. */
   readonly kind?: 'number' | 'short';
   readonly cell: (row: Row) => ComponentChildren;
+  /** Makes the title a button that selects this order. Names ascend, and numbers descend. */
+  readonly order?: Order;
 }
 
-interface TableProps<Row> {
+interface TableProps<Row, Order> {
   readonly rows: readonly Row[];
-  readonly columns: readonly Column<Row>[];
+  readonly columns: readonly Column<Row, Order>[];
+  readonly sorting?: { readonly order: Order; readonly select: (order: Order) => void } | undefined;
   readonly keyOf: (row: Row) => string | number;
   /** Shown instead of a table without rows. */
   readonly empty: ComponentChildren;
 }
 
-export function Table<Row>({ rows, columns, keyOf, empty }: TableProps<Row>): JSX.Element {
+export function Table<Row, Order = never>({
+  rows,
+  columns,
+  keyOf,
+  empty,
+  sorting,
+}: TableProps<Row, Order>): JSX.Element {
   if (rows.length === 0) return <p class="empty">{empty}</p>;
   return (
     <table>
-      <thead>
+      <thead class={sorting && 'sorting'}>
         <tr>
-          {columns.map(({ title, kind }) => (
-            <th key={title} class={kind} scope="col">
-              {title}
-            </th>
-          ))}
+          {columns.map(({ title, kind, order }) => {
+            const direction = kind === 'number' ? 'descending' : 'ascending';
+            return sorting === undefined || order === undefined ? (
+              <th key={title} class={kind} scope="col">
+                {title}
+              </th>
+            ) : (
+              <th
+                key={title}
+                class={`${kind ?? ''} sortable`}
+                scope="col"
+                aria-sort={order === sorting.order ? direction : 'none'}
+              >
+                <button type="button" onClick={() => sorting.select(order)}>
+                  {title}
+                </button>
+              </th>
+            );
+          })}
         </tr>
       </thead>
       <tbody>

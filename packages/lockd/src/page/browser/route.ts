@@ -6,7 +6,7 @@ const VIEWS = ['overview', 'locks', 'lock', 'sessions'] as const;
 
 export interface Route {
   readonly view: (typeof VIEWS)[number];
-  /** The prefix of `locks`, or the name of `lock`. */
+  /** The search text of `locks`, or the name of `lock`. */
   readonly text: string;
 }
 

@@ -1,5 +1,6 @@
-import type { SessionInfo, SessionList } from '@lockd/client/protocol';
+import type { SessionInfo, SessionList, SessionOrder } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
 import { connection } from './connection.ts';
 import { ageText, Badge, Card, type Column, countText, LockLink, Missing, Table, Who } from './parts.tsx';
 import { useViewData } from './polling.ts';
@@ -7,7 +8,7 @@ import { useViewData } from './polling.ts';
 const SESSIONS_SHOWN = 100;
 const LOCKS_SHOWN = 3;
 
-const COLUMNS: readonly Column<SessionInfo>[] = [
+const COLUMNS: readonly Column<SessionInfo, SessionOrder>[] = [
   {
     title: 'Client',
     cell: (session) => (
@@ -28,19 +29,26 @@ const COLUMNS: readonly Column<SessionInfo>[] = [
         </div>
       ),
   },
-  { title: 'Held', kind: 'number', cell: ({ held }) => countText(held) },
-  { title: 'Waiting', kind: 'number', cell: ({ waiting }) => countText(waiting) },
-  { title: 'Age', kind: 'number', cell: ({ since }) => ageText(since) || undefined },
+  { title: 'Held', order: 'held', kind: 'number', cell: ({ held }) => countText(held) },
+  { title: 'Waiting', order: 'waiting', kind: 'number', cell: ({ waiting }) => countText(waiting) },
+  { title: 'Age', order: 'age', kind: 'number', cell: ({ since }) => ageText(since) || undefined },
 ];
 
 export function SessionsView(): JSX.Element {
-  const polled = useViewData('', () => connection.request<SessionList>((id) => ['sessions', id, SESSIONS_SHOWN]));
-  const { sessions, total = 0 } = polled.data ?? {};
-  const count = sessions && `${sessions.length < total ? `first ${sessions.length} of ` : ''}${countText(total)}`;
+  const [order, select] = useState<SessionOrder>('held');
+  const polled = useViewData(order, () =>
+    connection.request<SessionList>((id) => ['sessions', id, SESSIONS_SHOWN, order]),
+  );
+  const { total = 0, order: applied } = polled.data ?? {};
+  // A node before 0.4.0 always returns the sessions with the most locks.
+  const rankOf = (each: SessionInfo): number => (order === 'age' ? each.session : -each[order]);
+  const sessions = polled.data?.sessions.toSorted((a, b) => rankOf(a) - rankOf(b));
+  const first = applied === undefined ? `the ${sessions?.length} with the most locks` : `first ${sessions?.length}`;
+  const count = sessions && `${sessions.length < total ? `${first} of ` : ''}${countText(total)}`;
   return (
     <Card
       title="Sessions"
-      aside={count && <small>{count} open, sorted by locks held</small>}
+      aside={count && <small>{count} open</small>}
       footer={
         total > 0 && (
           <small>
@@ -52,7 +60,13 @@ export function SessionsView(): JSX.Element {
       {sessions === undefined ? (
         <Missing polled={polled} />
       ) : (
-        <Table rows={sessions} columns={COLUMNS} keyOf={({ session }) => session} empty="No client is connected." />
+        <Table
+          rows={sessions}
+          columns={COLUMNS}
+          sorting={{ order, select }}
+          keyOf={({ session }) => session}
+          empty="No client is connected."
+        />
       )}
     </Card>
   );
