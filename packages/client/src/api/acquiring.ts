@@ -1,6 +1,6 @@
 import type { ClientCore } from '../core/client-core.ts';
 import { rejection, settledAs } from '../errors/deferred.ts';
-import { invalid, type LockdError } from '../errors/errors.ts';
+import { closedError, invalid, type LockdError } from '../errors/errors.ts';
 import { type AcquireOptions, LIMITS } from '../protocol/index.ts';
 import type { Answers } from '../requests/answers.ts';
 import type { Hold } from '../requests/hold.ts';
@@ -25,6 +25,13 @@ import type { PermitOptions } from './semaphore.ts';
 import type { Shutdown } from './shutdown.ts';
 
 type Extra = Pick<AcquireOptions, 'permits' | 'onceKey' | 'skipIfRunning' | 'count' | 'latch'>;
+
+interface Hooks {
+  /** Called when the request has been queued. */
+  readonly onWaiting?: () => void;
+  /** Replaces the `signal` option. */
+  readonly signal?: AbortSignal | undefined;
+}
 
 /** What a request declares about the locks that its caller holds. */
 interface CallerContext {
@@ -103,10 +110,10 @@ export class Acquiring {
     name: string,
     options: AcquireLockOptions | undefined,
     extra: Extra | undefined,
-    onWaiting?: () => void,
+    hooks?: Hooks,
   ): Promise<Answer | undefined> {
     try {
-      return this.#submit(answers, name, this.#names.wire(name), options, extra, onWaiting);
+      return this.#submit(answers, name, this.#names.wire(name), options, extra, hooks);
     } catch (error) {
       return rejection(error);
     }
@@ -118,7 +125,7 @@ export class Acquiring {
     wireNames: string | readonly string[],
     options: AcquireLockOptions | undefined,
     extra: Extra | undefined,
-    onWaiting?: () => void,
+    hooks?: Hooks,
   ): Promise<Answer | undefined> {
     // A re-entry continues the work under a held lock.
     if (!(options?.reentrant instanceof HeldLock && options.reentrant.held)) this.#shutdown.refuseFromOutside();
@@ -154,12 +161,16 @@ export class Acquiring {
         '`steal` with a duration waits for the holders: remove `wait: 0`, or use `steal: true` to steal immediately',
       );
     const isEndless = given.wait === Number.POSITIVE_INFINITY;
+    const onWaiting = hooks?.onWaiting;
+    const signal = hooks?.signal ?? checkSignal(given.signal);
     const timeout =
       given.timeout === undefined
         ? undefined
         : new ResponseTimeout(this.#core.timers, checkDuration(given.timeout, '`timeout`', 1), onWaiting);
     let asked = given;
     const ask = (failure?: LockdError): Promise<Answer | undefined> => {
+      // `close()` could not cancel a call that was between two requests.
+      if (failure !== undefined && !isInside && this.#shutdown.hasBegun) throw closedError('not-applied');
       // A request steals only once. Two clients that steal again after each loss would livelock.
       if (failure?.code === 'LOCKD_LOST') asked = { ...given, steal: false };
       // Rebuilt for each attempt, because it refers to the caller's locks in the current session.
@@ -178,7 +189,7 @@ export class Acquiring {
         answerMs: timeout?.restMs,
         leaseMs: checkLease(given.lease),
         options: wireOptions(asked, extra === undefined && wire === undefined ? undefined : { ...extra, ...wire }),
-        signal: checkSignal(given.signal),
+        signal,
         isInside,
         ownHold,
         onWaiting: timeout?.onWaiting ?? onWaiting,
@@ -188,7 +199,7 @@ export class Acquiring {
     // A try holds nothing once its session is lost, so it can use the rest of its timeout in the next one. A steal may
     // have had an effect, and a re-entry has lost its lock.
     const isRepeatable = waitMs === 0 && timeout !== undefined && given.steal !== true && !given.reentrant;
-    return isEndless || isRepeatable ? settledAs(askUntilAnswered(given.signal, ask, !isEndless), [given]) : ask();
+    return isEndless || isRepeatable ? settledAs(askUntilAnswered(signal, ask, !isEndless), [given]) : ask();
   }
 
   /**

@@ -1,3 +1,4 @@
+import { offAbort, onAbort } from '../errors/abort-relay.ts';
 import { Deferred } from '../errors/deferred.ts';
 import { closedError, type LockLost } from '../errors/errors.ts';
 import type { Hold } from '../requests/hold.ts';
@@ -25,6 +26,14 @@ class JobGroup {
   readonly terms = new Set<Hold>();
   /** Set until the signals of `terms` abort. */
   delay: Deferred<void> | undefined;
+  /** Each cancels the request of a job that waits for its lock. */
+  readonly waiting = new Set<AbortController>();
+
+  /** Called when `close()` aborts a term's signal that has been read. Jobs that have not started are refused. */
+  refuseWaiting(): void {
+    this.delay?.resolve();
+    for (const request of this.waiting) request.abort(closedError('not-applied'));
+  }
 }
 
 // These are shared by all clients, because a job may use locks of several clients.
@@ -57,14 +66,19 @@ export class Jobs {
     return this.#holding.enclosing().filter(HeldLock.hasBody);
   }
 
-  /** Calls `acquire` for the lock of a job. In a draining term, rejects with LOCKD_CLOSED once `term.signal` aborts. */
+  /**
+   * Calls `acquire` for the lock of a job, with the signal that ends its wait. In a draining term, rejects with
+   * LOCKD_CLOSED once `term.signal` aborts.
+   */
   async admit<Other>(
     enclosing: readonly HeldLock[],
-    acquire: () => Promise<HeldLock | Other>,
+    signal: AbortSignal | undefined,
+    acquire: (signal: AbortSignal | undefined) => Promise<HeldLock | Other>,
   ): Promise<HeldLock | Other> {
     let group = this.#refusingGroup(enclosing);
     if (group === undefined) {
-      const lock = await acquire();
+      const groups = this.#groupsOf(enclosing);
+      const lock = await (groups.length === 0 ? acquire(signal) : waitIn(groups, signal, acquire));
       group = this.#refusingGroup(enclosing);
       if (group === undefined || !(lock instanceof HeldLock)) return lock;
       await HeldLock.dispose(lock);
@@ -162,7 +176,10 @@ export class Jobs {
       if (isDrained && hold.isSignalGiven) {
         group.terms.add(hold);
         this.#drainingGroups.add(group);
-      } else this.#stop(hold);
+      } else {
+        if (hold.isSignalGiven) group.refuseWaiting();
+        this.#stop(hold);
+      }
     }
     for (const group of this.#drainingGroups) {
       group.earlyJobs = new Set(group.jobs);
@@ -173,13 +190,13 @@ export class Jobs {
 
   /** Called at the end of the drain, when all signals abort. */
   endDrain(): void {
-    for (const group of this.#drainingGroups) group.delay?.resolve();
+    for (const group of this.#drainingGroups) group.refuseWaiting();
     this.#drainingGroups.clear();
   }
 
   #stopIfIdle(group: JobGroup): void {
     if (group.delay === undefined || group.jobs.size > 0) return;
-    group.delay.resolve();
+    group.refuseWaiting();
     group.delay = undefined;
     for (const hold of group.terms) this.#stop(hold);
   }
@@ -187,6 +204,25 @@ export class Jobs {
   #stop(hold: Hold): void {
     hold.askToStop();
     this.aborted(hold);
+  }
+}
+
+/** Calls `acquire` with a signal that aborts with the caller's, or when one of `groups` refuses its waiting jobs. */
+async function waitIn<Result>(
+  groups: readonly JobGroup[],
+  signal: AbortSignal | undefined,
+  acquire: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result> {
+  const request = new AbortController();
+  const relay = { onAbort: () => request.abort(signal?.reason) };
+  if (signal?.aborted === true) relay.onAbort();
+  else if (signal !== undefined) onAbort(signal, relay);
+  for (const group of groups) group.waiting.add(request);
+  try {
+    return await acquire(request.signal);
+  } finally {
+    offAbort(signal, relay);
+    for (const group of groups) group.waiting.delete(request);
   }
 }
 

@@ -129,7 +129,7 @@ export class LockClient implements AsyncDisposable {
     this.locks = new WebLocks({
       timers: core.timers,
       acquire: (name, options, onWaiting) =>
-        this.#acquiring.acquire(LOCK, name, options, undefined, onWaiting) as Promise<HeldLock>,
+        this.#acquiring.acquire(LOCK, name, options, undefined, { onWaiting }) as Promise<HeldLock>,
       tryAcquire: (name, options) => this.tryAcquire(name, options),
       list: (prefix, options) => this.list(prefix, options),
       inspect: (name) => this.inspect(name),
@@ -400,7 +400,9 @@ export class LockClient implements AsyncDisposable {
     const { jobs } = this.#sections;
     const enclosing = jobs.enclosing();
     const extra = { onceKey: key, ...(skipIfRunning && { skipIfRunning }) };
-    const lock = await jobs.admit(enclosing, () => this.#acquiring.acquire(JOB, name, options, extra));
+    const lock = await jobs.admit(enclosing, checkSignal(options.signal), (signal) =>
+      this.#acquiring.acquire(JOB, name, options, extra, { signal }),
+    );
     if (lock === undefined) return { ran: false };
     if (lock === 'skipped') return { ran: false, skipped: true };
     // Once the completion is recorded, the job counts as done, even if the lock is lost right afterwards.

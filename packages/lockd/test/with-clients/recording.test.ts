@@ -248,6 +248,34 @@ describe.each([
       expect(started).toEqual(['a']);
     });
 
+    test.each([
+      ['a drain', drain, 'recorded', 2000],
+      ['no drain', close, 'client-closed', 1000],
+    ])('cancels a job that waits for its lock when the signal aborts, with %s', async (_how, event, outcome, ms) => {
+      await other.acquire('taken');
+      const startMs = cluster.date.getTime();
+      const program = lead(({ signal }) => Promise.all([job(() => work(signal)), job(() => work(), 'taken')]));
+      expect(await run(program, event)).toEqual({ job: outcome, taken: 'LOCKD_CLOSED' });
+      expect(cluster.date.getTime() - startMs).toBeLessThanOrEqual(ms);
+      expect(await other.inspect('x')).toMatchObject({ holderCount: 0 });
+    });
+
+    test('cancels a waiting job of another client, and one whose own signal aborts', async () => {
+      await other.acquire('taken');
+      const controller = new AbortController();
+      const wait = (each: LockClient, signal?: AbortSignal): Promise<unknown> =>
+        each[call]('taken', { key: 'k', signal }, ignore).catch((error: { code?: string }) => error.code ?? error);
+      let results: unknown;
+      const program = lead(async ({ signal }) => {
+        const waits = [wait(client, controller.signal), wait(trackHolding ? other : client), work(signal)];
+        await cluster.sleep(100);
+        controller.abort('enough');
+        results = await Promise.all(waits);
+      });
+      await run(program, drain);
+      expect(results).toEqual(['enough', 'LOCKD_CLOSED', undefined]);
+    });
+
     test('ends overlapping loops of jobs, and records every job that has started', async () => {
       let count = 0;
       const loop = async (signal: AbortSignal, afterMs: number): Promise<void> => {
