@@ -1,5 +1,6 @@
 import type { LockClient, LockdError } from '@lockd/client';
 import { expect, test } from 'vitest';
+import { PendingWrites } from '../src/calls/pending-writes.ts';
 import { redisForLocks } from '../src/redis/index.ts';
 import { connected, outcome, soon } from './support/setup.ts';
 
@@ -58,4 +59,65 @@ test('a downgrade that is held for a background release is not sent if the lock 
   await world.advance(100);
   expect(results.value).toMatchObject([{ reason: { code: 'LOCKD_CONFLICT' } }, { status: 'fulfilled' }]);
   expect(cluster.sent('downgrade')).toEqual([]);
+});
+
+test('calls on one name keep their order while background releases are acknowledged one by one', async () => {
+  const { world, cluster, client } = await connected({ awaitRelease: false });
+  const semaphore = client.semaphore('a', { limit: 2 });
+  let releaseCount = 0;
+  cluster.intercept = (connection, message) => {
+    if (message[0] !== 'release' || ++releaseCount !== 2) return false;
+    cluster.refuse(connection, message, 'LOCKD_NO_QUORUM', true);
+    return true;
+  };
+  const bodies = Promise.all([semaphore.withPermit(() => {}), client.withLock('b', () => {})]);
+  outcome(bodies.then(() => semaphore.setLimit(3)));
+  await world.settle();
+  outcome(semaphore.setLimit(5));
+  await world.advance(1000);
+  expect(cluster.sent('set-limit').map((message) => message.at(-1))).toEqual([3, 5]);
+});
+
+test('a barrier wakes only its own waiters, once all earlier writes have settled', () => {
+  const woken = new Set<string>();
+  const writes = new PendingWrites(woken);
+  const [a, b, c] = ['a', 'b', 'c'].map((name) => writes.add(name)) as [number, number, number];
+  for (const name of ['a', 'b', 'c']) writes.barrier(name)?.waiters.add(name);
+  const wokenBy = (number: number): string[] => (woken.clear(), writes.settled(number), [...woken]);
+  expect([b, a, c].map(wokenBy)).toEqual([[], ['a', 'b'], ['c']]);
+  expect(writes.barrier()).toBeUndefined();
+});
+
+test.each(['unsent', 'sent'])(
+  'a keyed acquire that is %s when the cleanup of its key begins does not return the released lock',
+  async (when) => {
+    const { world, cluster, client } = await connected();
+    const options = { lease: '1m', key: 'a key that the caller chose' };
+    const controller = new AbortController();
+    cluster.intercept = (_connection, message) => message[0] === 'keyed-acquire';
+    outcome(client.keyed.acquire('a', { ...options, signal: controller.signal }));
+    await world.settle();
+    cluster.intercept = (_connection, message) => {
+      if (when === 'sent' && message[0] === 'keyed-acquire') controller.abort();
+      return false;
+    };
+    const repeated = outcome(client.keyed.acquire('a', options));
+    if (when === 'unsent') controller.abort();
+    await world.advance(100);
+    expect(repeated.error).toMatchObject({ code: 'LOCKD_NOT_HELD' });
+    expect(await soon(world, client.inspect('a'))).toMatchObject({ holderCount: 0 });
+  },
+);
+
+test('an endless wait is not renewed if a drain begins as its session is lost', async () => {
+  const { world, cluster, client } = await connected();
+  await soon(world, client.acquire('a'));
+  // This body keeps the client draining.
+  outcome(client.withLock('work', () => new Promise(() => {})));
+  const waiting = outcome(client.acquire('a', { wait: Number.POSITIVE_INFINITY }));
+  await world.settle();
+  client.on('lost', () => void client.close({ drain: '5m' }));
+  cluster.isMute = true;
+  await world.advance(20_000);
+  expect(waiting.error).toMatchObject({ code: 'LOCKD_CLOSED' });
 });

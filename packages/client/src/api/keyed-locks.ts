@@ -188,7 +188,7 @@ export class KeyedLocks {
     const count = (cleanups.get(key) ?? 0) - 1;
     if (count > 0) cleanups.set(key, count);
     else cleanups.delete(key);
-    this.#core.calls.resume();
+    this.#core.flushSoon();
   }
 
   /** Makes a call whose response is a grant. */
@@ -205,7 +205,8 @@ export class KeyedLocks {
       ...spec,
       onResponse: (_value, afterMs) => {
         sentAfterMs = afterMs;
-        return undefined;
+        // A cleanup that began after this request may undo it.
+        return spec.isHeldBack?.() === true ? 'more' : undefined;
       },
     });
     const { token, validMs, slot } = value as KeyedGrant;

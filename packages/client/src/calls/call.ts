@@ -23,8 +23,8 @@ export interface CallSpec extends CallBounds {
   readonly isCleanup?: boolean;
   /** For a watch: whether it continues while the client drains. */
   readonly isInside?: boolean;
-  /** Another reason to hold the call. */
-  readonly isHeldBack?: Barrier;
+  /** While this returns true, no request is sent under a request ID, not even a repeat. */
+  isHeldBack?(): boolean;
   /**
    * Receives the response first, with the time from the call to the sending of its request. Returns `more` to send the
    * request again. If it throws, the connection is closed as faulty.
@@ -55,10 +55,10 @@ export interface Call extends AbortTarget {
   readonly startMs: number;
   /** Whether the call continues while the client drains. */
   readonly isInside: boolean;
-  /** The call is held while one of these returns true. */
-  barriers: readonly (Barrier | undefined)[];
+  /** The call is held until these have passed. */
+  barriers: readonly (Barrier<Call> | undefined)[];
   /** For an acquire: the earlier background releases of any name, whose locks still count towards the quota. */
-  quotaBarrier: Barrier | undefined;
+  quotaBarrier: Barrier<Call> | undefined;
   /** Its number among the ordered operations, or 0. */
   orderNumber: number;
   /** The latest operation, in the `session` lane. */

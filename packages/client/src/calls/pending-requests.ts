@@ -103,6 +103,7 @@ export class PendingRequests {
     let hasWait = false;
     for (const call of unsent) {
       if (lane === 'read' && !this.#hasRoomForRead) break;
+      if (call.spec.isHeldBack?.() === true) continue;
       unsent.delete(call);
       out.push(this.#nextRequest(call, nowMs));
       hasWait ||= call.sentWaitMs > 0;

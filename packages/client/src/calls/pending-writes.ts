@@ -1,19 +1,33 @@
 /** A canonical name, or several. */
 export type WireNames = string | readonly string[];
 
-/** Returns true while a call must not be sent. */
-export type Barrier = () => boolean;
+/** Passes when a write and all earlier ones have settled. */
+export interface Barrier<Waiter> {
+  isPassed: boolean;
+  readonly waiters: Set<Waiter>;
+}
 
 /**
  * Unacknowledged writes that later calls must observe: the releases that `withLock` did not wait for (`awaitRelease:
  * false`), or the commands of the Redis adapter. Sending them first is not enough: a read bypasses the log, and a write
- * that is retried takes effect later.
+ * that is retried takes effect later. Barriers pass in the order of their writes, so calls on one name keep their order.
  */
-export class PendingWrites {
-  /** The names of each pending write, by ascending number. */
+export class PendingWrites<Waiter> {
+  readonly #woken: Set<Waiter>;
+  /** The names of each unsettled write, by its number. */
   readonly #pending = new Map<number, WireNames>();
-  readonly #countByName = new Map<string, number>();
+  /** The names of the writes that have settled before an earlier one. */
+  readonly #settledEarly = new Map<number, WireNames>();
+  readonly #lastByName = new Map<string, number>();
+  readonly #barriers = new Map<number, Barrier<Waiter>>();
+  /** All writes up to this number have settled. */
+  #settledNumber = 0;
   #lastNumber = 0;
+
+  /** When a barrier passes, its waiters are added to `woken`. */
+  constructor(woken: Set<Waiter>) {
+    this.#woken = woken;
+  }
 
   get isEmpty(): boolean {
     return this.#pending.size === 0;
@@ -21,37 +35,43 @@ export class PendingWrites {
 
   /** Returns the number to pass to `settled`. */
   add(names: WireNames): number {
-    this.#pending.set(++this.#lastNumber, names);
-    this.#count(names, 1);
-    return this.#lastNumber;
+    const number = ++this.#lastNumber;
+    this.#pending.set(number, names);
+    if (typeof names === 'string') this.#lastByName.set(names, number);
+    else for (const name of names) this.#lastByName.set(name, number);
+    return number;
   }
 
   /** Called when the write has a final response, or its session is over. */
   settled(number: number): void {
-    const names = this.#pending.get(number);
+    let names = this.#pending.get(number);
     if (names === undefined) return;
     this.#pending.delete(number);
-    this.#count(names, -1);
+    if (number > this.#settledNumber + 1) this.#settledEarly.set(number, names);
+    else for (; names !== undefined; names = this.#settledEarly.get(this.#settledNumber + 1)) this.#pass(names);
   }
 
-  /**
-   * Returns a function that is true until all writes that are pending now have settled. Returns undefined if none is
-   * pending, or if `names` is given and none of them is being written.
-   */
-  barrier(names?: WireNames): Barrier | undefined {
-    if (this.#pending.size === 0) return undefined;
-    if (names !== undefined && ![names].flat().some((name) => this.#countByName.has(name))) return undefined;
-    const last = this.#lastNumber;
-    return () => (this.#pending.keys().next().value ?? Number.POSITIVE_INFINITY) <= last;
+  #pass(names: WireNames): void {
+    const number = ++this.#settledNumber;
+    this.#settledEarly.delete(number);
+    for (const name of typeof names === 'string' ? [names] : names)
+      if (this.#lastByName.get(name) === number) this.#lastByName.delete(name);
+    const barrier = this.#barriers.get(number);
+    if (barrier === undefined) return;
+    this.#barriers.delete(number);
+    barrier.isPassed = true;
+    for (const waiter of barrier.waiters) this.#woken.add(waiter);
   }
 
-  #count(names: WireNames, change: 1 | -1): void {
-    if (typeof names !== 'string') {
-      for (const name of names) this.#count(name, change);
-      return;
-    }
-    const count = (this.#countByName.get(names) ?? 0) + change;
-    if (count === 0) this.#countByName.delete(names);
-    else this.#countByName.set(names, count);
+  /** Returns the barrier of the latest write, or of the latest one on `names`. Undefined if that has passed. */
+  barrier(names?: WireNames): Barrier<Waiter> | undefined {
+    if (this.isEmpty) return undefined;
+    const number =
+      names === undefined
+        ? this.#lastNumber
+        : [names].flat().reduce((last, name) => Math.max(last, this.#lastByName.get(name) ?? 0), 0);
+    if (number === 0) return undefined;
+    if (!this.#barriers.has(number)) this.#barriers.set(number, { isPassed: false, waiters: new Set() });
+    return this.#barriers.get(number);
   }
 }

@@ -65,7 +65,7 @@ export interface PipelineHost extends RequestsHost {
  *    operation that was queued during an outage could undo what other clients have done since.
  */
 export class CallPipeline implements OperationHandler {
-  readonly backgroundReleases: PendingWrites = new PendingWrites();
+  readonly backgroundReleases: PendingWrites<Call>;
   readonly requests: PendingRequests;
   /** Throws LOCKD_CLOSED if only running bodies may call, and the caller is none. Returns whether it is one. */
   checkCaller: () => boolean = () => false;
@@ -73,7 +73,9 @@ export class CallPipeline implements OperationHandler {
   readonly #host: PipelineHost;
   readonly #pending = new Set<Call>();
   readonly #held = new Set<Call>();
-  readonly #orderedOperations = new PendingWrites();
+  /** The held calls that `resume` checks. The others wait at a barrier, which adds them when it passes. */
+  readonly #due = new Set<Call>();
+  readonly #orderedOperations = new PendingWrites(this.#due);
   readonly #counts = new Map<CallKind | undefined, number>();
   #cleanupCount = 0;
   #lastNumber = 0;
@@ -84,6 +86,7 @@ export class CallPipeline implements OperationHandler {
 
   constructor(host: PipelineHost) {
     this.#host = host;
+    this.backgroundReleases = new PendingWrites(this.#due);
     this.requests = new PendingRequests(host);
   }
 
@@ -156,7 +159,6 @@ export class CallPipeline implements OperationHandler {
       barriers: [
         this.releaseBarrier(policy, spec.names),
         isOrdered && policy.lane === 'read' ? this.#orderedOperations.barrier() : undefined,
-        spec.isHeldBack,
       ],
       quotaBarrier: type === 'keyed-acquire' ? this.backgroundReleases.barrier() : undefined,
       orderNumber: isOrdered && policy.lane === 'session' ? this.#orderedOperations.add([]) : 0,
@@ -181,8 +183,10 @@ export class CallPipeline implements OperationHandler {
     if (spec.signal !== undefined) onAbort(spec.signal, call);
     if (this.#host.isClosing && policy.close === 'await') this.#finishBeforeClose(call);
     // A watch fails no sooner than the end of the turn, so that a catch-and-retry loop cannot starve timers and sockets.
-    const mustQueue = policy.lane === 'watch' || (isOrdered && this.#held.size > 0);
-    if (mustQueue || this.#isHeld(call)) this.#hold(call);
+    const isWatch = policy.lane === 'watch';
+    // An operation must not overtake one whose barrier has just passed.
+    const mustQueue = this.#due.size > 0 && (isOrdered || (policy.lane === 'session' && policy.after !== 'nothing'));
+    if (isWatch || mustQueue || this.#waitsForCluster(policy) || barrierOf(call) !== undefined) this.#hold(call);
     else this.#send(call);
     return call;
   }
@@ -232,7 +236,7 @@ export class CallPipeline implements OperationHandler {
   // Hold.
 
   /** Returns the barrier behind which a call observes the background releases that are pending now. */
-  releaseBarrier({ after }: CallPolicy, names: WireNames | undefined): Barrier | undefined {
+  releaseBarrier({ after }: CallPolicy, names: WireNames | undefined): Barrier<Call> | undefined {
     return after === 'nothing' ? undefined : this.backgroundReleases.barrier(after === 'own-names' ? names : undefined);
   }
 
@@ -249,19 +253,23 @@ export class CallPipeline implements OperationHandler {
     return needs !== 'nothing' && !(isReady && (isOneCluster || needs === 'first-session'));
   }
 
-  #isHeld({ policy, barriers }: Call): boolean {
-    return this.#waitsForCluster(policy) || barriers.some((barrier) => barrier?.() === true);
-  }
-
   #hold(call: Call): void {
     this.#held.add(call);
+    this.#due.add(call);
     this.#host.flushSoon();
   }
 
   /** Sends the held calls that may go on, in the order in which they were made. */
   resume(): void {
-    if (this.#held.size === 0) return;
-    const free = [...this.#held].filter((call) => !this.#isHeld(call));
+    if (this.#due.size === 0) return;
+    const free: Call[] = [];
+    for (const call of this.#due) {
+      if (this.#waitsForCluster(call.policy)) continue;
+      this.#due.delete(call);
+      const barrier = barrierOf(call);
+      if (barrier === undefined) free.push(call);
+      else barrier.waiters.add(call);
+    }
     for (const call of free.sort((one, other) => one.number - other.number))
       if (this.#held.delete(call)) this.#send(call);
   }
@@ -373,6 +381,8 @@ export class CallPipeline implements OperationHandler {
     const { policy, operation, deadline } = call;
     this.#count(call, -1);
     this.#held.delete(call);
+    this.#due.delete(call);
+    barrierOf(call)?.waiters.delete(call);
     if (policy.lane === 'session') operation?.session.withdraw(operation);
     else if (policy.lane !== 'lock') this.requests.remove(call);
     if (deadline !== undefined) this.#host.timers.waits.remove(deadline);
@@ -446,6 +456,11 @@ export class CallPipeline implements OperationHandler {
   #failAsClosed(isEnded: (call: Call) => boolean): void {
     this.#failWhere((call) => isEnded(call) && closedError(outcomeOf(call)));
   }
+}
+
+/** The first barrier of a call that has not passed. */
+function barrierOf({ barriers }: Call): Barrier<Call> | undefined {
+  return barriers.find((barrier) => barrier?.isPassed === false);
 }
 
 function repeatOf({ policy, spec }: Call): CallPolicy['repeat'] {

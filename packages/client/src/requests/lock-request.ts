@@ -141,7 +141,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     // A request that only waits may overtake a release, because it then queues behind it. A re-entry shares a held lock.
     const { options, wireNames } = this.spec;
     const onlyWaits = waitMs > 0 && options?.steal === undefined && options?.skipIfRunning === undefined;
-    if (!onlyWaits && !this.isReentry) this.isHeldBack = this.host.calls.releaseBarrier(CALLS.acquire, wireNames);
+    if (!onlyWaits && !this.isReentry) this.barrier = this.host.calls.releaseBarrier(CALLS.acquire, wireNames);
     this.#followsRelease = !this.host.calls.backgroundReleases.isEmpty && !this.isReentry;
   }
 
@@ -319,7 +319,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (!this.#isCancelled && this.#followsRelease && refusal.code === 'LOCKD_OVERLOADED' && refusal.retryable) {
       // Once is enough, because later acquires of this client queue behind this one.
       this.#followsRelease = false;
-      this.isHeldBack = this.host.calls.backgroundReleases.barrier();
+      this.barrier = this.host.calls.backgroundReleases.barrier();
       this.#askAnew();
       return undefined;
     }

@@ -51,7 +51,7 @@ export class OperationQueue {
   shift(isForced = false): Operation | undefined {
     while (this.#head < this.#items.length) {
       const operation = this.#items[this.#head] as Operation;
-      if (!isForced && !operation.isWithdrawn && operation.isHeldBack?.() === true) return undefined;
+      if (!isForced && !operation.isWithdrawn && operation.barrier?.isPassed === false) return undefined;
       this.#items[this.#head++] = undefined;
       if (this.#head === this.#items.length) {
         this.#items = [];

@@ -19,8 +19,8 @@ export abstract class Operation {
   isWithdrawn = false;
   /** Whether the operation waits in a queue of its session. */
   isQueued = false;
-  /** While this returns true, the operation is not sent, and neither are those behind it in its queue. */
-  isHeldBack: (() => boolean) | undefined;
+  /** Until this has passed, the operation is not sent, and neither are those behind it in its queue. */
+  barrier: { readonly isPassed: boolean } | undefined;
 
   /** Whether somebody waits for the response, and nothing but the end of the session bounds that. */
   readonly isAwaited: boolean = false;
