@@ -5,7 +5,7 @@ import { type AcquireOptions, LIMITS } from '../protocol/index.ts';
 import type { Answers } from '../requests/answers.ts';
 import type { Hold } from '../requests/hold.ts';
 import { firstWireName, type OwnHold, type RequestSpec } from '../requests/request-spec.ts';
-import { checkDuration, checkIsObject, checkSignal, shown } from './checks.ts';
+import { checkDuration, checkIsObject, checkSignal } from './checks.ts';
 import type { CriticalSections } from './critical-sections.ts';
 import { askUntilAnswered, ResponseTimeout } from './endless-wait.ts';
 import { HeldLock } from './held-lock.ts';
@@ -21,7 +21,6 @@ import {
   wireOptions,
 } from './options.ts';
 import { LOCK } from './results.ts';
-import type { PermitOptions } from './semaphore.ts';
 import type { Shutdown } from './shutdown.ts';
 
 type Extra = Pick<AcquireOptions, 'permits' | 'onceKey' | 'skipIfRunning' | 'count' | 'latch'>;
@@ -41,13 +40,14 @@ interface CallerContext {
 
 const NO_CONTEXT: CallerContext = { wire: undefined, ownHold: undefined };
 
-export interface AcquiringParts {
+/** The parts of a client that its public objects work with. */
+export interface ClientParts {
   readonly core: ClientCore;
   readonly names: Names;
   readonly holding: HoldingContext;
   readonly sections: CriticalSections;
   readonly shutdown: Shutdown;
-  readonly deadlockAfterMs: number;
+  readonly acquiring: Acquiring;
 }
 
 /** Converts API calls into lock requests. Invalid arguments reject the returned promise and never throw. */
@@ -59,13 +59,13 @@ export class Acquiring {
   readonly #shutdown: Shutdown;
   readonly #deadlockAfterMs: number;
 
-  constructor(parts: AcquiringParts) {
+  constructor(parts: Omit<ClientParts, 'acquiring'>, deadlockAfterMs: number) {
     this.#core = parts.core;
     this.#names = parts.names;
     this.#holding = parts.holding;
     this.#sections = parts.sections;
     this.#shutdown = parts.shutdown;
-    this.#deadlockAfterMs = parts.deadlockAfterMs;
+    this.#deadlockAfterMs = deadlockAfterMs;
   }
 
   acquireAll(names: readonly string[], options: AcquireLockOptions | undefined): Promise<HeldLock | undefined> {
@@ -83,25 +83,6 @@ export class Acquiring {
     } catch (error) {
       return rejection(error);
     }
-  }
-
-  permits<Answer>(
-    answers: Answers<Answer>,
-    name: string,
-    limit: number,
-    options: PermitOptions | undefined,
-  ): Promise<Answer | undefined> {
-    const { permits: count = 1, ...others } = options ?? {};
-    try {
-      checkIsObject(options, "{ permits: 3, wait: '5s' }");
-      if (count === 1) return this.acquire(answers, name, options && others, { permits: limit });
-      const most = Math.min(limit, LIMITS.maxPermitsPerAcquire);
-      if (!Number.isSafeInteger(count) || count < 1 || count > most)
-        throw invalid(`\`permits\` must be an integer from 1 to ${most}, not ${shown(count)}`);
-    } catch (error) {
-      return rejection(error);
-    }
-    return this.acquire(answers, name, others, { permits: limit, count });
   }
 
   /** `extra` holds the wire options that only some calls set. */

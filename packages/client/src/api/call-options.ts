@@ -68,3 +68,8 @@ export function checkCallOptions(options: CallOptions | undefined, isStrict: boo
 export function auditMetadataOf(options: ForceOptions | undefined): Readonly<Record<string, string>> | null {
   return options?.metadata === undefined ? null : checkMetadata(options.metadata);
 }
+
+/** Reads the response to a reset or a revocation. */
+export function existed(response: unknown): boolean {
+  return (response as { readonly existed: boolean }).existed;
+}

@@ -4,7 +4,7 @@ import { showCallers } from '../errors/callers.ts';
 import { settledAs } from '../errors/deferred.ts';
 import { invalid } from '../errors/errors.ts';
 import { warnOfLoss, warnOnce } from '../errors/warnings.ts';
-import { canonicalName, type Duration, LIMITS, shortened } from '../protocol/index.ts';
+import { canonicalName, DEFAULT_SESSION_TTL_MS, type Duration, LIMITS, shortened } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 import { realRandom } from '../time/random.ts';
 import { checkDuration, checkMetadata, checkName, checkSignal, shown } from './checks.ts';
@@ -13,7 +13,6 @@ import { HoldingContext } from './holding.ts';
 import { ownIdentity } from './identity.ts';
 import { checkOptions } from './known-options.ts';
 import { LockClient } from './lock-client.ts';
-import { DEFAULT_SESSION_TTL_MS } from './options.ts';
 import { type TargetOptions, targetOf } from './target.ts';
 
 const MAX_CLIENT_NAME_LENGTH = 256;
@@ -73,7 +72,6 @@ export async function connect(given?: TargetOptions | string | readonly string[]
   const releasesOnDisconnect = onDisconnect === 'release';
   const metadata = options.metadata === undefined ? undefined : checkMetadata(options.metadata);
   const holding = new HoldingContext(options.trackHolding !== false);
-  const releaseTimeoutMs = bound(options.releaseTimeout, '`releaseTimeout`', 5000);
   const deadlockAfterMs =
     options.deadlockAfter === undefined ? 3000 : checkDuration(options.deadlockAfter, '`deadlockAfter`', 0);
   // Check before creating the core, which registers a page listener.
@@ -106,7 +104,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       identity: options.identity === false || options.clock !== undefined ? undefined : ownIdentity(),
       connectTimeoutMs: bound(options.connectTimeout, '`connectTimeout`', 10_000),
       requestTimeoutMs: bound(options.requestTimeout, '`requestTimeout`', 10_000),
-      releaseTimeoutMs,
+      releaseTimeoutMs: bound(options.releaseTimeout, '`releaseTimeout`', 5000),
       maxPending: options.maxPending ?? 100_000,
       onReleaseError: options.onReleaseError ?? warnOfLoss,
       onListenerError: asLastResort(options.onListenerError ?? warnOfThrow),
@@ -118,11 +116,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
       keepContext: holding.keepContext,
     },
   );
-  const client = new LockClient(core, holding, {
-    releaseTimeoutMs,
-    deadlockAfterMs,
-    awaitsRelease: options.awaitRelease !== false,
-  });
+  const client = new LockClient(core, holding, { deadlockAfterMs, awaitsRelease: options.awaitRelease !== false });
   if (options.background === true) {
     holding.outsideOf(() => core.connectInBackground());
     return client;

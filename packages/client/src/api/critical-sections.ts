@@ -16,15 +16,17 @@ export class CriticalSections {
   readonly jobs: Jobs;
   readonly #holding: HoldingContext;
   readonly #releaseTimeout: ReleaseTimeout;
+  readonly #awaitsRelease: boolean;
   readonly #running = new ChurnMap<HeldLock, HeldLock>();
   readonly #leading = new Set<HeldLock>();
   /** The running bodies from which `close()` was called, and the promise that those calls wait for. */
   #closers: { readonly locks: Set<HeldLock>; readonly done: Deferred<void> } | undefined;
 
-  constructor(holding: HoldingContext, releaseTimeout: ReleaseTimeout) {
+  constructor(holding: HoldingContext, releaseTimeout: ReleaseTimeout, awaitsRelease: boolean) {
     this.jobs = new Jobs(holding);
     this.#holding = holding;
     this.#releaseTimeout = releaseTimeout;
+    this.#awaitsRelease = awaitsRelease;
   }
 
   get size(): number {
@@ -55,7 +57,11 @@ export class CriticalSections {
    *
    * This is the path of `withLock`. It is one function, because async context tracking makes every promise expensive.
    */
-  async run<Value>(acquired: Promise<HeldLock>, body: LockBody<Value>, awaitsRelease: boolean): Promise<Value> {
+  async run<Value>(
+    acquired: Promise<HeldLock>,
+    body: LockBody<Value>,
+    awaitsRelease: boolean = this.#awaitsRelease,
+  ): Promise<Value> {
     const lock = await acquired;
     const hold = HeldLock.holdOf(lock);
     let value: Value;

@@ -2,11 +2,12 @@ import { closedError, invalid, LockdError } from '../errors/errors.ts';
 import { warnOnce } from '../errors/warnings.ts';
 import { type HolderInfo, LIMITS } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
-import type { TimerQueue } from '../time/timer-queue.ts';
+import type { ClientParts } from './acquiring.ts';
 import type { CallOptions } from './call-options.ts';
-import type { LockBody } from './held-lock.ts';
+import { HeldLock, type LockBody } from './held-lock.ts';
 import type { AcquireLockOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
+import { LOCK } from './results.ts';
 import type { WatchOptions } from './watch.ts';
 
 /** Delay before a candidate tries again after a transient error. */
@@ -16,15 +17,9 @@ const PAUSE_MS = 1000;
 export type CandidateOptions = Pick<AcquireLockOptions, 'signal' | 'metadata'>;
 
 /** What an election needs of its client. */
-export interface ElectionParts {
-  readonly timers: TimerQueue;
-  /** Runs the body under the lock, as the leader. */
-  lead<Value>(options: AcquireLockOptions, body: LockBody<Value>): Promise<Value>;
-  isLeading(): boolean;
-  isClosing(): boolean;
+export interface ElectionParts extends ClientParts {
   holder(options: CallOptions | undefined): Promise<HolderInfo | undefined>;
   observe(options: WatchOptions | undefined): AsyncIterableIterator<HolderInfo | undefined>;
-  pause(ms: number): Promise<void>;
 }
 
 /** Leader election: the leader is the client that holds the lock of this name. Other candidates wait in FIFO order. */
@@ -33,7 +28,7 @@ export class Election {
   readonly #parts: ElectionParts;
 
   static {
-    lossesFirst(Election, (election) => election.#parts.timers);
+    lossesFirst(Election, (election) => election.#parts.core.timers);
   }
 
   /** @internal */
@@ -66,23 +61,31 @@ export class Election {
     if (typeof lead !== 'function') throw invalid('election(name).run(lead, options?) needs a function to run');
     if ((options as AcquireLockOptions | null)?.wait !== undefined)
       warnOnce('`election.run` ignores `wait`: pass a `signal`, such as AbortSignal.timeout(5000)');
-    if (this.#parts.isClosing()) {
+    const { core, sections, shutdown, acquiring } = this.#parts;
+    if (shutdown.hasBegun) {
       // A catch-and-retry loop must not starve timers and sockets. Yield to the real event loop, because endless turns
       // of a virtual clock would stop its time.
       await new Promise<void>((resolve) => realClock.endOfTurn(resolve));
       throw closedError('not-applied');
     }
+    const body: LockBody<Value> = (term) => {
+      sections.lead(term);
+      // The client was closed just as it was elected.
+      if (shutdown.hasBegun) HeldLock.holdOf(term).askToStop();
+      return lead(term);
+    };
     for (;;) {
       try {
-        return await this.#parts.lead({ ...options, wait: LIMITS.maxDurationMs }, lead);
+        const elected = acquiring.acquire(LOCK, this.name, { ...options, wait: LIMITS.maxDurationMs }, undefined);
+        return await sections.run(elected as Promise<HeldLock>, body, true);
       } catch (error) {
         // Services often do not await their candidacy. A rejection would crash the process on every shutdown.
-        if (this.#parts.isClosing() && isOfClosing(error)) return undefined as Value;
+        if (shutdown.hasBegun && isOfClosing(error)) return undefined as Value;
         if (!isPassing(error)) throw error;
       }
       // The error may be the signal's reason, which can look like a lost term if it is the loss of another lock.
       options?.signal?.throwIfAborted();
-      await this.#parts.pause(PAUSE_MS);
+      await core.pause(PAUSE_MS);
     }
   }
 
@@ -91,7 +94,7 @@ export class Election {
    * election's lock is lost.
    */
   get isLeader(): boolean {
-    return this.#parts.isLeading();
+    return this.#parts.sections.isLeading(this.name);
   }
 
   /**

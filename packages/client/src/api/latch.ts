@@ -1,16 +1,20 @@
-import type { Duration } from '../protocol/index.ts';
-import type { TimerQueue } from '../time/timer-queue.ts';
-import type { CallOptions, ForceOptions } from './call-options.ts';
+import { invalid } from '../errors/errors.ts';
+import { type Duration, LIMITS } from '../protocol/index.ts';
+import type { ClientParts } from './acquiring.ts';
+import {
+  auditMetadataOf,
+  boundsOf,
+  type CallOptions,
+  checkCallOptions,
+  existed,
+  type ForceOptions,
+} from './call-options.ts';
+import { checkIsObject, checkName } from './checks.ts';
+import { withinWait } from './endless-wait.ts';
+import { checkOptions } from './known-options.ts';
+import { checkKeep } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
-
-/** What a latch needs of its client. */
-export interface LatchParts {
-  readonly timers: TimerQueue;
-  /** Counts a key, and returns the number of counted keys. */
-  count(key: string, options: CallOptions | undefined): Promise<number>;
-  wait(options: LatchWaitOptions | undefined): Promise<void>;
-  reset(options: ForceOptions | undefined): Promise<boolean>;
-}
+import { LOCK } from './results.ts';
 
 export interface LatchWaitOptions {
   /**
@@ -35,14 +39,20 @@ export interface LatchWaitOptions {
 export class Latch {
   readonly name: string;
   readonly count: number;
-  readonly #parts: LatchParts;
+  readonly #parts: ClientParts;
+  readonly #wireName: string;
+  readonly #keepMs: number;
 
   static {
-    lossesFirst(Latch, (latch) => latch.#parts.timers);
+    lossesFirst(Latch, (latch) => latch.#parts.core.timers);
   }
 
   /** @internal */
-  constructor(name: string, count: number, parts: LatchParts) {
+  constructor(name: string, count: number, keep: Duration | undefined, parts: ClientParts) {
+    if (!Number.isSafeInteger(count) || count < 1 || count > LIMITS.maxLatchCount)
+      throw invalid(`the count of a latch, such as { count: 3 }, must be an integer from 1 to ${LIMITS.maxLatchCount}`);
+    this.#wireName = parts.names.wire(name);
+    this.#keepMs = checkKeep(keep);
     this.name = name;
     this.count = count;
     this.#parts = parts;
@@ -56,14 +66,21 @@ export class Latch {
   countDown(key: string, options: CallOptions | undefined): Promise<number>;
   countDown(key: string): Promise<number>;
   async countDown(key: string, options?: CallOptions): Promise<number> {
-    return Math.max(0, this.count - (await this.#parts.count(key, options)));
+    const { calls, isStrict } = this.#parts.core;
+    const fields = [this.#wireName, checkName(key, 'a key'), this.#keepMs] as const;
+    const response = await calls.call('count-down', fields, checkCallOptions(options, isStrict));
+    return Math.max(0, this.count - (response as { readonly counted: number }).counted);
   }
 
   /**
    * Resolves when the latch is open. Rejects with LOCKD_WAIT_TIMEOUT after `wait`, or with LOCKD_BUSY if `wait` is 0.
    */
   async wait(options?: LatchWaitOptions): Promise<void> {
-    await this.#parts.wait(options);
+    checkIsObject(options, "{ wait: '1h' }");
+    checkOptions('latch.wait', options, true);
+    await withinWait(this.#parts.core.timers, options, (wait) =>
+      this.#parts.acquiring.acquire(LOCK, this.name, { wait, signal: options?.signal }, { latch: this.count }),
+    );
   }
 
   /**
@@ -71,6 +88,9 @@ export class Latch {
    * latch had counted anything. Since 0.3.
    */
   async reset(options?: ForceOptions): Promise<boolean> {
-    return await this.#parts.reset(options);
+    checkIsObject(options, "{ metadata: { reason: 'rerun' } }");
+    checkOptions('latch.reset', options, true);
+    const fields = [this.#wireName, auditMetadataOf(options)] as const;
+    return existed(await this.#parts.core.calls.call('reset-latch', fields, boundsOf(options)));
   }
 }

@@ -3,6 +3,7 @@ import type { ClientCore } from '../core/client-core.ts';
 import { rejection, settledAs } from '../errors/deferred.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
 import {
+  DEFAULT_SESSION_TTL_MS,
   type Duration,
   type HolderInfo,
   LIMITS,
@@ -12,12 +13,13 @@ import {
   withGrace,
 } from '../protocol/index.ts';
 import type { ClientEvents } from '../session/events.ts';
-import { Acquiring } from './acquiring.ts';
+import { Acquiring, type ClientParts } from './acquiring.ts';
 import {
   auditMetadataOf,
   boundsOf,
   type CallOptions,
   checkCallOptions,
+  existed,
   type ForceOptions,
   type RevokeOptions,
 } from './call-options.ts';
@@ -25,19 +27,18 @@ import { checkDuration, checkIsObject, checkName, checkSignal } from './checks.t
 import { CriticalSections } from './critical-sections.ts';
 import { type CronJobOptions, rememberedFor, warnOfKey } from './cron-job.ts';
 import { Election } from './election.ts';
-import { withinWait } from './endless-wait.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
 import { KeyedLocks } from './keyed-locks.ts';
 import { checkOptions } from './known-options.ts';
 import { Latch } from './latch.ts';
 import { Names } from './names.ts';
-import { type AcquireLockOptions, DEFAULT_SESSION_TTL_MS, type OnceOptions } from './options.ts';
+import { type AcquireLockOptions, checkKeep, type OnceOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
 import { REDIS_PORT, RedisPort } from './redis-port.ts';
 import { JOB, LOCK, TRY, type TryResult } from './results.ts';
 import { type ScheduledJob, type ScheduleOptions, Schedules, type Tick } from './schedule.ts';
-import { checkLimit, Semaphore } from './semaphore.ts';
+import { Semaphore } from './semaphore.ts';
 import { type CloseOptions, Shutdown } from './shutdown.ts';
 import { WatchIterator, type WatchOptions } from './watch.ts';
 import { WebLocks } from './web-locks.ts';
@@ -52,19 +53,8 @@ export type OnceResult<Value> =
 
 /** Covers a holder with the default session TTL. */
 const DEFAULT_REVOKE_DELAY_MS = withGrace(DEFAULT_SESSION_TTL_MS);
-const DEFAULT_KEEP_MS = 24 * 3600 * 1000;
-
-function checkKeep(keep: Duration | undefined): number {
-  return keep === undefined ? DEFAULT_KEEP_MS : checkDuration(keep, '`keep`', 1, LIMITS.maxKeepMs);
-}
-
-/** Returns whether the target of a forced operation existed. */
-function existed(response: unknown): boolean {
-  return (response as { readonly existed: boolean }).existed;
-}
 
 export interface LockClientSettings {
-  readonly releaseTimeoutMs: number;
   readonly deadlockAfterMs: number;
   readonly awaitsRelease: boolean;
 }
@@ -85,10 +75,9 @@ export class LockClient implements AsyncDisposable {
   readonly #core: ClientCore;
   readonly #names: Names;
   readonly #sections: CriticalSections;
-  readonly #shutdown: Shutdown;
+  readonly #parts: ClientParts;
   readonly #acquiring: Acquiring;
   readonly #schedules: Schedules;
-  readonly #awaitsRelease: boolean;
 
   static {
     lossesFirst(LockClient, (client) => client.#core.timers);
@@ -96,46 +85,26 @@ export class LockClient implements AsyncDisposable {
 
   /** @internal */
   constructor(core: ClientCore, holding: HoldingContext, settings: LockClientSettings) {
+    const names = new Names(core.prefix);
+    const sections = new CriticalSections(holding, core.releaseTimeout, settings.awaitsRelease);
+    const shutdown = new Shutdown(core, sections);
+    const acquiring = new Acquiring({ core, names, holding, sections, shutdown }, settings.deadlockAfterMs);
+    this.#parts = { core, names, holding, sections, shutdown, acquiring };
     this.#core = core;
-    this.#awaitsRelease = settings.awaitsRelease;
-    this.#names = new Names(core.prefix);
-    this.#sections = new CriticalSections(holding, core.releaseTimeout);
-    core.onSignalRead = (hold) => this.#sections.jobs.use(hold);
-    this.#shutdown = new Shutdown(core, this.#sections, settings.releaseTimeoutMs);
-    this.#acquiring = new Acquiring({
-      core,
-      names: this.#names,
-      holding,
-      sections: this.#sections,
-      shutdown: this.#shutdown,
-      deadlockAfterMs: settings.deadlockAfterMs,
-    });
+    this.#names = names;
+    this.#sections = sections;
+    this.#acquiring = acquiring;
+    core.onSignalRead = (hold) => sections.jobs.use(hold);
     core.calls.checkCaller = () => {
-      this.#shutdown.refuseFromOutside();
-      return this.#sections.isInside;
+      shutdown.refuseFromOutside();
+      return sections.isInside;
     };
-    this.keyed = new KeyedLocks(core, this.#names);
-    Object.defineProperty(this, REDIS_PORT, { value: new RedisPort(core, this.#names) });
-    this.#schedules = new Schedules({
-      core,
-      names: this.#names,
-      holding,
-      sections: this.#sections,
-      shutdown: this.#shutdown,
-      acquiring: this.#acquiring,
-      inspect: (name) => this.inspect(name),
-    });
+    const inspect = (name: string): Promise<NameInfo> => this.inspect(name);
+    this.#schedules = new Schedules({ ...this.#parts, inspect });
+    this.locks = new WebLocks({ ...this.#parts, inspect, list: (prefix, options) => this.list(prefix, options) });
+    this.keyed = new KeyedLocks(core, names);
+    Object.defineProperty(this, REDIS_PORT, { value: new RedisPort(core, names) });
     Object.defineProperty(this, MAY_MOVE, { value: () => core.mayMove });
-    this.locks = new WebLocks({
-      timers: core.timers,
-      acquire: (name, options, onWaiting) =>
-        this.#acquiring.acquire(LOCK, name, options, undefined, { onWaiting }) as Promise<HeldLock>,
-      tryAcquire: (name, options) => this.tryAcquire(name, options),
-      list: (prefix, options) => this.list(prefix, options),
-      inspect: (name) => this.inspect(name),
-      execute: (lock, callback) => this.#sections.execute(lock, callback),
-      pause: (ms) => core.pause(ms),
-    });
   }
 
   /** The ID of the current session, as `inspect` shows it. It changes after a session is lost, and is 0 while none is open. */
@@ -212,7 +181,7 @@ export class LockClient implements AsyncDisposable {
     const [options, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
     if (typeof body !== 'function') return rejection(invalid('withLock(name, options?, body) needs a function to run'));
     // An async function would create two more promises.
-    return settledAs(this.#sections.run(this.acquire(name, options), body, this.#awaitsRelease), rest);
+    return settledAs(this.#sections.run(this.acquire(name, options), body), rest);
   }
 
   /**
@@ -248,7 +217,7 @@ export class LockClient implements AsyncDisposable {
   ): Promise<Value> {
     const [options, body] = rest.length === 1 ? [undefined, rest[0]] : rest;
     if (typeof body !== 'function') throw invalid('withAll(names, options?, body) needs a function to run');
-    return await this.#sections.run(this.acquireAll(names, options), body, this.#awaitsRelease);
+    return await this.#sections.run(this.acquireAll(names, options), body);
   }
 
   /**
@@ -265,21 +234,7 @@ export class LockClient implements AsyncDisposable {
   semaphore(name: string, options: { readonly limit: number }): Semaphore;
   semaphore(name: string, options: number | { readonly limit: number }): Semaphore {
     checkOptions('semaphore', options, this.#core.isStrict);
-    const limit = typeof options === 'number' ? options : options?.limit;
-    checkLimit(limit);
-    const canonical = this.#names.wire(name);
-    return new Semaphore(name, limit, {
-      timers: this.#core.timers,
-      acquire: (permits, acquireOptions) =>
-        this.#acquiring.permits(LOCK, name, permits, acquireOptions) as Promise<HeldLock>,
-      tryAcquire: (permits, acquireOptions) =>
-        this.#acquiring.permits(TRY, name, permits, acquireOptions) as Promise<TryResult>,
-      run: (acquired, body) => this.#sections.run(acquired, body, this.#awaitsRelease),
-      setLimit: async (newLimit, callOptions) => {
-        const bounds = checkCallOptions(callOptions, this.#core.isStrict);
-        await this.#core.calls.call('set-limit', [canonical, newLimit], { ...bounds, names: canonical });
-      },
-    });
+    return new Semaphore(name, typeof options === 'number' ? options : options?.limit, this.#parts);
   }
 
   /**
@@ -300,34 +255,7 @@ export class LockClient implements AsyncDisposable {
    */
   latch(name: string, options: { readonly count: number; readonly keep?: Duration | undefined }): Latch {
     checkOptions('latch', options, true);
-    const count = options?.count;
-    if (!Number.isSafeInteger(count) || count < 1 || count > LIMITS.maxLatchCount)
-      throw invalid(`the count of a latch, such as { count: 3 }, must be an integer from 1 to ${LIMITS.maxLatchCount}`);
-    const canonical = this.#names.wire(name);
-    const keepMs = checkKeep(options.keep);
-    return new Latch(name, count, {
-      timers: this.#core.timers,
-      count: async (given, options) => {
-        const key = checkName(given, 'a key');
-        const bounds = checkCallOptions(options, this.#core.isStrict);
-        const answer = await this.#core.calls.call('count-down', [canonical, key, keepMs], bounds);
-        return (answer as { readonly counted: number }).counted;
-      },
-      reset: async (options) => {
-        checkIsObject(options, "{ metadata: { reason: 'rerun' } }");
-        checkOptions('latch.reset', options, true);
-        return existed(
-          await this.#core.calls.call('reset-latch', [canonical, auditMetadataOf(options)], boundsOf(options)),
-        );
-      },
-      wait: async (options) => {
-        checkIsObject(options, "{ wait: '1h' }");
-        checkOptions('latch.wait', options, true);
-        await withinWait(this.#core.timers, options, (wait) =>
-          this.#acquiring.acquire(LOCK, name, { wait, signal: options?.signal }, { latch: count }),
-        );
-      },
-    });
+    return new Latch(name, options?.count, options?.keep, this.#parts);
   }
 
   /**
@@ -341,23 +269,9 @@ export class LockClient implements AsyncDisposable {
   election(name: string): Election {
     checkName(name);
     return new Election(name, {
-      timers: this.#core.timers,
-      lead: (options, body) =>
-        this.#sections.run(
-          this.acquire(name, options),
-          (term) => {
-            this.#sections.lead(term);
-            // The client was closed just as it was elected.
-            if (this.#shutdown.hasBegun) HeldLock.holdOf(term).askToStop();
-            return body(term);
-          },
-          true,
-        ),
-      isLeading: () => this.#sections.isLeading(name),
-      isClosing: () => this.#shutdown.hasBegun,
+      ...this.#parts,
       holder: async (options) => (await this.inspect(name, options)).holders[0],
       observe: (options) => this.#watch(name, 'holder', options, ({ holders }) => holders[0]),
-      pause: (ms) => this.#core.pause(ms),
     });
   }
 
@@ -689,7 +603,7 @@ export class LockClient implements AsyncDisposable {
     const drain = options?.drain;
     const drainMs = drain === undefined ? 0 : checkDuration(drain, '`drain`', 0);
     this.#schedules.stop();
-    await this.#shutdown.close(drainMs, options?.force === true);
+    await this.#parts.shutdown.close(drainMs, options?.force === true);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -113,7 +113,7 @@ export interface OnceOptions extends AcquireLockOptions {
 }
 
 export const DEFAULT_WAIT_MS = 30_000;
-export { DEFAULT_SESSION_TTL_MS } from '../protocol/index.ts';
+const DEFAULT_KEEP_MS = 24 * 3600 * 1000;
 
 /** Returns the grace period of a steal, or 0 if there is none. Throws LOCKD_INVALID if it is too long. */
 export function stealAfterOf(steal: AcquireLockOptions['steal']): number {
@@ -125,6 +125,10 @@ export function checkWait(wait: Duration): number {
   // The request is repeated when this wait times out.
   if (wait === Number.POSITIVE_INFINITY) return LIMITS.maxDurationMs;
   return checkDuration(wait, '`wait`', 0, LIMITS.maxDurationMs, ', or Infinity');
+}
+
+export function checkKeep(keep: Duration | undefined): number {
+  return keep === undefined ? DEFAULT_KEEP_MS : checkDuration(keep, '`keep`', 1, LIMITS.maxKeepMs);
 }
 
 export function checkLease(lease: Duration | undefined): number | undefined {

@@ -1,11 +1,14 @@
+import { rejection } from '../errors/deferred.ts';
 import { invalid, LockdError } from '../errors/errors.ts';
 import { LIMITS } from '../protocol/index.ts';
-import type { TimerQueue } from '../time/timer-queue.ts';
-import type { CallOptions } from './call-options.ts';
+import type { Answers } from '../requests/answers.ts';
+import type { ClientParts } from './acquiring.ts';
+import { type CallOptions, checkCallOptions } from './call-options.ts';
+import { checkIsObject, shown } from './checks.ts';
 import type { HeldLock } from './held-lock.ts';
 import type { AcquireLockOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
-import type { TryResult } from './results.ts';
+import { LOCK, TRY, type TryResult } from './results.ts';
 
 /** Options of a request for permits. */
 export interface PermitOptions extends Omit<AcquireLockOptions, 'mode' | 'reentrant'> {
@@ -23,30 +26,24 @@ export function checkLimit(limit: number): void {
     throw invalid(`the limit of a semaphore, such as { limit: 3 }, must be an integer from 1 to ${LIMITS.maxPermits}`);
 }
 
-/** What a semaphore needs of its client. */
-export interface SemaphoreParts {
-  readonly timers: TimerQueue;
-  acquire(limit: number, options: PermitOptions | undefined): Promise<HeldLock>;
-  tryAcquire(limit: number, options: PermitOptions | undefined): Promise<TryResult>;
-  run<Value>(acquired: Promise<HeldLock>, body: (permit: HeldLock) => Value | PromiseLike<Value>): Promise<Value>;
-  setLimit(limit: number, options: CallOptions | undefined): Promise<void>;
-}
-
 /**
  * Grants at most `limit` permits at a time. A permit is a `HeldLock` that also has a `slot`: a number from 1 to the
  * limit. Fencing tokens are ordered per slot.
  */
 export class Semaphore {
   readonly name: string;
-  readonly #parts: SemaphoreParts;
+  readonly #parts: ClientParts;
+  readonly #wireName: string;
   #limit: number;
 
   static {
-    lossesFirst(Semaphore, (semaphore) => semaphore.#parts.timers);
+    lossesFirst(Semaphore, (semaphore) => semaphore.#parts.core.timers);
   }
 
   /** @internal */
-  constructor(name: string, limit: number, parts: SemaphoreParts) {
+  constructor(name: string, limit: number, parts: ClientParts) {
+    checkLimit(limit);
+    this.#wireName = parts.names.wire(name);
     this.name = name;
     this.#limit = limit;
     this.#parts = parts;
@@ -69,7 +66,7 @@ export class Semaphore {
    * ```
    */
   acquire(options?: PermitOptions): Promise<HeldLock> {
-    return this.#parts.acquire(this.#limit, options);
+    return this.#request(LOCK, options);
   }
 
   /**
@@ -77,7 +74,7 @@ export class Semaphore {
    * `LockClient.tryAcquire`.
    */
   tryAcquire(options?: PermitOptions): Promise<TryResult> {
-    return this.#parts.tryAcquire(this.#limit, options);
+    return this.#request(TRY, options);
   }
 
   /**
@@ -93,7 +90,7 @@ export class Semaphore {
     options?: PermitOptions,
   ): Promise<Value> {
     if (typeof body !== 'function') throw invalid('withPermit(body, options?) needs a function to run');
-    return await this.#parts.run(this.#parts.acquire(this.#limit, options), body);
+    return await this.#parts.sections.run(this.#request(LOCK, options), body);
   }
 
   /**
@@ -105,12 +102,28 @@ export class Semaphore {
   setLimit(limit: number): Promise<void>;
   async setLimit(limit: number, options?: CallOptions): Promise<void> {
     checkLimit(limit);
+    const { calls, isStrict } = this.#parts.core;
+    const names = this.#wireName;
     try {
-      await this.#parts.setLimit(limit, options);
+      await calls.call('set-limit', [names, limit], { ...checkCallOptions(options, isStrict), names });
     } catch (error) {
       // The name is not in use, so the next request sets the limit.
       if (!(error instanceof LockdError && error.code === 'LOCKD_CONFLICT')) throw error;
     }
     this.#limit = limit;
+  }
+
+  #request<Answer>(answers: Answers<Answer>, options: PermitOptions | undefined): Promise<Answer> {
+    const { permits: count = 1, ...others } = options ?? {};
+    const most = Math.min(this.#limit, LIMITS.maxPermitsPerAcquire);
+    try {
+      checkIsObject(options, "{ permits: 3, wait: '5s' }");
+      if (!Number.isSafeInteger(count) || count < 1 || count > most)
+        throw invalid(`\`permits\` must be an integer from 1 to ${most}, not ${shown(count)}`);
+    } catch (error) {
+      return rejection(error);
+    }
+    const extra = count === 1 ? { permits: this.#limit } : { permits: this.#limit, count };
+    return this.#parts.acquiring.acquire(answers, this.name, others, extra) as Promise<Answer>;
   }
 }

@@ -1,12 +1,11 @@
 import { Deferred } from '../errors/deferred.ts';
 import { LockdError, type LockLost } from '../errors/errors.ts';
 import type { NameInfo } from '../protocol/index.ts';
-import type { TimerQueue } from '../time/timer-queue.ts';
+import type { ClientParts } from './acquiring.ts';
 import { askUntilAnswered } from './endless-wait.ts';
 import { HeldLock } from './held-lock.ts';
-import type { AcquireLockOptions } from './options.ts';
 import { lossesFirst } from './public-calls.ts';
-import type { TryResult } from './results.ts';
+import { LOCK, TRY } from './results.ts';
 
 /**
  * Prefix of every Web Lock name in the cluster. It makes the empty name valid, and keeps these names apart from
@@ -64,16 +63,9 @@ export interface WebLockInfo {
 }
 
 /** What web locks need of their client. */
-export interface WebLockParts {
-  readonly timers: TimerQueue;
-  /** Like `LockClient.acquire`. `onWaiting` is called when the request has been queued. */
-  acquire(name: string, options: AcquireLockOptions, onWaiting: () => void): Promise<HeldLock>;
-  tryAcquire(name: string, options: AcquireLockOptions): Promise<TryResult>;
+export interface WebLockParts extends ClientParts {
   list(prefix: string, options: { readonly limit: number }): Promise<readonly NameInfo[]>;
   inspect(name: string): Promise<NameInfo>;
-  /** Runs a callback as a critical section, then releases the lock. */
-  execute<Value>(lock: HeldLock, callback: () => Value | PromiseLike<Value>): Promise<Value>;
-  pause(ms: number): Promise<void>;
 }
 
 type Callback<Value> = (lock: WebLock) => Value;
@@ -95,7 +87,7 @@ export class WebLocks {
   readonly #underWay = new Map<string, Set<Step>>();
 
   static {
-    lossesFirst(WebLocks, (locks) => locks.#parts.timers);
+    lossesFirst(WebLocks, (locks) => locks.#parts.core.timers);
   }
 
   /** @internal */
@@ -162,11 +154,11 @@ export class WebLocks {
         // Earlier requests must find the lock still held.
         const before = this.#before(clusterName);
         this.#begin(release);
-        if (before !== undefined) await Promise.race([before, this.#parts.pause(LONGEST_STEP_MS)]);
+        if (before !== undefined) await Promise.race([before, this.#parts.core.pause(LONGEST_STEP_MS)]);
       }
     };
     try {
-      return await whileHeld(held, () => this.#parts.execute(held, execute));
+      return await whileHeld(held, () => this.#parts.sections.execute(held, execute));
     } finally {
       this.#end(release);
     }
@@ -198,16 +190,17 @@ export class WebLocks {
 
   /** Returns undefined if the lock is not available. */
   async #acquire(name: string, { mode, ifAvailable, steal, signal }: Converted): Promise<HeldLock | undefined> {
+    const { acquiring } = this.#parts;
     const step = new Step(name);
     this.#begin(step);
     try {
-      if (!ifAvailable)
+      if (!ifAvailable) {
         // The standard never rejects a request as a deadlock.
-        return await this.#parts.acquire(name, { mode, steal, signal, wait: Infinity, background: true }, () =>
-          this.#end(step),
-        );
-      const result = await askUntilAnswered(signal, () => this.#parts.tryAcquire(name, { mode }));
-      return result.ok ? result.lock : undefined;
+        const options = { mode, steal, signal, wait: Infinity, background: true };
+        return await acquiring.acquire(LOCK, name, options, undefined, { onWaiting: () => this.#end(step) });
+      }
+      const result = await askUntilAnswered(signal, () => acquiring.acquire(TRY, name, { mode }, undefined));
+      return result?.ok === true ? result.lock : undefined;
     } catch (error) {
       if (signal?.aborted !== true && error instanceof LockdError && error.code === 'LOCKD_INVALID')
         throw new TypeError(error.message, { cause: error });

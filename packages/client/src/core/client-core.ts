@@ -69,6 +69,11 @@ export interface CoreParts {
  * `CallPipeline` manages calls, `Connector` connections, `SessionManager` sessions, and `TimerQueue` deadlines.
  */
 export class ClientCore implements RequestHost {
+  readonly prefix: string;
+  readonly requestTimeoutMs: number;
+  readonly maxPending: number;
+  readonly isOnRealTime: boolean;
+  readonly isStrict: boolean;
   readonly events: Emitter;
   readonly timers: TimerQueue;
   readonly connector: Connector;
@@ -111,6 +116,11 @@ export class ClientCore implements RequestHost {
 
   constructor(options: CoreOptions, parts: CoreParts) {
     this.#options = options;
+    this.prefix = options.prefix;
+    this.requestTimeoutMs = options.requestTimeoutMs;
+    this.maxPending = options.maxPending;
+    this.isOnRealTime = options.isOnRealTime;
+    this.isStrict = options.isStrict;
     this.#clock = parts.clock;
     this.#transport = new UnrefTransport(parts.transport);
     this.keepContext = parts.keepContext;
@@ -126,41 +136,14 @@ export class ClientCore implements RequestHost {
     });
     this.connector.ttlMs = options.ttlMs;
     this.#sessionManager = new SessionManager(this, options, parts.random);
-    this.releaseTimeout = new ReleaseTimeout(options, this.timers);
-    this.#incoming = new IncomingMessages(this, {
-      timers: this.timers,
-      events: this.events,
-      connector: this.connector,
-      routing: this.#routing,
-      sessionManager: this.#sessionManager,
-      calls: this.calls,
-    });
+    this.releaseTimeout = new ReleaseTimeout(options);
+    this.#incoming = new IncomingMessages(this, this.#routing, this.#sessionManager);
     if (options.clusterId === undefined && (options.endpoints.length > 1 || options.resolveEndpoints !== undefined))
       this.#clusterIdCheck = new ClusterIdCheck(this, options, { clock: parts.clock, transport: this.#transport });
   }
 
   get session(): Session {
     return this.#sessionManager.current;
-  }
-
-  get prefix(): string {
-    return this.#options.prefix;
-  }
-
-  get requestTimeoutMs(): number {
-    return this.#options.requestTimeoutMs;
-  }
-
-  get maxPending(): number {
-    return this.#options.maxPending;
-  }
-
-  get isOnRealTime(): boolean {
-    return this.#options.isOnRealTime;
-  }
-
-  get isStrict(): boolean {
-    return this.#options.isStrict;
   }
 
   /** Resolves after `ms`. Keeps the process alive, because the caller waits for what comes next. */
@@ -347,10 +330,22 @@ export class ClientCore implements RequestHost {
       const own = this.#closeDelays.size === 0 ? finish() : this.#whenIdle().then(finish);
       ended = ended?.then(() => own) ?? own;
     }
-    const what = 'the end of the session was not acknowledged';
-    this.#stop(
-      ended === undefined || (await this.releaseTimeout.wait(ended, now, what, 'it expires after its TTL', timeoutMs)),
-    );
+    this.#stop(ended === undefined || (await this.#isEndedIn(ended, timeoutMs, now)));
+  }
+
+  /** Resolves with whether the session has `ended` in time, and reports it if not. */
+  #isEndedIn(ended: Promise<void>, timeoutMs: number, now: Instant): Promise<boolean> {
+    return new Promise((resolve) => {
+      const alarm = this.timers.alarmIn(timeoutMs, now, () => {
+        const what = 'the end of the session was not acknowledged';
+        this.releaseTimeout.report(this.releaseTimeout.error(what, 'it expires after its TTL', timeoutMs));
+        resolve(false);
+      });
+      void ended.then(() => {
+        this.timers.waits.remove(alarm);
+        resolve(true);
+      });
+    });
   }
 
   async #whenIdle(): Promise<void> {

@@ -21,6 +21,10 @@ import type { TimerQueue } from '../time/timer-queue.ts';
 /** The interface of `IncomingMessages` to its client. */
 export interface MessageOwner {
   /** Whether `connect` still waits for the first session. */
+  readonly timers: TimerQueue;
+  readonly events: Emitter;
+  readonly connector: Connector;
+  readonly calls: CallPipeline;
   readonly isOpening: boolean;
   failOpening(error: unknown): void;
   /** Called when a session is open. */
@@ -29,38 +33,21 @@ export interface MessageOwner {
   arm(now: Instant): void;
 }
 
-export interface MessageParts {
-  readonly timers: TimerQueue;
-  readonly events: Emitter;
-  readonly connector: Connector;
-  readonly routing: LeaderRouting;
-  readonly sessionManager: SessionManager;
-  readonly calls: CallPipeline;
-}
-
 /** Dispatches messages from nodes, and emits connection and session events. */
 export class IncomingMessages {
   readonly #owner: MessageOwner;
-  readonly #timers: TimerQueue;
-  readonly #events: Emitter;
-  readonly #connector: Connector;
   readonly #routing: LeaderRouting;
   readonly #sessionManager: SessionManager;
-  readonly #calls: CallPipeline;
   /** The link for which `connected` was emitted. */
   #announced: Link | undefined;
   #level = 1;
   /** The cluster in which the latest session was opened. */
   #clusterId: string | undefined;
 
-  constructor(owner: MessageOwner, parts: MessageParts) {
+  constructor(owner: MessageOwner, routing: LeaderRouting, sessionManager: SessionManager) {
     this.#owner = owner;
-    this.#timers = parts.timers;
-    this.#events = parts.events;
-    this.#connector = parts.connector;
-    this.#routing = parts.routing;
-    this.#sessionManager = parts.sessionManager;
-    this.#calls = parts.calls;
+    this.#routing = routing;
+    this.#sessionManager = sessionManager;
   }
 
   /** The cluster level that a node has reported last. */
@@ -77,19 +64,19 @@ export class IncomingMessages {
   unlinked(link: Link, reason: string): void {
     // `connected` was emitted only if a session was attached to this link.
     if (link === this.#announced)
-      this.#events.emit('disconnected', { endpoint: link.endpoint, reason: printable(reason) });
+      this.#owner.events.emit('disconnected', { endpoint: link.endpoint, reason: printable(reason) });
   }
 
   onMessage(link: Link, message: ServerMessage): void {
     // Session messages are valid only on the active link.
-    if (link !== this.#connector.link) {
+    if (link !== this.#owner.connector.link) {
       this.#onNodeMessage(link, message);
       return;
     }
     const sessionManager = this.#sessionManager;
     switch (message[TYPE]) {
       case 'granted':
-        this.#connector.saw(message[REPLY.granted.token]);
+        this.#owner.connector.saw(message[REPLY.granted.token]);
         sessionManager
           .find(message[REPLY.granted.session])
           ?.granted(
@@ -148,18 +135,18 @@ export class IncomingMessages {
         if (message[REPLY['session-ended'].reason] === SESSION_ENDING)
           sessionManager.ending(
             message[REPLY['session-ended'].session],
-            this.#timers.now(),
+            this.#owner.timers.now(),
             shownForcedBy(message[REPLY['session-ended'].forcedBy]),
           );
-        else sessionManager.ended(message[REPLY['session-ended'].session], this.#timers.now());
+        else sessionManager.ended(message[REPLY['session-ended'].session], this.#owner.timers.now());
         return;
       case 'reattach': {
         const session = sessionManager.find(message[REPLY.reattach.session]);
-        if (session !== undefined) sessionManager.attach(session, this.#timers.now());
+        if (session !== undefined) sessionManager.attach(session, this.#owner.timers.now());
         return;
       }
       case 'result':
-        this.#calls.requestAnswered(message[REPLY.result.id], message[REPLY.result.value]);
+        this.#owner.calls.requestAnswered(message[REPLY.result.id], message[REPLY.result.value]);
         return;
       case 'error':
         if (message[REPLY.error.session] !== 0 || message[REPLY.error.number] !== 0) this.#refused(message);
@@ -178,10 +165,10 @@ export class IncomingMessages {
           this.#refusedByNode(link, message[REPLY.error.code], message[REPLY.error.message]);
         return;
       case 'leader':
-        this.#connector.leaderChanged(link, message[REPLY.leader.leader]);
+        this.#owner.connector.leaderChanged(link, message[REPLY.leader.leader]);
         return;
       case 'members':
-        this.#connector.membersChanged(link, message[REPLY.members.members]);
+        this.#owner.connector.membersChanged(link, message[REPLY.members.members]);
         return;
       case 'level':
         if (link.welcome !== undefined) link.welcome = { ...link.welcome, level: message[REPLY.level.level] };
@@ -202,11 +189,11 @@ export class IncomingMessages {
    * expected cluster, because another one would reissue fencing tokens.
    */
   #askCluster(link: Link, next: () => void): void {
-    this.#calls.read('status', []).then(
+    this.#owner.calls.read('status', []).then(
       (status) => {
         const { clusterId, succession } = (status ?? {}) as Partial<NodeStatus>;
-        if (link !== this.#connector.link) return;
-        if (typeof clusterId !== 'string' || this.#connector.learnClusterId(link, clusterId, succession)) next();
+        if (link !== this.#owner.connector.link) return;
+        if (typeof clusterId !== 'string' || this.#owner.connector.learnClusterId(link, clusterId, succession)) next();
       },
       // Then the open counts as not answered.
       () => {},
@@ -214,26 +201,26 @@ export class IncomingMessages {
   }
 
   #opened(link: Link, requestId: number, id: number, ttlMs: number): void {
-    const now = this.#timers.now();
+    const now = this.#owner.timers.now();
     if (!this.#sessionManager.opened(requestId, id, ttlMs, now)) return;
     // The level of a cluster only rises, but a successor that was recovered from an older backup may have a lower one.
     if (this.#clusterId !== undefined && this.#clusterId !== link.welcome?.clusterId)
       this.#level = link.welcome?.level ?? 1;
     this.#clusterId = link.welcome?.clusterId;
-    this.#connector.saw(id);
-    this.#connector.ttlMs = ttlMs;
-    this.#connector.succeeded(link);
+    this.#owner.connector.saw(id);
+    this.#owner.connector.ttlMs = ttlMs;
+    this.#owner.connector.succeeded(link);
     this.#emitConnected(link);
-    this.#events.emit('opened', { session: id });
+    this.#owner.events.emit('opened', { session: id });
     this.#owner.onOpened(now);
     this.#owner.flushSoon();
     this.#owner.arm(now);
   }
 
   #attached(link: Link, id: number, epoch: number, index: number | undefined): void {
-    const now = this.#timers.now();
+    const now = this.#owner.timers.now();
     if (!this.#sessionManager.attached(id, epoch, index, now)) return;
-    this.#connector.succeeded(link);
+    this.#owner.connector.succeeded(link);
     if (id === this.#sessionManager.current.id) this.#emitConnected(link);
     this.#owner.flushSoon();
     this.#owner.arm(now);
@@ -243,7 +230,7 @@ export class IncomingMessages {
     // A session may be attached again, or another one opened, on the same connection.
     if (link === this.#announced) return;
     this.#announced = link;
-    this.#events.emit('connected', {
+    this.#owner.events.emit('connected', {
       endpoint: link.endpoint,
       node: link.welcome?.node ?? '',
       isLeader: link.welcome?.isLeader === true,
@@ -261,20 +248,21 @@ export class IncomingMessages {
       retryable: message[REPLY.error.retryable],
       detail: message[REPLY.error.detail],
     };
-    const now = this.#timers.now();
+    const now = this.#owner.timers.now();
     if (session !== 0) this.#sessionManager.refused(session, number, refusal, now);
-    else if (!this.#calls.requestRefused(number, refusal)) this.#sessionManager.requestRefused(number, refusal, now);
+    else if (!this.#owner.calls.requestRefused(number, refusal))
+      this.#sessionManager.requestRefused(number, refusal, now);
   }
 
   #refusedByNode(link: Link, code: string, text: string): void {
     const isFinal = code === 'LOCKD_UNAUTHORIZED' || code === 'LOCKD_PROTOCOL';
     // Credentials and versions change node by node, so another node may accept the client.
-    const isLast = !this.#routing.hasAnother(link.endpoint, this.#timers.now().monotonicMs);
+    const isLast = !this.#routing.hasAnother(link.endpoint, this.#owner.timers.now().monotonicMs);
     if (isFinal && isLast && this.#owner.isOpening) {
       const message = `${link.address}: ${text}`;
       this.#owner.failOpening(new LockdError(code, message, { retryable: false, outcome: 'not-applied' }));
     } else if (code === 'LOCKD_UNAUTHORIZED') {
-      this.#connector.rejectUnauthorized(link, text);
+      this.#owner.connector.rejectUnauthorized(link, text);
     } else {
       link.fail(text);
     }

@@ -181,10 +181,7 @@ export class Session {
     this.isAttached = true;
     this.attachSentMs = undefined;
     this.#repeats.clear();
-    for (let seq = this.#acked + 1; seq < this.#nextSeq; seq++) {
-      const operation = this.#unanswered[seq & MASK];
-      if (operation !== undefined) this.#repeats.add(operation);
-    }
+    for (const operation of this.#sent()) this.#repeats.add(operation);
     this.#isAsking = false;
     this.#handlesPerAsk = FIRST_ASK;
     // Query waiters first, because a grant whose push was lost blocks everyone else.
@@ -373,20 +370,17 @@ export class Session {
     // Losses first: no promise settles before the signals of what is lost have aborted.
     for (const request of requests) request.lose(reason);
     for (const request of requests) request.abandoned(error);
-    for (let seq = this.#acked + 1; seq < this.#nextSeq; seq++) {
-      const operation = this.#unanswered[seq & MASK];
-      if (operation instanceof Acquire) operation.abandoned(error);
-    }
+    for (const operation of this.#sent()) if (operation instanceof Acquire) operation.abandoned(error);
   }
 
   /** All acquires that are not over, also those that have no response yet or were not sent. */
   allRequests(): Acquire[] {
-    const operations = new Set<Operation>(this.requests.values());
-    for (let seq = this.#acked + 1; seq < this.#nextSeq; seq++) {
-      const operation = this.#unanswered[seq & MASK];
-      if (operation !== undefined) operations.add(operation);
-    }
-    for (const queue of [this.#urgent, this.#queue]) for (const operation of queue.waiting()) operations.add(operation);
+    const operations = new Set([
+      ...this.requests.values(),
+      ...this.#sent(),
+      ...this.#urgent.waiting(),
+      ...this.#queue.waiting(),
+    ]);
     return [...operations].filter((operation) => operation instanceof Acquire);
   }
 
@@ -394,11 +388,7 @@ export class Session {
    * Like `dropRequests`, but also releases each grant and cancels each wait. For a session that the client leaves open.
    */
   relinquishRequests(reason: LossReason, error: LockdError): void {
-    const requests = [...this.requests.values()];
-    for (let seq = this.#acked + 1; seq < this.#nextSeq; seq++) {
-      const operation = this.#unanswered[seq & MASK];
-      if (operation instanceof Acquire) requests.push(operation);
-    }
+    const requests = [...this.requests.values(), ...this.#sent()].filter((operation) => operation instanceof Acquire);
     for (const request of requests) request.lose(reason);
     for (const request of requests) request.relinquish(error);
   }
@@ -418,7 +408,7 @@ export class Session {
     this.dropRequests(reason, error);
     const unsent = this.takeUnsent();
     this.requests.clear();
-    for (let seq = this.#acked + 1; seq < this.#nextSeq; seq++) this.#unanswered[seq & MASK]?.abandoned(error);
+    for (const operation of this.#sent()) operation.abandoned(error);
     for (let next = this.#urgent.shift(); next !== undefined; next = this.#urgent.shift()) next.abandoned(error);
     this.#unanswered.fill(undefined);
     this.#unansweredCount = 0;
@@ -432,6 +422,14 @@ export class Session {
   /** Takes back the acquires that were submitted and never sent. */
   takeUnsent(): Acquire[] {
     return [...this.#urgent.takeAcquires(), ...this.#queue.takeAcquires()];
+  }
+
+  /** Yields the unanswered operations in order. */
+  *#sent(): Generator<Operation, undefined> {
+    for (let seq = this.#acked + 1; seq < this.#nextSeq; seq++) {
+      const operation = this.#unanswered[seq & MASK];
+      if (operation !== undefined) yield operation;
+    }
   }
 
   #answer(seq: number): Operation | undefined {
