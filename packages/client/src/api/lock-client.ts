@@ -475,8 +475,7 @@ export class LockClient implements AsyncDisposable {
       name: this.#names.wire(name),
       scope,
       signal: checkSignal(options?.signal),
-      mayDrain: () => this.#sections.mayDrain,
-      interrupter: () => this.#sections.jobs.interrupter(),
+      sections: this.#sections,
       convert: (state) => select(this.#names.info(state)),
     });
   }

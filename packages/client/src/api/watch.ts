@@ -4,6 +4,7 @@ import { closedError, LockdError } from '../errors/errors.ts';
 import { countAsHandled } from '../errors/expected-errors.ts';
 import type { NameInfo, WatchResult, WatchScope } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
+import type { CriticalSections } from './critical-sections.ts';
 
 /** Options of `watch` and `observe`. */
 export interface WatchOptions {
@@ -21,10 +22,7 @@ export interface WatchParts<Value> {
   readonly name: string;
   readonly scope: WatchScope;
   readonly signal: AbortSignal | undefined;
-  /** Whether the current call comes from a body that may continue while the client drains. */
-  mayDrain(): boolean;
-  /** Returns a function that interrupts the jobs enclosing the current call. */
-  interrupter(): () => void;
+  readonly sections: CriticalSections;
   convert(state: NameInfo): Value;
 }
 
@@ -48,7 +46,7 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
 
   constructor(parts: WatchParts<Value>) {
     this.#parts = parts;
-    this.#isTooLate = parts.core.calls.endsWatch(parts.mayDrain());
+    this.#isTooLate = parts.core.calls.endsWatch(parts.sections.mayDrain);
   }
 
   [Symbol.asyncIterator](): this {
@@ -58,8 +56,8 @@ export class WatchIterator<Value> implements AsyncIterableIterator<Value> {
   next(): Promise<IteratorResult<Value, undefined>> {
     this.#parts.core.timers.enforceNow();
     if (this.#isOver) return Promise.resolve(DONE);
-    this.#isInside = this.#parts.mayDrain();
-    const interruptJobs = this.#parts.interrupter();
+    this.#isInside = this.#parts.sections.mayDrain;
+    const interruptJobs = this.#parts.sections.jobs.interrupter();
     const call = Object.assign(new Deferred<IteratorResult<Value, undefined>>(), { interruptJobs });
     if (this.#calls.push(call) === 1) this.#request();
     return call.promise;

@@ -1,7 +1,14 @@
 import { usableMs } from '../protocol/index.ts';
+import type { Operation } from '../session/operation.ts';
 import type { Instant } from '../time/clock.ts';
 import { elapsedMs } from '../time/lease-clock.ts';
-import type { Extension } from './hold-operations.ts';
+
+export interface Extension {
+  readonly operation: Operation;
+  readonly leaseMs: number;
+  /** The new lease counts from this moment, which is no later than any sending of the operation. */
+  readonly since: Instant;
+}
 
 /** The deadline of a grant independent of its session: its own lease, which extensions restart, or its `maxHold`. */
 export class GrantDeadline {
@@ -61,7 +68,7 @@ export class GrantDeadline {
    * keeps its number, and may be carried out after later ones.
    */
   extended(extension: Extension, hasGrace: boolean): void {
-    const { seq } = extension;
+    const { seq, firstSentAt } = extension.operation;
     this.#hasGrace = hasGrace;
     this.#extensions = this.#extensions.filter((other) => other !== extension);
     if (seq < this.#leaseSeq) {
@@ -71,7 +78,7 @@ export class GrantDeadline {
     this.#late = [];
     this.#leaseSeq = seq;
     this.#leaseMs = extension.leaseMs;
-    this.#leaseSince = extension.firstSentAt as Instant;
+    this.#leaseSince = firstSentAt as Instant;
   }
 
   notExtended(extension: Extension): void {

@@ -1,101 +1,58 @@
 /** Operations of a holder on a grant that it keeps. */
-import type { LockdError, LockLost, LossReason, Refusal } from '../errors/errors.ts';
+import { type LockdError, type LockLost, type LossReason, type Refusal, refusalError } from '../errors/errors.ts';
 import type { ClientMessage } from '../protocol/index.ts';
 import { AwaitedOperation, isWorthRetrying, Operation } from '../session/operation.ts';
 import type { Instant } from '../time/clock.ts';
 
 /** The hold that an operation is about. */
 interface ChangedHold {
-  readonly handle: number;
   isHeld(): boolean;
   lose(reason: LossReason): void;
   /** Returns the loss, if the lock was lost, as the error of a call with this outcome. */
   loss(outcome: 'not-applied'): LockLost | undefined;
-  extended(extension: Extension): void;
-  notExtended(extension: Extension): void;
-  upgraded(token: number): void;
-  downgraded(): void;
 }
 
-abstract class HoldOperation extends AwaitedOperation<void> {
-  protected readonly hold: ChangedHold;
+interface Change {
+  message(session: number, seq: number, acked: number): ClientMessage;
+  onApplied(value: unknown): void;
+  onRefused?(): void;
+}
 
-  constructor(hold: ChangedHold) {
+/** An extension, upgrade or downgrade. It rejects with the loss if the lock is lost before its response. */
+export class HoldOperation extends AwaitedOperation<void> {
+  readonly #hold: ChangedHold;
+  readonly #change: Change;
+
+  constructor(hold: ChangedHold, change: Change) {
     super();
-    this.hold = hold;
+    this.#hold = hold;
+    this.#change = change;
   }
 
-  /** Resolves the operation, or rejects it if the lock was lost meanwhile. */
-  protected settle(): void {
-    const loss = this.hold.loss('not-applied');
+  message(session: number, seq: number, acked: number): ClientMessage {
+    return this.#change.message(session, seq, acked);
+  }
+
+  succeeded(value: unknown): void {
+    this.#change.onApplied(value);
+    const loss = this.#hold.loss('not-applied');
     if (loss === undefined) this.deferred.resolve();
     else this.deferred.fail(loss);
   }
 
   override refused(refusal: Refusal): 'retry' | undefined {
-    if (isWorthRetrying(refusal) && this.hold.isHeld()) return 'retry';
+    if (isWorthRetrying(refusal) && this.#hold.isHeld()) return 'retry';
     // The operation came too late. The server no longer knows why the lock ended.
-    if (refusal.code === 'LOCKD_NOT_HELD') this.hold.lose('unknown');
-    const loss = this.hold.loss('not-applied');
-    if (loss === undefined) return super.refused(refusal);
-    this.deferred.fail(loss);
+    if (refusal.code === 'LOCKD_NOT_HELD') this.#hold.lose('unknown');
+    this.deferred.fail(this.#hold.loss('not-applied') ?? refusalError(refusal));
+    this.#change.onRefused?.();
     return undefined;
   }
 
   override abandoned(error: LockdError): void {
     // The lock was lost with the session, so the error must not be retryable.
-    const loss = error.code === 'LOCKD_SESSION_EXPIRED' ? this.hold.loss('not-applied') : undefined;
+    const loss = error.code === 'LOCKD_SESSION_EXPIRED' ? this.#hold.loss('not-applied') : undefined;
     super.abandoned(loss ?? error);
-  }
-}
-
-export class Extension extends HoldOperation {
-  readonly leaseMs: number;
-  /** The new lease counts from this moment, which is no later than any sending of the operation. */
-  readonly since: Instant;
-
-  constructor(hold: ChangedHold, leaseMs: number, since: Instant) {
-    super(hold);
-    this.leaseMs = leaseMs;
-    this.since = since;
-  }
-
-  message(session: number, seq: number, acked: number): ClientMessage {
-    return ['extend', session, seq, acked, this.hold.handle, this.leaseMs];
-  }
-
-  succeeded(): void {
-    this.hold.extended(this);
-    this.settle();
-  }
-
-  override refused(refusal: Refusal): 'retry' | undefined {
-    const next = super.refused(refusal);
-    if (next === undefined) this.hold.notExtended(this);
-    return next;
-  }
-}
-
-export class Downgrade extends HoldOperation {
-  message(session: number, seq: number, acked: number): ClientMessage {
-    return ['downgrade', session, seq, acked, this.hold.handle];
-  }
-
-  succeeded(): void {
-    this.hold.downgraded();
-    this.settle();
-  }
-}
-
-export class Upgrade extends HoldOperation {
-  message(session: number, seq: number, acked: number): ClientMessage {
-    return ['upgrade', session, seq, acked, this.hold.handle];
-  }
-
-  succeeded(value: unknown): void {
-    const token = (value as { readonly token?: unknown } | null)?.token;
-    if (typeof token === 'number' && Number.isSafeInteger(token)) this.hold.upgraded(token);
-    this.settle();
   }
 }
 

@@ -8,8 +8,8 @@ import type { Session } from '../session/session.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Deadline } from '../time/deadline-heap.ts';
 import { publishHoldEnd, traceHoldStart } from './diagnostics-channels.ts';
-import type { GrantDeadline } from './grant-deadline.ts';
-import { Downgrade, Extension, Upgrade } from './hold-operations.ts';
+import type { Extension, GrantDeadline } from './grant-deadline.ts';
+import { HoldOperation } from './hold-operations.ts';
 import { ListenedSignal } from './listened-signal.ts';
 import { Discard, Release, TimedRelease } from './release-operations.ts';
 import type { RequestHost } from './request-host.ts';
@@ -193,38 +193,42 @@ export class Hold implements Deadline {
       return Promise.resolve();
     }
     // An extension by any re-entry applies to the whole hold.
-    const extension = new Extension(this, leaseMs, now);
-    this.root.#deadline?.extending(extension);
-    this.root.#scheduleDeadline(now);
-    return this.#submit(extension);
-  }
-
-  extended(extension: Extension): void {
-    this.root.#deadline?.extended(extension, this.session.renewer?.hasGrace === true);
-    this.root.#scheduleDeadline(this.#now());
-  }
-
-  /** Called if an extension was refused. If this leaves more time, the deadline is checked again when it comes. */
-  notExtended(extension: Extension): void {
-    this.root.#deadline?.notExtended(extension);
+    const { root } = this;
+    const operation = new HoldOperation(this, {
+      message: (...header) => ['extend', ...header, this.handle, leaseMs],
+      onApplied: () => {
+        root.#deadline?.extended(extension, this.session.renewer?.hasGrace === true);
+        root.#scheduleDeadline(this.#now());
+      },
+      // If this leaves more time, the deadline is checked again when it comes.
+      onRefused: () => root.#deadline?.notExtended(extension),
+    });
+    const extension: Extension = { operation, leaseMs, since: now };
+    root.#deadline?.extending(extension);
+    root.#scheduleDeadline(now);
+    return this.#submit(operation);
   }
 
   upgrade(): Promise<void> {
-    return this.#submit(new Upgrade(this));
-  }
-
-  upgraded(token: number): void {
-    this.root.token = token;
-    // An upgrade of a shared grant applies to all its handles.
-    for (const hold of this.isShared ? [this.root, ...(this.root.#sharers ?? [])] : [this]) hold.#isShared = false;
-  }
-
-  downgraded(): void {
-    this.root.#isShared = true;
+    const onApplied = (value: unknown): void => {
+      const token = (value as { readonly token?: unknown } | null)?.token;
+      if (typeof token !== 'number' || !Number.isSafeInteger(token)) return;
+      this.root.token = token;
+      // An upgrade of a shared grant applies to all its handles.
+      for (const hold of this.isShared ? [this.root, ...(this.root.#sharers ?? [])] : [this]) hold.#isShared = false;
+    };
+    return this.#submit(
+      new HoldOperation(this, { message: (...header) => ['upgrade', ...header, this.handle], onApplied }),
+    );
   }
 
   downgrade(): Promise<void> {
-    return this.#submit(new Downgrade(this));
+    const onApplied = (): void => {
+      this.root.#isShared = true;
+    };
+    return this.#submit(
+      new HoldOperation(this, { message: (...header) => ['downgrade', ...header, this.handle], onApplied }),
+    );
   }
 
   #submit(operation: AwaitedOperation<void>): Promise<void> {
@@ -310,7 +314,7 @@ export class Hold implements Deadline {
   discard(): void {
     if (this.#isDiscarded || this.isReleased || this.session.isOver) return;
     this.#isDiscarded = true;
-    this.session.submitUrgent(new Discard(this.handle, true));
+    this.session.submitUrgent(new Discard('release', this.handle));
     this.host.flushSoon();
   }
 

@@ -17,7 +17,7 @@ import { GrantDeadline } from './grant-deadline.ts';
 import { GrantTimeBound } from './grant-time-bound.ts';
 import { Hold } from './hold.ts';
 import { Confirmation } from './hold-operations.ts';
-import { Cancellation, Discard } from './release-operations.ts';
+import { Discard } from './release-operations.ts';
 import type { RequestHost } from './request-host.ts';
 import {
   endError,
@@ -398,13 +398,13 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       this.#discard();
       this.#finish();
     } else {
-      this.#session.submitUrgent(new Cancellation(this));
+      this.#session.submitUrgent(new Discard('cancel', this.seq, (value) => this.#cancelled(value)));
     }
     this.host.flushSoon();
   }
 
   /** Called when the cancel is acknowledged. `value` is 'granted' if the lock was granted before. */
-  cancelled(value: unknown): void {
+  #cancelled(value: unknown): void {
     if (value === 'granted') this.#discard();
     else this.#rejectWithTimeout('not-applied');
     if (this.#state !== 'pending') this.#finish();
@@ -423,7 +423,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   #discard(): void {
     if (this.#isDiscarded || this.#session.isOver) return;
     this.#isDiscarded = true;
-    this.#session.submitUrgent(new Discard(this.seq, false));
+    this.#session.submitUrgent(new Discard('cancel', this.seq));
     this.host.flushSoon();
   }
 

@@ -8,58 +8,35 @@ import { AwaitedOperation, isWorthRetrying, Operation } from '../session/operati
 import type { Deadline } from '../time/deadline-heap.ts';
 import type { RequestHost } from './request-host.ts';
 
-interface Cancelled {
-  readonly handle: number;
-  /** Called when the cancel is acknowledged. `value` is 'granted' if the lock was granted before. */
-  cancelled(value: unknown): void;
-}
+/**
+ * Ends an unwanted wait or grant. A `cancel` is for a request whose caller never received the lock, and leaves no
+ * reservation. `onDone` receives the response to it, which is 'granted' if the lock was granted before.
+ */
+export class Discard extends Operation {
+  readonly #type: 'cancel' | 'release';
+  readonly #handle: number;
+  readonly #onDone: ((value: unknown) => void) | undefined;
 
-/** Ends a wait. */
-export class Cancellation extends Operation {
-  readonly #request: Cancelled;
-
-  constructor(request: Cancelled) {
+  constructor(type: 'cancel' | 'release', handle: number, onDone?: (value: unknown) => void) {
     super();
-    this.#request = request;
+    this.#type = type;
+    this.#handle = handle;
+    this.#onDone = onDone;
   }
 
   message(session: number, seq: number, acked: number): ClientMessage {
-    return ['cancel', session, seq, acked, this.#request.handle];
+    return [this.#type, session, seq, acked, this.#handle];
   }
 
   succeeded(value: unknown): void {
-    this.#request.cancelled(value);
+    this.#onDone?.(value);
   }
 
   refused(refusal: Refusal): 'retry' | undefined {
     if (isWorthRetrying(refusal)) return 'retry';
     // Whatever the reason, nothing may stay behind.
-    this.#request.cancelled('granted');
+    this.#onDone?.('granted');
     return undefined;
-  }
-
-  abandoned(): void {}
-}
-
-/** Releases an unwanted grant. If `wasHeld` is false, its caller never received it, and it leaves no reservation. */
-export class Discard extends Operation {
-  readonly #handle: number;
-  readonly #wasHeld: boolean;
-
-  constructor(handle: number, wasHeld: boolean) {
-    super();
-    this.#handle = handle;
-    this.#wasHeld = wasHeld;
-  }
-
-  message(session: number, seq: number, acked: number): ClientMessage {
-    return [this.#wasHeld ? 'release' : 'cancel', session, seq, acked, this.#handle];
-  }
-
-  succeeded(): void {}
-
-  refused(refusal: Refusal): 'retry' | undefined {
-    return isWorthRetrying(refusal) ? 'retry' : undefined;
   }
 
   abandoned(): void {}
