@@ -2,6 +2,7 @@ import { type ConnectOptions, connect, type Duration, type LockClient, LockdErro
 import { DURATION_UNITS, durationMs, type LockHistory, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { Chance, SimulatedProcess } from '@lockd/raft/testing';
 import type { HistoryQuery } from '../activity/history-lines.ts';
+import { LATEST_LEVEL } from '../lock-table/commands/levels.ts';
 import { realClock } from '../support/clock.ts';
 import { afterStandstill, dateOf } from './clock.ts';
 import { ClusterNode } from './cluster-node.ts';
@@ -105,13 +106,34 @@ export class TestCluster {
     if (advanceTimers !== undefined && typeof advanceTimers !== 'function')
       throw invalid('`advanceTimers` must be a function, like (ms) => vi.advanceTimersByTime(ms)');
     const startMs = startDate === undefined ? undefined : instantOf(startDate, '`startDate`');
-    const cluster = new TestCluster(seed);
-    await cluster.restartNodes();
+    const cluster = await TestCluster.#atLatestLevel(seed);
     if (startMs !== undefined) await cluster.setDate(startMs);
     // Set this only now: the first election is no part of the test.
     cluster.#time.passElsewhere = advanceTimers;
     cluster.#time.onMove = () => cluster.#stallWarning.moved();
     return cluster;
+  }
+
+  /**
+   * A new cluster raises its level only until its first client arrives. With some seeds the client wins that race, and
+   * the cluster is started again without it. Waiting with every seed would change the tokens that users' tests expect.
+   */
+  static async #atLatestLevel(seed: number): Promise<TestCluster> {
+    const first = new TestCluster(seed);
+    await first.restartNodes();
+    if (first.#hasLatestLevel) return first;
+    const { date } = first;
+    await first.close();
+    const cluster = new TestCluster(seed);
+    for (const node of cluster.#nodes) node.start();
+    await cluster.#time.pass(TIMEOUT_MS, () => cluster.#hasLatestLevel);
+    await cluster.restartNodes();
+    await cluster.setDate(date);
+    return cluster;
+  }
+
+  get #hasLatestLevel(): boolean {
+    return this.#nodes.some((node) => node.isServing && node.service?.status().level === LATEST_LEVEL);
   }
 
   /** Starts a cluster at this level, or the latest. `lockd/testing` exports only the type of this class, not this method. */

@@ -378,6 +378,14 @@ describe('a seed', () => {
     expect(await story(7)).toEqual(await story(7));
   });
 
+  test.each([1, 4, 5, 8])('%i starts at the latest level, and at the same date', async (seed) => {
+    const cluster = await testCluster({ seed });
+    const client = await cluster.connect();
+    const { level, latestLevel } = await client.status();
+    expect([level, cluster.date.getTime()]).toEqual([latestLevel, 1_700_000_000_200]);
+    await cluster.close();
+  });
+
   test('makes a difference', async () => {
     const tokens = new Set<string>();
     for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) tokens.add(String(await story(seed)));
