@@ -114,10 +114,13 @@ export class ProtocolClient {
     );
   }
 
-  /** Sends `times` reads in one frame, such as `['inspect', name]`. */
-  async read([type, ...args]: Operation, times: number): Promise<void> {
+  /** Sends `times` reads in one frame, such as `['inspect', name]`, or those that a function returns. */
+  async read(read: Operation | ((place: number) => Operation), times: number): Promise<void> {
     const connection = await RawConnection.connect(this.#endpoint);
-    const reads = Array.from({ length: times }, (_, place) => [type, place + 1, ...args]);
+    const reads = Array.from({ length: times }, (_, place) => {
+      const [type, ...args] = typeof read === 'function' ? read(place) : read;
+      return [type, place + 1, ...args];
+    });
     await collect(connection, reads, ['result', 'error']).finally(() => connection.close());
   }
 

@@ -75,6 +75,22 @@ async function cycleConnections(client: ProtocolClient): Promise<void> {
   await client.reconnect();
 }
 
+/** One session takes `lockCount` locks, and then waits `waitCount` times for a busy name, under each of them in turn. */
+async function nestWaits(
+  client: ProtocolClient,
+  waitCount: number,
+  lockAt: (place: number) => Operation,
+  lockCount: number,
+): Promise<number> {
+  await spread(client, 1, () => acquire('busy'));
+  let count = 0;
+  for (const { session, handles } of (await spread(client, lockCount, lockAt)).sessions) {
+    const wait = (place: number): Operation => acquire('busy', { holding: [handles[place % handles.length]] });
+    count += (await client.send(session, waitCount, wait)).length;
+  }
+  return count;
+}
+
 const release = (handle: number): Operation => ['release', handle];
 
 export const LIMIT_CASES: readonly LimitCase[] = [
@@ -279,6 +295,23 @@ export const LIMIT_CASES: readonly LimitCase[] = [
       const options = { mode: 'shared', metadata: FULL_METADATA };
       const { count } = await spread(client, maximum, (place) => acquire(`${place % LIMITS.maxRowsPerList}`, options));
       return { count, use: () => client.read(['list', '', LIMITS.maxRowsPerList, null], 3) };
+    },
+  },
+  {
+    name: 'watches of locks whose holder has nested waits',
+    maximum: 100_000,
+    async grow(client, maximum) {
+      const count = await nestWaits(client, maximum, (place) => acquire(`shard:${place}`), LIMITS.maxWatches);
+      const watch = (place: number): Operation => ['watch', `shard:${place}`, null, 'holder'];
+      return { count, use: () => client.read(watch, LIMITS.maxWatches) };
+    },
+  },
+  {
+    name: 'inspections of a semaphore whose holders have nested waits',
+    maximum: 100_000,
+    async grow(client, maximum) {
+      const count = await nestWaits(client, maximum, () => acquire('pool', { permits: 20 }), 20);
+      return { count, use: () => client.read(['inspect', 'pool'], 1000) };
     },
   },
   {
