@@ -288,6 +288,35 @@ components:
             counted: { type: integer }
             keys: { type: array, items: { type: string }, description: The 20 latest keys. }
             restMs: { type: integer, format: int64, description: The time until the latch resets. }
+        latchWaiters:
+          type: array
+          description: Up to 20 requests that wait for the latch. Absent if there are none.
+          items:
+            type: object
+            required: [session, handle, count]
+            properties:
+              session: { $ref: "#/components/schemas/Session" }
+              handle: { type: integer, format: int64 }
+              count: { type: integer, description: The count that it waits for. }
+              metadata: { $ref: "#/components/schemas/Metadata" }
+              since: { $ref: "#/components/schemas/Since" }
+              identity: { $ref: "#/components/schemas/Identity" }
+        latchWaiterCount: { type: integer }
+        semaphore:
+          type: object
+          description: The use of a semaphore, and the source of its limit.
+          required: [taken, largestLimit]
+          properties:
+            taken: { type: integer, description: The permits that are held or reserved. }
+            largestLimit: { type: integer, description: The largest limit among the holders and the first waiter. }
+            limitFrom: { type: string, enum: [holder, waiter, reservation, setLimit] }
+            session: { $ref: "#/components/schemas/Session" }
+            handle:
+              {
+                type: integer,
+                format: int64,
+                description: "With `session`, the holder or waiter that imposes the limit.",
+              }
         index: { type: string, pattern: "^[0-9]+$", description: The log index of this state. }
     Holder:
       type: object
@@ -302,7 +331,12 @@ components:
         identity: { $ref: "#/components/schemas/Identity" }
         permits: { type: integer, description: "The number of permits, if the holder has several." }
         isKeyed: { type: boolean, description: Whether the lock belongs to a key instead of a session. }
-        restMs: { type: integer, format: int64, description: "The time until a keyed lock expires, accurate to a few seconds." }
+        restMs:
+          {
+            type: integer,
+            format: int64,
+            description: "The time until a keyed lock expires, accurate to a few seconds.",
+          }
         isDisconnected: { type: boolean, description: Whether the holder's session has no connection. }
         waitsFor:
           type: array
@@ -313,6 +347,13 @@ components:
             properties:
               name: { $ref: "#/components/schemas/Name" }
               isCertain: { type: boolean, description: Whether the wait is known to be nested in this lock. }
+              handle: { type: integer, format: int64, description: Identifies the waiting request within the session. }
+              mode: { $ref: "#/components/schemas/Mode" }
+              permits: { type: integer, description: "The number of permits, if it asks for several." }
+              latchCount: { type: integer, description: "If `name` is a latch: the count that it waits for." }
+              isStandby:
+                { type: boolean, description: "Whether it waits for seven days, as a candidate in an election does." }
+              isStealing: { type: boolean, description: Whether it will steal the lock after its notice period. }
     Waiter:
       type: object
       required: [session, handle, mode, position]
@@ -325,6 +366,18 @@ components:
         since: { $ref: "#/components/schemas/Since" }
         identity: { $ref: "#/components/schemas/Identity" }
         isKeyed: { type: boolean, description: Whether the wait belongs to a key instead of a session. }
+        isStandby:
+          { type: boolean, description: "Whether it waits for seven days, as a candidate in an election does." }
+        isSkipped:
+          {
+            type: boolean,
+            description: "Whether it is passed over, because its client is disconnected or its session is ending.",
+          }
+        permits:
+          { type: integer, description: "For the first waiter that is not skipped: the permits that it asks for." }
+        limit: { type: integer, description: "For the same waiter: its own limit." }
+        nameCount: { type: integer, description: "For the same waiter: the number of its names, if it has several." }
+        blockedOn: { $ref: "#/components/schemas/Name" }
     Identity:
       type: object
       description: The process that has the session.
@@ -366,5 +419,6 @@ components:
           description: "With status 409: whether a holder, an earlier waiter or a reservation blocks the lock."
           enum: [holder, waiter, minHold, delay, break]
         holder: { $ref: "#/components/schemas/Holder" }
-        retryAfterMs: { type: integer, format: int64, description: "With status 409: the remaining time of the reservation." }
+        retryAfterMs:
+          { type: integer, format: int64, description: "With status 409: the remaining time of the reservation." }
         limit: { type: integer, description: "With status 409: the limit of the semaphore." }

@@ -33,9 +33,11 @@ export type {
   HolderInfo,
   Identity,
   LatchInfo,
+  LatchWaiterInfo,
   NameInfo,
   NodeStatus,
   Outcome,
+  SemaphoreInfo,
 } from './protocol/index.ts';
 export type { HeldMessage, LostMessage, WaitedMessage } from './requests/diagnostics-channels.ts';
 export type { ClientEvents } from './session/events.ts';

@@ -55,7 +55,8 @@ describe('a wait that times out', () => {
 
   test.each([false, true])('names the cycle of two acquires in opposite orders (one client: %s)', async (isOne) => {
     const { message, cycle } = await errorOf(['a', 'b'], ['b', 'a'], isOne);
-    expect(message).toContain('Possible deadlock: the holder of "b" waits for "a", which this client holds');
+    expect(message).toContain('The holder of "b" waits for "a", which this client holds');
+    expect(message).not.toMatch(/deadlock/i);
     expect(cycle).toEqual(['app:b', 'app:a']);
   });
 

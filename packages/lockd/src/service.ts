@@ -27,6 +27,7 @@ export type { ServiceConfiguration, ServiceEnvironment } from './node/node-parts
 export { NodeService, type ServiceAddresses } from './node/node-service.ts';
 export { GATEWAY_LIMITS } from './requests/limits.ts';
 export { type FrameSocket, SOCKET_OPEN } from './support/frame-socket.ts';
+export { chainFrom, explain } from './support/lock-text.ts';
 export { silentLogger } from './support/log.ts';
 export { Internet, type Listening, type Party, type StreamShape } from './testing/internet.ts';
 export { ClientClock, clientRandom, simulatedTransport } from './testing/sdk-parts.ts';

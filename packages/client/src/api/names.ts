@@ -41,7 +41,10 @@ export class Names {
         ? holder
         : { ...holder, waitsFor: holder.waitsFor.map((wait) => ({ ...wait, name: own(wait.name) })) },
     );
-    return { ...info, name: own(info.name), holders };
+    const waiters = info.waiters.map((waiter) =>
+      waiter.blockedOn === undefined ? waiter : { ...waiter, blockedOn: own(waiter.blockedOn) },
+    );
+    return { ...info, name: own(info.name), holders, waiters };
   }
 }
 

@@ -34,12 +34,15 @@ export function shownHolder(holder: HolderInfo): HolderInfo {
 }
 
 export function shownInfo(info: NameInfo): NameInfo {
-  const { name, holders, waiters, completions, failureRecords, latch } = info;
+  const { name, holders, waiters, completions, failureRecords, latch, latchWaiters } = info;
   return {
     ...info,
     name: originalName(name),
     holders: holders.map(shownHolder),
-    waiters: waiters.map((waiter) => withMetadata(waiter)),
+    waiters: waiters.map((waiter) =>
+      withMetadata(waiter.blockedOn === undefined ? waiter : { ...waiter, blockedOn: originalName(waiter.blockedOn) }),
+    ),
+    ...(latchWaiters && { latchWaiters: latchWaiters.map((waiter) => withMetadata(waiter)) }),
     ...(completions && { completions: completions.map(shownCompletion) }),
     ...(failureRecords && { failureRecords: failureRecords.map(shownCompletion) }),
     ...(latch && { latch: { ...latch, keys: latch.keys.map(originalName) } }),

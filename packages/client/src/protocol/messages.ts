@@ -442,6 +442,18 @@ export interface BlockedBy {
    * the request may come from an unrelated task of the same client, and so may not delay the holder.
    */
   readonly isCertain: boolean;
+  /** Identifies the waiting request within the holder's session. Servers before 0.4.0 report none of the optional fields. */
+  readonly handle?: number;
+  /** The mode that the request asks for. Absent for a latch. */
+  readonly mode?: HolderInfo['mode'];
+  /** How many permits it asks for, if several. */
+  readonly permits?: number;
+  /** If present, `name` is a latch, and the request waits until it has counted so many keys. */
+  readonly latchCount?: number;
+  /** Whether the request waits for seven days, as a candidate in an election or with `wait: Infinity`. */
+  readonly isStandby?: boolean;
+  /** Whether the request will steal the lock after its notice period. */
+  readonly isStealing?: boolean;
 }
 
 /** A holder of a lock, in `inspect`, `list` and errors. */
@@ -587,6 +599,30 @@ export interface LatchInfo {
   readonly restMs: number;
 }
 
+/** A request that waits for a countdown latch. */
+export interface LatchWaiterInfo {
+  readonly session: number;
+  readonly handle: number;
+  /** The number of keys that it waits for. */
+  readonly count: number;
+  readonly metadata?: Readonly<Record<string, string>>;
+  readonly identity?: Identity;
+  readonly since?: number;
+}
+
+/** The use of a semaphore. Each request has a limit of its own, and the smallest limit among the holders applies. */
+export interface SemaphoreInfo {
+  /** Permits that are held or reserved. */
+  readonly taken: number;
+  /** The largest limit among the holders, the reservations and the first waiter. */
+  readonly largestLimit: number;
+  /** Where the limit in use comes from. Absent if that is none of the first 1,000 holders. */
+  readonly limitFrom?: 'holder' | 'waiter' | 'reservation' | 'setLimit';
+  /** The session and the handle of that holder or waiter. */
+  readonly session?: number;
+  readonly handle?: number;
+}
+
 /** The state of a lock name: the result of `inspect`, and one row of `list`. */
 export interface NameInfo {
   readonly name: string;
@@ -602,6 +638,20 @@ export interface NameInfo {
     readonly metadata?: Readonly<Record<string, string>>;
     readonly identity?: Identity;
     readonly since?: number;
+    /** Whether it waits for seven days, as a candidate in an election or with `wait: Infinity`. Only in `inspect`. */
+    readonly isStandby?: boolean;
+    /** Whether it is passed over, because its client is disconnected or its session is ending. Only in `inspect`. */
+    readonly isSkipped?: boolean;
+    /**
+     * The permits that it asks for, and its own limit. `inspect` reports these and the following fields only for the
+     * first waiter that is not skipped.
+     */
+    readonly permits?: number;
+    readonly limit?: number;
+    /** For an `acquireAll`: the number of its names. */
+    readonly nameCount?: number;
+    /** For an `acquireAll`: another of its names that is not available. Absent if the caller may not see that name. */
+    readonly blockedOn?: string;
   }[];
   /** Total number of holders. `holders` may list only the first ones. */
   readonly holderCount: number;
@@ -635,6 +685,12 @@ export interface NameInfo {
    * report this field.
    */
   readonly latch?: LatchInfo;
+  /** Up to 20 requests that wait for the latch of this name. `list` and servers before 0.4.0 never report this field. */
+  readonly latchWaiters?: readonly LatchWaiterInfo[];
+  /** Total number of requests that wait for the latch. Absent if there are none. */
+  readonly latchWaiterCount?: number;
+  /** For a semaphore: its use, and the source of its limit. `list` and servers before 0.4.0 never report this field. */
+  readonly semaphore?: SemaphoreInfo;
   /** Log index of the state shown. */
   readonly index: number;
 }

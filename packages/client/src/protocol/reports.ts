@@ -55,7 +55,14 @@ export interface TopRow {
   readonly waiting: number;
   /** The lock's first holder now. Absent for a prefix. */
   readonly holder?: HolderInfo;
+  /** The figures that are estimates. Absent if there are none, and before 0.4.0. */
+  readonly estimates?: readonly TopFigure[];
 }
+
+export type TopFigure = 'waitMs' | 'waiting' | 'grants' | 'busy';
+
+/** A lock with requests that wait for seven days, such as the candidates of an election. */
+export type StandbyRow = Pick<TopRow, 'name' | 'waiting' | 'holder'>;
 
 /** Value of `top`. */
 export interface TopReport {
@@ -65,6 +72,8 @@ export interface TopReport {
   readonly isStale: boolean;
   readonly names: readonly TopRow[];
   readonly prefixes: readonly TopRow[];
+  /** The locks with the most standbys, which the other rows do not count as waiting. Absent before 0.4.0. */
+  readonly standbys?: readonly StandbyRow[];
 }
 
 /**

@@ -48,15 +48,19 @@ export class Blockers {
    * Rejects only if a response is malformed.
    */
   async find(wireNames: string | readonly string[], ownSession: number, prefix: string): Promise<Blocker | undefined> {
+    let queued: Blocker | undefined;
     for (const wireName of [wireNames].flat().slice(0, MAX_NAMES)) {
       const info = await this.#ask(wireName);
       const found = info && blockerIn(info);
       const description = found && describeBlocker(found, ownSession);
       if (info === undefined || description === undefined) continue;
       const which = typeof wireNames === 'string' ? '' : `${JSON.stringify(ownName(wireName, prefix))} is taken: `;
-      return { ...found, info, description: `${which}${description}` };
+      const blocker = { ...found, info, description: `${which}${description}${detailOf(info, ownSession, prefix)}` };
+      if (blocker.because !== 'waiter') return blocker;
+      // The other waiters may be behind this request, so a name that is held or reserved is the better explanation.
+      queued ??= blocker;
     }
-    return undefined;
+    return queued;
   }
 
   /**
@@ -97,14 +101,48 @@ export class Blockers {
   }
 }
 
-/** Returns the distinct names for which the holders' sessions wait. */
+/** Returns the distinct locks for which the holders' sessions wait. A candidacy in an election delays no holder. */
 function awaitedByHolders({ holders }: NameInfo): readonly string[] {
-  return [...new Set(holders.flatMap(({ waitsFor = [] }) => waitsFor.map(({ name }) => name)))];
+  const waits = holders
+    .flatMap(({ waitsFor = [] }) => waitsFor)
+    .filter(({ isCertain, isStandby, latchCount }) => latchCount === undefined && (isCertain || isStandby !== true));
+  return [...new Set(waits.map(({ name }) => name))];
 }
 
 function cycleText(cycle: readonly string[], prefix: string): string {
-  const [first, ...others] = cycle.map((name) => JSON.stringify(ownName(name, name.startsWith(prefix) ? prefix : '')));
-  return `Possible deadlock: the holder of ${first} waits for ${others.join(', whose holder waits for ')}, which this client holds. Acquire these locks in one order, or with acquireAll`;
+  const [first, ...others] = cycle.map((name) => quoted(name, prefix));
+  return `The holder of ${first} waits for ${others.join(', whose holder waits for ')}, which this client holds. If the tasks that hold these locks are the ones that wait, acquire the locks in one order, or with acquireAll`;
+}
+
+function quoted(wireName: string, prefix: string): string {
+  return JSON.stringify(ownName(wireName, wireName.startsWith(prefix) ? prefix : ''));
+}
+
+/** Names the causes that the first holder does not explain: another's lower limit, or the needs of the next waiter. */
+function detailOf(info: NameInfo, ownSession: number, prefix: string): string {
+  const { limit, semaphore, holders, waiters, waiterCount } = info;
+  const next = waiters.find(({ isSkipped }) => isSkipped !== true);
+  const details: string[] = [];
+  if (semaphore !== undefined && limit !== null) {
+    const { limitFrom, largestLimit, session, handle, taken } = semaphore;
+    const source = holders.find((each) => each.session === session && each.handle === handle);
+    if (limitFrom === 'setLimit') details.push(`\`setLimit\` has set the limit to ${limit}`);
+    else if (largestLimit > limit && limitFrom !== undefined) {
+      const who = source === undefined ? `a ${limitFrom}` : ownerOf(shownHolder(source), ownSession);
+      details.push(`${who} imposes a limit of ${limit}`);
+    }
+    if (next?.permits !== undefined && next.permits > 1 && taken < limit)
+      details.push(`the first request in the queue needs ${next.permits} permits`);
+  }
+  if (holders[0]?.mode === 'shared' && next?.mode === 'exclusive' && waiterCount > 1)
+    details.push('the first request in the queue needs the lock exclusively');
+  if (holders.length === 0 && next?.nameCount !== undefined) {
+    const other = next.blockedOn === undefined ? 'other names' : quoted(next.blockedOn, prefix);
+    details.push(
+      `the first request in the queue is an acquireAll of ${ownerOf(next, ownSession)} that waits for ${other}`,
+    );
+  }
+  return details.map((detail) => `; ${detail}`).join('');
 }
 
 function blockerIn(info: NameInfo): BlockerInfo | undefined {
@@ -139,7 +177,10 @@ export function describeBlocker(
   return because === 'waiter' ? 'other requests are queued for it' : undefined;
 }
 
-function ownerOf({ session, isKeyed, metadata }: HolderInfo, ownSession: number): string {
+function ownerOf(
+  { session, isKeyed, metadata }: Pick<HolderInfo, 'session' | 'isKeyed' | 'metadata'>,
+  ownSession: number,
+): string {
   const owner =
     session === ownSession ? 'this client itself' : `${isKeyed === true ? 'keyed lock' : 'session'} ${session}`;
   const text = metadataWords(metadata).join(', ');

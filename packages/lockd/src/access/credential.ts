@@ -103,12 +103,17 @@ export function visibleTo(
   return credential === undefined || credential.seesAll ? undefined : (name) => credential.may('see', name, level);
 }
 
-/** Returns the state of a visible lock, without the invisible locks that its holders wait for. */
+/** Returns the state of a visible lock, without the invisible locks that its holders and waiters wait for. */
 export function redacted(info: NameInfo, isVisible: NameFilter | undefined): NameInfo {
   if (isVisible === undefined) return info;
   const holders = info.holders.map(({ waitsFor = [], ...holder }) => {
     const visible = waitsFor.filter(({ name }) => isVisible(name));
     return visible.length === 0 ? holder : { ...holder, waitsFor: visible };
   });
-  return { ...info, holders };
+  const waiters = info.waiters.map((waiter) => {
+    if (waiter.blockedOn === undefined || isVisible(waiter.blockedOn)) return waiter;
+    const { blockedOn: _blockedOn, ...others } = waiter;
+    return others;
+  });
+  return { ...info, holders, waiters };
 }

@@ -1,7 +1,8 @@
-import type { TopOrder, TopReport, TopRow } from '@lockd/client/protocol';
+import type { StandbyRow, TopFigure, TopOrder, TopReport, TopRow } from '@lockd/client/protocol';
 import { MODE } from '../lock-table/commands/definitions.ts';
 import type { LockTable } from '../lock-table/lock-table.ts';
 import { type LockRequest, partsOf } from '../lock-table/state/lock-request.ts';
+import type { WaitQueue } from '../lock-table/state/name-record.ts';
 import type { Clock } from '../support/clock.ts';
 import type { EntryTimes } from '../support/entry-times.ts';
 
@@ -20,6 +21,10 @@ const EXACT_QUEUES = 4000;
 const QUEUES_PER_LENGTH = 500;
 /** Of the shorter queues, one in this many counts for its prefix, with this weight. */
 const SHORT_QUEUE_WEIGHT = 61;
+/** Most standbys that a report passes at each end of a queue, to find the age of the other waiters. */
+const STANDBYS_PASSED = 16;
+/** Fingerprints that `RecentNames` keeps. A power of two. */
+const RECENT_NAMES = 16_384;
 
 interface Sums {
   waitMs: number;
@@ -42,16 +47,45 @@ export function prefixOf(name: string): string | undefined {
   return /^[^:/]*[:/](?:[^:/\d]*[:/])*|^[^._-]+[._-]/.exec(name)?.[0];
 }
 
-/** Sums for a bounded number of names. When it is full, the names with the smallest sums are forgotten. */
+/** Remembers about the last 16,000 names by their hashes, which is far longer than a tally can keep them. */
+class RecentNames {
+  readonly #hashes = new Int32Array(RECENT_NAMES);
+
+  /** Adds the name, and returns whether it was known. */
+  add(name: string): boolean {
+    // FNV-1a.
+    let hash = 0x811c_9dc5 | 0;
+    for (let at = 0; at < name.length; at++) hash = Math.imul(hash ^ name.charCodeAt(at), 0x0100_0193);
+    const slot = (hash ^ (hash >>> 16)) & (RECENT_NAMES - 1);
+    const isKnown = this.#hashes[slot] === hash;
+    this.#hashes[slot] = hash;
+    return isKnown;
+  }
+}
+
+interface TalliedSums extends Sums {
+  /** Whether the name had occurred before it entered the tally. */
+  readonly recurs: boolean;
+  /** Whether events of the name may have been forgotten. */
+  readonly isPartial: boolean;
+}
+
+/** Sums for a bounded number of names. When it is full, the names with the smallest sums are forgotten, and of equal ones those that do not recur. */
 class Tally {
-  sums = new Map<string, Sums>();
+  sums = new Map<string, TalliedSums>();
+  isTrimmed = false;
+  readonly #recent: RecentNames;
+
+  constructor(recent: RecentNames) {
+    this.#recent = recent;
+  }
 
   /** The first sample of a name counts once. Otherwise, names that occur only once would look as hot as the weight. */
   add(name: string, sum: keyof Sums, amount: number, weight: number): void {
     let sums = this.sums.get(name);
     if (sums === undefined) {
       if (this.sums.size >= 2 * SUMS.length * KEPT_PER_SUM) this.#trim();
-      sums = { waitMs: 0, grants: 0, busy: 0 };
+      sums = { waitMs: 0, grants: 0, busy: 0, recurs: this.#recent.add(name), isPartial: this.isTrimmed };
       this.sums.set(name, sums);
     }
     sums[sum] += sums[sum] > 0 ? weight * amount : amount;
@@ -59,12 +93,13 @@ class Tally {
 
   #trim(): void {
     const all = [...this.sums];
-    const largest = (sum: keyof Sums): [string, Sums][] =>
+    const largest = (sum: keyof Sums): [string, TalliedSums][] =>
       all
         .filter(([, sums]) => sums[sum] > 0)
-        .sort(([, a], [, b]) => b[sum] - a[sum])
+        .sort(([, a], [, b]) => b[sum] - a[sum] || Number(b.recurs) - Number(a.recurs))
         .slice(0, KEPT_PER_SUM);
     this.sums = new Map(SUMS.flatMap(largest));
+    this.isTrimmed = true;
   }
 }
 
@@ -76,6 +111,10 @@ class Sampler {
 
   constructor(seed: number) {
     this.#state = seed;
+  }
+
+  get isSampling(): boolean {
+    return this.#weight > 1;
   }
 
   /** Returns the number of events that this one stands for, or 0 to skip it. An event uses a sample for each of its names. */
@@ -94,17 +133,25 @@ class Sampler {
 
 class Interval {
   readonly number: number;
-  readonly names = new Tally();
-  readonly prefixes = new Tally();
+  readonly names: Tally;
+  readonly prefixes: Tally;
   readonly grants: Sampler;
   readonly waits: Sampler;
   readonly busy: Sampler;
 
-  constructor(number: number) {
+  constructor(number: number, recent: RecentNames) {
     this.number = number;
+    this.names = new Tally(recent);
+    this.prefixes = new Tally(recent);
     this.grants = new Sampler(number);
     this.waits = new Sampler(number + 1);
     this.busy = new Sampler(number + 2);
+  }
+
+  /** Whether the sums of this name in one of the two tallies are all that happened to it. */
+  isExact(tally: 'names' | 'prefixes', name: string): boolean {
+    if (this.grants.isSampling || this.waits.isSampling || this.busy.isSampling) return false;
+    return !(this[tally].sums.get(name)?.isPartial ?? this[tally].isTrimmed);
   }
 
   add(name: string, sum: keyof Sums, amount: number, weight: number): void {
@@ -118,13 +165,22 @@ function nameCountOf({ extra }: LockRequest): number {
   return extra?.parts?.length ?? 1;
 }
 
+/** Returns the first waiter from one end of a queue that is no standby, unless very many standbys come first. */
+function endOf(queue: WaitQueue, end: 'head' | 'tail'): LockRequest | undefined {
+  let waiter = queue[end];
+  for (let passed = 0; waiter?.isStandby === true && passed < STANDBYS_PASSED; passed++)
+    waiter = end === 'head' ? waiter.next : waiter.prev;
+  return waiter?.isStandby === false ? waiter : undefined;
+}
+
 /** Counts the grants, waits and refusals of the last minute by name and by prefix, in bounded memory. */
 export class HotNames {
   readonly #clock: Clock;
   readonly #times: EntryTimes;
   readonly #table: LockTable;
   readonly #startedMs: number;
-  #current = new Interval(0);
+  readonly #recent = new RecentNames();
+  #current = new Interval(0, this.#recent);
   #intervals: readonly Interval[] = [this.#current];
 
   constructor(clock: Clock, times: EntryTimes, table: LockTable) {
@@ -138,7 +194,7 @@ export class HotNames {
   advance(nowMs: number): void {
     const number = Math.floor((nowMs - this.#startedMs) / INTERVAL_MS);
     if (number === this.#current.number) return;
-    this.#current = new Interval(number);
+    this.#current = new Interval(number, this.#recent);
     this.#intervals = [...this.#intervals.filter((each) => each.number > number - INTERVALS), this.#current];
   }
 
@@ -148,6 +204,7 @@ export class HotNames {
   }
 
   waited(request: LockRequest): void {
+    if (request.isStandby) return;
     const index = Math.abs(request.order);
     // One long wait can outweigh thousands of short ones, so it is never skipped.
     const weight = index <= this.#times.longIndex ? 1 : this.#current.waits.next(nameCountOf(request));
@@ -161,7 +218,7 @@ export class HotNames {
     if (weight > 0) this.#current.add(name, 'busy', 1, weight);
   }
 
-  /** Returns the first `limit` names, and as many prefixes, of those that start with `prefix`. */
+  /** Returns the first `limit` names, and as many prefixes and names with standbys, of those that start with `prefix`. */
   report(prefix: string, order: TopOrder, limit: number, isVisible?: (name: string) => boolean): TopReport {
     const [nowMs, wallMs] = [this.#clock.nowMs(), this.#clock.wallMs()];
     this.advance(nowMs);
@@ -183,31 +240,63 @@ export class HotNames {
       for (const [name, sums] of interval.names.sums) add(names, name, sums);
       for (const [name, sums] of interval.prefixes.sums) add(prefixes, name, sums);
     }
-    const waitedMs = (waiter: LockRequest): number =>
-      Math.min(this.#times.ageOf(Math.abs(waiter.order), nowMs), windowMs);
-    let [visited, shortCount, minLength, queuesLeft] = [0, 0, 1, EXACT_QUEUES];
+    const waitedMs = (waiter: LockRequest | undefined): number =>
+      waiter === undefined ? windowMs : Math.min(this.#times.ageOf(Math.abs(waiter.order), nowMs), windowMs);
+    const averaged = { names: new Set<string>(), prefixes: new Set<string | undefined>() };
+    let standbys: StandbyRow[] = [];
+    const mostStandbys = (): StandbyRow[] => standbys.sort((a, b) => b.waiting - a.waiting).slice(0, limit);
+    let [visited, shortCount, minLength, queuesLeft, minStandbys] = [0, 0, 1, EXACT_QUEUES, 1];
     for (const { name, queue } of this.#table.contended()) {
       if (++visited > MAX_QUEUES) break;
-      if (queue === undefined || !name.startsWith(prefix)) continue;
-      const isShort = queue.count < minLength;
+      if (queue === undefined || !name.startsWith(prefix) || queue.head?.mode === MODE.latch) continue;
+      const { standbyCount } = queue;
+      if (
+        standbyCount >= minStandbys &&
+        isVisible?.(name) !== false &&
+        standbys.push({ name, waiting: standbyCount }) > 2 * limit
+      ) {
+        standbys = mostStandbys();
+        minStandbys = (standbys.at(-1)?.waiting ?? Number.POSITIVE_INFINITY) + 1;
+      }
+      const length = queue.count - standbyCount;
+      if (length <= 0) continue;
+      const isShort = length < minLength;
       if (isShort && ++shortCount % SHORT_QUEUE_WEIGHT !== 0) continue;
-      if (queue.head === undefined || queue.tail === undefined || queue.head.mode === MODE.latch) continue;
       if (!isShort && --queuesLeft === 0) [minLength, queuesLeft] = [2 * minLength, QUEUES_PER_LENGTH];
-      const count = isShort ? SHORT_QUEUE_WEIGHT * queue.count : queue.count;
+      const count = isShort ? SHORT_QUEUE_WEIGHT * length : length;
       // Assumes that the waiters arrived evenly, so that a long queue costs no more than a short one.
-      const sums = { waitMs: (count * (waitedMs(queue.head) + waitedMs(queue.tail))) / 2, grants: 0, busy: 0 };
+      const [oldest, newest] = [endOf(queue, 'head'), endOf(queue, 'tail')];
+      const waitMs = (count * (waitedMs(oldest ?? newest) + waitedMs(newest ?? oldest))) / 2;
+      const [sums, ownPrefix] = [{ waitMs, grants: 0, busy: 0 }, prefixOf(name)];
       if (!isShort) add(names, name, sums, count);
-      add(prefixes, prefixOf(name), sums, count);
+      add(prefixes, ownPrefix, sums, count);
+      if (length <= 2 && oldest !== undefined && newest !== undefined) continue;
+      averaged.names.add(name);
+      averaged.prefixes.add(ownPrefix);
     }
-    const first = (rows: Map<string, TopRow>): TopRow[] => [...rows.values()].sort(ORDERS[order]).slice(0, limit);
+    const areQueuesSkipped = shortCount > 0 || visited > MAX_QUEUES;
+    const first = (rows: Map<string, TopRow>, tally: 'names' | 'prefixes'): TopRow[] =>
+      [...rows.values()]
+        .sort(ORDERS[order])
+        .slice(0, limit)
+        .map((row) => {
+          const isCounted = this.#intervals.every((interval) => interval.isExact(tally, row.name));
+          const estimates: TopFigure[] = [];
+          if (!isCounted || areQueuesSkipped || averaged[tally].has(row.name)) estimates.push('waitMs');
+          if (areQueuesSkipped) estimates.push('waiting');
+          if (!isCounted) estimates.push('grants', 'busy');
+          return estimates.length === 0 ? row : { ...row, estimates };
+        });
+    const withHolder = <Row extends StandbyRow>(row: Row): Row => {
+      const holder = this.#table.firstHolder(row.name, wallMs);
+      return holder === undefined ? row : { ...row, holder };
+    };
     return {
       windowMs: Math.round(windowMs),
       isStale: !this.#times.isLive,
-      names: first(names).map((row) => {
-        const holder = this.#table.firstHolder(row.name, wallMs);
-        return holder === undefined ? row : { ...row, holder };
-      }),
-      prefixes: first(prefixes),
+      names: first(names, 'names').map(withHolder),
+      prefixes: first(prefixes, 'prefixes'),
+      standbys: mostStandbys().map(withHolder),
     };
   }
 }

@@ -1,8 +1,8 @@
 import {
-  type BlockedBy,
   type CompletionInfo,
   type HolderInfo,
   isScheduleRecord,
+  type LatchWaiterInfo,
   type NameInfo,
   type RequestState,
   type ReservationInfo,
@@ -12,21 +12,23 @@ import {
 import { keyedMark, limitInUse, metadataOf } from './apply/acquire.ts';
 import { grantDetail } from './apply/grants.ts';
 import { reservationInfo } from './apply/reservation-info.ts';
+import { MODE } from './commands/definitions.ts';
 import { MINUTE_MS, onceKeyIn, restMs as restOfCompletion } from './state/completions.ts';
 import { identityFrom } from './state/identity.ts';
 import { KeyedLock } from './state/keyed-lock.ts';
 import { LATCH_QUEUE_PREFIX, latchKey } from './state/latches.ts';
-import { type LockRequest, modeName, partsOf } from './state/lock-request.ts';
+import { type LockRequest, limitOf, modeName, partsOf } from './state/lock-request.ts';
 import { type NameRecord, POSITIONS_COUNTED } from './state/name-record.ts';
 import type { Completion, TableState } from './state/state.ts';
 import { restMs } from './state/steps.ts';
+import { blockedName, type ReadWork, semaphoreInfo, waitsOf } from './wait-causes.ts';
 
 /** Most holders, and most waiters, that are shown of one name. A list of names shows fewer of each. */
 const SHOWN = 1000;
 const SHOWN_IN_LIST = 20;
 /** Most reservations that are shown of one name. */
 const RESERVATIONS_SHOWN = 20;
-/** Most completions, and most keys of a latch, that are shown. */
+/** Most completions, and most keys and waiters of a latch, that are shown. */
 const KEYS_SHOWN = 20;
 /** Most failed ticks of a schedule that are shown, and most records of each. */
 const FAILURES_SHOWN = 5;
@@ -43,6 +45,10 @@ const SHOWN_IDENTITY_LENGTH = 131_072;
 
 /** Maximum number of holders whose own waits `inspect` reports. */
 const WAITS_SHOWN = 20;
+/** Most reservations between holders, and holders between reservations, that one answer walks past. Further ones are only counted. */
+const MAX_SKIPPED = 200_000;
+/** Characters of metadata and identities that count as one step of work. */
+const CHARACTERS_PER_STEP = 4;
 
 interface Room {
   /** Code units that are left for metadata in this answer. */
@@ -50,6 +56,9 @@ interface Room {
   identity: number;
   /** Number of further holders whose own waits the answer may report. */
   waits: number;
+  /** Number of further holders and reservations that the answer may walk past. */
+  skips: number;
+  readonly work: ReadWork;
   /** A list has less detail on each name. Otherwise it would outgrow a frame. */
   readonly isList: boolean;
   /** Current time, or undefined if the answer need not include since when a lock is held. */
@@ -58,23 +67,38 @@ interface Room {
 
 type WaiterInfo = NameInfo['waiters'][number];
 
-const WHOLE_ROOM = { metadata: SHOWN_METADATA_LENGTH, identity: SHOWN_IDENTITY_LENGTH } as const;
+function roomFor(isList: boolean, wallMs: number | undefined, work: ReadWork = { steps: 0 }): Room {
+  const [metadata, identity] = [SHOWN_METADATA_LENGTH, SHOWN_IDENTITY_LENGTH];
+  return { metadata, identity, waits: isList ? 0 : WAITS_SHOWN, skips: MAX_SKIPPED, work, isList, wallMs };
+}
+
+/** Adds the work that has used up a part of the room. */
+function charge({ metadata, identity, skips, work }: Room): void {
+  const characters = SHOWN_METADATA_LENGTH - metadata + SHOWN_IDENTITY_LENGTH - identity;
+  work.steps += MAX_SKIPPED - skips + Math.floor(characters / CHARACTERS_PER_STEP);
+}
 
 export function inspectName(
   state: TableState,
   name: string,
   wallMs: number | undefined,
   scope: WatchScope,
+  work: ReadWork,
 ): NameInfo | undefined {
   const record = state.recordOf(name);
-  const room = { ...WHOLE_ROOM, waits: WAITS_SHOWN, isList: false, wallMs };
   if (record === undefined) return undefined;
-  return scope === 'all' ? nameInfo(state, record, SHOWN, room) : { ...nameInfo(state, record, 1, room), waiters: [] };
+  const room = roomFor(false, wallMs, work);
+  const info = nameInfo(state, record, scope === 'all' ? SHOWN : 1, room);
+  charge(room);
+  return scope === 'all' ? info : { ...info, waiters: [] };
 }
 
-export type JobsInfo = Pick<NameInfo, 'completions' | 'completionCount' | 'failureRecords' | 'failureCount' | 'latch'>;
+export type JobsInfo = Pick<
+  NameInfo,
+  'completions' | 'completionCount' | 'failureRecords' | 'failureCount' | 'latch' | 'latchWaiters' | 'latchWaiterCount'
+>;
 
-export function inspectJobs(state: TableState, name: string, wallMs: number): JobsInfo {
+export function inspectJobs(state: TableState, name: string, wallMs: number, work: ReadWork): JobsInfo {
   const list = state.completionsByName.get(name);
   const shown = (each: Completion): CompletionInfo => ({
     key: onceKeyIn(each.key),
@@ -87,7 +111,9 @@ export function inspectJobs(state: TableState, name: string, wallMs: number): Jo
   const failures = list?.failures ?? [];
   const latch = state.completions.get(latchKey(name));
   const keys = [...(latch?.keys ?? [])];
+  work.steps += keys.length;
   return {
+    ...latchWaitersOf(state, name, wallMs, work),
     ...(list && { completions, completionCount: list.count }),
     ...(completions.some(isScheduleRecord) && {
       failureRecords: failures.slice(-FAILURES_SHOWN).toReversed().flatMap(recordsUpTo).map(shown),
@@ -101,6 +127,24 @@ export function inspectJobs(state: TableState, name: string, wallMs: number): Jo
       },
     }),
   };
+}
+
+function latchWaitersOf(state: TableState, name: string, wallMs: number, work: ReadWork): JobsInfo {
+  const waiters = state.latchWaiters.get(name);
+  if (waiters === undefined) return {};
+  const room = roomFor(false, wallMs, work);
+  const latchWaiters: LatchWaiterInfo[] = [];
+  for (const waiter of waiters) {
+    const { session, handle, extra, order } = waiter;
+    const details = {
+      ...shownMetadata(waiter, room),
+      ...shownIdentity(waiter, room),
+      ...shownSince(state, order, room),
+    };
+    if (latchWaiters.push({ session: session.id, handle, count: extra?.limit ?? 0, ...details }) === KEYS_SHOWN) break;
+  }
+  charge(room);
+  return { latchWaiters, latchWaiterCount: waiters.size };
 }
 
 /** Returns the record of a failure, followed by the earlier records of its tick, which name the hosts. */
@@ -126,8 +170,7 @@ function completedAt(
 
 export function firstHolderOf(state: TableState, name: string, wallMs?: number): HolderInfo | undefined {
   const holder = state.recordOf(name)?.firstHolding;
-  const room = { ...WHOLE_ROOM, waits: 0, isList: true, wallMs };
-  return holder === undefined ? undefined : shownHolder(state, holder, room, true);
+  return holder === undefined ? undefined : shownHolder(state, holder, roomFor(true, wallMs), true);
 }
 
 /** Returns the first holders of a name. Visits a bounded number of reservations between them. */
@@ -152,20 +195,23 @@ export function* listNames(
   after: string | undefined,
   wallMs?: number,
   isVisible?: (name: string) => boolean,
+  kept: number = 2 * limit,
 ): Generator<void, NameInfo[], void> {
   if (limit <= 0) return [];
   const { names } = state;
   let found = new Set<string>();
   let worst: string | undefined;
+  const isInUse = (name: string): boolean => names.get(name) !== undefined;
   const visit = (name: string): void => {
     if (!name.startsWith(prefix) || (after !== undefined && name <= after)) return;
     if ((worst !== undefined && name > worst) || name.startsWith(LATCH_QUEUE_PREFIX)) return;
     if (isVisible?.(name) === false) return;
     found.add(name);
-    if (found.size < 4 * limit) return;
+    if (found.size < 2 * kept) return;
     // Sort and cut only now and then: that is a comparison or two for each name. Keep more than `limit`, because some may go meanwhile.
-    const first = [...found].sort(byCodeUnits).slice(0, 2 * limit);
-    worst = first.at(-1);
+    // The table reports a new name after it has added it, so this drops only names that have gone.
+    const first = [...found].filter(isInUse).sort(byCodeUnits).slice(0, kept);
+    if (first.length === kept) worst = first.at(-1);
     found = new Set(first);
   };
   names.observers.add(visit);
@@ -179,21 +225,16 @@ export function* listNames(
     visited += map.size;
   }
   names.observers.delete(visit);
-  const standing = [...found].filter((name) => names.get(name) !== undefined).sort(byCodeUnits);
-  // So many names have gone that some of those cut off belong in the list. Search again, this time without a pause.
-  if (standing.length < limit && worst !== undefined)
-    return atOnce(listNames(state, prefix, limit, after, wallMs, isVisible));
-  const room: Room = { ...WHOLE_ROOM, waits: 0, isList: true, wallMs };
+  const standing = [...found].filter(isInUse).sort(byCodeUnits);
+  // So many names have gone that some of those cut off belong in the list. Search again, and keep more of them.
+  if (standing.length < limit && worst !== undefined) {
+    yield;
+    return yield* listNames(state, prefix, limit, after, wallMs, isVisible, 2 * kept);
+  }
+  const room = roomFor(true, wallMs);
   return standing
     .slice(0, limit)
     .map((name) => nameInfo(state, state.recordOf(name) as NameRecord, SHOWN_IN_LIST, room));
-}
-
-function atOnce<Result>(steps: Generator<void, Result, void>): Result {
-  for (;;) {
-    const step = steps.next();
-    if (step.done === true) return step.value;
-  }
 }
 
 function byCodeUnits(a: string, b: string): number {
@@ -206,11 +247,14 @@ function nameInfo(state: TableState, record: NameRecord, shown: number, room: Ro
   const shownCount = Math.min(holderCount, shown);
   for (let holder = record.firstHolding; holder !== undefined && holders.length < shownCount; holder = holder.next) {
     if (!holder.isReservation) holders.push(shownHolder(state, holder, room, holders.length === 0));
+    else if (room.skips-- <= 0) break;
   }
   const limit = state.level < 2 ? record.limit || undefined : limitInUse(record);
   const waiters = [];
+  const next = room.isList ? undefined : state.firstEligible(record);
   for (let waiter = record.queue?.head; waiter !== undefined && waiters.length < shown; waiter = waiter.next) {
-    waiters.push(shownWaiter(state, waiter, room, waiters.length + 1));
+    const row = shownWaiter(state, waiter, room, waiters.length + 1);
+    waiters.push(waiter === next ? { ...row, ...needsOf(state, waiter, room) } : row);
   }
   return {
     name: record.name,
@@ -221,6 +265,9 @@ function nameInfo(state: TableState, record: NameRecord, shown: number, room: Ro
     holderCount,
     waiterCount: record.queue?.count ?? 0,
     ...reservationsOn(state, record, holderCount, room),
+    ...(limit !== undefined &&
+      !room.isList &&
+      state.level >= 2 && { semaphore: semaphoreInfo(record, limit, room.work) }),
     index: state.index,
   };
 }
@@ -237,7 +284,10 @@ function reservationsOn(
   const reservations: ReservationInfo[] = [];
   const shown = Math.min(reservationCount, RESERVATIONS_SHOWN);
   for (let holder = record.holder; holder !== undefined && reservations.length < shown; holder = holder.next) {
-    if (!holder.isReservation) continue;
+    if (!holder.isReservation) {
+      if (room.skips-- <= 0) break;
+      continue;
+    }
     const metadata = room.isList ? {} : withinRoom(metadataOf(holder.extra?.metadata ?? []), room);
     reservations.push({ ...reservationInfo(state, holder), ...metadata });
   }
@@ -263,13 +313,24 @@ function shownWaiter(state: TableState, waiter: LockRequest, room: Room, positio
     ...shownMetadata(waiter, room),
     ...(isFirst || !room.isList ? shownIdentity(waiter, room) : {}),
     ...(isFirst || !room.isList ? shownSince(state, Math.abs(waiter.order), room) : {}),
+    ...(waiter.isStandby && !room.isList && { isStandby: true }),
+    ...(!waiter.session.isEligible && !room.isList && { isSkipped: true }),
   };
+}
+
+/** What the waiter whose turn it is needs besides its turn. */
+function needsOf(state: TableState, waiter: LockRequest, { work }: Room): Partial<WaiterInfo> {
+  const { mode, extra, record } = waiter;
+  if (mode === MODE.permit) return { permits: extra?.count ?? 1, limit: limitOf(waiter) };
+  if (extra?.parts === undefined) return {};
+  const blockedOn = blockedName(state, waiter, record, work);
+  return { nameCount: extra.parts.length, ...(blockedOn !== undefined && { blockedOn }) };
 }
 
 function shownHolder(state: TableState, holder: LockRequest, room: Room, isFirst: boolean): HolderInfo {
   const bare = { session: holder.session.id, handle: holder.handle, token: holder.token, mode: modeName(holder.mode) };
   if (isBare(holder, room, isFirst)) return bare;
-  const waitsFor = room.waits-- > 0 ? waitsOf(holder) : [];
+  const waitsFor = room.waits-- > 0 ? waitsOf(state, holder, room.work) : [];
   return {
     ...bare,
     ...keyedMark(holder),
@@ -296,6 +357,7 @@ function shownMetadata({ session, extra }: LockRequest, room: Room): Pick<Holder
 }
 
 function shownIdentity({ session }: LockRequest, room: Room): Pick<HolderInfo, 'identity'> {
+  if (room.identity < 0) return {};
   for (const text of session.identity) room.identity -= text.length;
   const identity = room.identity < 0 ? undefined : identityFrom(session.identity);
   return identity === undefined ? {} : { identity };
@@ -341,31 +403,4 @@ function estimatedPosition(request: LockRequest): number {
     counted += own;
   }
   return position;
-}
-
-/** Maximum number of a session's requests that are visited, and of waits that are shown. */
-const MAX_REQUESTS_VISITED = 10_000;
-const MAX_WAITS_PER_HOLDER = 10;
-
-/**
- * What the session of a holder waits for. `isCertain` means that the waiting caller declared that it holds this lock. Otherwise the lock and the wait may
- * belong to different work of one program.
- */
-function waitsOf(holder: LockRequest): readonly BlockedBy[] {
-  const { session } = holder;
-  if (session.waitingCount === 0) return [];
-  const handles = new Set([holder.handle, ...(holder.extra?.children ?? []).map((child) => child.handle)]);
-  const waits: LockRequest[] = [];
-  let visited = 0;
-  for (const request of session.requests.values()) {
-    if (++visited > MAX_REQUESTS_VISITED) break;
-    if (!request.isGranted) waits.push(request);
-  }
-  const found: BlockedBy[] = [];
-  for (const { name, extra } of waits.sort((a, b) => a.handle - b.handle)) {
-    const holding = extra?.holding ?? [];
-    const isCertain = holding.some((handle) => handles.has(handle));
-    if (isCertain || holding.length === 0) found.push({ name, isCertain });
-  }
-  return found.sort((a, b) => Number(b.isCertain) - Number(a.isCertain)).slice(0, MAX_WAITS_PER_HOLDER);
 }

@@ -93,6 +93,7 @@ import type { StateRecord } from './state/records.ts';
 import type { Session } from './state/session.ts';
 import type { ChangeListener, DeadlineKind, TableSink } from './state/sink.ts';
 import { SILENT_SINK, TableState } from './state/state.ts';
+import type { ReadWork } from './wait-causes.ts';
 
 /** Counts for status and metrics. The last three are of this replica only, since it started. */
 export interface TableCounters {
@@ -475,15 +476,20 @@ export class LockTable {
 
   /**
    * Returns a name's first 1,000 holders and waiters, or undefined if it has none. `wallMs` is the time now. It is used as the start of requests that are too
-   * new to have a recorded time.
+   * new to have a recorded time. Adds to `work` what it costs beyond the rows that it returns.
    */
-  inspect(name: string, wallMs?: number, scope: WatchScope = 'all'): NameInfo | undefined {
-    return inspectName(this.#state, name, wallMs, scope);
+  inspect(
+    name: string,
+    wallMs?: number,
+    scope: WatchScope = 'all',
+    work: ReadWork = { steps: 0 },
+  ): NameInfo | undefined {
+    return inspectName(this.#state, name, wallMs, scope, work);
   }
 
   /** Returns a name's latest completions and failed ticks, and its latch. Has no fields if there are none. */
-  inspectJobs(name: string, wallMs: number): JobsInfo {
-    return inspectJobs(this.#state, name, wallMs);
+  inspectJobs(name: string, wallMs: number, work: ReadWork = { steps: 0 }): JobsInfo {
+    return inspectJobs(this.#state, name, wallMs, work);
   }
 
   /** Returns the fencing token of the permits that this handle holds on the name, or undefined. */

@@ -43,7 +43,7 @@ export const GATEWAY_LIMITS = {
   maxHttpWaits: 10_000,
   /** HTTP requests of one connection without a response. This also bounds the responses that a client has not read. */
   maxPipelinedRequests: 32,
-  /** Rows shown in answers to reads in one turn. A `list` counts as this many, because it visits every name. */
+  /** Work for reads in one turn, in rows of an answer. What a read visits counts too, and a slice of a `list` counts as this many. */
   maxRowsPerTurn: 1000,
   /**
    * New acquires are refused while more entries than this are proposed and not committed, or more bytes than

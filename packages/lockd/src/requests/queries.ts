@@ -25,9 +25,8 @@ import { searchLocks } from './lock-search.ts';
 import type { Reads } from './reads.ts';
 import type { Responder } from './responder.ts';
 
-/** Costs in rows: of the search for what one holder waits for, and of holders that are skipped. */
-const ROWS_OF_WAITS = 100;
-const WALKED_PER_ROW = 100;
+/** Steps of `ReadWork` that cost as much as one row of an answer. */
+export const STEPS_PER_ROW = 100;
 
 /** Computes the answer to a read in slices. Each slice yields its cost in rows, and the last one returns it. */
 type Answering = Generator<number, number, void>;
@@ -191,9 +190,9 @@ export class Queries {
   // oxlint-disable-next-line require-yield -- one name takes a single slice
   *#inspect(responder: Responder, id: number, name: string): Answering {
     const { table, clock } = this.#dependencies;
-    const info = inspection(table, storedName(name), clock.wallMs(), 'all');
+    const { info, rows } = inspection(table, storedName(name), clock.wallMs(), 'all');
     responder.send(['result', id, redacted(info, this.#visibleTo(responder))]);
-    return rowsOf(info);
+    return rows;
   }
 
   // oxlint-disable-next-line require-yield -- one name takes a single slice
@@ -272,19 +271,33 @@ export function refuseRead(responder: Responder, id: number, reason: 'no-leader'
   else responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many reads are pending', 'not-applied', true);
 }
 
-/** Returns the state of a name, which is in the table's form. */
-export function inspection(table: LockTable, name: string, wallMs: number, scope: WatchScope): NameInfo {
-  const info = table.inspect(name, wallMs, scope) ?? nothingOn(name, table.index);
-  return scope === 'holder' ? info : { ...info, ...table.inspectJobs(name, wallMs) };
+/** Returns the state of a name, which is in the table's form, and what it cost to compute, in rows. */
+export function inspection(
+  table: LockTable,
+  name: string,
+  wallMs: number,
+  scope: WatchScope,
+): { readonly info: NameInfo; readonly rows: number } {
+  const work = { steps: 0 };
+  const lock = table.inspect(name, wallMs, scope, work) ?? nothingOn(name, table.index);
+  const info = scope === 'holder' ? lock : { ...lock, ...table.inspectJobs(name, wallMs, work) };
+  return { info, rows: rowsOf(info) + Math.floor(work.steps / STEPS_PER_ROW) };
 }
 
-/** Cost of computing and sending this state, in rows. */
-export function rowsOf(info: NameInfo): number {
-  // To find what it shows, `inspect` may walk past all holders and reservations.
-  const walked = info.reservationCount === undefined ? 0 : info.holderCount + info.reservationCount;
-  const waits = info.holders.filter(({ waitsFor }) => waitsFor !== undefined).length * ROWS_OF_WAITS;
-  const keys = (info.completions?.length ?? 0) + (info.failureRecords?.length ?? 0) + (info.latch?.keys.length ?? 0);
-  return 1 + keys + info.holders.length + info.waiters.length + waits + Math.floor(walked / WALKED_PER_ROW);
+function rowsOf({
+  holders,
+  waiters,
+  reservations,
+  completions,
+  failureRecords,
+  latch,
+  latchWaiters,
+}: NameInfo): number {
+  const lists = [holders, waiters, reservations, completions, failureRecords, latch?.keys, latchWaiters];
+  let rows = 1;
+  for (const list of lists) rows += list?.length ?? 0;
+  for (const { waitsFor } of holders) rows += waitsFor?.length ?? 0;
+  return rows;
 }
 
 function nothingOn(name: string, index: number): NameInfo {

@@ -13,7 +13,7 @@ import type { LockTable } from '../lock-table/lock-table.ts';
 import type { ChangeListener } from '../lock-table/state/sink.ts';
 import type { Clock } from '../support/clock.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
-import { inspection, refuseRead, rowsOf, storedName } from './queries.ts';
+import { inspection, refuseRead, STEPS_PER_ROW, storedName } from './queries.ts';
 import type { Reads } from './reads.ts';
 import type { Responder } from './responder.ts';
 
@@ -138,16 +138,21 @@ export class Watches implements ChangeListener {
 
   /** Answers the watches of a name that have another version, and returns the cost in rows. The name is due again if `maxRows` do not suffice. */
   #answer(name: string, maxRows: number): number {
-    const results: { [Scope in WatchScope]?: WatchResult } = {};
+    const results: { [Scope in WatchScope]?: CostedResult } = {};
     let readRows = 0;
     let sentRows = 0;
+    let compared = 0;
     for (const watch of this.#byName.get(name) ?? []) {
-      let result = results[watch.scope];
-      if (result === undefined) {
-        result = results[watch.scope] = watchResult(this.#dependencies, name, watch.scope);
-        readRows += rowsOf(result.state);
+      let costed = results[watch.scope];
+      if (costed === undefined) {
+        costed = results[watch.scope] = watchResult(this.#dependencies, name, watch.scope);
+        readRows += costed.rows;
       }
-      if (result.version === watch.version) continue;
+      const { result, rows } = costed;
+      if (result.version === watch.version) {
+        compared++;
+        continue;
+      }
       if (sentRows >= maxRows) {
         this.#due.add(name);
         break;
@@ -155,9 +160,9 @@ export class Watches implements ChangeListener {
       this.#remove(watch);
       const state = redacted(result.state, visibleTo(watch.responder.caller, this.#dependencies.table.level));
       watch.responder.send(['result', watch.id, { ...result, state }]);
-      sentRows += rowsOf(result.state);
+      sentRows += rows;
     }
-    return Math.max(readRows, sentRows);
+    return Math.max(readRows, sentRows) + Math.floor(compared / STEPS_PER_ROW);
   }
 
   #confirmed(watch: Watch): void {
@@ -182,9 +187,15 @@ export class Watches implements ChangeListener {
   }
 }
 
-function watchResult({ table, clock }: WatchDependencies, name: string, scope: WatchScope): WatchResult {
-  const state = inspection(table, name, clock.wallMs(), scope);
-  return { version: versionOf(state, scope), state };
+interface CostedResult {
+  readonly result: WatchResult;
+  /** The cost of computing it, and an upper bound for that of sending it. */
+  readonly rows: number;
+}
+
+function watchResult({ table, clock }: WatchDependencies, name: string, scope: WatchScope): CostedResult {
+  const { info, rows } = inspection(table, name, clock.wallMs(), scope);
+  return { result: { version: versionOf(info, scope), state: info }, rows };
 }
 
 /** Hashes the parts of a state whose changes a watch reports. They are equal on all nodes, and do not change with time alone. */

@@ -15,6 +15,10 @@ import { shellWord } from './shell-word.ts';
 /** Maximum number of locks to follow in a chain of waiting holders. */
 const LINKS_MAX = 20;
 const KEYS_SHOWN = 5;
+const HOLDERS_SHOWN = 3;
+const STANDBY = 'a candidate in an election, or another wait without a timeout';
+
+type Waiter = NameInfo['waiters'][number];
 
 export const RECOVERED = 'the recovery of a keyed lock from a lost cluster';
 
@@ -43,29 +47,69 @@ export function keyList(keys: readonly string[], total: number): string {
   return [...keys.map((key) => printable(key, 'name')), ...(total > keys.length ? ['…'] : [])].join(', ');
 }
 
-/** Returns the state of the name, then that of the name that its holder waits for, and so on. */
-export async function chainFrom(name: string, inspect: (name: string) => Promise<NameInfo>): Promise<NameInfo[]> {
+/** The step from one name of a chain to the next: a holder's wait, or else the other name of the next waiter's `acquireAll`. */
+interface Link {
+  readonly name: string;
+  readonly holder?: HolderInfo;
+  readonly wait?: BlockedBy;
+}
+
+export interface Chain {
+  /** The state of the name, then that of the name that blocks it, and so on. */
+  readonly names: readonly NameInfo[];
+  /** Whether the chain ends in a cycle of waits that are all certain, and that existed at the same time. */
+  readonly isDeadlock: boolean;
+}
+
+/** Follows what blocks a name. */
+export async function chainFrom(name: string, inspect: (name: string) => Promise<NameInfo>): Promise<Chain> {
   const names: NameInfo[] = [];
   let next: string | undefined = name;
   while (next !== undefined && names.length < LINKS_MAX && !isCycle(names)) {
-    names.push(await inspect(next));
-    next = waitOf(names.at(-1))?.name;
+    const info: NameInfo = await inspect(next);
+    names.push(info);
+    next = linkOf(info)?.name;
   }
-  return names;
+  const cycle = cycleIn(names);
+  let isDeadlock = isCertainCycle(cycle);
+  // The names were read one after the other. Waits that are all still there in a second round existed together.
+  if (cycle.some(({ index }) => index !== cycle[0]?.index))
+    for (const info of cycle) isDeadlock &&= isSameLink(linkOf(info), linkOf(await inspect(info.name)));
+  return { names, isDeadlock };
 }
 
-/** Leaves out a wait for the same name by what may be another task: the tasks of one process often queue for one lock. */
-function waitsOf({ waitsFor = [] }: HolderInfo, held: string): readonly BlockedBy[] {
-  return waitsFor.filter(({ name, isCertain }) => isCertain || name !== held);
+/**
+ * Whether the wait may delay the holder of `held`. A standby that the holder did not declare is usually a candidacy, and
+ * the tasks of one process often queue for one lock.
+ */
+function mayDelay({ name, isCertain, isStandby, latchCount }: BlockedBy, held: string): boolean {
+  return isCertain || latchCount !== undefined || (isStandby !== true && name !== held);
 }
 
-function waitOf(info: NameInfo | undefined): BlockedBy | undefined {
-  return info?.holders.flatMap((holder) => waitsOf(holder, info.name))[0];
+function nextWaiter({ waiters }: NameInfo): Waiter | undefined {
+  return waiters.find(({ isSkipped }) => isSkipped !== true);
+}
+
+function linkOf(info: NameInfo): Link | undefined {
+  const links = info.holders.flatMap((holder) =>
+    (holder.waitsFor ?? [])
+      .filter((wait) => wait.latchCount === undefined && mayDelay(wait, info.name))
+      .map((wait) => ({ name: wait.name, holder, wait })),
+  );
+  const other = info.holderCount === 0 ? nextWaiter(info)?.blockedOn : undefined;
+  return links.find(({ wait }) => wait.isCertain) ?? links[0] ?? (other === undefined ? undefined : { name: other });
+}
+
+function isSameLink(first: Link | undefined, second: Link | undefined): boolean {
+  const textOf = ({ name, holder, wait }: Partial<Link> = {}): string =>
+    JSON.stringify([name, holder?.session, holder?.handle, holder?.token, holder?.mode, wait]);
+  return textOf(first) === textOf(second);
 }
 
 /** Returns the end of the chain that leads back to itself, or an empty array. */
 function cycleIn(names: readonly NameInfo[]): readonly NameInfo[] {
-  const next = waitOf(names.at(-1))?.name;
+  const last = names.at(-1);
+  const next = last && linkOf(last)?.name;
   const start = names.findIndex((info) => info.name === next);
   return start < 0 ? [] : names.slice(start);
 }
@@ -74,40 +118,141 @@ export function isCycle(names: readonly NameInfo[]): boolean {
   return cycleIn(names).length > 0;
 }
 
-/** A cycle may resolve by itself if a wait belongs to another task, or if a name has further holders. */
-export function isDeadlock(names: readonly NameInfo[]): boolean {
-  return isCycle(names) && cycleIn(names).every((info) => info.holderCount === 1 && waitOf(info)?.isCertain === true);
+function isCertainCycle(cycle: readonly NameInfo[]): boolean {
+  const isStuck = (info: NameInfo, at: number): boolean => {
+    const { holder, wait } = linkOf(info) ?? {};
+    // A disconnected client may have crashed, and then it waits for nothing.
+    if (wait?.isCertain !== true || wait.isStealing === true || holder?.isDisconnected === true) return false;
+    return excludes(cycle[(at + 1) % cycle.length] as NameInfo, wait);
+  };
+  return cycle.length > 0 && cycle.every(isStuck);
 }
 
-/** Describes who holds each lock of the chain, and what that holder is waiting for. */
-export function explain(names: readonly NameInfo[], nowMs: number): string[] {
+/** Whether the holder through which the chain continues blocks `wait` by itself, even after all others have released. */
+function excludes(info: NameInfo, { mode, permits = 1 }: BlockedBy): boolean {
+  const holder = linkOf(info)?.holder;
+  if (holder === undefined) return false;
+  if (holder.mode === 'exclusive') return true;
+  // Servers before 0.4.0 do not report the mode.
+  if (mode !== holder.mode) return mode !== undefined;
+  // The limit may rise when another holder leaves.
+  const isAlone = info.holderCount === 1 && info.reservationCount === undefined;
+  return mode === 'permit' && isAlone && (holder.permits ?? 1) + permits > (info.limit ?? Number.POSITIVE_INFINITY);
+}
+
+/** Describes who holds each lock of the chain, and what its holders and its next waiter are waiting for. `isDeadlock` is that of `chainFrom`. */
+export function explain(names: readonly NameInfo[], nowMs: number, isDeadlock = false): string[] {
   const since = (time: number | undefined): string => (time === undefined ? '' : elapsedText(time, nowMs));
-  const sentences: string[] = [];
-  for (const info of names) {
-    sentences.push(stateOf(info, since));
-    const [first] = info.waiters;
-    if (first !== undefined) {
-      const waited = since(first.since);
-      const they = info.waiterCount === 1 ? '1 request is waiting' : `${info.waiterCount} requests are waiting`;
-      sentences.push(`${they}; the first${waited === '' ? '' : `, for ${waited},`} is ${ownerText(first)}.`);
-    }
-    for (const holder of info.holders.slice(0, 3)) {
-      const [wait] = waitsOf(holder, info.name);
-      const who = info.holderCount === 1 ? `The holder of ${printable(info.name, 'name')}` : ownerText(holder);
-      const perhaps = wait?.isCertain === true ? '' : ', possibly in an unrelated task';
-      if (wait !== undefined) sentences.push(`${who} is itself waiting for ${printable(wait.name, 'name')}${perhaps}.`);
-      else if (info.holderCount === 1 && holder.waitsFor !== undefined)
-        sentences.push(
-          `${who} also has a request in the queue, which is harmless unless the task that holds the lock made it.`,
-        );
-    }
-  }
-  if (names[0] !== undefined) sentences.push(...jobsOf(names[0]));
-  if (isCycle(names))
+  const sentences = names.flatMap((info) => [
+    stateOf(info, since),
+    ...limitOf(info),
+    ...queueOf(info, since),
+    ...holderWaitsOf(info),
+  ]);
+  if (names[0] !== undefined) sentences.push(...jobsOf(names[0]), ...latchWaitersOf(names[0], since));
+  const advice = 'these locks in a consistent order, or with acquireAll.';
+  const [start] = cycleIn(names);
+  if (isDeadlock)
     sentences.push(
-      `This ${isDeadlock(names) ? 'is' : 'may be'} a deadlock: the sessions are waiting for each other. Acquire these locks in a consistent order, or with acquireAll.`,
+      `This is a deadlock: the holders are waiting for each other, until lockd refuses one of the waits or it times out. Acquire ${advice}`,
+    );
+  else if (start !== undefined)
+    sentences.push(
+      `These waits lead back to ${printable(start.name, 'name')}, but they may end by themselves. If the same requests keep waiting, acquire ${advice}`,
     );
   return sentences;
+}
+
+/** Names the source of a semaphore's limit. */
+function limitOf({ limit, semaphore, holders, waiters }: NameInfo): string[] {
+  if (semaphore?.limitFrom === undefined || limit === null) return [];
+  const { limitFrom, largestLimit, session, handle } = semaphore;
+  const owner = [...holders, ...waiters].find((each) => each.session === session && each.handle === handle);
+  const source = {
+    holder: `the holder ${owner === undefined ? `with session ${session}` : ownerText(owner)}`,
+    waiter: `the waiter ${owner === undefined ? `with session ${session}` : ownerText(owner)}`,
+    reservation: 'the reservation of a former holder',
+    setLimit: 'a call of setLimit',
+  }[limitFrom];
+  const others =
+    largestLimit > limit ? ` Others ask for a limit of up to ${largestLimit}, but the smallest one applies.` : '';
+  return [`The limit of ${limit} comes from ${source}.${others}`];
+}
+
+function queueOf(info: NameInfo, since: (time: number | undefined) => string): string[] {
+  const { waiters, waiterCount } = info;
+  const [first] = waiters;
+  if (first === undefined) return [];
+  const waited = since(first.since);
+  const they = waiterCount === 1 ? '1 request is waiting' : `${waiterCount} requests are waiting`;
+  const sentences = [`${they}; the first${waited === '' ? '' : `, for ${waited},`} is ${ownerText(first)}.`];
+  const next = nextWaiter(info);
+  if (next !== first)
+    sentences.push(
+      `It is passed over, because its client is disconnected or its session is ending.${next === undefined ? '' : ` The next one is ${ownerText(next)}.`}`,
+    );
+  const need = next && needOf(next, info);
+  if (next !== undefined && need !== undefined)
+    sentences.push(`That request ${need}.${next.position < waiterCount ? ' Later requests wait behind it.' : ''}`);
+  return sentences;
+}
+
+/** Describes why the next waiter is not granted a lock that looks available. */
+function needOf(
+  { mode, nameCount, blockedOn, permits = 1, limit: ownLimit, isStandby }: Waiter,
+  info: NameInfo,
+): string | undefined {
+  const {
+    limit,
+    semaphore,
+    holders: [holder],
+  } = info;
+  if (nameCount !== undefined) {
+    const request = `is an acquireAll of ${nameCount} names`;
+    if (blockedOn !== undefined) return `${request}, and is waiting for ${printable(blockedOn, 'name')}`;
+    const isTaken = holder !== undefined || info.reservationCount !== undefined;
+    return isTaken ? request : `${request}, and is waiting for another of them, which your credential may not see`;
+  }
+  if (mode === 'permit' && semaphore !== undefined && limit !== null && semaphore.taken < limit) {
+    const { taken } = semaphore;
+    if (ownLimit !== undefined && ownLimit < limit) return `has a limit of ${ownLimit}, with ${taken} taken`;
+    if (permits > 1) return `needs ${permits} permits, with ${limit - taken} free`;
+  }
+  if (holder !== undefined && holder.mode !== 'exclusive' && mode !== holder.mode)
+    return `needs ${mode === 'permit' ? 'a permit' : `the lock in ${mode} mode`}, so all holders must release first`;
+  return isStandby === true ? `is a standby: ${STANDBY}` : undefined;
+}
+
+function holderWaitsOf(info: NameInfo): string[] {
+  const followed = linkOf(info);
+  const shown = new Set([...info.holders.slice(0, HOLDERS_SHOWN), ...(followed?.holder ? [followed.holder] : [])]);
+  return [...shown].flatMap((holder) => {
+    const { waitsFor = [] } = holder;
+    const who = info.holderCount === 1 ? `The holder of ${printable(info.name, 'name')}` : ownerText(holder);
+    const wait = holder === followed?.holder ? followed.wait : waitsFor.find((each) => mayDelay(each, info.name));
+    if (wait !== undefined) {
+      const name = printable(wait.name, 'name');
+      const what = wait.latchCount === undefined ? name : `the latch ${name} to count ${wait.latchCount}`;
+      return [`${who} is itself waiting for ${what}${wait.isCertain ? '' : ', possibly in an unrelated task'}.`];
+    }
+    const standby = waitsFor.find(({ name }) => name !== info.name);
+    if (standby !== undefined) return [`${who} is also a standby for ${printable(standby.name, 'name')}: ${STANDBY}.`];
+    return info.holderCount === 1 && waitsFor.length > 0
+      ? [`${who} also has a request in the queue, which is harmless unless the task that holds the lock made it.`]
+      : [];
+  });
+}
+
+function latchWaitersOf(
+  { latch, latchWaiters: [first] = [], latchWaiterCount }: NameInfo,
+  since: (time: number | undefined) => string,
+): string[] {
+  if (first === undefined) return [];
+  const they = latchWaiterCount === 1 ? '1 request is' : `${latchWaiterCount} requests are`;
+  const waited = since(first.since);
+  return [
+    `${they} waiting for the latch of this name: ${ownerText(first)} ${waited === '' ? 'waits' : `has waited for ${waited}`} for a count of ${first.count}, and the count is ${latch?.counted ?? 0}.`,
+  ];
 }
 
 function jobsOf({ name, completions = [], completionCount = 0, latch }: NameInfo): string[] {
@@ -153,7 +298,7 @@ function stateOf(info: NameInfo, since: (time: number | undefined) => string): s
     // Always warn: below level 3, the break of a forced release looks like any other minHold.
     return `Nobody holds ${name}. It stays ${reservedText(reservation)} because of ${causeOf(reservation)}; lockd release --force ${operandOf(info.name)} removes the reservation. Do that only if the former holder has stopped working.`;
   }
-  return info.waiterCount > 0 ? `Nobody holds ${name}.` : `${name} is free.`;
+  return info.waiterCount > 0 || info.latchWaiterCount !== undefined ? `Nobody holds ${name}.` : `${name} is free.`;
 }
 
 function causeOf({ why, metadata, isRecovered }: ReservationInfo): string {

@@ -8,6 +8,7 @@ import { ClusterHistory } from '../../src/activity/cluster-history.ts';
 import type { HistoryQuery, HistoryStore } from '../../src/activity/history-lines.ts';
 import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
+import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { silentLogger } from '../../src/support/log.ts';
 import { options, tableAt } from '../lock-table/bench-client.ts';
@@ -71,8 +72,8 @@ export function setUp(store?: HistoryStore, startMs = 0, level = LATEST_LEVEL) {
         send(OP.acquire, name, 60_000, 0, options(given));
       return { session: id, send, acquire };
     },
-    acquire: (name: string): number => {
-      apply([OP.acquire, session, 1, ++seq, seq - 1, name, 60_000]);
+    acquire: (name: string, waitMs = 60_000): number => {
+      apply([OP.acquire, session, 1, ++seq, seq - 1, name, waitMs]);
       return seq;
     },
     release: (handle: number) => apply([OP.release, session, 1, ++seq, seq - 1, handle]),

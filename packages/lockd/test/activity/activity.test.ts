@@ -1,5 +1,6 @@
 import { appendFileSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { LIMITS } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
 import { HistoryFiles } from '../../src/activity/history-files.ts';
 import { prefixOf } from '../../src/activity/hot-names.ts';
@@ -39,6 +40,38 @@ test('top finds one hot name among very many different ones, and forgets it afte
   expect(names[1]?.grants).toBe(1);
   await pass(60_000);
   expect(activity.hotNames.report('', 'grants', 10).names).toEqual([]);
+});
+
+test('top lists standbys apart, and counts only the other waiters of a lock', async () => {
+  const { activity, acquire, release, pass } = setUp();
+  const leaders = Array.from({ length: 30 }, (_, at) => acquire(`election:${at}`));
+  for (let at = 0; at < 30; at++) acquire(`election:${at}`, LIMITS.maxDurationMs);
+  for (const waitMs of [0, LIMITS.maxDurationMs, LIMITS.maxDurationMs]) acquire('inventory', waitMs);
+  await pass(5000);
+  acquire('inventory');
+  await pass(1000);
+  release(leaders[0] as number);
+  const { names, standbys } = activity.hotNames.report('', 'wait', 2);
+  expect(names).toMatchObject([{ name: 'inventory', waiting: 1, waitMs: 1000 }, { waitMs: 0 }]);
+  expect(names[0]?.estimates).toBeUndefined();
+  expect(standbys).toMatchObject([
+    { name: 'inventory', waiting: 2, holder: {} },
+    { name: 'election:1', waiting: 1 },
+  ]);
+  expect(activity.hotNames.report('', 'wait', 2, (name) => name === 'inventory').standbys).toHaveLength(1);
+});
+
+test('top keeps a name that recurs rarely among names that occur once, and marks its figures as estimates', async () => {
+  const { activity, acquire, release, pass } = setUp();
+  for (let second = 0; second < 51; second++) {
+    for (let count = 0; count < 350; count++)
+      release(acquire(count === 200 && second % 3 === 0 ? 'payout' : `order:${second}:${count}`));
+    await pass(1000);
+  }
+  const [first] = activity.hotNames.report('', 'grants', 3).names;
+  expect(first).toMatchObject({ name: 'payout', estimates: ['waitMs', 'grants', 'busy'] });
+  // Of 17 grants.
+  expect(first?.grants).toBeGreaterThanOrEqual(14);
 });
 
 test('top finds a long queue, and a prefix, behind very many older queues', async () => {

@@ -70,7 +70,7 @@ describe('lockd why', () => {
   });
 
   test('follows holders that are waiting, and reports a deadlock', () => {
-    const sentences = explain([held('a', 1, 'b'), held('b', 2, 'a')], MINUTE_MS);
+    const sentences = explain([held('a', 1, 'b'), held('b', 2, 'a')], MINUTE_MS, true);
     expect(sentences).toContain('The holder of a is itself waiting for b.');
     expect(sentences.at(-1)).toContain('This is a deadlock');
   });
@@ -78,12 +78,18 @@ describe('lockd why', () => {
   test.each<[string, NameInfo[], RegExp]>([
     ['tasks of one process queue for one lock', [held('a', 1, 'a', false)], /^The holder of a also has a request/],
     ['a body waits for its own lock', [held('a', 1, 'a')], /^This is a deadlock/],
-    ['a wait may belong to another task', [held('a', 1, 'b'), held('b', 2, 'a', false)], /^This may be a deadlock/],
-    ['a name has other holders', [{ ...held('a', 1, 'b'), holderCount: 2 }, held('b', 2, 'a')], /^This may be/],
+    [
+      'a wait may belong to another task',
+      [held('a', 1, 'b'), held('b', 2, 'a', false)],
+      /^These waits lead back to a,/,
+    ],
     ['only the way to the cycle is uncertain', [held('a', 1, 'b', false), held('b', 2, 'b')], /^This is a deadlock/],
   ])('reports a deadlock only if it is certain: %s', async (_case, infos, last) => {
-    const chain = await chainFrom('a', async (name) => infos.find((info) => info.name === name) ?? nothing);
-    expect(explain(chain, MINUTE_MS).at(-1)).toMatch(last);
+    const { names, isDeadlock } = await chainFrom(
+      'a',
+      async (name) => infos.find((info) => info.name === name) ?? nothing,
+    );
+    expect(explain(names, MINUTE_MS, isDeadlock).at(-1)).toMatch(last);
   });
 });
 

@@ -19,7 +19,7 @@ test('each entry that changes the version of a name reports that name, and a res
       const { table } = books;
       const writer = books.writer();
       const versions = (of = table): string[] =>
-        NAMES.map((name) => versionOf(inspection(of, name, of.index, 'all'), 'all'));
+        NAMES.map((name) => versionOf(inspection(of, name, of.index, 'all').info, 'all'));
       const reported = new Set<string>();
       table.changeListener = { changed: (name) => reported.add(name), replaced: () => {} };
       let before = versions();

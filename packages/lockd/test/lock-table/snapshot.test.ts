@@ -228,8 +228,8 @@ describe('snapshots', () => {
       for (const chunk of chunks) writer.write(chunk);
       let pieces = 0;
       while (isInPieces && !writer.settle()) pieces++;
-      // A thousand waiters, 300 at a time.
-      expect(pieces).toBe(isInPieces ? 3 : 0);
+      // A thousand waiters are queued and then indexed, 300 at a time.
+      expect(pieces).toBe(isInPieces ? 6 : 0);
       writer.finish();
       return table.describe();
     });

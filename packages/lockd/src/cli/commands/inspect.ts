@@ -86,7 +86,13 @@ function describe(info: NameInfo): readonly string[] {
   return [...lines, ...describeJobs(info)];
 }
 
-function describeJobs({ completions = [], completionCount = 0, latch }: NameInfo): readonly string[] {
+function describeJobs({
+  completions = [],
+  completionCount = 0,
+  latch,
+  latchWaiters = [],
+  latchWaiterCount = 0,
+}: NameInfo): readonly string[] {
   const lines = completions.map(({ key, completedAt, restMs }) => {
     const age = completedAt === undefined ? '' : ` ${elapsedText(completedAt, realClock.wallMs())} ago`;
     return `  key ${printable(key, 'name')} completed${age}, kept for another ${durationText(restMs)}`;
@@ -97,6 +103,10 @@ function describeJobs({ completions = [], completionCount = 0, latch }: NameInfo
     lines.push(
       `  latch: ${latch.counted} counted (${keyList(latch.keys, latch.counted)}), resets in ${durationText(latch.restMs)}`,
     );
+  for (const waiter of latchWaiters)
+    lines.push(`  waiting for the latch to count ${waiter.count}${ageText(waiter.since)}: ${ownerText(waiter)}`);
+  if (latchWaiterCount > latchWaiters.length)
+    lines.push(`  not shown: ${latchWaiterCount - latchWaiters.length} more waiters of the latch`);
   return lines;
 }
 

@@ -3,6 +3,7 @@ import {
   LIMITS,
   originalName,
   printable,
+  type StandbyRow,
   TOP_ORDERS,
   type TopReport,
   type TopRow,
@@ -28,8 +29,14 @@ export async function top(prefix: string | undefined, settings: Settings): Promi
       (id) => ['top', id, canonicalName(prefix ?? ''), order, limit],
       ({ isStale }) => !isStale,
     );
-    const original = (row: TopRow): TopRow => ({ ...row, name: originalName(row.name) });
-    return { ...report, names: report.names.map(original), prefixes: report.prefixes.map(original) };
+    const original = <Row extends StandbyRow>(row: Row): Row => ({ ...row, name: originalName(row.name) });
+    const { names, prefixes, standbys } = report;
+    return {
+      ...report,
+      names: names.map(original),
+      prefixes: prefixes.map(original),
+      ...(standbys && { standbys: standbys.map(original) }),
+    };
   };
   const first = await read();
   const isPattern = prefix?.includes('*') === true && first.names.length + first.prefixes.length === 0;
@@ -51,26 +58,36 @@ function describeFailure(error: unknown): readonly string[] {
   return [`${error.message}; retrying`];
 }
 
-function describe({ windowMs, isStale, names, prefixes }: TopReport): readonly string[] {
+function describe({ windowMs, isStale, names, prefixes, standbys = [] }: TopReport): readonly string[] {
   const warning = isStale ? ' The node has no leader or is catching up, so recent activity may be missing.' : '';
-  if (names.length + prefixes.length === 0) return [`No activity in the last ${durationText(windowMs)}.${warning}`];
+  if (names.length + prefixes.length + standbys.length === 0)
+    return [`No activity in the last ${durationText(windowMs)}.${warning}`];
   const columns = ['WAIT TIME', 'WAITING', 'GRANTS', 'BUSY'];
-  const cellsOf = ({ name, waitMs, waiting, grants, busy }: TopRow): readonly (string | number)[] => [
-    printable(name, 'name'),
-    preciseDurationText(waitMs),
-    waiting,
-    grants,
-    busy,
+  const cellsOf = (row: TopRow): readonly string[] => [
+    printable(row.name, 'name'),
+    ...(['waitMs', 'waiting', 'grants', 'busy'] as const).map((figure) => {
+      const text = figure === 'waitMs' ? preciseDurationText(row.waitMs) : row[figure];
+      return `${row.estimates?.includes(figure) === true ? '~' : ''}${text}`;
+    }),
   ];
+  const section = (header: readonly string[], rows: readonly (readonly (string | number)[])[]): readonly string[] =>
+    rows.length === 0 ? [] : ['', ...table([header, ...rows])];
+  const hasEstimates = [...names, ...prefixes].some(({ estimates }) => estimates !== undefined);
   return [
-    `Activity of the last ${durationText(windowMs)}.${warning}`,
-    '',
-    ...table([['LOCK', ...columns, 'HELD'], ...names.map((row) => [...cellsOf(row), holderOf(row)])]),
-    ...(prefixes.length === 0 ? [] : ['', ...table([['PREFIX', ...columns], ...prefixes.map(cellsOf)])]),
+    `Activity of the last ${durationText(windowMs)}.${hasEstimates ? ' Figures with ~ are estimates.' : ''}${warning}`,
+    ...section(
+      ['LOCK', ...columns, 'HELD'],
+      names.map((row) => [...cellsOf(row), holderOf(row)]),
+    ),
+    ...section(['PREFIX', ...columns], prefixes.map(cellsOf)),
+    ...section(
+      ['LOCK WITH STANDBYS', 'STANDBYS', 'HELD'],
+      standbys.map((row) => [printable(row.name, 'name'), row.waiting, holderOf(row)]),
+    ),
   ];
 }
 
-function holderOf({ holder }: TopRow): string {
+function holderOf({ holder }: StandbyRow): string {
   if (holder === undefined) return '-';
   const age = holder.since === undefined ? '' : `for ${elapsedText(holder.since, realClock.wallMs())} `;
   return `${age}by ${ownerWords(holder)[0] ?? ownerText(holder)}`;

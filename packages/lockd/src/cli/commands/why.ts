@@ -16,16 +16,16 @@ import { noteCopiedName } from './copied-name.ts';
 
 /** `lockd why NAME`: explains what blocks a lock, and how the runs of a schedule have ended. */
 export async function why(name: string, settings: Settings): Promise<number> {
-  const names = await withClient(settings, async (client) => {
+  const { names, isDeadlock } = await withClient(settings, async (client) => {
     const chain = await chainFrom(name, (next) => client.inspect(next));
-    if (chain[0] !== undefined) await noteCopiedName(client, chain[0]);
+    if (chain.names[0] !== undefined) await noteCopiedName(client, chain.names[0]);
     return chain;
   });
   const nowMs = realClock.wallMs();
   const schedule = names[0] && scheduleOf(names[0], nowMs);
   const runs = schedule === undefined ? [] : explainSchedule(name, schedule, nowMs, zonedTime);
-  const sentences = [...runs, ...explain(names, nowMs)];
-  if (settings.isJson) printJson({ name, sentences, isCycle: isCycle(names), names, schedule });
+  const sentences = [...runs, ...explain(names, nowMs, isDeadlock)];
+  if (settings.isJson) printJson({ name, sentences, isCycle: isCycle(names), isDeadlock, names, schedule });
   else print(...sentences, ...(schedule === undefined ? [] : tickLines(schedule)));
   return EXIT.ok;
 }

@@ -22,6 +22,7 @@ import type { Force } from '../state/sink.ts';
 import { Slots } from '../state/slots.ts';
 import type { TableState } from '../state/state.ts';
 import { restMs, restOfLeaseMs } from '../state/steps.ts';
+import { indexWait, unindexWait } from '../state/wait-index.ts';
 import { shareIfEnough } from './hold-modes.ts';
 import { overtakers, overtakingOf } from './overtaking.ts';
 
@@ -360,6 +361,7 @@ export function endWaiting(state: TableState, request: LockRequest, reason: EndR
 export function indexWaiter(state: TableState, request: LockRequest): void {
   const { extra, name } = request;
   state.contended.add(request.record);
+  indexWait(state, request);
   if (extra === undefined) return;
   for (const part of extra.parts ?? []) state.contended.add(part.record);
   state.footprint.bytes += waiterBytes(request);
@@ -369,6 +371,7 @@ export function indexWaiter(state: TableState, request: LockRequest): void {
 
 function unindexWaiter(state: TableState, request: LockRequest): void {
   const { extra, name } = request;
+  unindexWait(state, request);
   if (extra === undefined) return;
   state.footprint.bytes -= waiterBytes(request);
   state.deadlockCandidates.delete(request);

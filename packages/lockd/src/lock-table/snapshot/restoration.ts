@@ -319,7 +319,7 @@ export class Restoration {
       waiter.order = order;
     }
     this.#state.contended.add(record);
-    const indexed = waiters.filter((waiter) => waiter.extra !== undefined && waiter.main === waiter);
+    const indexed = waiters.filter((waiter) => waiter.main === waiter);
     for (const waiter of yield* sortedInSteps(indexed, (a, b) => Math.abs(a.order) - Math.abs(b.order)))
       yield indexWaiter(this.#state, waiter);
   }

@@ -47,6 +47,9 @@ export const BYTES = {
   part: 200,
   /** The queue and the deadline of a waiter. */
   wait: 280,
+  /** A Map or Set of the index of waits, and one entry in it. */
+  waitGroup: 220,
+  indexedWait: 40,
   deadline: 120,
   /** The slots and limits of a semaphore, for each holder: any of them may be the only one. */
   semaphore: 600,
@@ -63,6 +66,11 @@ export const BYTES = {
   metadataEntry: 24,
   pointer: 8,
 } as const;
+
+/** A wait is indexed under at most so many of the locks that it declares. This bounds the cost of ending it. */
+export const INDEXED_HANDLES = 64;
+/** What the index needs for a wait under one key, at most. */
+const INDEX_BYTES = BYTES.waitGroup + BYTES.indexedWait;
 
 const STRING_BYTES = 24;
 /** Shorter strings count as two bytes for each character, without the cost of the test. */
@@ -221,7 +229,7 @@ export function commandBytes(command: Command): number {
       const names = command[COMMAND.acquireAll.names];
       const options = command[COMMAND.acquireAll.options];
       const nameBytes = typeof names === 'string' ? BYTES.name + textBytes(names) : textsBytes(names, BYTES.name);
-      const plainBytes = BYTES.request + BYTES.wait + nameBytes;
+      const plainBytes = BYTES.request + BYTES.wait + BYTES.waitGroup + INDEX_BYTES + nameBytes;
       if (options === undefined) return plainBytes;
       const reserves = options[OPTION.minHoldMs] + options[OPTION.lockDelayMs] > 0;
       const bytesOfName = BYTES.part + (reserves ? BYTES.reservation : 0);
@@ -232,6 +240,7 @@ export function commandBytes(command: Command): number {
         permitBytes(options[OPTION.mode], options[OPTION.count] ?? 1) +
         textsBytes(options[OPTION.metadata], BYTES.metadataEntry) +
         options[OPTION.holding].length * BYTES.pointer +
+        Math.min(options[OPTION.holding].length, INDEXED_HANDLES) * INDEX_BYTES +
         jobBytes(options[OPTION.onceKey])
       );
     }

@@ -23,8 +23,12 @@ export function countedIn(state: TableState, name: string): number {
   return state.completions.get(latchKey(name))?.keys?.size ?? 0;
 }
 
+/** Name of the latch that this request waits for. */
+export function latchNameOf({ name }: LockRequest): string {
+  return name.slice(name.indexOf(':', name.indexOf(':') + 1) + 1);
+}
+
 /** Whether the latch has counted as many keys as this request waits for. */
-export function isOpenFor(state: TableState, { name, extra }: LockRequest): boolean {
-  const count = extra?.limit ?? 0;
-  return countedIn(state, name.slice(name.indexOf(':', name.indexOf(':') + 1) + 1)) >= count;
+export function isOpenFor(state: TableState, request: LockRequest): boolean {
+  return countedIn(state, latchNameOf(request)) >= (request.extra?.limit ?? 0);
 }

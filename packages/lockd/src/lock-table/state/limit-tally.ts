@@ -12,6 +12,11 @@ export class LimitTally {
     return this.#limits.at(-1) ?? Number.POSITIVE_INFINITY;
   }
 
+  /** 0 if no permit is taken. */
+  get largest(): number {
+    return this.#limits[0] ?? 0;
+  }
+
   add(limit: number, count: number): void {
     this.taken += count;
     const before = this.#counts.get(limit);

@@ -1,3 +1,4 @@
+import { LIMITS } from '@lockd/client/protocol';
 import { MODE, type Mode } from '../commands/definitions.ts';
 import { NameRecord } from './name-record.ts';
 import { NOBODY, type Session } from './session.ts';
@@ -173,6 +174,11 @@ export class LockRequest {
 
   get isReservation(): boolean {
     return (this.flags & FLAG.reservation) !== 0;
+  }
+
+  /** Whether the request has the longest possible wait, as the candidates of an election do. For display only. */
+  get isStandby(): boolean {
+    return this.waitMs >= LIMITS.maxDurationMs;
   }
 
   /** Number of names that the request holds or waits for. A re-entry adds none. */

@@ -14,6 +14,8 @@ export class WaitQueue {
   count = 0;
   /** Waiters whose callers hold something. Only these can overtake. */
   nestedCount = 0;
+  /** See `LockRequest.isStandby`. */
+  standbyCount = 0;
   /** No waiter before this one is eligible. Undefined if none is eligible. So thousands of closed connections are skipped once, not at each release. */
   candidate: LockRequest | undefined = undefined;
   /** `TableState.returnCount` when `candidate` was last searched from the head. */
@@ -179,6 +181,7 @@ export class NameRecord {
     const queue = this.queue;
     queue.count++;
     if (isNested(request)) queue.nestedCount++;
+    if (request.isStandby) queue.standbyCount++;
     if (queue.tail === undefined) {
       queue.head = request;
       queue.tail = request;
@@ -209,6 +212,7 @@ export class NameRecord {
     request.prev = undefined;
     request.next = undefined;
     if (isNested(request)) queue.nestedCount--;
+    if (request.isStandby) queue.standbyCount--;
     if (--queue.count === 0) this.queue = undefined;
   }
 

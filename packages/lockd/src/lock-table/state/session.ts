@@ -34,6 +34,8 @@ export class Session {
   /** What the session holds and waits for, by handle. */
   readonly requests: RequestMap;
   waitingCount = 0;
+  /** The waiting requests, by the handles that they declare: see wait-index.ts. Undefined while there are none. */
+  waits: Map<number, Set<LockRequest>> | undefined = undefined;
   /** The session's own part of `TableState.orphans`, by handle. */
   orphans: Map<number, LockRequest> | undefined = undefined;
   /** Reservations that end when the client acknowledges that a grant was revoked, by handle of that grant. */

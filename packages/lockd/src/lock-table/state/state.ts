@@ -128,6 +128,8 @@ export class TableState {
   readonly deadlockCandidates: Set<LockRequest> = new Set();
   /** Waiters with a key of `once`, by the key of its completion, in the order of their arrival. */
   readonly onceWaiters: Map<string, Set<LockRequest>> = new Map();
+  /** Waiters by the name of their latch. For display only. */
+  readonly latchWaiters: Map<string, Set<LockRequest>> = new Map();
   readonly completions: ShardedMap<string, Completion> = new ShardedMap();
   readonly completionsByName: ShardedMap<string, CompletionList> = new ShardedMap();
   readonly work: WorkQueue = new WorkQueue();

@@ -1,7 +1,7 @@
 import { canonicalName, type HolderInfo, type NameInfo, printable } from '@lockd/client/protocol';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { chainFrom, explain, isDeadlock } from '../../support/lock-text.ts';
+import { chainFrom, explain } from '../../support/lock-text.ts';
 import { explainSchedule, scheduleOf } from '../../support/schedule-text.ts';
 import { connection } from './connection.ts';
 import { History } from './history.tsx';
@@ -54,7 +54,7 @@ export function LockView({ name }: { readonly name: string }): JSX.Element {
   const polled = useViewData(name, () =>
     chainFrom(name, (next) => connection.request<NameInfo>((id) => ['inspect', id, canonicalName(next)])),
   );
-  const chain = polled.data ?? [];
+  const { names: chain = [], isDeadlock = false } = polled.data ?? {};
   const [info, ...blockers] = chain;
   const nowMs = Date.now();
   const schedule = info && scheduleOf(info, nowMs);
@@ -70,14 +70,14 @@ export function LockView({ name }: { readonly name: string }): JSX.Element {
             {info && <StateBadge info={info} />}
             {info && <KindBadge info={info} />}
             {schedule && <ScheduleBadge schedule={schedule} />}
-            {isDeadlock(chain) && <Badge tone="bad">deadlock</Badge>}
+            {isDeadlock && <Badge tone="bad">deadlock</Badge>}
           </div>
         </header>
         {info === undefined ? (
           <Missing polled={polled} />
         ) : (
           <ul class="why" aria-label="Why">
-            {[...runs, ...explain(chain, nowMs)].map((sentence, at) => (
+            {[...runs, ...explain(chain, nowMs, isDeadlock)].map((sentence, at) => (
               <li key={at}>{withSoftDetails(printable(sentence))}</li>
             ))}
           </ul>
@@ -106,9 +106,11 @@ function withSoftDetails(sentence: string): (string | JSX.Element)[] {
     .map((part, at) => (at % 2 === 0 ? part : <small key={at}>{part}</small>));
 }
 
-function StateBadge({ info: { holderCount, reservationCount } }: { readonly info: NameInfo }): JSX.Element {
+function StateBadge({ info }: { readonly info: NameInfo }): JSX.Element {
+  const { holderCount, reservationCount, waiterCount, latchWaiterCount = 0 } = info;
   if (holderCount > 0) return <Badge tone="info">held</Badge>;
-  return reservationCount === undefined ? <Badge tone="good">free</Badge> : <Badge tone="warn">reserved</Badge>;
+  if (reservationCount !== undefined) return <Badge tone="warn">reserved</Badge>;
+  return waiterCount + latchWaiterCount > 0 ? <Badge tone="warn">awaited</Badge> : <Badge tone="good">free</Badge>;
 }
 
 interface RequestsProps<Row> {

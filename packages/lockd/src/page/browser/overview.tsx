@@ -4,6 +4,8 @@ import {
   type Member,
   type NodeStatus,
   printable,
+  type StandbyRow,
+  type TopFigure,
   type TopOrder,
   type TopReport,
   type TopRow,
@@ -182,17 +184,17 @@ function Contention(): JSX.Element {
   const waited: Column<TopRow> = {
     title: 'Total wait',
     kind: 'number',
-    cell: ({ waitMs }) => preciseDurationText(waitMs),
+    cell: (row) => figureText(row, 'waitMs'),
   };
-  const grants: Column<TopRow> = { title: 'Grants', kind: 'number', cell: (row) => countText(row.grants) };
-  const refused: Column<TopRow> = { title: 'Refused', kind: 'number', cell: ({ busy }) => countText(busy) };
+  const grants: Column<TopRow> = { title: 'Grants', kind: 'number', cell: (row) => figureText(row, 'grants') };
+  const refused: Column<TopRow> = { title: 'Refused', kind: 'number', cell: (row) => figureText(row, 'busy') };
   const names: readonly Column<TopRow>[] = [
     { title: 'Lock', cell: (row) => [<LockLink key="link" name={row.name} />, meter(row, data?.names ?? [])] },
     {
       title: 'Holder',
       cell: ({ holder }) => holder && <Holder holder={holder} />,
     },
-    { title: 'Waiting', kind: 'number', cell: ({ waiting }) => countText(waiting) },
+    { title: 'Waiting', kind: 'number', cell: (row) => figureText(row, 'waiting') },
     waited,
     grants,
     // Clients that only try, such as those of Redlock, never wait.
@@ -206,7 +208,8 @@ function Contention(): JSX.Element {
       {meter(row, data?.prefixes ?? [])}
     </>
   );
-  const period = data && `last ${durationText(data.windowMs)}`;
+  const hasEstimates = data && [...data.names, ...data.prefixes].some(({ estimates }) => estimates !== undefined);
+  const period = data && `last ${durationText(data.windowMs)}${hasEstimates === true ? ', ~ marks estimates' : ''}`;
   const other = order === 'wait' ? 'grants' : 'wait';
   return (
     <div class="columns">
@@ -244,8 +247,24 @@ function Contention(): JSX.Element {
           />
         )}
       </Card>
+      {data?.standbys !== undefined && data.standbys.length > 0 && (
+        <Card title="Standbys" aside={<small>candidates in elections, and other waits without a timeout</small>}>
+          <Table rows={data.standbys} columns={STANDBYS} keyOf={({ name }) => name} empty="" />
+        </Card>
+      )}
     </div>
   );
+}
+
+const STANDBYS: readonly Column<StandbyRow>[] = [
+  { title: 'Lock', cell: ({ name }) => <LockLink name={name} /> },
+  { title: 'Holder', cell: ({ holder }) => holder && <Holder holder={holder} /> },
+  { title: 'Standbys', kind: 'number', cell: ({ waiting }) => countText(waiting) },
+];
+
+function figureText(row: TopRow, figure: TopFigure): string {
+  const text = figure === 'waitMs' ? preciseDurationText(row.waitMs) : countText(row[figure]);
+  return row.estimates?.includes(figure) === true ? `~${text}` : text;
 }
 
 function Holder({ holder }: { readonly holder: HolderInfo }): JSX.Element {

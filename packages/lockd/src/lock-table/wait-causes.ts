@@ -1,0 +1,117 @@
+/** The parts of an inspection that explain a wait: what a holder waits for, what a waiter lacks, and where a semaphore's limit comes from. */
+import type { BlockedBy, SemaphoreInfo } from '@lockd/client/protocol';
+import { MODE } from './commands/definitions.ts';
+import { latchNameOf } from './state/latches.ts';
+import { FLAG, type LockRequest, limitOf, modeName } from './state/lock-request.ts';
+import type { NameRecord } from './state/name-record.ts';
+import type { TableState } from './state/state.ts';
+import { STANDBY, UNDECLARED } from './state/wait-index.ts';
+
+/** Counts the work of a read that its answer does not show. A step takes about as long as following one pointer. */
+export interface ReadWork {
+  steps: number;
+}
+
+const MAX_WAITS_PER_HOLDER = 10;
+/** Waits of one kind that are visited for a holder. Several of them may be for one name. */
+const WAITS_VISITED = 20;
+const STEPS_PER_WAIT = 10;
+/** After so many steps, an answer no longer searches the names of an acquire-all, and reports its first name. */
+const MAX_SEARCH_STEPS = 20_000;
+/** Most holders that are visited to find the one with the smallest limit. */
+const HOLDERS_VISITED = 1000;
+
+/**
+ * What the session of a holder waits for: first the waits that declare this lock, which are certain, then those that declare none, and then its standbys.
+ * Waits that declare only other locks belong to other work.
+ */
+export function waitsOf(state: TableState, holder: LockRequest, work: ReadWork): readonly BlockedBy[] {
+  const { waits } = holder.session;
+  if (waits === undefined) return [];
+  const handles = (holder.extra?.children ?? []).map((child) => child.handle);
+  if ((holder.main.flags & FLAG.orphan) === 0) handles.unshift(holder.handle);
+  work.steps += 2 * handles.length;
+  const found = new Map<string, BlockedBy>();
+  for (const keys of [handles, [UNDECLARED], [STANDBY]]) {
+    for (const wait of firstWaits(waits, keys)) {
+      work.steps += STEPS_PER_WAIT;
+      const shown = shownWait(state, wait, keys === handles, work);
+      const key = `${wait.mode} ${shown.name}`;
+      if (!found.has(key)) found.set(key, shown);
+      if (found.size === MAX_WAITS_PER_HOLDER) return [...found.values()];
+    }
+  }
+  return [...found.values()];
+}
+
+function firstWaits(waits: ReadonlyMap<number, ReadonlySet<LockRequest>>, keys: readonly number[]): LockRequest[] {
+  const found: LockRequest[] = [];
+  for (const key of keys) {
+    if (found.length === WAITS_VISITED) break;
+    for (const wait of waits.get(key) ?? []) if (found.push(wait) === WAITS_VISITED) break;
+  }
+  // A table that was restored from a snapshot has them in another order.
+  return found.sort((a, b) => a.handle - b.handle);
+}
+
+function shownWait(state: TableState, wait: LockRequest, isCertain: boolean, work: ReadWork): BlockedBy {
+  const { handle, extra } = wait;
+  if (wait.mode === MODE.latch) return { name: latchNameOf(wait), isCertain, handle, latchCount: extra?.limit ?? 0 };
+  return {
+    name: (work.steps < MAX_SEARCH_STEPS ? blockedName(state, wait, undefined, work) : undefined) ?? wait.name,
+    isCertain,
+    handle,
+    mode: modeName(wait.mode),
+    ...((extra?.count ?? 1) > 1 && { permits: extra?.count as number }),
+    ...(wait.isStandby && { isStandby: true }),
+    ...(wait.order < 0 && { isStealing: true }),
+  };
+}
+
+/** For a waiting acquire-all, returns a name other than `except` that is taken, or else one for which another waiter is ahead. */
+export function blockedName(
+  state: TableState,
+  { extra }: LockRequest,
+  except: NameRecord | undefined,
+  work: ReadWork,
+): string | undefined {
+  let behind: string | undefined;
+  for (const part of extra?.parts ?? []) {
+    work.steps += 2;
+    const { record } = part;
+    if (record === except) continue;
+    if (record.holder !== undefined) return record.name;
+    if (behind === undefined && (state.firstEligible(record)?.order ?? part.order) < part.order) behind = record.name;
+  }
+  return behind;
+}
+
+/** Describes a semaphore with this limit in use. Needs cluster level 2, from which each request has its own limit. */
+export function semaphoreInfo(record: NameRecord, limit: number, work: ReadWork): SemaphoreInfo {
+  const { sharing, queue } = record;
+  const head = queue?.head;
+  const asked = head?.mode === MODE.permit ? limitOf(head) : 0;
+  const counts = { taken: sharing?.limits?.taken ?? 0, largestLimit: Math.max(sharing?.limits?.largest ?? 0, asked) };
+  const setAt = sharing?.limitSetAt ?? 0;
+  const source = record.holder === undefined ? head : holderWithLimit(record, limit, work);
+  if (source === undefined) return counts;
+  if (source === 'none')
+    return { ...counts, limitFrom: setAt > 0 && sharing?.limit === limit ? 'setLimit' : 'reservation' };
+  if ((source.extra?.askedAt ?? 0) <= setAt) return { ...counts, limitFrom: 'setLimit' };
+  const { session, handle, isGranted } = source;
+  return { ...counts, limitFrom: isGranted ? 'holder' : 'waiter', session: session.id, handle };
+}
+
+/** Returns undefined if the search gives up. A holder was granted within its own limit, so it is among the first `limit` holders. */
+function holderWithLimit(record: NameRecord, limit: number, work: ReadWork): LockRequest | 'none' | undefined {
+  let left = record.holderCount;
+  let visited = 0;
+  for (let holder = record.firstHolding; holder !== undefined && left > 0; holder = holder.next) {
+    if (++visited > HOLDERS_VISITED) return undefined;
+    work.steps++;
+    if (holder.isReservation) continue;
+    if (limitOf(holder) === limit) return holder;
+    left--;
+  }
+  return 'none';
+}

@@ -1,0 +1,124 @@
+import { afterEach, expect, test, vi } from 'vitest';
+import { LockRequest } from '../../src/lock-table/state/lock-request.ts';
+import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
+import { inspection } from '../../src/requests/queries.ts';
+import { GatewayBench } from '../support/gateway-bench.ts';
+import { Bench, type Client, chunksOf, restored } from './bench-client.ts';
+
+afterEach(() => void vi.restoreAllMocks());
+
+function setUp(): [Bench, Client, Client] {
+  const bench = new Bench();
+  bench.checkedCount = 0;
+  return [bench, bench.open('one'), bench.open('other')];
+}
+
+/** Repeats an operation, and acknowledges its answers so that the session's window stays open. */
+function repeat(client: Client, count: number, operate: (place: number) => unknown): void {
+  for (let place = 0; place < count; place++) {
+    client.acked = client.seq;
+    operate(place);
+  }
+}
+
+/** Counts how often `read` examines a request, independently of the table's own accounts. */
+function visitsOf(read: () => unknown): number {
+  const getters = (['isGranted', 'isReservation', 'mode'] as const).map((key) =>
+    vi.spyOn(LockRequest.prototype, key, 'get'),
+  );
+  read();
+  const visits = getters.reduce((sum, getter) => sum + getter.mock.calls.length, 0);
+  vi.restoreAllMocks();
+  return visits;
+}
+
+test.each(['under another lock', 'under this lock', 'under no lock'])(
+  'the work of an inspection does not grow with the waits of its holder %s',
+  (where) => {
+    const [few, many] = [50, 3000].map((count) => {
+      const [bench, worker, other] = setUp();
+      other.acquire('database');
+      const [shard, batch] = [worker.acquire('shard').handle, worker.acquire('import').handle];
+      const holding = { 'under another lock': [batch], 'under this lock': [shard] }[where] ?? [];
+      repeat(worker, count, () => worker.acquire('database', 1000, { holding }));
+      const { info, rows } = inspection(bench.table, 'shard', 0, 'holder');
+      const waitsFor = info.holders[0]?.waitsFor?.map(({ name, isCertain }) => [name, isCertain]);
+      expect(waitsFor).toEqual(
+        where === 'under another lock' ? undefined : [['database', where === 'under this lock']],
+      );
+      return { rows, visits: visitsOf(() => inspection(bench.table, 'shard', 0, 'holder')) };
+    });
+    expect(many).toEqual(few);
+  },
+);
+
+test('the index of waits is counted as memory, rebuilt from a snapshot, and freed', () => {
+  const [bench, worker, other] = setUp();
+  other.acquire('busy');
+  const outer = worker.acquire('outer').handle;
+  const inner = worker.acquire('outer', 1000, { reenter: [outer] }).handle;
+  const stateBytes = (): number => bench.table.estimatedBytes - bench.table.answerBytes;
+  const before = stateBytes();
+  const waits = [
+    worker.acquire('busy', 1000, { holding: [inner, inner] }),
+    worker.acquire('busy', 1000, { mode: 'shared' }),
+    worker.acquire('gate', 1000, { latch: 2 }),
+  ];
+  const copy = restored(chunksOf(bench.table.beginSnapshot()));
+  expect(copy.inspect('outer')?.holders[0]?.waitsFor).toMatchObject([
+    { name: 'busy', isCertain: true },
+    { name: 'busy', isCertain: false },
+    { name: 'gate', latchCount: 2 },
+  ]);
+  expect(copy.inspectJobs('gate', 0).latchWaiterCount).toBe(1);
+  expect(copy.estimatedBytes).toBe(bench.table.estimatedBytes);
+  for (const { handle } of waits) worker.cancel(handle);
+  expect(bench.table.inspect('outer')?.holders[0]?.waitsFor).toBeUndefined();
+  expect(bench.table.inspectJobs('gate', 0)).toEqual({});
+  expect(stateBytes()).toBe(before);
+});
+
+test('a turn answers fewer watches if their small answers take much work', () => {
+  const [source, reader] = setUp();
+  // The search for the one reservation of a name passes all its holders.
+  repeat(reader, 5000, () => reader.acquire('0', 0, { mode: 'shared' }));
+  reader.release(reader.acquire('0', 0, { mode: 'shared', minHoldMs: 1000 }).handle);
+  expect(inspection(source.table, '0', 0, 'holder').rows).toBeGreaterThan(50);
+  const bench = new GatewayBench();
+  const connection = bench.connect('n1');
+  const { table, gateway } = bench.node('n1');
+  connection.say(['watch', 0, '0', null, 'holder']);
+  bench.turn();
+  const { version } = (connection.all('result')[0] as unknown[])[2] as { version: string };
+  connection.say(...Array.from({ length: 100 }, (_, id) => ['watch', id + 1, '0', version, 'holder']));
+  bench.turn();
+  const writer = table.beginRestore();
+  for (const chunk of chunksOf(source.table.beginSnapshot())) writer.write(chunk);
+  while (!writer.settle());
+  writer.finish();
+  gateway.answer();
+  expect(connection.all('result').length - 1).toBeLessThanOrEqual(GATEWAY_LIMITS.maxRowsPerTurn / 50);
+  expect(connection.all('result').length).toBeGreaterThan(1);
+});
+
+test('a list whose first names are released meanwhile searches again in slices', () => {
+  const [bench, client] = setUp();
+  const handles: number[] = [];
+  const nameOf = (place: number): string => String(place).padStart(5, '0');
+  repeat(client, 45_000, (place) => handles.push(client.acquire(nameOf(place)).handle));
+  const steps = bench.table.list('', 1, undefined);
+  const startsWith = vi.spyOn(String.prototype, 'startsWith');
+  const slices: number[] = [];
+  let step: ReturnType<typeof steps.next>;
+  do {
+    startsWith.mockClear();
+    step = steps.next();
+    slices.push(startsWith.mock.calls.length);
+    if (slices.length === 2) repeat(client, 1000, (place) => client.release(handles[place] as number));
+  } while (step.done !== true);
+  startsWith.mockRestore();
+  expect(step.value.map(({ name }) => name)).toEqual([nameOf(1000)]);
+  // One search takes three slices.
+  expect(slices.length).toBeGreaterThan(4);
+  expect(Math.max(...slices)).toBeLessThan(30_000);
+});
