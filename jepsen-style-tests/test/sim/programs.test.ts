@@ -94,6 +94,30 @@ describe('a deadlock of endless waits', () => {
   });
 });
 
+describe('a cycle through a background wait', () => {
+  const cycle = program(
+    0,
+    [0, withLock('a', 100, {}, withLock('b', 0, { wait: 2000 }))],
+    [0, withLock('b', 100, {}, withLock('a', 0, { wait: 2000, background: true }))],
+  );
+
+  test('is no deadlock for why', async () => {
+    await expect(runProgram(cycle)).resolves.toBeUndefined();
+  });
+
+  test('breaks "why reports only real deadlocks" if the cluster reports every wait as certain', async () => {
+    // oxlint-disable-next-line typescript/unbound-method -- it is applied to the table below
+    const { inspect } = LockTable.prototype;
+    const spy = vi.spyOn(LockTable.prototype, 'inspect').mockImplementation(function (this: LockTable, ...args) {
+      const info = inspect.apply(this, args);
+      for (const wait of info?.holders[0]?.waitsFor ?? []) Object.assign(wait, { isCertain: true });
+      return info;
+    });
+    await expect(runProgram(cycle)).rejects.toMatchObject({ promise: 'why reports only real deadlocks' });
+    spy.mockRestore();
+  });
+});
+
 describe('jobs and drains', () => {
   const job = { call: 'enclosedJob', name: 'a', key: 'monday', workMs: 300, outer: 'elect', job: 'cronJob' };
   const drain = { call: 'drain', name: 'a', drain: 8000, reenters: true };

@@ -75,6 +75,11 @@ export class Observer implements Witness {
     return [...this.#waiting].map(describe).join('; ');
   }
 
+  /** Returns the requests that were pending at or after this time. */
+  pendingSince(ms: number): Request[] {
+    return [...this.#requests].flatMap(([request, answeredMs]) => (answeredMs >= ms ? [request] : []));
+  }
+
   asked(request: Request): void {
     this.#event(`${describe(request)} is asked`);
     this.#requests.set(request, Number.POSITIVE_INFINITY);

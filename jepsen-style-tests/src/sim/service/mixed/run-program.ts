@@ -9,6 +9,7 @@ import { LatchBook } from './latch-book.ts';
 import { Observer } from './observer.ts';
 import type { Fault, Program, ProgramClient, Step } from './program.ts';
 import type { Actor, Stage } from './scope.ts';
+import { checkWhy } from './why-check.ts';
 
 const TICK_MS = 250;
 /**
@@ -199,6 +200,9 @@ class ProgramRun implements Stage {
       await this.#opened.cluster.advance(TICK_MS);
       this.witness.sample();
       this.#history.sample();
+      checkWhy(this.#auditor as LockClient, this.witness, this.nowMs()).catch((error: unknown) => {
+        if (!(error instanceof LockdError)) this.fail(error);
+      });
     }
   }
 }
