@@ -41,7 +41,10 @@ const FAULTS: readonly Fault[] = [
   {
     row: 23,
     what: 'the vote is written after the log (here both are one write)',
-    shownBy: [STORAGE, 'a database that forgets a vote of the term it knows is refused: the node would vote twice'],
+    shownBy: [
+      STORAGE,
+      'a database that lost its vote in the current term is refused, because the node could vote twice',
+    ],
   },
   { row: 24, what: 'a follower has lost its log' },
   { row: 25, what: 'two leaders change one member each, at the same time' },
@@ -51,7 +54,7 @@ const FAULTS: readonly Fault[] = [
     what: 'a member comes back under its name with an empty disk',
     shownBy: [
       'packages/raft/test/driver/driver.test.ts',
-      'between founding and registration, a member that comes with another directory is refused by whoever met the first',
+      'before directories are registered, a peer refuses a member that returns with another directory',
     ],
   },
   { row: 28, what: 'a removed leader is still needed, or a removed node disturbs the others' },

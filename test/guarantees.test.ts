@@ -143,12 +143,18 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     'jepsen-style-tests/test/acceptance/failover.test.ts': [
       'of all nodes at once under load: what was granted is still held, later tokens are larger, everyone gets an answer',
     ],
-    'packages/raft/test/driver/driver.test.ts': ['keep every committed entry, and converge'],
-    'packages/raft/test/damage/leveldb-files.test.ts': ['with one flipped byte is whole or refused, wherever it is'],
-    'packages/raft/test/damage/power-failure.test.ts': ['%s, the directory is whole, from whichever page on'],
+    'packages/raft/test/driver/driver.test.ts': [
+      'nodes that are killed or lose power keep every committed entry, and converge',
+    ],
+    'packages/raft/test/damage/leveldb-files.test.ts': [
+      'a directory with one flipped bit at any position opens with all its data or is refused',
+    ],
+    'packages/raft/test/damage/power-failure.test.ts': [
+      'the directory opens intact if the unsynced tail of the write-ahead file %s',
+    ],
     'packages/raft/test/storage/faults.test.ts': [
-      'has what it acknowledged, and either all or nothing of what was under way',
-      'a database that forgets its last batches is refused, with or without a complaint',
+      'after a power failure, the store has every acknowledged write, and all or none of the interrupted one',
+      'a database that lost its last batches is refused, whether or not it reports corruption',
     ],
   },
 };

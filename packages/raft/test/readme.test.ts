@@ -7,7 +7,7 @@ const PACKAGE = fileURLToPath(new URL('..', import.meta.url));
 const README = readFileSync(`${PACKAGE}/README.md`, 'utf8');
 const EXAMPLES = [...README.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code as string);
 
-// As an outside program has them: plain JavaScript, the built package, and nothing but what it exports.
+// Runs each example as a user would: in plain JavaScript, against the exports of the built package.
 test.each(EXAMPLES)('an example in the README prints its documented output', (code) => {
   const promised = [...code.matchAll(/console\.log\(.*\) \/\/ (.*)/g)].map(([, words]) => words);
   const printed = execFileSync(process.execPath, ['--input-type=module', '--eval', code], {

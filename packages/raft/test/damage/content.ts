@@ -1,7 +1,7 @@
 const BLOCK_BYTES = 32_768;
 const HEADER_BYTES = 7;
 
-/** What LevelDB has written to this file, without the room at its end (see log-room.ts). */
+/** The bytes that LevelDB has written to this file, without the preallocated space at its end (see log-room.ts). */
 export function contentOf(file: Buffer): Buffer {
   let at = 0;
   while (at + HEADER_BYTES <= file.length) {

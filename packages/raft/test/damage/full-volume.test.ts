@@ -10,8 +10,8 @@ import { StorageError } from '../../src/log/storage-error.ts';
 import { realClock } from '../../src/node/clock.ts';
 
 /*
- * Row 41, on a small volume that really has no room left: what was acknowledged is there when there is room again, what was
- * refused may be, and the directory is never damaged by it.
+ * Tests a full disk (row 41) on a small, real volume. Once space is freed, every acknowledged write must be present, a
+ * refused write may be present, and the directory must not be damaged.
  */
 
 const VOLUME_MB = 16;
@@ -32,13 +32,15 @@ afterAll(() => {
   rmSync(volume, { recursive: true, force: true });
 });
 
-describe('a volume without room', () => {
-  test('refuses writes as STORAGE_FULL, and holds what it acknowledged when there is room again', async ({ skip }) => {
+describe('a full volume', () => {
+  test('writes to a full volume fail with STORAGE_FULL, and acknowledged entries are recovered once space is freed', async ({
+    skip,
+  }) => {
     skip(whyNot !== undefined, `no small volume: ${whyNot}`);
     const ballast = path.join(volume, 'ballast');
     for (let round = 0; round < 5; round++) {
       const directory = path.join(volume, `data-${round}`);
-      // Opening again needs room too: LevelDB turns the write-ahead file into a table file.
+      // Reopening needs free space too: LevelDB converts the write-ahead file into a table file.
       writeFileSync(ballast, Buffer.alloc(11 * 1024 * 1024 + round * 1000));
       let storage = levelStorage(directory, realClock);
       const first = await storage.recover();

@@ -12,9 +12,11 @@ import { contentOf } from './content.ts';
 import { sample } from './sample.ts';
 
 /*
- * A directory with entries in table files and in the write-ahead file, a snapshot and a vote is spoiled in one place, and opened.
- * Whatever was acknowledged must be there, or the directory must be refused, now and at the next start. Never may it
- * open with less. Not covered, as docs/guarantees.md says: the last 10 ms before a crash, in which the marker may lag.
+ * Each test corrupts one place in a data directory, then opens it. The directory has entries in table files and in the
+ * write-ahead file, a snapshot and a vote. It must either contain everything that was acknowledged, or be refused at
+ * this start and the next. It must never open with data missing.
+ *
+ * Not covered (see docs/guarantees.md): the last 10 ms before a crash, in which the marker file may lag.
  */
 
 const LAST_INDEX = 180;
@@ -27,11 +29,11 @@ const CONFIGURATION = {
   learnersNext: [],
   autoLeave: false,
 };
-/** Positions in each file of which some are tried. */
+/** The number of byte positions in each file from which a sample is drawn. */
 const POSITIONS = 40;
 
 let root: string;
-/** Directories to spoil copies of, by how they came to be. */
+/** The original directories, by how their process ended. Tests corrupt copies of them. */
 const originals = { closed: '', crashed: '' };
 let copies = 0;
 
@@ -127,7 +129,7 @@ function judge(recovered: Recovered): Outcome {
   return index === LAST_INDEX + 1 ? { type: 'whole' } : { type: 'forgot', what: `entries from ${index}` };
 }
 
-/** Spoils a copy, opens it twice, and returns what both openings said. */
+/** Corrupts a copy of the directory, opens it twice, and returns the combined outcome. */
 async function outcomeAfter(
   ending: keyof typeof originals,
   spoil: (directory: string) => Promise<void>,
@@ -151,8 +153,8 @@ async function filesOf(ending: keyof typeof originals): Promise<string[]> {
   return [...own, ...database.map((name) => path.join('log', name))];
 }
 
-describe.each(['closed', 'crashed'] as const)('a directory that was %s', (ending) => {
-  test('opens whole when nothing is spoiled', async () => {
+describe.each(['closed', 'crashed'] as const)('a data directory whose storage %s', (ending) => {
+  test('an uncorrupted directory opens with all its data', async () => {
     expect(await outcomeAfter(ending, async () => undefined)).toEqual({ type: 'whole' });
     const files = (await filesOf(ending)).map((name) => path.extname(name) || path.basename(name).split('-')[0]);
     expect(files).toEqual(
@@ -160,13 +162,13 @@ describe.each(['closed', 'crashed'] as const)('a directory that was %s', (ending
     );
   });
 
-  test('with one flipped byte is whole or refused, wherever it is', async () => {
+  test('a directory with one flipped bit at any position opens with all its data or is refused', async () => {
     const seen = new Map<string, number>();
     for (const file of await filesOf(ending)) {
       const original = await readFile(path.join(originals[ending], file));
       const { length } = file.endsWith('.log') ? contentOf(original) : original;
       const step = Math.max(1, Math.floor(length / POSITIONS));
-      // The last one may be in the room after the content.
+      // The last position may be in the preallocated space after the content.
       const positions = Array.from({ length: POSITIONS + 1 }, (_, place) => place * step).filter(
         (position) => position < original.length,
       );
@@ -181,13 +183,13 @@ describe.each(['closed', 'crashed'] as const)('a directory that was %s', (ending
         seen.set(key, (seen.get(key) ?? 0) + 1);
       }
     }
-    // The check is worth something only where flips do reach the data.
+    // The test is meaningful only if some of the flips hit stored data.
     expect([...seen.keys()]).toEqual(
       expect.arrayContaining(['log/#.log refused', expect.stringContaining('.ldb refused')]),
     );
   }, 600_000);
 
-  test('with a file cut short is whole or refused', async () => {
+  test('a directory with a truncated file opens with all its data or is refused', async () => {
     for (const file of await filesOf(ending)) {
       const original = await readFile(path.join(originals[ending], file));
       const { length } = file.endsWith('.log') ? contentOf(original) : original;
@@ -200,7 +202,7 @@ describe.each(['closed', 'crashed'] as const)('a directory that was %s', (ending
     }
   }, 240_000);
 
-  test('without one of its files is refused', async () => {
+  test('a directory that lacks one of its files is refused', async () => {
     for (const file of await filesOf(ending)) {
       const outcome = await outcomeAfter(ending, (directory) => rm(path.join(directory, file)));
       expect(outcome.type, `${file} deleted: ${JSON.stringify(outcome)}`).toBe('refused');
@@ -210,7 +212,7 @@ describe.each(['closed', 'crashed'] as const)('a directory that was %s', (ending
     );
   });
 
-  test('with garbage after the end of the write-ahead file is whole or refused', async () => {
+  test('a directory with garbage appended to its write-ahead file opens with all its data or is refused', async () => {
     for (const length of [1, 7, 100, 5000, 40_000]) {
       const outcome = await outcomeAfter(ending, async (directory) => {
         const names = (await readdir(path.join(directory, 'log'))).filter((name) => name.endsWith('.log'));
@@ -221,27 +223,27 @@ describe.each(['closed', 'crashed'] as const)('a directory that was %s', (ending
   });
 });
 
-test('a database that has kept its own LOG for months, until it was larger than a text may be, opens', async () => {
+test('a database opens even if LevelDB’s LOG file exceeds the maximum string length', async () => {
   const mib = 1024 * 1024;
   const outcome = await outcomeAfter('closed', async (directory) => {
     const log = path.join(directory, 'log', 'LOG');
-    // A hole, which takes no room.
+    // A sparse file, which uses no disk space.
     await truncate(log, 513 * mib);
     await appendFile(log, '\nthe last line\n');
   });
   expect(outcome).toEqual({ type: 'whole' });
 }, 240_000);
 
-// Found by `npm run damage`: a flipped bit in the length of a key fails an assertion of LevelDB, which ends the process.
-describe('damage of which LevelDB dies', () => {
-  test('is reported at the start after the one that it crashed, and at every later one', async () => {
+// A flipped bit in the length of a key fails an assertion in LevelDB, which aborts the process.
+describe('corruption that crashes LevelDB', () => {
+  test('corruption that crashed one start is reported at every later start', async () => {
     const outcome = await outcomeAfter('closed', async (directory) => {
       await writeFile(path.join(directory, 'opening'), 'left behind by the start that died');
       for (const name of await readdir(path.join(directory, 'log'))) {
         if (!name.endsWith('.ldb')) continue;
         const file = path.join(directory, 'log', name);
         const bytes = await readFile(file);
-        // The length of the first key, which has to hold eight bytes at least.
+        // The length of the first key, which must be at least eight bytes.
         bytes[1] = 1;
         await writeFile(file, bytes);
       }
@@ -252,7 +254,7 @@ describe('damage of which LevelDB dies', () => {
     });
   });
 
-  test('is not suspected where a start was only killed', async () => {
+  test('a directory whose previous start was killed is not reported as corrupt', async () => {
     const outcome = await outcomeAfter('crashed', (directory) =>
       writeFile(path.join(directory, 'opening'), 'left behind by the start that was killed'),
     );
@@ -260,7 +262,7 @@ describe('damage of which LevelDB dies', () => {
   });
 });
 
-test('a start that is stopped while another process reads the log first does not take it for damaged', async () => {
+test('SIGTERM during the trial read of the log does not mark the directory as damaged', async () => {
   const directory = path.join(root, 'stopped');
   await cp(originals.crashed, directory, { recursive: true });
   await writeFile(path.join(directory, 'opening'), 'left behind by the start that was killed');
@@ -277,7 +279,7 @@ test('a start that is stopped while another process reads the log first does not
   expect(await open(directory)).toEqual({ type: 'whole' });
 });
 
-test('the process that reads the log first runs no preloads', async () => {
+test('the child process for the trial read of the log ignores preloads in NODE_OPTIONS', async () => {
   const preload = path.join(root, 'abort.cjs');
   await writeFile(preload, 'process.abort()');
   vi.stubEnv('NODE_OPTIONS', `--require ${preload}`);
@@ -311,7 +313,7 @@ describe('messages for the operator', () => {
       /STORAGE_FORMAT_NEWER.*format 2/,
     ],
   ];
-  test.each(cases)('%s', async (_name, spoil, expected) => {
+  test.each(cases)('the error for a directory with %s names the cause', async (_name, spoil, expected) => {
     const outcome = await outcomeAfter('crashed', spoil);
     expect(outcome.type === 'refused' ? outcome.reason : outcome.type).toMatch(expected);
   });

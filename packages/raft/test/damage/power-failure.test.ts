@@ -12,26 +12,30 @@ import { contentOf } from './content.ts';
 import { sample } from './sample.ts';
 
 /*
- * The power fails during a write. The file may have its new length by then, and each page that was not synced is there, or zero, or has
- * what stood on the disk before. All that was acknowledged is on the disk, so the directory is whole, in each of these forms.
+ * Simulates a power failure during a write. The file may already have its new length, and each unsynced page is either
+ * written, zero, or holds what was on the disk before. All acknowledged data is on the disk, so the directory must open
+ * intact in each of these cases.
  */
 
 const PAGE_BYTES = 4096;
-/** LevelDB's file has blocks of this size. */
+/** The block size of LevelDB's write-ahead file. */
 const BLOCK_BYTES = 32_768;
 /** Two blocks and a part of a third. */
 const WRITE_BYTES = 70_000;
 const ACKNOWLEDGED = 30;
-/** One large write stands among small ones, and another one is under way when the power fails. */
+/** Indexes of the large writes: one among the small ones, and the one in progress when the power fails. */
 const LARGE: ReadonlySet<number> = new Set([11, ACKNOWLEDGED + 1]);
 const textAt = (index: number, word = 'entry'): string =>
   `${word} ${index} `.padEnd(LARGE.has(index) ? WRITE_BYTES : 300, `${word} `);
 
 let root: string;
-/** The directory when everything in it was synced. */
+/** A copy of the directory from when all its data was synced. */
 let synced: string;
 let walName: string;
-/** Its write-ahead file then, when one more write had been made, and when another one of the same length had been made instead. */
+/**
+ * The write-ahead file at that point (`before`), after one more write (`after`), and after a different write of the
+ * same length (`other`).
+ */
 let before: Buffer;
 let after: Buffer;
 let other: Buffer;
@@ -44,7 +48,7 @@ beforeAll(async () => {
   other = await writeAheadFileOf('another', 'stale');
 });
 
-/** Also leaves a copy of the directory from before the last write. */
+/** Returns the write-ahead file after the last write. Also saves a copy of the directory from before that write. */
 async function writeAheadFileOf(name: string, lastWord: string): Promise<Buffer> {
   const directory = path.join(root, name);
   const storage = levelStorage(directory, realClock);
@@ -77,7 +81,7 @@ async function append(storage: LogStorage, index: number, text: string): Promise
   });
 }
 
-/** In words: whole, with or without the last write, or what is wrong. */
+/** Corrupts and opens a copy. Returns 'whole' (with or without the last write), or a description of the problem. */
 async function openWith(spoil: (directory: string) => Promise<unknown>): Promise<string> {
   const directory = path.join(root, 'copy');
   await rm(directory, { recursive: true, force: true });
@@ -107,7 +111,7 @@ const withWal =
   (directory: string): Promise<void> =>
     writeFile(path.join(directory, 'log', walName), Buffer.concat([wal, Buffer.alloc(room)]));
 
-/** Room that LevelDB's file may have when the power fails: more than one of its blocks, and none. */
+/** Preallocated bytes at the end of the write-ahead file: more than one block, or none. */
 const ROOMS = [50_000, 0];
 
 /** Each page boundary within the bytes from `from` to `to`, and `from` itself. */
@@ -119,21 +123,21 @@ function boundaries(from: number, to: number): number[] {
 
 const nextPage = (from: number): number => Math.ceil(from / PAGE_BYTES) * PAGE_BYTES;
 
-/** What a file of these bytes may look like where nothing from `from` on was synced. */
+/** The possible contents of a file after a power failure, if the bytes from `from` on were not synced. */
 const forms: readonly (readonly [string, (whole: Buffer, from: number) => Buffer])[] = [
-  ['is cut off', (whole, from) => whole.subarray(0, from)],
-  ['is zero', (whole, from) => Buffer.from(whole).fill(0, from)],
+  ['is truncated', (whole, from) => whole.subarray(0, from)],
+  ['is zeroed', (whole, from) => Buffer.from(whole).fill(0, from)],
   [
-    'is zero, to the end of the last page',
+    'is zeroed up to the end of the last page',
     (whole, from) => Buffer.concat([whole.subarray(0, from), Buffer.alloc(nextPage(whole.length) - from)]),
   ],
   [
-    'is zero for one page',
+    'has one zeroed page',
     (whole, from) => Buffer.from(whole).fill(0, from, Math.min(nextPage(from + 1), whole.length)),
   ],
-  ['is another file’s', (whole, from) => Buffer.from(whole).fill('another file', nextPage(from))],
+  ['holds data of another file', (whole, from) => Buffer.from(whole).fill('another file', nextPage(from))],
   [
-    'is that of an older write-ahead file',
+    'holds data of an older write-ahead file',
     (whole, from) => {
       const start = nextPage(from);
       const older = (start % BLOCK_BYTES) + BLOCK_BYTES;
@@ -141,28 +145,28 @@ const forms: readonly (readonly [string, (whole: Buffer, from: number) => Buffer
     },
   ],
   [
-    'is that of another write of the same length',
+    'holds data of another write of the same length',
     (whole, from) =>
       Buffer.concat([whole, other.subarray(whole.length)]).fill(other.subarray(nextPage(from)), nextPage(from)),
   ],
 ];
 
-describe('where the power fails during a write, and what is not synced', () => {
+describe('a power failure during a write', () => {
   test.each(forms)(
-    '%s, the directory is whole, from whichever page on',
+    'the directory opens intact if the unsynced tail of the write-ahead file %s',
     async (_, form) => {
       const places = boundaries(before.length, after.length);
       expect(places.length).toBeGreaterThan(15);
       for (const [place, from] of sample(places, 5).entries())
         expect(await openWith(withWal(form(after, from), ROOMS[place % 2])), `from ${from}`).toBe('whole');
-      // The first opening has written LevelDB's files anew.
+      // Open it again, because the first open rewrote LevelDB's files.
       expect(await open(path.join(root, 'copy'))).toBe('whole');
     },
     60_000,
   );
 
   test.each(forms.slice(0, 5))(
-    '%s, acknowledged entries among it are missed',
+    'data loss is reported if a part of the write-ahead file with acknowledged entries %s',
     async (_, form) => {
       const places = boundaries(PAGE_BYTES, before.length - PAGE_BYTES);
       expect(places.length).toBeGreaterThan(15);
@@ -175,11 +179,11 @@ describe('where the power fails during a write, and what is not synced', () => {
   );
 
   test.each(forms.slice(0, 5))(
-    '%s, LevelDB’s list of its files is whole, from whichever page on',
+    'the directory opens intact if the unsynced tail of LevelDB’s MANIFEST %s',
     async (_, form) => {
       const name = (await readdir(path.join(synced, 'log'))).find((file) => file.startsWith('MANIFEST')) as string;
       const manifest = await readFile(path.join(synced, 'log', name));
-      // A record without the checksum that it would have had.
+      // A record with an invalid checksum.
       const record = Buffer.alloc(3 * PAGE_BYTES, 'a change to the list ');
       record.writeUInt16LE(record.length - 7, 4);
       record[6] = 1;
@@ -194,7 +198,7 @@ describe('where the power fails during a write, and what is not synced', () => {
   );
 });
 
-test('where the power fails while the marker is written, its other slot is there', async () => {
+test('after a torn write of the marker file, recovery uses the marker’s other slot', async () => {
   const older = await readFile(path.join(synced, 'marker'));
   const newer = await readFile(path.join(root, 'running', 'marker'));
   for (const slot of [0, PAGE_BYTES]) {
@@ -213,7 +217,7 @@ test('where the power fails while the marker is written, its other slot is there
   }
 }, 60_000);
 
-test('where the power fails while other files are written, nobody misses them', async () => {
+test('recovery ignores half-written temporary and table files left by a power failure', async () => {
   const half = Buffer.alloc(5000, 'half of a file');
   const files = ['log/009999.ldb', 'log/009998.dbtmp', 'log/MANIFEST-009997', 'snapshot-30-1-1-1.tmp', 'marker.tmp'];
   const outcome = await openWith((directory) =>
@@ -222,7 +226,7 @@ test('where the power fails while other files are written, nobody misses them', 
   expect(outcome).toBe('whole');
 });
 
-test('where the power fails during the first use, the next start begins anew', async () => {
+test('after a power failure during the first start, the directory opens as empty', async () => {
   const directory = path.join(root, 'first');
   const contents = [Buffer.alloc(0), Buffer.alloc(50), EMPTY_MANIFEST.subarray(0, 20), Buffer.alloc(5000, 'other')];
   for (const manifest of contents) {

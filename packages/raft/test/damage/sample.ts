@@ -3,8 +3,8 @@ import { seededRandom } from '../../src/testing/seeded-random.ts';
 const random = seededRandom(Number(process.env['FC_SEED'] ?? 1) >>> 0);
 
 /**
- * One item of each of `count` equal parts of the list, drawn from the seed of the run: the next run tries others.
- * `FC_RUNS` sets another count, up to the whole list.
+ * Picks one item from each of `count` equal parts of the list, using the run's seed, so that each run tests other
+ * items. `FC_RUNS` overrides `count`, up to the whole list.
  */
 export function sample<Item>(items: readonly Item[], count: number): readonly Item[] {
   const parts = Math.min(items.length, Number(process.env['FC_RUNS'] ?? count));

@@ -34,7 +34,7 @@ export class Cluster {
     for (const id of IDS) this.emptyDisk(id);
   }
 
-  /** Another, empty disk under this name. */
+  /** Gives this member a new, empty disk. */
   emptyDisk(id: string): void {
     const random = seededRandom(this.#seed * 31 + this.#disks++);
     const syncDelayMs = this.#syncDelayMs;
@@ -71,7 +71,7 @@ export class Cluster {
     return leader;
   }
 
-  /** The process is gone, with or without the machine. Its driver stays unanswered for ever. */
+  /** Kills the member's process, or cuts its power. The driver's pending disk calls never complete. */
   end(id: string, how: 'kill' | 'losePower'): void {
     const member = this.members.get(id)!;
     member.disk[how]();

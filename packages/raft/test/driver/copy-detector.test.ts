@@ -8,7 +8,7 @@ import { SimulatedDisk } from '../../src/testing/simulated-disk.ts';
 import { Cluster } from './cluster.ts';
 import { IDS, leaderOf, propose, type TestNode } from './harness.ts';
 
-/** The member's files, copied one by one to another disk, on which it runs from now on. */
+/** Kills the member, and copies its files to a new disk, which it uses from then on. */
 function move(cluster: Cluster, id: NodeId): void {
   const { disk } = cluster.members.get(id)!;
   cluster.end(id, 'kill');
@@ -29,14 +29,14 @@ async function founded(options: Partial<DriverOptions> = {}): Promise<{ cluster:
   return { cluster, follower: cluster.nodes.find((node) => node !== leader)!.id };
 }
 
-describe('a data directory on another disk', () => {
-  test('gives no vote before a leader has brought it up to date', async () => {
+describe('a data directory that was moved to another disk', () => {
+  test('a node with a moved data directory does not vote until a leader has brought it up to date', async () => {
     const { cluster, follower } = await founded();
     const leader = leaderOf(cluster.nodes)!;
     move(cluster, follower);
     propose(leader, 'b');
     await cluster.clock.advance(100);
-    // Nothing of the log reaches it, so it is asked for its vote without what was committed meanwhile.
+    // The node receives only vote requests, so it is asked to vote while it lacks the entries committed meanwhile.
     const votes: boolean[] = [];
     cluster.network.filter = (from, to, payload) => {
       if (payload.kind !== 'raft') return true;
@@ -59,7 +59,7 @@ describe('a data directory on another disk', () => {
     expect(nodeOf(cluster, follower).machine.texts).toEqual(['a', 'b']);
   });
 
-  test('is at home there once a leader has admitted it', async () => {
+  test('once a leader has admitted a moved data directory, the node restarts without needing its peers', async () => {
     const { cluster, follower } = await founded();
     move(cluster, follower);
     await cluster.start(follower);
@@ -71,7 +71,7 @@ describe('a data directory on another disk', () => {
     expect(nodeOf(cluster, follower).driver.condition()).toBe('serving');
   });
 
-  test('starts by itself where the whole cluster has moved, after ten seconds without a leader', async () => {
+  test('if all data directories were moved, the cluster resumes after ten seconds without a leader', async () => {
     const { cluster } = await founded();
     for (const id of IDS) move(cluster, id);
     for (const id of IDS) await cluster.start(id);
@@ -83,7 +83,7 @@ describe('a data directory on another disk', () => {
     expect(leader.machine.texts).toEqual(['a']);
   });
 
-  test('waits for every member where nobody leads, or for an operator', async () => {
+  test('without a leader, moved nodes wait until all members answer or the operator passes `moved`', async () => {
     const { cluster } = await founded();
     for (const id of IDS) move(cluster, id);
     for (const id of ['n1', 'n2']) await cluster.start(id);
@@ -97,7 +97,7 @@ describe('a data directory on another disk', () => {
     expect((await cluster.leader()).machine.texts).toEqual(['a']);
   });
 
-  test('starts at once where it is a cluster by itself: there is nobody to ask', async () => {
+  test('a single-node cluster with a moved data directory starts at once', async () => {
     const alone = [nodeId('n1')];
     const cluster = new Cluster({ initialCluster: alone });
     await cluster.start('n1');
@@ -109,7 +109,7 @@ describe('a data directory on another disk', () => {
   });
 });
 
-describe('two older copies beside the member that has everything', () => {
+describe('two members restored from old copies, and one up-to-date member', () => {
   async function restored(seed: number): Promise<Cluster> {
     const cluster = new Cluster({}, { seed });
     propose(await cluster.startAll(), 'a');
@@ -126,14 +126,17 @@ describe('two older copies beside the member that has everything', () => {
     return cluster;
   }
 
-  test.each([1, 2, 3, 4, 5, 6])('elect that member and lose nothing (seed %d)', async (seed) => {
-    const cluster = await restored(seed);
-    await cluster.clock.advance(15_000);
-    expect(cluster.nodes.map(({ machine }) => machine.texts)).toEqual(IDS.map(() => ['a', 'b']));
-    expect(cluster.nodes.map(({ driver }) => driver.condition())).toEqual(['serving', 'serving', 'serving']);
-  });
+  test.each([1, 2, 3, 4, 5, 6])(
+    'two members restored from old copies elect the up-to-date member and lose no entry (seed %d)',
+    async (seed) => {
+      const cluster = await restored(seed);
+      await cluster.clock.advance(15_000);
+      expect(cluster.nodes.map(({ machine }) => machine.texts)).toEqual(IDS.map(() => ['a', 'b']));
+      expect(cluster.nodes.map(({ driver }) => driver.condition())).toEqual(['serving', 'serving', 'serving']);
+    },
+  );
 
-  test('elect nobody if that member stops after the timeout, also after their own restart', async () => {
+  test('two restored members elect no leader after the member with the newer log stops, even if they restart', async () => {
     const cluster = await restored(1);
     cluster.network.filter = (from, _to, { kind }) => from !== 'n3' || kind === 'probe';
     await cluster.clock.advance(12_000);
@@ -147,8 +150,8 @@ describe('two older copies beside the member that has everything', () => {
   });
 });
 
-describe('a copy of a running directory that is not whole', () => {
-  test('reports at each start that it is a copy, and the original keeps serving', async () => {
+describe('an incomplete copy of a running node’s directory', () => {
+  test('a corrupt copy of a directory is reported as a copy at each start, and the original keeps serving', async () => {
     const { cluster, follower } = await founded();
     const { disk } = cluster.members.get(follower)!;
     const copy = new SimulatedDisk({ clock: cluster.clock, random: () => 0, identity: 'of the copy' });
@@ -170,15 +173,15 @@ describe('a copy of a running directory that is not whole', () => {
   });
 });
 
-describe('a directory that lacks what it acknowledged', () => {
-  test('starts over when its leader reports the loss, and gets the entries back', async () => {
+describe('a data directory that has lost acknowledged entries', () => {
+  test('a follower that lost acknowledged entries detects this from the leader, and catches up again', async () => {
     const { cluster, follower } = await founded();
     const leader = leaderOf(cluster.nodes)!;
     const rollBack = cluster.diskOf(nodeOf(cluster, follower)).backUp();
     propose(leader, 'b', 'c');
     await cluster.clock.advance(500);
     cluster.end(follower, 'kill');
-    // Made while the last start ran: no start is missing, so only the log tells.
+    // The backup is from the node's current start, so the start count matches and only the log shows the rollback.
     rollBack();
     await cluster.start(follower);
     await cluster.clock.advance(2000);
@@ -190,7 +193,7 @@ describe('a directory that lacks what it acknowledged', () => {
     expect(cluster.members.get(follower)!.disk.names().files).not.toContain('damaged');
   });
 
-  test('remembers across a loss of power that it is in doubt', async () => {
+  test('a node whose directory was refused as outdated still waits for admission after a power failure', async () => {
     const { cluster, follower } = await founded();
     const others = IDS.filter((id) => id !== follower);
     for (const id of others) cluster.end(id, 'kill');
@@ -208,8 +211,8 @@ describe('a directory that lacks what it acknowledged', () => {
   });
 });
 
-describe('directories of the first versions', () => {
-  test('a marker without a file identity is not taken for a copy', async () => {
+describe('data directories written by early releases', () => {
+  test('a directory whose marker records no file identity is not treated as a copy', async () => {
     const { cluster, follower } = await founded();
     const { disk } = cluster.members.get(follower)!;
     move(cluster, follower);
@@ -224,22 +227,25 @@ describe('directories of the first versions', () => {
   test.each([
     'n3 says that this data directory was rolled back to an older copy: n1 comes with start 2, after start 3',
     'the log ends at index 12, but n2 knows that 14 was acknowledged',
-  ])('one that was called damaged because a peer said "%s" takes part again when a leader admits it', async (words) => {
-    const { cluster, follower } = await founded();
-    cluster.end(follower, 'kill');
-    const { disk } = cluster.members.get(follower)!;
-    await disk.putFile('damaged', Buffer.from(`${words}\n`));
-    await cluster.start(follower);
-    expect(disk.names().files).toContain('damaged');
-    expect(nodeOf(cluster, follower).driver.condition()).toBe('joining');
-    await cluster.clock.advance(1000);
-    expect(nodeOf(cluster, follower).driver.condition()).toBe('serving');
-    cluster.end(follower, 'kill');
-    expect(disk.names().files).not.toContain('damaged');
-    expect(decodeMarkerFile(disk.file('marker')!)?.marker.home).not.toBe(ELSEWHERE);
-  });
+  ])(
+    'a directory marked as damaged because of the peer report "%s" serves again once a leader admits it',
+    async (words) => {
+      const { cluster, follower } = await founded();
+      cluster.end(follower, 'kill');
+      const { disk } = cluster.members.get(follower)!;
+      await disk.putFile('damaged', Buffer.from(`${words}\n`));
+      await cluster.start(follower);
+      expect(disk.names().files).toContain('damaged');
+      expect(nodeOf(cluster, follower).driver.condition()).toBe('joining');
+      await cluster.clock.advance(1000);
+      expect(nodeOf(cluster, follower).driver.condition()).toBe('serving');
+      cluster.end(follower, 'kill');
+      expect(disk.names().files).not.toContain('damaged');
+      expect(decodeMarkerFile(disk.file('marker')!)?.marker.home).not.toBe(ELSEWHERE);
+    },
+  );
 
-  test('one that was called damaged so, and is, stays so', async () => {
+  test('a directory marked as damaged because of a peer report stays damaged if it is also corrupt', async () => {
     const { cluster, follower } = await founded();
     cluster.end(follower, 'kill');
     const { disk } = cluster.members.get(follower)!;

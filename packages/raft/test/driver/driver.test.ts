@@ -17,7 +17,7 @@ import { type DiskOperation, SimulatedDisk } from '../../src/testing/simulated-d
 import { Cluster } from './cluster.ts';
 import { IDS, ListMachine, leaderOf, openNode, propose, Record, type TestNode } from './harness.ts';
 
-/** A cluster of one node, which leads. */
+/** Starts a single-node cluster, and waits until the node is leader. */
 async function alone(options: Parameters<typeof openNode>[2] = {}): Promise<{
   readonly clock: ManualClock;
   readonly disk: SimulatedDisk;
@@ -46,7 +46,7 @@ test('a sole voter leads after a restart without waiting for the election timeou
   expect(cluster.nodes[0]?.machine.texts).toEqual(['a']);
 });
 
-describe('a turn', () => {
+describe('one turn of the driver loop', () => {
   test('an idle node adds no delay: proposed, stored, sent, committed and applied at the same instant', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
@@ -58,7 +58,7 @@ describe('a turn', () => {
     expect(cluster.clock.nowMs()).toBe(beforeMs);
   });
 
-  test('all that is proposed in a turn is one write, and what comes during that write is the next', async () => {
+  test('the proposals of one turn share one disk write, and those that arrive during it share the next', async () => {
     const cluster = new Cluster({}, { syncDelayMs: () => 3 });
     const leader = await cluster.startAll();
     await cluster.clock.advance(1000);
@@ -67,7 +67,7 @@ describe('a turn', () => {
     await cluster.clock.advance(1);
     for (let number = 0; number < 50; number++) propose(leader, `b${number}`);
     await cluster.clock.advanceUntil(() => leader.machine.commands.length === 100, 100);
-    // Two writes of entries, and the marker once or twice.
+    // Two writes of entries, and one or two writes of the marker file.
     expect(cluster.diskOf(leader).syncs - before).toBeLessThanOrEqual(4);
   });
 
@@ -83,7 +83,7 @@ describe('a turn', () => {
     expect(follower.driver.requestRead()).toMatchObject({ type: 'refused', reason: 'not-leader', leader: leader.id });
   });
 
-  test('a read waits until all that was committed before it is applied', async () => {
+  test('a read waits until all entries committed before it are applied', async () => {
     const cluster = new Cluster({ applyTurnMs: 0, applySliceBytes: 100 });
     const leader = await cluster.startAll();
     const { driver, machine, record } = leader;
@@ -115,11 +115,11 @@ describe('a turn', () => {
 describe('a stalled event loop', () => {
   const PEER = nodeId('n1');
 
-  test('does not campaign when heartbeats wait in its sockets', async () => {
+  test('a follower does not campaign after an event loop stall if heartbeats are waiting in its sockets', async () => {
     const manual = new ManualClock();
     let waiting: Message[] = [];
     let deliver: (message: Message) => void = () => undefined;
-    // A turn's end comes after the sockets have been read; timers before.
+    // As in Node.js: timers run first, then sockets are read, then end-of-turn callbacks run.
     const clock: Clock = {
       nowMs: () => manual.nowMs(),
       after: (delayMs, callback) => manual.after(delayMs, callback),
@@ -171,15 +171,15 @@ describe('a stalled event loop', () => {
     }
     expect(sent.filter(({ type }) => type === 'vote-request')).toEqual([]);
     expect(driver.lastStall()?.lengthMs).toBeGreaterThanOrEqual(1500);
-    // Without them it does, so the test can tell.
+    // Control: without waiting heartbeats, the node does campaign.
     manual.stall(1500);
     await manual.advance(10);
     expect(sent.some(({ type }) => type === 'vote-request')).toBe(true);
   });
 });
 
-describe('the disk', () => {
-  test('a leader whose disk stalls abdicates, and another one leads', async () => {
+describe('disk faults', () => {
+  test('a leader whose disk stalls steps down, and another node is elected', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     await cluster.clock.advance(300);
@@ -195,7 +195,7 @@ describe('the disk', () => {
     expect(new Set(cluster.nodes.map(({ machine }) => machine.texts.join())).size).toBe(1);
   });
 
-  test('the reason for disk-full follows the free space', async () => {
+  test('the reason for disk-full reports the current free space', async () => {
     const { clock, disk, node } = await alone({ minFreeBytes: 128 * 2 ** 20 });
     for (const mib of [79, 3]) {
       disk.freeBytes = mib * 2 ** 20;
@@ -204,7 +204,7 @@ describe('the disk', () => {
     }
   });
 
-  test('a leader that is the only voter stays in office while its disk stalls', async () => {
+  test('a leader that is the only voter stays leader while its disk stalls', async () => {
     const { clock, disk, node } = await alone();
     disk.holdSyncs();
     propose(node, 'a');
@@ -215,7 +215,7 @@ describe('the disk', () => {
     expect(node.machine.texts).toEqual(['a']);
   });
 
-  test('a node whose disk is slower than the others’ makes snapshots, also under a load that does not end', async () => {
+  test('a follower with a slow disk still takes snapshots under continuous load', async () => {
     const cluster = new Cluster(
       { snapshotMinBytes: 3000, keepLogBytes: 500 },
       { delayMs: () => 1, syncDelayMs: () => 1 },
@@ -233,7 +233,7 @@ describe('the disk', () => {
     expect(cluster.nodes.map(({ driver }) => driver.snapshotCounters.made > 0)).toEqual([true, true, true]);
   });
 
-  test('what was read at the start is forgotten with the part of the log that it was', async () => {
+  test('entries read at startup are garbage-collected once the log is compacted', async () => {
     setFlagsFromString('--expose_gc');
     const collectGarbage = runInNewContext('gc') as () => void;
     const clock = new ManualClock();
@@ -263,7 +263,7 @@ describe('the disk', () => {
     expect(firstRun?.deref()).toBeUndefined();
   });
 
-  test('a failed write stops the node, and the others go on', async () => {
+  test('a failed write stops the node, and the other nodes keep serving', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     cluster.diskOf(leader).failNext('batch');
@@ -281,7 +281,7 @@ describe('the disk', () => {
     expect(cluster.nodes[0]?.machine.texts).toContain('c');
   });
 
-  test('a full disk stops the node until there is room, and then it catches up', async () => {
+  test('a node with a full disk pauses until space is freed, and then catches up', async () => {
     const cluster = new Cluster({ minFreeBytes: 1000 });
     const leader = await cluster.startAll();
     propose(leader, 'a');
@@ -301,7 +301,7 @@ describe('the disk', () => {
     expect(leader.machine.texts).toEqual(next.machine.texts);
   });
 
-  test('a marker that does not fit on a full disk is no other failure than an entry that does not', async () => {
+  test('a marker write that fails on a full disk puts the node into disk-full, from which it recovers', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     await cluster.clock.advance(100);
@@ -317,7 +317,7 @@ describe('the disk', () => {
     expect(leader.driver.condition()).toBe('serving');
   });
 
-  test('a snapshot for which there is no room frees its space, and the node keeps serving', async () => {
+  test('a snapshot that runs out of disk space is deleted and retried later, and the node keeps serving', async () => {
     const { clock, disk, storage, node } = await alone({ minFreeBytes: 1000, freeSpaceIntervalMs: 50 });
     const createSnapshot = storage.createSnapshot.bind(storage);
     let attempts = 0;
@@ -336,7 +336,7 @@ describe('the disk', () => {
     node.driver.makeSnapshot();
     await clock.settle();
     expect([node.driver.condition(), disk.freeBytes]).toEqual(['serving', 2000]);
-    // Not again and again.
+    // The next attempt is delayed.
     node.driver.makeSnapshot();
     await clock.advance(4000);
     expect(attempts).toBe(1);
@@ -345,7 +345,7 @@ describe('the disk', () => {
     expect([node.driver.snapshotCounters.made, node.machine.resets]).toEqual([1, 0]);
   });
 
-  test('a snapshot leaves the log some room', async () => {
+  test('no snapshot is written if it would leave too little disk space for the log', async () => {
     const cluster = new Cluster({ minFreeBytes: 1000 });
     const leader = await cluster.startAll();
     propose(leader, 'a');
@@ -359,13 +359,13 @@ describe('the disk', () => {
     ]).toEqual([0, []]);
   });
 
-  test('a snapshot for which there is no room beside the last one is tried all the same before the log fills the disk', async () => {
+  test('a snapshot is attempted before the log fills the disk, even if free space is less than the last snapshot’s size', async () => {
     const options = { minFreeBytes: 1000, snapshotMinBytes: 1000, keepLogBytes: 0 };
     const { clock, disk, node } = await alone(options);
     propose(node, 'x'.repeat(10_000));
     await clock.advance(500);
     expect(node.driver.snapshotCounters).toMatchObject({ made: 1 });
-    // By now the state is as good as empty.
+    // The state is now empty, so the next snapshot is small.
     node.machine.commands = [];
     node.machine.apply = () => undefined;
     disk.freeBytes = 5000;
@@ -376,7 +376,7 @@ describe('the disk', () => {
     expect(node.driver.snapshotCounters.made).toBeGreaterThan(1);
   });
 
-  test('a follower without room for the snapshot it needs reports that, keeps its data, and takes it once there is room', async () => {
+  test('a follower without disk space for the leader’s snapshot reports it, keeps its data, and installs it once space is freed', async () => {
     const cluster = new Cluster({ minFreeBytes: 1000, snapshotMinBytes: 1000, keepLogBytes: 0 });
     const leader = await cluster.startAll();
     propose(leader, 'before');
@@ -401,7 +401,7 @@ describe('the disk', () => {
     expect(follower.machine.texts).toEqual(leader.machine.texts);
   });
 
-  test('a node that somebody calls upon while it recovers from a full disk takes its turns afterwards', async () => {
+  test('a node that is woken during its recovery from a full disk keeps applying entries afterwards', async () => {
     const cluster = new Cluster({ minFreeBytes: 1000 });
     const leader = await cluster.startAll();
     const disk = cluster.diskOf(leader);
@@ -424,7 +424,7 @@ describe('the disk', () => {
     expect(machine.texts).toContain('b');
   });
 
-  test('a node that is stopped while a full disk still closes does not come back when there is room', async () => {
+  test('a node that is stopped while it closes its full storage does not restart when space is freed', async () => {
     let delayMs = 0;
     const cluster = new Cluster({}, { syncDelayMs: () => delayMs });
     const leader = await cluster.startAll();
@@ -444,7 +444,7 @@ describe('the disk', () => {
     expect(leader.machine.resets).toBe(0);
   });
 
-  test('a node that is stopped as soon as others refuse its directory has written that down when it ends', async () => {
+  test('a node stopped right after a peer refused its directory as rolled back persists the refusal first', async () => {
     let delayMs = 0;
     const cluster = new Cluster({}, { syncDelayMs: () => delayMs });
     const leader = await cluster.startAll();
@@ -461,7 +461,7 @@ describe('the disk', () => {
     expect(decodeMarkerFile(cluster.diskOf(victim).file('marker')!)?.marker.home).toBe(ELSEWHERE);
   });
 
-  test('new work is refused before the disk is full', async () => {
+  test('low disk space first sets disk-full, then refuses proposals, and clears only above a margin', async () => {
     const cluster = new Cluster({ minFreeBytes: 1000 });
     const leader = await cluster.startAll();
     cluster.diskOf(leader).freeBytes = 900;
@@ -472,7 +472,7 @@ describe('the disk', () => {
     cluster.diskOf(leader).freeBytes = 100;
     await cluster.clock.advance(1100);
     expect(propose(leader, 'x')).toMatchObject({ type: 'refused', reason: 'overloaded' });
-    // Not with the next few bytes: whoever is connected would be sent away every second.
+    // A few more bytes do not clear the condition. Otherwise it would flap, and disconnect the clients every second.
     cluster.diskOf(leader).freeBytes = 1100;
     await cluster.clock.advance(1100);
     expect(leader.driver.condition()).toBe('disk-full');
@@ -481,7 +481,7 @@ describe('the disk', () => {
     expect(leader.driver.condition()).toBe('serving');
   });
 
-  test('a damaged directory neither votes nor acknowledges, and reports why', async () => {
+  test('a node with a damaged directory neither votes nor acknowledges, and reports why', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     propose(leader, 'a');
@@ -502,7 +502,7 @@ describe('the disk', () => {
     expect(sent).toEqual([]);
   });
 
-  test('a directory rolled back to an older copy is noticed by its peers, and brought up to date by the leader', async () => {
+  test('peers detect a directory that was rolled back to an older copy, and the leader brings it up to date', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     const victim = cluster.nodes.find((node) => node !== leader)!;
@@ -515,13 +515,13 @@ describe('the disk', () => {
     rollBack();
     await cluster.start(victim.id);
     const rolledBack = cluster.members.get(victim.id)!.node!;
-    // The peers have seen this start's number before; a second start of the copy would be the number they know.
+    // The peers have already seen a start with this number, which reveals the rollback.
     await cluster.clock.advance(1000);
     expect(rolledBack.driver.condition()).toBe('joining');
     expect(rolledBack.driver.conditionReason()).toMatch(
       /^n\d has been in contact with a newer copy of this data directory: /,
     );
-    // It comes back, now in doubt.
+    // The node reconnects, and now declares that its directory may be outdated.
     cluster.network.heal();
     await cluster.clock.advance(1000);
     expect(rolledBack.driver.condition()).toBe('serving');
@@ -537,13 +537,13 @@ describe('the disk', () => {
     const verdict = leader.driver.handler.onPeerIdentity(victim.id, identity);
     expect(verdict).toMatchObject({ accept: false, code: 'superseded' });
     expect(leader.driver.handler.onPeerIdentity(victim.id, { ...identity, isInDoubt: true })).toEqual({ accept: true });
-    // That start counts from now on.
+    // From now on, the peer accepts that start as the current one.
     expect(leader.driver.handler.onPeerIdentity(victim.id, identity)).toEqual({ accept: true });
   });
 });
 
-describe('founding a cluster', () => {
-  test('one node alone waits', async () => {
+describe('bootstrap and membership', () => {
+  test('one of three initial members waits for the other two before it bootstraps', async () => {
     const cluster = new Cluster();
     await cluster.start('n1');
     await cluster.clock.advance(10_000);
@@ -568,12 +568,12 @@ describe('founding a cluster', () => {
     expect(driver.conditionReason()).toMatch(/waiting for n2, n3/);
   });
 
-  describe('a second time, by a majority whose disks were emptied', () => {
+  describe('a second bootstrap by a majority whose disks were wiped', () => {
     const [survivor, ...emptied] = IDS as [NodeId, ...NodeId[]];
     const conditions = (cluster: Cluster): (string | undefined)[] =>
       emptied.map((id) => cluster.members.get(id)?.node?.driver.condition());
 
-    /** The survivor runs on, and the others have begun anew without a link to it. */
+    /** One member keeps running. The other two restart with empty disks, and cannot reach it. */
     async function withLostMajority(): Promise<Cluster> {
       const cluster = new Cluster();
       await cluster.startAll();
@@ -587,7 +587,7 @@ describe('founding a cluster', () => {
       return cluster;
     }
 
-    test('does not happen where the member that has the data comes back to them a little later', async () => {
+    test('a wiped majority does not bootstrap again if the member with the data reconnects a little later', async () => {
       const cluster = await withLostMajority();
       await cluster.clock.advance(3000);
       cluster.network.heal();
@@ -595,7 +595,7 @@ describe('founding a cluster', () => {
       expect(conditions(cluster)).toEqual(['joining', 'joining']);
     });
 
-    test('nor while that member is started again', async () => {
+    test('a wiped majority does not bootstrap again if the member with the data answered once and then went down', async () => {
       const cluster = await withLostMajority();
       cluster.network.heal();
       await cluster.clock.advance(500);
@@ -605,7 +605,7 @@ describe('founding a cluster', () => {
       expect(cluster.members.get('n2')?.node?.driver.conditionReason()).toMatch(/^waiting for n1, which may hold/);
     });
 
-    test('nor if it is away from the beginning, unless an operator forces the bootstrap on one of them', async () => {
+    test('a wiped majority bootstraps without the unreachable third member only if the operator forces it', async () => {
       const cluster = await withLostMajority();
       cluster.end(survivor, 'kill');
       await cluster.clock.advance(60_000);
@@ -617,7 +617,7 @@ describe('founding a cluster', () => {
       expect(conditions(cluster)).toEqual(['serving', 'serving']);
     });
 
-    test('nor by a member that is forced to, while the others hold data', async () => {
+    test('a forced bootstrap does not proceed while a reachable member holds data', async () => {
       const cluster = await withLostMajority();
       cluster.end('n3', 'kill');
       cluster.network.heal();
@@ -626,7 +626,7 @@ describe('founding a cluster', () => {
       expect(conditions(cluster)).toEqual(['joining', 'joining']);
     });
 
-    test('with a founder of the first versions happens as these do it: with a majority, after five seconds', async () => {
+    test('with an initial member of an early release, a majority bootstraps after five seconds', async () => {
       const cluster = new Cluster();
       cluster.network.filter = (from, _to, payload) => {
         if (from === 'n1' && payload.kind === 'probe') {
@@ -643,7 +643,7 @@ describe('founding a cluster', () => {
     });
   });
 
-  test('nodes started with different lists do not found one', async () => {
+  test('nodes with different initial cluster lists do not bootstrap', async () => {
     const clock = new ManualClock();
     const network = new MemoryNetwork(clock);
     const open = (id: string, initialCluster: string[]): Promise<TestNode> => {
@@ -658,7 +658,7 @@ describe('founding a cluster', () => {
     expect(one.driver.conditionReason()).toMatch(/another initial cluster/);
   });
 
-  test('a single node founds its cluster at once', async () => {
+  test('a single node bootstraps its cluster at once', async () => {
     const clock = new ManualClock();
     const disk = new SimulatedDisk({ clock, random: seededRandom(1) });
     const node = await openNode(
@@ -683,7 +683,7 @@ describe('founding a cluster', () => {
     expect(node.record.turns).toBe(turns);
   });
 
-  test('a single node that bootstraps its cluster monitors itself: it reports no stall when idle, and reports a full disk', async () => {
+  test('a single node that has just bootstrapped reports no stall when idle, and detects a full disk', async () => {
     const clock = new ManualClock();
     const disk = new SimulatedDisk({ clock, random: seededRandom(1), syncDelayMs: () => 1 });
     const storage = new LogStore(disk.mount(), clock, { newInstanceId: () => 'i' });
@@ -701,7 +701,7 @@ describe('founding a cluster', () => {
     expect(driver.condition()).toBe('disk-full');
   });
 
-  test('a node that cannot read its snapshot leaves its directory to the next one', async () => {
+  test('a node that fails to restore its snapshot releases the directory, so that the next start can open it', async () => {
     const clock = new ManualClock();
     const disk = new SimulatedDisk({ clock, random: seededRandom(1) });
     const open = (stateMachine: ListMachine): Promise<OpenDriver> =>
@@ -729,7 +729,7 @@ describe('founding a cluster', () => {
     expect((await open(new ListMachine())).condition()).toBe('serving');
   });
 
-  test('every member of a founded cluster is registered with its directory', async () => {
+  test('after bootstrap, peers accept each member only with its registered data directory and cluster ID', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -753,7 +753,7 @@ describe('founding a cluster', () => {
     expect(foreign).toMatchObject({ accept: false, code: 'another-cluster' });
   });
 
-  test('a directory that was rolled back is noticed however often it has been started meanwhile', async () => {
+  test('a rolled-back directory is refused even if it has been started several times since the rollback', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     const victim = cluster.nodes.find((node) => node !== leader)!;
@@ -761,15 +761,15 @@ describe('founding a cluster', () => {
     const judge = (incarnation: number, [start, ...earlierStarts]: readonly string[]) =>
       leader.driver.handler.onPeerIdentity(victim.id, { instanceId, clusterId, incarnation, start, earlierStarts });
     expect(judge(4, ['d', 'c', 'b'])).toEqual({ accept: true });
-    // A copy made during start 2, started three times.
+    // A copy made during start 2, and started three times since.
     expect(judge(5, ['z', 'y', 'x', 'b'])).toMatchObject({ accept: false, code: 'superseded' });
-    // Started in places where this node did not see it.
+    // The original directory, after a start that this node did not see.
     expect(judge(6, ['f', 'e', 'd', 'c'])).toEqual({ accept: true });
-    // So often that nobody can tell any more.
+    // After this many starts, the histories no longer overlap, so a rollback cannot be detected.
     expect(judge(40, ['w', 'v'])).toEqual({ accept: true });
   });
 
-  test('what is known of a directory outlives its member', async () => {
+  test('an outdated directory is still refused after its member is removed and added again', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     await cluster.clock.advance(500);
@@ -783,7 +783,7 @@ describe('founding a cluster', () => {
     expect(leader.driver.handler.onPeerIdentity(gone.id, identity)).toMatchObject({ code: 'superseded' });
   });
 
-  test('the same start number with another random id is a directory rolled back by exactly one start', async () => {
+  test('a directory with a known start number but another start ID is refused as rolled back', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     await cluster.clock.advance(500);
@@ -795,7 +795,7 @@ describe('founding a cluster', () => {
     expect(verdict).toMatchObject({ accept: false, code: 'superseded' });
   });
 
-  test('a member that is behind lets in the directory that replaced the one it knows: it may be the leader’s', async () => {
+  test('a node accepts an unregistered directory from its leader, or from any member while it has no leader', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -814,7 +814,7 @@ describe('founding a cluster', () => {
     expect(handler.onPeerIdentity(third.id, ofThird)).toEqual({ accept: true });
   });
 
-  test('between founding and registration, a member that comes with another directory is refused by whoever met the first', async () => {
+  test('before directories are registered, a peer refuses a member that returns with another directory', async () => {
     const cluster = new Cluster();
     for (const id of IDS) await cluster.start(id);
     await cluster.clock.advanceUntil(() => cluster.nodes.every(({ driver }) => driver.condition() === 'serving'), 5000);
@@ -851,7 +851,7 @@ describe('founding a cluster', () => {
     expect(leader.driver.status().term).toBe(termBefore);
   });
 
-  test('a member that a lagging peer reports as removed is back as soon as a leader sends to it', async () => {
+  test('a member that a lagging peer reports as removed serves again once a leader contacts it', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -859,7 +859,7 @@ describe('founding a cluster', () => {
     const [told, other] = cluster.nodes.filter((node) => node !== leader) as [TestNode, TestNode];
     told.driver.handler.onRefused(other.id, 'removed', `${told.id} was removed`);
     expect(told.driver.condition()).toBe('serving');
-    // By the leader itself, before it has heard of the second change.
+    // This time the report comes from the leader, as if it had not yet seen the member being added again.
     told.driver.handler.onRefused(leader.id, 'removed', `${told.id} was removed`);
     expect(told.driver.condition()).toBe('removed');
     await cluster.clock.advance(200);
@@ -872,7 +872,7 @@ describe('founding a cluster', () => {
     await cluster.clock.advance(500);
     const leader = leaderOf(cluster.nodes)!;
     const others = cluster.nodes.filter((node) => node !== leader);
-    // Each by the leader, which has not heard of the second change and dies before it does.
+    // The leader reports both as removed, as if it had not yet seen them being added again. Then it dies.
     for (const { id, driver } of others) driver.handler.onRefused(leader.id, 'removed', `${id} was removed`);
     expect(others.map(({ driver }) => driver.condition())).toEqual(['removed', 'removed']);
     cluster.end(leader.id, 'kill');
@@ -882,7 +882,7 @@ describe('founding a cluster', () => {
     expect(next?.driver.condition()).toBe('serving');
   });
 
-  test('a node without a leader reports no removal to a peer, because it may be the one that is behind', async () => {
+  test('a node without a leader does not refuse a peer as removed, because its own configuration may be stale', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -914,7 +914,7 @@ describe('founding a cluster', () => {
     expect(misplaced.driver.conditionReason()).toContain(`the data directory belongs to member ${one.id}`);
   });
 
-  test('stopping does not wait for ever for a disk that does not answer', async () => {
+  test('stop() completes after its timeout if the disk hangs', async () => {
     let delayMs = 0;
     const cluster = new Cluster({ stopTimeoutMs: 2000 }, { syncDelayMs: () => delayMs });
     const leader = await cluster.startAll();
@@ -930,7 +930,7 @@ describe('founding a cluster', () => {
     expect(hasStopped).toBe(true);
   });
 
-  test('a member that shows its directory while it is being removed leaves nothing behind under its name', async () => {
+  test('a member that connects while it is being removed leaves no registered directory under its name', async () => {
     const cluster = new Cluster();
     const leader = await cluster.startAll();
     await cluster.clock.advance(500);
@@ -951,8 +951,8 @@ describe('founding a cluster', () => {
     expect(leader.driver.instanceOf(name)).toBe('second');
   });
 
-  // Found by the simulator: the leader registered the directory that it remembered under the name.
-  test('a name that was removed and added again belongs to the new directory, not to the one that left', async () => {
+  // The leader must not register the directory that it last saw under this name.
+  test('a member that is removed and added again can join with a new data directory', async () => {
     const cluster = new Cluster();
     await cluster.startAll();
     await cluster.clock.advance(500);
@@ -965,7 +965,7 @@ describe('founding a cluster', () => {
       disk: new SimulatedDisk({ clock: cluster.clock, random: seededRandom(9) }),
       node: undefined,
     });
-    // Added before its new directory has been heard of.
+    // The member is added before its new directory has connected.
     leader.driver.proposeConfiguration([{ type: 'add-voter', node: replaced.id }]);
     await cluster.clock.advance(500);
     await cluster.start(replaced.id);
@@ -977,10 +977,10 @@ describe('founding a cluster', () => {
   });
 });
 
-describe('a snapshot on its way to a follower', () => {
+describe('snapshot transfer to a follower', () => {
   const options = { snapshotMinBytes: 20_000, keepLogBytes: 2000 };
 
-  /** A cluster in which one node has missed what only a snapshot still has, of about 2 MB. */
+  /** A cluster in which one node is so far behind that it needs a snapshot of about 2 MB. */
   async function withOneBehind(): Promise<{ cluster: Cluster; leader: TestNode; behind: string }> {
     const cluster = new Cluster(options, { delayMs: () => 1 });
     const leader = await cluster.startAll();
@@ -994,7 +994,7 @@ describe('a snapshot on its way to a follower', () => {
     return { cluster, leader, behind };
   }
 
-  test('arrives although a third of its chunks and answers are lost', async () => {
+  test('a snapshot transfer completes although a third of its chunks and replies are lost', async () => {
     const { cluster, leader, behind } = await withOneBehind();
     const random = seededRandom(7);
     let lost = 0;
@@ -1011,7 +1011,7 @@ describe('a snapshot on its way to a follower', () => {
     expect(lost).toBeGreaterThan(0);
   });
 
-  test('resumes at its offset after the link was cut for a while', async () => {
+  test('a snapshot transfer resumes at its offset after a temporary partition', async () => {
     const { cluster, leader, behind } = await withOneBehind();
     const offsets: number[] = [];
     let chunks = 0;
@@ -1028,11 +1028,11 @@ describe('a snapshot on its way to a follower', () => {
     const follower = cluster.members.get(behind)!.node!;
     await cluster.clock.advanceUntil(() => follower.machine.commands.length === 200, 60_000);
     expect(follower.machine.texts).toEqual(leaderOf(cluster.nodes)?.machine.texts);
-    // Asked about once or twice more, but not sent all over again.
+    // The first chunk may be resent a few times, but the transfer does not start over.
     expect(offsets.filter((offset) => offset === 0).length).toBeLessThanOrEqual(4);
   });
 
-  test('is not installed when a chunk was changed on the way', async () => {
+  test('a follower gets the correct state although a snapshot chunk is corrupted in transit', async () => {
     const { cluster, leader, behind } = await withOneBehind();
     let isSpoiled = false;
     cluster.network.filter = (_from, _to, payload) => {
@@ -1055,15 +1055,15 @@ describe('a snapshot on its way to a follower', () => {
   });
 });
 
-/** More for a long run: `RAFT_DRIVER_SEEDS`. */
+/** Set `RAFT_DRIVER_SEEDS` to run more seeds. */
 const SEEDS = Number(process.env['RAFT_DRIVER_SEEDS'] ?? 5);
 
-/** Over all seeds, to see that enough happened. */
+/** Totals over all seeds, to check that the runs were not trivial. */
 const totals = { commands: 0, restores: 0 };
 
 /**
- * A cluster under proposals, with processes killed and machines losing power, all three at once among it. Returns what was
- * committed and then lost, or undefined. Every index must have one command for ever, on whatever node.
+ * Runs a cluster under proposals while processes are killed and machines lose power, sometimes all three at once. Each
+ * index must always hold the same command on every node. Returns a description of the violation, or undefined.
  */
 async function torture(
   seed: number,
@@ -1112,7 +1112,7 @@ async function torture(
     );
     if (damaged !== undefined) return `${damaged.id}: ${damaged.driver.conditionReason()}`;
   }
-  // Healed, it serves again, and all have the same.
+  // After the faults end, the cluster must serve again and all nodes must converge.
   const leader = await cluster.leader(20_000);
   propose(leader, 'last');
   const isEqual = (): boolean => cluster.nodes.every(({ machine }) => machine.texts.at(-1) === 'last');
@@ -1129,18 +1129,18 @@ async function torture(
 }
 
 describe('three nodes that are killed and lose power', () => {
-  test('keep every committed entry, and converge', async () => {
+  test('nodes that are killed or lose power keep every committed entry, and converge', async () => {
     for (let seed = 1; seed <= SEEDS; seed++) expect(await torture(seed), `seed ${seed}`).toBeUndefined();
     expect(totals.commands).toBeGreaterThan(SEEDS * 100);
     expect(totals.restores).toBeGreaterThan(SEEDS);
   }, 1_200_000);
 
-  test('recover beside that from disks that are full now and then', async () => {
+  test('nodes that crash and intermittently run out of disk space keep every committed entry, and converge', async () => {
     for (let seed = 1; seed <= 5; seed++)
       expect(await torture(seed, { fillsDisks: true }), `seed ${seed}`).toBeUndefined();
   }, 240_000);
 
-  test('are caught when their disks acknowledge before they sync', async () => {
+  test('the crash test fails if disks acknowledge writes before they sync', async () => {
     let caughtAt: number | undefined;
     for (let seed = 1; seed <= 25 && caughtAt === undefined; seed++) {
       const outcome = await torture(seed, { acknowledgesBeforeSync: true }).catch((error: unknown) => String(error));
@@ -1150,6 +1150,6 @@ describe('three nodes that are killed and lose power', () => {
   }, 240_000);
 });
 
-test('kinds of entries are part of the stored format', () => {
+test('entry kinds keep their numbers, which are part of the stored format', () => {
   expect(ENTRY_KIND).toEqual({ termStart: 0, command: 1, configuration: 2, registration: 3, format: 4 });
 });

@@ -9,7 +9,7 @@ import { IDS, propose, type TestNode } from './harness.ts';
 /** A time in microseconds. */
 const NOW = 1_782_000_000_000_000;
 
-/** Nodes that found their cluster at the time, each by a clock of its own. */
+/** Node options that derive the first log index from the current time, with a different clock offset for each node. */
 function clocks(cluster: () => Cluster): (id: string) => Partial<DriverOptions> {
   return (id) => ({
     newClusterId: () => `cluster-of-${id}-${cluster().clock.nowMs()}`,
@@ -28,7 +28,7 @@ async function founded(settings: ConstructorParameters<typeof Cluster>[1] = {}):
 const firstIndexes = (nodes: readonly TestNode[]): number[] =>
   nodes.map(({ machine }) => machine.commands[0]?.index ?? 0);
 
-test('an empty node calls the others missing only when they had time to answer: the cluster may be there', async () => {
+test('an empty node reports that it is bootstrapping only after its peers have had time to answer', async () => {
   const cluster = new Cluster();
   await cluster.start('n1');
   const [{ driver }] = cluster.nodes as [TestNode];
@@ -38,8 +38,8 @@ test('an empty node calls the others missing only when they had time to answer: 
   expect(driver.isFounding()).toBe(true);
 });
 
-describe('a log that begins at the time', () => {
-  test('one founder chooses the index, and all others take it over', async () => {
+describe('a log whose first index is the bootstrap time', () => {
+  test('one initial member chooses the first log index, and the others adopt it', async () => {
     const cluster = await founded();
     propose(await cluster.leader(), 'a');
     await cluster.clock.advance(200);
@@ -51,12 +51,12 @@ describe('a log that begins at the time', () => {
     expect(cluster.nodes.every(({ driver }) => driver.isConfigurationConfirmed())).toBe(true);
   });
 
-  test('takes no longer than one that begins at 1', async () => {
+  test('a bootstrap with a time-based first index elects a leader within 700 ms', async () => {
     const cluster = await founded({ syncDelayMs: () => 5, delayMs: () => 1 });
     expect(cluster.clock.nowMs()).toBeLessThan(700);
   });
 
-  test('a single node founds its cluster at once', async () => {
+  test('a single node bootstraps at once with a time-based first index', async () => {
     const cluster = new Cluster({ initialCluster: [nodeId('n1')] });
     await cluster.start('n1', { firstIndex: () => ({ index: NOW }) });
     const leader = await cluster.leader(100);
@@ -65,7 +65,7 @@ describe('a log that begins at the time', () => {
     expect(firstIndexes([leader])[0]).toBeGreaterThan(NOW);
   });
 
-  test('a founder whose clock is wrong reports that, and continues once it is right', async () => {
+  test('a bootstrapping node reports a wrong clock, and continues once the clock is corrected', async () => {
     const cluster: Cluster = new Cluster();
     const options = clocks(() => cluster);
     let problem: string | undefined = 'the clock is wrong';
@@ -83,7 +83,7 @@ describe('a log that begins at the time', () => {
     expect((await cluster.leader()).driver.clusterId()).toBe('cluster-of-n1');
   });
 
-  test('with a founder that can only begin at 1, all do', async () => {
+  test('all logs begin at index 1 if one initial member does not support a time-based first index', async () => {
     const cluster: Cluster = new Cluster();
     const options = clocks(() => cluster);
     for (const id of ['n1', 'n2']) await cluster.start(id, options(id));
@@ -93,7 +93,7 @@ describe('a log that begins at the time', () => {
     expect(Math.max(...firstIndexes(cluster.nodes))).toBeLessThan(100);
   });
 
-  test('a founder that was killed after the bootstrap continues from its disk', async () => {
+  test('a node that loses power right after it bootstraps resumes the same cluster from its disk', async () => {
     const cluster: Cluster = new Cluster();
     const options = clocks(() => cluster);
     let isCut = true;
@@ -112,11 +112,11 @@ describe('a log that begins at the time', () => {
     expect((await cluster.leader()).driver.clusterId()).toBe(clusterId);
   });
 
-  test('two beginnings stay two logs, also on links that are older than both', async () => {
+  test('the logs of two concurrent bootstraps never mix, even over connections opened before both', async () => {
     const cluster: Cluster = new Cluster({ found: true });
     const held: { readonly to: NodeId; readonly payload: PeerPayload }[] = [];
     let isSlow = true;
-    // The others hear n1 late. So they found a cluster without it, and n1 has long begun one.
+    // Messages from n1 are delayed. So the others bootstrap without n1, which has already bootstrapped its own log.
     cluster.network.filter = (from, to, payload) => {
       if (from !== 'n1' || !isSlow) return true;
       held.push({ to, payload });
@@ -147,54 +147,57 @@ describe('a log that begins at the time', () => {
   });
 });
 
-describe('founding while nodes end, lose power, lose their disks and are cut off', () => {
-  test.each(Array.from({ length: 60 }, (_, seed) => seed + 1))('seed %i', async (seed) => {
-    const below = seededRandom(seed * 104_729);
-    const cluster: Cluster = new Cluster(
-      {},
-      { seed, syncDelayMs: () => below(8), delayMs: () => (below(20) === 0 ? below(300) : below(5)) },
-    );
-    const options = clocks(() => cluster);
-    const { clock, network } = cluster;
-    const committed = new Map<number, string>();
-    const check = (): void => {
-      for (const { id, machine } of cluster.nodes) {
-        for (const { index, text } of machine.commands) {
-          expect(committed.get(index) ?? text, `entry ${index} at ${id}`).toBe(text);
-          committed.set(index, text);
+describe('bootstrap under crashes, power failures, disk loss and partitions', () => {
+  test.each(Array.from({ length: 60 }, (_, seed) => seed + 1))(
+    'a bootstrap under random faults never commits two commands at one index (seed %i)',
+    async (seed) => {
+      const below = seededRandom(seed * 104_729);
+      const cluster: Cluster = new Cluster(
+        {},
+        { seed, syncDelayMs: () => below(8), delayMs: () => (below(20) === 0 ? below(300) : below(5)) },
+      );
+      const options = clocks(() => cluster);
+      const { clock, network } = cluster;
+      const committed = new Map<number, string>();
+      const check = (): void => {
+        for (const { id, machine } of cluster.nodes) {
+          for (const { index, text } of machine.commands) {
+            expect(committed.get(index) ?? text, `entry ${index} at ${id}`).toBe(text);
+            committed.set(index, text);
+          }
         }
+      };
+      const mayLoseDisks = seed % 3 === 0;
+      let proposed = 0;
+      for (let step = 0; step < 30; step++) {
+        const id = IDS[below(3)]!;
+        const member = cluster.members.get(id)!;
+        const running = cluster.nodes.length;
+        if (member.node === undefined) await cluster.start(id, { ...options(id), found: below(10) === 0 });
+        else if (below(4) === 0) {
+          cluster.end(id, below(2) === 0 ? 'kill' : 'losePower');
+          // A disk may be lost only while nothing is committed.
+          if (mayLoseDisks && committed.size === 0 && running === 3) cluster.emptyDisk(id);
+        } else if (below(6) === 0) network.cut(id, IDS[below(3)]!);
+        else if (below(3) === 0) network.heal();
+        await clock.advance(below(5) === 0 ? below(3000) : below(120));
+        for (const node of cluster.nodes) if (node.driver.status().isReady) propose(node, `${seed}/${++proposed}`);
+        check();
       }
-    };
-    const mayLoseDisks = seed % 3 === 0;
-    let proposed = 0;
-    for (let step = 0; step < 30; step++) {
-      const id = IDS[below(3)]!;
-      const member = cluster.members.get(id)!;
-      const running = cluster.nodes.length;
-      if (member.node === undefined) await cluster.start(id, { ...options(id), found: below(10) === 0 });
-      else if (below(4) === 0) {
-        cluster.end(id, below(2) === 0 ? 'kill' : 'losePower');
-        // Before anything was granted, any disk may be lost.
-        if (mayLoseDisks && committed.size === 0 && running === 3) cluster.emptyDisk(id);
-      } else if (below(6) === 0) network.cut(id, IDS[below(3)]!);
-      else if (below(3) === 0) network.heal();
-      await clock.advance(below(5) === 0 ? below(3000) : below(120));
-      for (const node of cluster.nodes) if (node.driver.status().isReady) propose(node, `${seed}/${++proposed}`);
+      network.heal();
+      for (const id of IDS) {
+        if (cluster.members.get(id)?.node === undefined) await cluster.start(id, options(id));
+      }
+      await clock.advance(15_000);
       check();
-    }
-    network.heal();
-    for (const id of IDS) {
-      if (cluster.members.get(id)?.node === undefined) await cluster.start(id, options(id));
-    }
-    await clock.advance(15_000);
-    check();
-    // Founders that keep their disks always found their cluster in the end.
-    if (!mayLoseDisks) {
-      propose(await cluster.leader(), 'end');
-      await clock.advance(1000);
-      check();
-      expect([...committed.values()]).toContain('end');
-    }
-    expect(Math.min(...committed.keys())).toBeGreaterThan(NOW);
-  });
+      // If no disk is lost, the bootstrap must eventually succeed.
+      if (!mayLoseDisks) {
+        propose(await cluster.leader(), 'end');
+        await clock.advance(1000);
+        check();
+        expect([...committed.values()]).toContain('end');
+      }
+      expect(Math.min(...committed.keys())).toBeGreaterThan(NOW);
+    },
+  );
 });

@@ -63,7 +63,7 @@ export class ListMachine implements StateMachine {
   }
 }
 
-/** What the driver's events said. */
+/** Records the driver's events. */
 export class Record {
   conditions: { condition: NodeCondition; reason: string | undefined }[] = [];
   statuses: RaftStatus[] = [];

@@ -70,7 +70,7 @@ async function startAll(options: Partial<DriverOptions> = {}): Promise<TestNode>
   return leaderOf(nodes)!;
 }
 
-/** Stops the process without closing anything: what it has on the disk is copied as it is at this moment. */
+/** Simulates a crash: the directory is replaced by a copy taken before the node closes its files. */
 async function crash(node: TestNode): Promise<void> {
   network.detach(node.id);
   nodes = nodes.filter((other) => other !== node);
@@ -83,7 +83,7 @@ async function crash(node: TestNode): Promise<void> {
 }
 
 describe('three nodes on LevelDB', () => {
-  test('found a cluster, elect a leader, and apply what is proposed on every node', async () => {
+  test('three nodes bootstrap, elect a leader, and apply each proposal on every node', async () => {
     const leader = await startAll();
     expect(propose(leader, 'a', 'b', 'c').type).toBe('accepted');
     await until(() => nodes.every(({ machine }) => machine.commands.length === 3));
@@ -94,7 +94,7 @@ describe('three nodes on LevelDB', () => {
     }
   });
 
-  test('a restarted node comes back with what it acknowledged, as its next incarnation', async () => {
+  test('a restarted node keeps its instance ID and entries, and increments its incarnation', async () => {
     const leader = await startAll();
     propose(leader, 'before');
     await until(() => nodes.every(({ machine }) => machine.commands.length === 1));
@@ -118,12 +118,12 @@ describe('three nodes on LevelDB', () => {
     }
     await until(() => leader.machine.commands.length === texts.length);
     for (const node of [...nodes]) await crash(node);
-    // What a crash leaves is a copy here.
+    // crash() leaves a copy of the directory, so the nodes need `moved`.
     await startAll({ moved: true });
     await until(() => nodes.every(({ machine }) => machine.texts.join() === texts.join()));
   });
 
-  test('leadership is handed over on stop, without an election time-out', async () => {
+  test('stop() on the leader transfers leadership without an election timeout', async () => {
     const leader = await startAll();
     await until(() => nodes.every(({ driver }) => driver.status().commitIndex === leader.driver.status().commitIndex));
     // From now on, no timeout can cause an election.
@@ -160,7 +160,7 @@ describe('three nodes on LevelDB', () => {
         await rename(`${directory}-copy`, directory);
       },
     ],
-  ])('a node whose directory is %s while it runs says so and takes no more part', async (_how, change) => {
+  ])('a node whose directory is %s while it runs reports the damage and stops serving', async (_how, change) => {
     const leader = await startAll({ minFreeBytes: 1, freeSpaceIntervalMs: 50 });
     await change(path.join(root, leader.id));
     await until(() => leader.driver.condition() === 'damaged');
@@ -202,7 +202,7 @@ describe('three nodes on LevelDB', () => {
     expect(third.machine.restores).toBe(1);
   });
 
-  test('a learner of another name joins empty and catches up', async () => {
+  test('a new learner joins with an empty directory and catches up', async () => {
     const leader = await startAll();
     propose(leader, 'a');
     const newcomer = nodeId('n4');

@@ -43,7 +43,7 @@ test('a quarantined node stops at once, stays stopped after a power failure, and
   expect((await cluster.leader()).machine.texts).toEqual(['a']);
 });
 
-/** A cluster whose disk of n1 has the beginning of a log that was recovered for `founder`. */
+/** A cluster in which the disk of n1 holds a log that was recovered from a backup for the member `founder`. */
 async function recovered(founder: string): Promise<Cluster> {
   const cluster = new Cluster();
   await cluster.start('n2');
@@ -60,7 +60,7 @@ async function recovered(founder: string): Promise<Cluster> {
   return cluster;
 }
 
-test('a recovered node is pending at every start until it is activated, and never again', async () => {
+test('a node recovered from a backup stays pending across restarts until activate(), and then stays active', async () => {
   const cluster = await recovered('n1');
   const state = (): unknown[] => {
     const { driver } = nodeOf(cluster, 'n1');

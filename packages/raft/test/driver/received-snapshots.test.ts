@@ -1,4 +1,4 @@
-/** A follower that is given snapshots while its disk is slow. */
+/** Tests a follower that receives snapshots while its disk is slow. */
 import { crc32 } from 'node:zlib';
 import { expect, test, vi } from 'vitest';
 import { encodeConfiguration } from '../../src/core/configuration-codec.ts';
@@ -21,7 +21,7 @@ import { IDS, openNode, type TestNode } from './harness.ts';
 const [ID, FIRST_LEADER, SECOND_LEADER] = IDS as [NodeId, NodeId, NodeId];
 const CONFIGURATION = configurationOf(IDS);
 
-/** A follower that the test leads by hand, in the name of the other two. */
+/** Opens a follower. The test plays the other two members. */
 async function openFollower(
   syncDelayMs = () => 0,
   options: Parameters<typeof openNode>[2] = {},
@@ -39,7 +39,7 @@ async function openFollower(
   return { clock, disk, storage, node };
 }
 
-/** Of term 2, one command each from `from` on. */
+/** An append request with `count` commands of term 2, starting at index `from`. */
 function entries(from: number, count: number, commitIndex: number): Message {
   return {
     type: 'append-request',
@@ -79,7 +79,7 @@ function snapshot(leaderTerm: number, index: number, registry = new Registry()):
   };
 }
 
-test('no snapshot is made of entries that another one keeps from being written', async () => {
+test('a follower takes no snapshot of entries whose write a received snapshot has superseded', async () => {
   const { clock, disk, node } = await openFollower();
   const { handler } = node.driver;
   disk.holdSyncs();
@@ -116,7 +116,7 @@ test('a snapshot that waits for a slow write is installed, although the next lea
   expect(node.machine.texts).toEqual(['all up to 20']);
 });
 
-test('a snapshot that a peer only announces, or that is longer than announced, changes nothing', async () => {
+test('a snapshot that is announced but not sent, or is longer than announced, is ignored', async () => {
   const { clock, node } = await openFollower();
   const { handler } = node.driver;
   handler.onMessage(entries(2, 1, 2));
@@ -132,7 +132,7 @@ test('a snapshot that a peer only announces, or that is longer than announced, c
   expect(node.machine.texts).toEqual(['all up to 10']);
 });
 
-test('what is committed and waits to be applied goes with the log that a snapshot replaces', async () => {
+test('installing a snapshot discards committed entries that are still waiting to be applied', async () => {
   const { clock, node } = await openFollower(() => 0, { applyTurnMs: 0, applySliceBytes: 1 });
   const { handler } = node.driver;
   handler.onMessage(entries(2, 50, 51));
@@ -142,7 +142,7 @@ test('what is committed and waits to be applied goes with the log that a snapsho
   expect(node.machine.texts).toEqual(['all up to 60']);
 });
 
-test('a node that a snapshot brings into the cluster knows which one it is in, and so does its directory', async () => {
+test('a node that joins through a snapshot takes the cluster ID from it, and persists it', async () => {
   const { clock, storage, node } = await openFollower();
   const remembered = vi.spyOn(storage, 'rememberClusterId');
   const registry = new Registry();
@@ -153,7 +153,7 @@ test('a node that a snapshot brings into the cluster knows which one it is in, a
   expect(remembered).toHaveBeenCalledWith('ours');
 });
 
-test('a snapshot of its own that is on its way to the disk comes before the one that replaces the log', async () => {
+test('a local snapshot that is still being written does not overwrite a newer one from the leader', async () => {
   let delayMs = 0;
   const { clock, node } = await openFollower(() => delayMs);
   const { handler } = node.driver;
@@ -171,7 +171,7 @@ test('a snapshot of its own that is on its way to the disk comes before the one 
   expect(node.machine.texts).toEqual(['all up to 10', '11']);
 });
 
-test('a node whose disk is full recovers only when the installation that was under way has ended', async () => {
+test('recovery from a full disk waits for a snapshot installation in progress', async () => {
   let delayMs = 0;
   const { clock, storage, node } = await openFollower(() => delayMs);
   const { handler } = node.driver;
@@ -214,7 +214,7 @@ function watchFiles(storage: LogStore, onRemoved: () => void, opening: Promise<v
   };
 }
 
-test('what was received of a snapshot goes when its entries have come with the log', async () => {
+test('a partly received snapshot is deleted once its entries have arrived through the log', async () => {
   const { clock, storage, node } = await openFollower();
   const onRemoved = vi.fn<() => void>();
   watchFiles(storage, onRemoved);

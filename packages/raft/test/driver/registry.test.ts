@@ -13,7 +13,7 @@ const [n1, n2, n3] = ['n1', 'n2', 'n3'].map(nodeId) as [
 const given = (peer: string) => ({ peer, client: undefined, isGiven: true });
 const said = (peer: string, client?: string) => ({ peer, client, isGiven: false });
 
-/** A registry after these entries, and one restored from its preamble: both must say the same. */
+/** Returns a registry with these entries applied, and one restored from its snapshot preamble. Both must be equal. */
 async function registriesAfter(...entries: readonly Uint8Array[]): Promise<readonly Registry[]> {
   const registry = new Registry();
   registry.apply(runOf(1, term(1), entries));
@@ -24,8 +24,8 @@ async function registriesAfter(...entries: readonly Uint8Array[]): Promise<reado
   return [registry, restored];
 }
 
-describe('what the log records about the members', () => {
-  test('an address set by an operator overrides the advertised one, before and after', async () => {
+describe('the member registry', () => {
+  test('an address set by an operator overrides earlier and later advertised addresses', async () => {
     for (const registry of await registriesAfter(
       addressEntry(n1, said('a:1', 'ws://a:2')),
       addressEntry(n2, said('b:1')),
@@ -38,7 +38,7 @@ describe('what the log records about the members', () => {
     }
   });
 
-  test('a name that leaves takes its directory and its address along, and may come back with others', async () => {
+  test('removing a member clears its directory and address, and the name can rejoin with a new directory', async () => {
     const without = configurationEntry(configurationOf([n1, n2]));
     for (const registry of await registriesAfter(
       registrationEntry(n3, 'old'),
@@ -55,7 +55,7 @@ describe('what the log records about the members', () => {
     }
   });
 
-  test('a directory that is added again is no longer one that has left', async () => {
+  test('a removed directory that is added again no longer counts as removed', async () => {
     for (const registry of await registriesAfter(
       registrationEntry(n3, 'same'),
       configurationEntry(configurationOf([n1, n2])),
@@ -70,7 +70,7 @@ describe('what the log records about the members', () => {
       expect(registry.instanceOf(n3)).toBe('first');
   });
 
-  test('of those that have left a thousand are remembered', async () => {
+  test('the registry keeps only the last 1,000 removed directories', async () => {
     const entries: Uint8Array[] = [];
     for (let count = 0; count < 1001; count++)
       entries.push(registrationEntry(n3, `d${count}`), configurationEntry(configurationOf([n1, n2])));

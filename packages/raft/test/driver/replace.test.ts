@@ -13,12 +13,12 @@ const DOWN_MS = 700;
 
 type Victim = 'leader' | 'follower' | 'replacement' | 'everybody';
 
-/** What an operator does who repeats each request until it stands. */
+/** Plays an operator who replaces a member, and retries each step until it has taken effect. */
 class Replacement {
   readonly cluster = new Cluster({}, { syncDelayMs: () => 1, delayMs: () => 1 });
-  /** Everything that was ever applied anywhere, in order: acknowledged, or as good as that. */
+  /** The longest list of commands that any node has applied. None of them may be lost. */
   acknowledged: readonly string[] = [];
-  /** Different situations that the procedure went through. */
+  /** The number of distinct states that the procedure went through. */
   situations = 0;
   isDone = false;
   #isRemoved = false;
@@ -28,7 +28,7 @@ class Replacement {
   readonly #crashAt: number;
   readonly #victim: Victim;
 
-  /** In the situation with this number, counted from 1, somebody loses power. 0: nobody ever. */
+  /** `victim` loses power in state number `crashAt`, counted from 1. With 0, no node does. */
   constructor(crashAt: number, victim: Victim) {
     this.#crashAt = crashAt;
     this.#victim = victim;
@@ -50,9 +50,9 @@ class Replacement {
       if (leader === undefined) continue;
       if (turn % 20 === 0) propose(leader, `command ${this.#nextCommand++}`);
       await this.#operate(leader);
-      this.#look(leader);
+      this.#observe(leader);
     }
-    // Everybody hears of the last entries.
+    // Let the last entries reach every node.
     this.cluster.network.heal();
     await clock.advance(3000);
   }
@@ -77,8 +77,8 @@ class Replacement {
     } else this.isDone = driver.isConfigurationConfirmed() && driver.instanceOf(LOST) !== undefined;
   }
 
-  /** Counts the situations, and lets one end in a crash. */
-  #look(leader: TestNode): void {
+  /** Counts the distinct states, and crashes the victim in the chosen one. */
+  #observe(leader: TestNode): void {
     const { driver } = leader;
     const { configuration } = driver.status();
     const progress = driver.progressOf(LOST);
@@ -129,13 +129,13 @@ class Replacement {
 
 describe('replacing a lost member', () => {
   for (const victim of ['leader', 'follower', 'replacement', 'everybody'] as const) {
-    test(`comes to its end, and loses nothing, whichever step ${victim === 'everybody' ? 'all nodes lose' : `the ${victim} loses`} power in`, async () => {
-      const calm = new Replacement(0, victim);
-      await calm.run();
-      expect(calm.isDone).toBe(true);
-      // Removed, confirmed, added, registered, caught up, promoted, confirmed.
-      expect(calm.situations).toBeGreaterThanOrEqual(7);
-      for (let crashAt = 1; crashAt <= calm.situations; crashAt += 1) {
+    test(`a member replacement completes without data loss if ${victim === 'everybody' ? 'all nodes lose' : `the ${victim} loses`} power at any step`, async () => {
+      const faultFree = new Replacement(0, victim);
+      await faultFree.run();
+      expect(faultFree.isDone).toBe(true);
+      // The states: removed, confirmed, added, registered, caught up, promoted, confirmed.
+      expect(faultFree.situations).toBeGreaterThanOrEqual(7);
+      for (let crashAt = 1; crashAt <= faultFree.situations; crashAt += 1) {
         const replacement = new Replacement(crashAt, victim);
         await replacement.run();
         const { nodes } = replacement.cluster;
@@ -150,7 +150,7 @@ describe('replacing a lost member', () => {
   }
 });
 
-/** Their names. */
+/** Removes all members but the survivor, wipes their disks, and returns their names. */
 async function removeAndEmptyOthers(cluster: Cluster, survivor: TestNode): Promise<readonly NodeId[]> {
   const others = IDS.filter((id) => id !== survivor.id);
   for (const id of others) {
@@ -162,7 +162,7 @@ async function removeAndEmptyOthers(cluster: Cluster, survivor: TestNode): Promi
   return others;
 }
 
-test('founding members that begin again with empty directories elect nobody by the configuration they once founded', async () => {
+test('wiped initial members that rejoin as learners elect no leader under the bootstrap configuration', async () => {
   const cluster = new Cluster({ keepLogBytes: 0 });
   const { clock, network } = cluster;
   const survivor = await cluster.startAll();
@@ -178,7 +178,7 @@ test('founding members that begin again with empty directories elect nobody by t
     await clock.advance(500);
   }
   expect(cluster.nodes.map(({ driver }) => driver.condition())).toEqual(['serving', 'serving', 'serving']);
-  // The only one with a log is gone before the snapshot has arrived.
+  // The only node with a log crashes before the snapshot has arrived.
   cluster.end(survivor.id, 'losePower');
   await clock.advance(5000);
   expect(leaderOf(cluster.nodes)).toBeUndefined();
@@ -188,13 +188,13 @@ test('founding members that begin again with empty directories elect nobody by t
   expect(cluster.nodes.map(({ machine }) => machine.texts)).toEqual([['a'], ['a'], ['a']]);
 });
 
-test('an empty founding member founds nothing together with one that a leader has let in', async () => {
+test('a wiped initial member does not bootstrap with a peer that a leader has already admitted', async () => {
   const cluster = new Cluster();
   const { clock, network } = cluster;
   const survivor = await cluster.startAll();
   await clock.advance(500);
   const [first, second] = (await removeAndEmptyOthers(cluster, survivor)) as [NodeId, NodeId];
-  // It hears that it is a member, and then no more of its leader.
+  // The first node is admitted, but receives no Raft messages from the leader.
   network.filter = (_from, _to, payload) => payload.kind !== 'raft';
   await cluster.start(first);
   survivor.driver.proposeConfiguration([{ type: 'add-learner', node: first }]);
@@ -209,11 +209,11 @@ test('an empty founding member founds nothing together with one that a leader ha
   ]);
 });
 
-describe('a member that starts over while the log still names its predecessor', () => {
+describe('a wiped member whose partial log still lists it as a voter', () => {
   const COMMANDS = Array.from({ length: 200 }, (_, number) => `${number} ${'x'.repeat(50)}`);
   const SMALL_APPENDS = { raft: { maxAppendBytes: 100 } };
 
-  /** From now on these get not much more of the log than its beginning. */
+  /** From now on, these nodes receive only the first entries of the log. */
   function holdBack({ network, members }: Cluster, ids: readonly string[]): (id: string) => boolean {
     const hasBeginning = (id: string): boolean => (members.get(id)?.node?.driver.status().lastIndex ?? 0) >= 15;
     network.filter = (_from, to, payload) =>
@@ -221,7 +221,7 @@ describe('a member that starts over while the log still names its predecessor', 
     return hasBeginning;
   }
 
-  test('elects nobody together with another one', async () => {
+  test('two wiped members with partial logs do not elect a leader between them', async () => {
     const cluster = new Cluster(SMALL_APPENDS);
     const { clock, network } = cluster;
     const survivor = await cluster.startAll();
@@ -238,7 +238,7 @@ describe('a member that starts over while the log still names its predecessor', 
     cluster.end(survivor.id, 'losePower');
     network.filter = () => true;
     await clock.advance(1500);
-    // Without a leader each may be the one that is behind, and lets the other in.
+    // Without a leader, neither node can trust its registry, so each accepts the other's connection.
     network.heal();
     await clock.advance(5000);
     expect(leaderOf(cluster.nodes)).toBeUndefined();
@@ -247,7 +247,7 @@ describe('a member that starts over while the log still names its predecessor', 
     expect(cluster.nodes.map(({ machine }) => machine.texts)).toEqual([COMMANDS, COMMANDS, COMMANDS]);
   });
 
-  test('does not lead by itself where its predecessor founded the cluster alone', async () => {
+  test('a wiped member with a partial log does not elect itself, although it once was the only voter', async () => {
     const cluster = new Cluster({ ...SMALL_APPENDS, initialCluster: [], seeds: IDS });
     const { clock, network } = cluster;
     const [founder, next, last] = IDS as [NodeId, NodeId, NodeId];
@@ -284,7 +284,7 @@ describe('a member that starts over while the log still names its predecessor', 
   });
 });
 
-test('a member whose disk is full does not report that it is empty, although it was admitted empty', async () => {
+test('a member that joined empty does not report itself as empty to probes while its disk is full', async () => {
   const cluster = new Cluster({ minFreeBytes: 1000 });
   const { clock, network } = cluster;
   const survivor = await cluster.startAll();

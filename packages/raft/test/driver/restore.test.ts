@@ -8,12 +8,12 @@ import type { StateMachine } from '../../src/node/state-machine.ts';
 import { restoreSnapshot } from '../../src/snapshots/snapshot-restore.ts';
 
 const TURN_MS = 5;
-/** Of every piece that the state machine is given, and of every piece of what it does at the end. */
+/** The time that the state machine takes for each chunk, and for each of its final steps. */
 const PIECE_MS = 2;
 const CONTENT_BYTES = 1_000_000;
 const LAST_PIECES = 100;
 
-test('a snapshot is restored in pieces: others have their turn whenever the time of one is used up', async () => {
+test('a snapshot restore yields to the event loop whenever its time slice is used up', async () => {
   const preamble = new Registry().preamble();
   const content = Buffer.concat([preamble, new Uint8Array(CONTENT_BYTES)]);
   const source: SnapshotSource = {

@@ -19,37 +19,44 @@ function sourceOf(chunks: number): SnapshotSource {
   };
 }
 
-test.each([100, 600, 1500])('a link that needs %i ms for a chunk is not filled with copies of it', async (chunkMs) => {
-  const clock = new ManualClock();
-  const link: number[] = [];
-  let sent = 0;
-  let nextOffset = 0;
-  let isDone = false;
-  const deliver = (): void => {
-    if (link.shift() === nextOffset) nextOffset += SNAPSHOT_CHUNK_BYTES;
-    if (link.length > 0) clock.after(chunkMs, deliver);
-    sender.progress(PEER, { type: 'snapshot-progress', term: 2, index: 10, nextOffset, refused: false }, clock.nowMs());
-  };
-  const sender = new SnapshotSender({
-    send: (_to, transfer) => {
-      if (transfer.type !== 'snapshot-chunk') return;
-      sent += 1;
-      if (link.push(transfer.offset) === 1) clock.after(chunkMs, deliver);
-    },
-    onAdvanced: () => undefined,
-    onDone: (_to, _index, ok) => {
-      isDone = ok;
-    },
-    onReadError: () => undefined,
-    resendMs: RESEND_MS,
-  });
-  const tick = (): void => {
-    sender.tick(clock.nowMs());
-    clock.after(50, tick);
-  };
-  sender.start(PEER, sourceOf(CHUNKS), term(2), clock.nowMs());
-  tick();
-  await clock.advanceUntil(() => isDone, 1.25 * CHUNKS * chunkMs);
-  expect(isDone).toBe(true);
-  expect(sent).toBeLessThan(1.25 * CHUNKS);
-});
+test.each([100, 600, 1500])(
+  'the snapshot sender does not flood a link that takes %i ms per chunk with retransmissions',
+  async (chunkMs) => {
+    const clock = new ManualClock();
+    const link: number[] = [];
+    let sent = 0;
+    let nextOffset = 0;
+    let isDone = false;
+    const deliver = (): void => {
+      if (link.shift() === nextOffset) nextOffset += SNAPSHOT_CHUNK_BYTES;
+      if (link.length > 0) clock.after(chunkMs, deliver);
+      sender.progress(
+        PEER,
+        { type: 'snapshot-progress', term: 2, index: 10, nextOffset, refused: false },
+        clock.nowMs(),
+      );
+    };
+    const sender = new SnapshotSender({
+      send: (_to, transfer) => {
+        if (transfer.type !== 'snapshot-chunk') return;
+        sent += 1;
+        if (link.push(transfer.offset) === 1) clock.after(chunkMs, deliver);
+      },
+      onAdvanced: () => undefined,
+      onDone: (_to, _index, ok) => {
+        isDone = ok;
+      },
+      onReadError: () => undefined,
+      resendMs: RESEND_MS,
+    });
+    const tick = (): void => {
+      sender.tick(clock.nowMs());
+      clock.after(50, tick);
+    };
+    sender.start(PEER, sourceOf(CHUNKS), term(2), clock.nowMs());
+    tick();
+    await clock.advanceUntil(() => isDone, 1.25 * CHUNKS * chunkMs);
+    expect(isDone).toBe(true);
+    expect(sent).toBeLessThan(1.25 * CHUNKS);
+  },
+);

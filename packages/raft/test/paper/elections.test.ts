@@ -1,6 +1,6 @@
 /**
- * One test per claim of the Raft paper (§5) and Ongaro's thesis about terms and elections. Each brings a node into a
- * state, does one thing to it, and looks at what it says and what it keeps.
+ * One test per claim of the Raft paper (§5) and Ongaro's thesis about terms and elections. Each puts a node into a
+ * state, gives it one input, and checks what it sends and what it persists.
  */
 import { describe, expect, test } from 'vitest';
 import type { Message } from '../../src/core/message.ts';
@@ -44,7 +44,7 @@ describe('§5.1 terms', () => {
 });
 
 describe('§5.2 leader election', () => {
-  test('a follower that hears from its leader stays follower', () => {
+  test('a follower that keeps receiving heartbeats stays follower', () => {
     const subject = new Subject();
     for (; subject.nowMs < 5_000; subject.nowMs += 100) {
       subject.receive(heartbeat('b', 1));
@@ -53,7 +53,7 @@ describe('§5.2 leader election', () => {
     expect(subject.status).toMatchObject({ role: 'follower', leader: 'b', term: 1 });
   });
 
-  test('time-outs are drawn from [T, 2T), anew for each attempt', () => {
+  test('election timeouts are drawn from [T, 2T), anew for each attempt', () => {
     const drawn = new Set<number>();
     const subject = new Subject();
     for (let attempt = 0; attempt < 200; attempt += 1) {
@@ -92,7 +92,7 @@ describe('§5.2 leader election', () => {
     expect(subject.status.role).toBe('candidate');
   });
 
-  test('the vote of who has taken a voter’s place is not that voter’s', () => {
+  test('a vote from a node that has replaced a voter under the same name does not count', () => {
     const subject = new Subject(['a', 'b', 'c'], [], 0, { isReplaced: (node) => node === 'b' });
     const [toB, toC] = voteRequests(subject.becomeCandidate());
     subject.receive(grant(toB!));
@@ -101,13 +101,13 @@ describe('§5.2 leader election', () => {
     expect(subject.status.role).toBe('leader');
   });
 
-  test('a candidate that a majority refused steps back and keeps its vote', () => {
+  test('a candidate that a majority rejects becomes follower and keeps its vote', () => {
     const subject = new Subject();
     for (const asked of voteRequests(subject.becomeCandidate())) subject.receive(refusal(asked, 1));
     expect(subject.status).toMatchObject({ role: 'follower', term: 1, votedFor: 'a', leader: undefined });
   });
 
-  test('a candidate that hears a leader of its term follows it, and keeps its vote (row 3)', () => {
+  test('a candidate that receives an append in its term becomes follower, and keeps its vote (row 3)', () => {
     const subject = new Subject();
     subject.becomeCandidate();
     subject.receive(appendRequest('b', 1, [0, 0], [1]));
@@ -123,7 +123,7 @@ describe('§5.2 leader election', () => {
     expect(voteAnswers(subject.receive(voteRequest('c', 2, [0, 0])))).toEqual([true]);
   });
 
-  test('a later term merely seen is no vote given (row 5)', () => {
+  test('a node that adopts a later term without granting its vote can still vote in that term (row 5)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 1]);
     expect(voteAnswers(subject.receive(voteRequest('b', 7, [1, 1])))).toEqual([false]);
     expect(subject.status).toMatchObject({ term: 7, votedFor: undefined });
@@ -138,7 +138,7 @@ describe('§5.2 leader election', () => {
     expect(voteAnswers(subject.settle())).toEqual([true]);
   });
 
-  test('a vote held for a write is dropped when the term has gone on meanwhile', () => {
+  test('a vote response that waits for its disk write is dropped if the term advances meanwhile', () => {
     const subject = new Subject();
     subject.member.step({ type: 'receive', message: voteRequest('b', 1, [0, 0]) }, 0);
     subject.takeUnsettled();
@@ -158,12 +158,12 @@ describe('§5.2 leader election', () => {
     expect(voteRequests(subject.settle())).toHaveLength(2);
   });
 
-  test('a candidate asks with what is durable, its log included', () => {
+  test('a candidate sends vote requests only after its pending entries and its term are durable', () => {
     const subject = new Subject();
     subject.receive(appendRequest('b', 1, [0, 0], [1]));
     subject.member.step({ type: 'receive', message: appendRequest('b', 1, [1, 1], [1]) }, 0);
     subject.takeUnsettled();
-    // The write with entry 2 is out when the campaign begins.
+    // The write of entry 2 is in progress when the campaign begins.
     const pre = (subject.nowMs = subject.member.node.nextDeadlineMs());
     subject.member.step({ type: 'tick' }, pre);
     for (const request of subject.takeUnsettled()) {
@@ -171,7 +171,7 @@ describe('§5.2 leader election', () => {
     }
     expect(subject.takeUnsettled()).toEqual([]);
     subject.member.completeWrite(pre);
-    // Now the write with the term: still nothing was asked.
+    // The write of the term is now in progress, so no vote request has been sent yet.
     expect(subject.takeUnsettled()).toEqual([]);
     subject.member.completeWrite(pre);
     expect(voteRequests(subject.takeUnsettled())).toMatchObject([{ lastLogIndex: 2 }, { lastLogIndex: 2 }]);
@@ -188,12 +188,12 @@ describe('§5.2 leader election', () => {
   });
 });
 
-test('an earlier write that becomes durable is no vote: the one with the vote is awaited', () => {
+test('a candidate counts its own vote only when the write with that vote completes, not an earlier write', () => {
   const subject = new Subject(['a']);
   subject.becomeCandidate();
   subject.member.step({ type: 'abdicate' }, subject.nowMs);
   subject.settle();
-  // A write of entries is out when the next campaign begins.
+  // A write of entries is in progress when the next campaign begins.
   subject.member.step({ type: 'receive', message: appendRequest('b', 2, [1, 1], [2]) }, subject.nowMs);
   subject.takeUnsettled();
   subject.nowMs = subject.member.node.nextDeadlineMs();
@@ -212,16 +212,19 @@ describe('§5.4.1 election restriction', () => {
     [[1, 3], true],
     [[2, 2], false],
     [[9, 1], false],
-  ] as const)('a log that ends in (index, term) %j gets the vote: %s', (last, granted) => {
-    for (const preVote of [false, true]) {
-      const subject = new Subject(['a', 'b', 'c'], [1, 1, 2]);
-      expect(voteAnswers(subject.receive(voteRequest('b', 4, last, { preVote })))).toEqual([granted]);
-    }
-  });
+  ] as const)(
+    'a candidate whose log ends at (index, term) %j gets the vote of a node at [3,2]: %s',
+    (last, granted) => {
+      for (const preVote of [false, true]) {
+        const subject = new Subject(['a', 'b', 'c'], [1, 1, 2]);
+        expect(voteAnswers(subject.receive(voteRequest('b', 4, last, { preVote })))).toEqual([granted]);
+      }
+    },
+  );
 });
 
 describe('thesis §9.6 PreVote', () => {
-  test('a node asks first, and keeps its term and disk as they are', () => {
+  test('a node sends pre-vote requests first, without changing its term or writing to disk', () => {
     const subject = new Subject(['a', 'b', 'c'], [1]);
     expect(subject.timeOut()).toMatchObject(
       ['b', 'c'].map((to) => ({ type: 'vote-request', preVote: true, to, term: 2 })),
@@ -230,7 +233,7 @@ describe('thesis §9.6 PreVote', () => {
     expect(subject.member.write).toBeUndefined();
   });
 
-  test('a pre-vote binds nobody: several may have it, and the vote goes to another', () => {
+  test('a node may grant pre-votes to several nodes, and then its vote to another', () => {
     const subject = new Subject();
     expect(voteAnswers(subject.receive(voteRequest('b', 1, [0, 0], { preVote: true })))).toEqual([true]);
     expect(voteAnswers(subject.receive(voteRequest('c', 1, [0, 0], { preVote: true })))).toEqual([true]);
@@ -238,7 +241,7 @@ describe('thesis §9.6 PreVote', () => {
     expect(voteAnswers(subject.receive(voteRequest('d', 1, [0, 0])))).toEqual([true]);
   });
 
-  test('an old grant does not count in a later term', () => {
+  test('a pre-vote granted for an earlier term does not count in a later term', () => {
     const subject = new Subject(['a', 'b', 'c'], [1]);
     const old = voteRequests(subject.timeOut());
     subject.receive(appendRequest('b', 4, [1, 1], []));
@@ -247,7 +250,7 @@ describe('thesis §9.6 PreVote', () => {
     expect(subject.status).toMatchObject({ role: 'pre-candidate', term: 4 });
   });
 
-  test('a refusal from a later term is learnt from (rows 7, 8)', () => {
+  test('a pre-candidate adopts the later term of a rejection (rows 7, 8)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1]);
     const [asked] = voteRequests(subject.timeOut());
     subject.receive(refusal(asked!, 6));
@@ -255,7 +258,7 @@ describe('thesis §9.6 PreVote', () => {
     expect(subject.timeOut()).toMatchObject([{ term: 7 }, { term: 7 }]);
   });
 
-  test('a pre-candidate that hears the leader of its term follows it again', () => {
+  test('a pre-candidate that receives a heartbeat in its term becomes follower again', () => {
     const subject = new Subject(['a', 'b', 'c'], [1]);
     subject.timeOut();
     subject.receive(heartbeat('b', 1));
@@ -263,9 +266,9 @@ describe('thesis §9.6 PreVote', () => {
   });
 });
 
-describe('§6, thesis §4.2.3: who hears a leader supports no campaign', () => {
+describe('§6, thesis §4.2.3: leader stickiness', () => {
   test.each([true, false])(
-    'not within T of its last sign of life, nor by taking over the term (pre-vote: %s)',
+    'a follower ignores vote requests and their term for one election timeout after a heartbeat (pre-vote: %s)',
     (preVote) => {
       const subject = new Subject(['a', 'b', 'c'], [1]);
       subject.receive(heartbeat('b', 1));
@@ -277,26 +280,26 @@ describe('§6, thesis §4.2.3: who hears a leader supports no campaign', () => {
     },
   );
 
-  test('a leader does not let itself be campaigned away', () => {
+  test('a leader ignores a vote request from a later term', () => {
     const subject = new Subject();
     subject.becomeLeader();
     expect(subject.receive(voteRequest('c', 9, [9, 9]))).toEqual([]);
     expect(subject.status).toMatchObject({ role: 'leader', term: 1 });
   });
 
-  test('unless the leader asked for it (thesis §3.10)', () => {
+  test('a follower with a live leader grants a vote that is part of a leadership transfer (thesis §3.10)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1]);
     subject.receive(heartbeat('b', 1));
     expect(voteAnswers(subject.receive(voteRequest('c', 2, [1, 1], { transfer: true })))).toEqual([true]);
   });
 
-  test('a learner, and a node that knows no configuration, votes when it is asked (row 14)', () => {
+  test('a node that is not a voter in its own configuration still grants a requested vote (row 14)', () => {
     const subject = new Subject(['b', 'c']);
     expect(subject.status.role).toBe('learner');
     expect(voteAnswers(subject.receive(voteRequest('b', 1, [0, 0])))).toEqual([true]);
   });
 
-  test('a learner never campaigns, and forgets a silent leader', () => {
+  test('a learner never campaigns, and clears its leader after an election timeout', () => {
     const subject = new Subject(['b', 'c']);
     subject.receive(heartbeat('b', 1));
     for (let count = 0; count < 5; count += 1) expect(subject.timeOut()).toEqual([]);
@@ -307,7 +310,7 @@ describe('§6, thesis §4.2.3: who hears a leader supports no campaign', () => {
 });
 
 describe('thesis §6.2 CheckQuorum', () => {
-  test('a leader that no quorum answers for an election time-out steps down', () => {
+  test('a leader steps down if no quorum responds within an election timeout', () => {
     const subject = new Subject(['a', 'b', 'c', 'd', 'e']);
     subject.becomeLeader();
     const startMs = subject.nowMs;

@@ -10,7 +10,7 @@ const ID = nodeId('a');
 
 /**
  * One node, `a`, of a cluster whose other members are played by the test. Its log begins with entries of the given
- * terms (the configuration stands before it), and it is in the given term.
+ * terms (the configuration precedes it), and it is in the given term.
  */
 export class Subject {
   nowMs = 0;
@@ -33,14 +33,14 @@ export class Subject {
     return this.member.node.status();
   }
 
-  /** What it has sent since the last call, after everything that its disk and state machine can complete at once. */
+  /** Completes all pending writes and applies, and returns the messages sent since the last call. */
   settle(): Message[] {
     do this.sent.push(...this.takeUnsettled());
     while (this.member.completeWrite(this.nowMs) || this.member.completeApply(this.nowMs));
     return this.sent.splice(0);
   }
 
-  /** What it sends before its disk has done anything. */
+  /** Returns the messages that the node sends before any pending write completes. */
   takeUnsettled(): Message[] {
     this.member.pull();
     return this.member.outbox.splice(0);
@@ -51,7 +51,7 @@ export class Subject {
     return this.settle();
   }
 
-  /** Lets its election time-out pass. */
+  /** Advances time to the node's next deadline, such as its election timeout. */
   timeOut(): Message[] {
     this.nowMs = Math.max(this.nowMs, this.member.node.nextDeadlineMs());
     this.member.step({ type: 'tick' }, this.nowMs);

@@ -31,7 +31,7 @@ function receiveHeartbeatResponse(subject: Subject, from: string, round = 0): Me
 }
 
 describe('§5.3 log replication', () => {
-  test('a leader opens its term with an entry of its own (§8)', () => {
+  test('a new leader appends a term-start entry (§8)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1, {
       termStartPayload: (lastIndex) => Uint8Array.of(lastIndex, 7),
     });
@@ -41,7 +41,7 @@ describe('§5.3 log replication', () => {
     );
   });
 
-  test('proposals of one turn go out as one run, in one message a peer', () => {
+  test('the proposals of one turn are sent as one batch, in one message per peer', () => {
     const subject = leader();
     expect(subject.member.propose(['x', 'y'], 0)).toEqual({ type: 'accepted', firstIndex: 2, term: 1 });
     expect(subject.member.propose(['z'], 0)).toEqual({ type: 'accepted', firstIndex: 4, term: 1 });
@@ -73,7 +73,7 @@ describe('§5.3 log replication', () => {
     ]);
   });
 
-  test('or at once where somebody at the follower waits for it, and only once', () => {
+  test('a follower that forwarded a proposal is sent the new commit index at once, and only once', () => {
     const subject = leader();
     subject.member.propose(['x'], 0, nodeId('b'));
     subject.settle();
@@ -86,7 +86,7 @@ describe('§5.3 log replication', () => {
     expect(appends(subject.receive(accepted('c', 1, 3)))).toEqual([]);
   });
 
-  test('entries that are due carry it to a waiting member, without an extra append', () => {
+  test('pending entries carry the commit index to a waiting follower, without an extra append', () => {
     const subject = leader();
     subject.member.propose(['x'], 0, nodeId('b'));
     subject.settle();
@@ -95,7 +95,7 @@ describe('§5.3 log replication', () => {
     expect(appends(subject.settle(), 'b')).toMatchObject([{ runs: [{ firstIndex: 3 }], commitIndex: 2 }]);
   });
 
-  test('or within 5 ms, and only once', () => {
+  test('an idle leader sends the new commit index to its followers within 5 ms, and only once', () => {
     const subject = leader();
     subject.nowMs += 10;
     subject.member.step({ type: 'tick' }, subject.nowMs);
@@ -110,7 +110,7 @@ describe('§5.3 log replication', () => {
     expect(subject.member.node.nextDeadlineMs()).toBeGreaterThan(subject.nowMs + 5);
   });
 
-  test('a follower takes entries that follow a point it shares, and answers when they are durable', () => {
+  test('a follower accepts entries whose previous entry matches its log, and responds once they are durable', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 2]);
     subject.member.step({ type: 'receive', message: appendRequest('b', 2, [2, 2], [2, 2]) }, 0);
     expect(subject.takeUnsettled()).toEqual([]);
@@ -122,15 +122,18 @@ describe('§5.3 log replication', () => {
   // The follower's log: entries 1 and 2 of term 1, 3 and 4 of term 2.
   test.each([
     ['a gap', [5, 2], { matchIndex: 5, hintIndex: 4, hintTerm: 2 }],
-    ['another term at the point', [4, 3], { matchIndex: 4, hintIndex: 4, hintTerm: 2 }],
-    ['a term that ended before the point', [4, 1], { matchIndex: 4, hintIndex: 2, hintTerm: 1 }],
-  ] as const)('a follower refuses after %s, with the last point that may be shared', (_, previous, expected) => {
-    const subject = new Subject(['a', 'b', 'c'], [1, 1, 2, 2], 5);
-    expect(answers(subject.receive(appendRequest('b', 5, previous, [5])))).toMatchObject([
-      { success: false, ...expected },
-    ]);
-    expect(subject.status.lastIndex).toBe(4);
-  });
+    ['a term mismatch at the previous index', [4, 3], { matchIndex: 4, hintIndex: 4, hintTerm: 2 }],
+    ['an entry of an older term than its own', [4, 1], { matchIndex: 4, hintIndex: 2, hintTerm: 1 }],
+  ] as const)(
+    'a follower rejects an append after %s, and hints at the last entry that may match',
+    (_, previous, expected) => {
+      const subject = new Subject(['a', 'b', 'c'], [1, 1, 2, 2], 5);
+      expect(answers(subject.receive(appendRequest('b', 5, previous, [5])))).toMatchObject([
+        { success: false, ...expected },
+      ]);
+      expect(subject.status.lastIndex).toBe(4);
+    },
+  );
 
   // Figure 7: the leader of term 8 has entries 1 to 10; its followers' logs are as in (a) to (f).
   const LEADER = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
@@ -141,7 +144,7 @@ describe('§5.3 log replication', () => {
     ['(d) two entries of a later term', [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7]],
     ['(e) a term of its own', [1, 1, 1, 4, 4, 4, 4]],
     ['(f) two terms of its own', [1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3]],
-  ])('figure 7: a leader makes the follower with %s equal to itself, within three refusals', (_, followerTerms) => {
+  ])('figure 7: a leader repairs the log of a follower with %s within three rejections', (_, followerTerms) => {
     const lead = new Subject(['a', 'b', 'c'], LEADER, 7);
     const follow = new Subject(['a', 'b', 'c'], followerTerms, 7);
     const toFollower = (message: Message): Message[] =>
@@ -163,14 +166,14 @@ describe('§5.3 log replication', () => {
     expect(refusals).toBeLessThanOrEqual(3);
   });
 
-  test('a follower drops what conflicts and all that follows it (row 17)', () => {
+  test('a follower deletes a conflicting entry and all entries after it (row 17)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 1, 2, 2, 2], 3);
     subject.receive(appendRequest('b', 3, [2, 1], [3], 0, 'n'));
     expect(subject.member.logText()).toBe('1:1 1:2 3:n3');
     expect(subject.member.disk.entries).toHaveLength(3);
   });
 
-  test('an append that ends early truncates nothing: it may be late (row 16)', () => {
+  test('a delayed append that ends before the follower’s last entry truncates nothing (row 16)', () => {
     const subject = new Subject();
     subject.receive(appendRequest('b', 1, [0, 0], [1, 1, 1]));
     const [answer] = answers(subject.receive(appendRequest('b', 1, [0, 0], [1])));
@@ -178,7 +181,7 @@ describe('§5.3 log replication', () => {
     expect(subject.status.lastIndex).toBe(3);
   });
 
-  test('a point below the commit index is shared, also where it is compacted away (row 19)', () => {
+  test('an append that starts below the commit index is accepted, even if that entry is compacted (row 19)', () => {
     const subject = new Subject();
     subject.receive(appendRequest('b', 1, [0, 0], [1, 1, 1, 1], 4));
     subject.member.createSnapshot(subject.nowMs);
@@ -191,7 +194,7 @@ describe('§5.3 log replication', () => {
 
   test('a follower commits no further than what the leader verified (row 18)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 1, 1, 1], 2);
-    // Point 2 is shared; entries 3 and 4 may be another leader's.
+    // The logs match up to index 2. Entries 3 and 4 may be from another leader.
     subject.receive(appendRequest('b', 2, [2, 1], [], 9));
     expect(subject.status.commitIndex).toBe(2);
     subject.receive(appendRequest('b', 2, [2, 1], [2], 9));
@@ -221,7 +224,7 @@ describe('§5.3 log replication', () => {
     expect(subject.status.lastIndex).toBe(1);
   });
 
-  test('so is one in the last of all terms, or whose entries no node could apply', () => {
+  test('an append with the maximum term, or with an undecodable configuration entry, is ignored', () => {
     const subject = new Subject(['a', 'b', 'c'], [2, 2], 3);
     subject.receive(appendRequest('b', 3, [2, 2], [], 2));
     const unreadable = {
@@ -234,7 +237,7 @@ describe('§5.3 log replication', () => {
     expect(subject.receive(appendRequest('b', 3, [2, 2], [3]))).toMatchObject([{ success: true, matchIndex: 3 }]);
   });
 
-  test('an acknowledgement of what was never sent counts for nothing', () => {
+  test('a leader ignores acknowledgements of entries that it never sent, and those from non-members', () => {
     const subject = leader();
     subject.receive(accepted('b', 1, 999));
     subject.receive(accepted('z', 1, 1));
@@ -243,7 +246,7 @@ describe('§5.3 log replication', () => {
 });
 
 describe('progress of a follower', () => {
-  test('at first one append at a time, and the next after an answer or a heartbeat', () => {
+  test('a leader probes a follower with one append at a time, and sends the next after a response', () => {
     const subject = new Subject();
     subject.becomeLeader();
     subject.member.propose(['x'], 0);
@@ -254,7 +257,7 @@ describe('progress of a follower', () => {
     expect(appends(subject.settle(), 'b')).toMatchObject([{ previousIndex: 2 }]);
   });
 
-  test('then ahead of acknowledgements, within the window of messages', () => {
+  test('a leader pipelines appends up to maxInflightMessages', () => {
     const subject = leader(undefined, undefined, undefined, { maxInflightMessages: 3 });
     const sent: Message[] = [];
     for (let count = 0; count < 5; count += 1) {
@@ -262,13 +265,13 @@ describe('progress of a follower', () => {
       sent.push(...appends(subject.settle(), 'b'));
     }
     expect(sent).toMatchObject([{ previousIndex: 1 }, { previousIndex: 2 }, { previousIndex: 3 }]);
-    // Two arrived: the rest goes out in one.
+    // Two appends are acknowledged, so the remaining entries are sent in one message.
     const next = appends(subject.receive(accepted('b', 1, 3)), 'b');
     expect(next).toHaveLength(1);
     expect(next[0]?.runs.map((run) => run.count)).toEqual([1, 1]);
   });
 
-  test('and within the window of bytes, in messages of bounded size', () => {
+  test('a leader pipelines appends up to maxInflightBytes, each of at most maxAppendBytes', () => {
     const subject = leader(undefined, undefined, undefined, { maxInflightBytes: 100, maxAppendBytes: 40 });
     subject.member.propose(
       Array.from({ length: 10 }, () => 'x'.repeat(19)),
@@ -278,31 +281,31 @@ describe('progress of a follower', () => {
     expect(sent.map(({ runs }) => runs.reduce((sum, run) => sum + run.byteLength, 0))).toEqual([40, 40, 20]);
   });
 
-  test('an entry larger than a message travels alone', () => {
+  test('an entry larger than maxAppendBytes is sent in a message of its own', () => {
     const subject = leader(undefined, undefined, undefined, { maxAppendBytes: 10 });
     subject.member.propose(['x'.repeat(50), 'y'], 0);
     expect(appends(subject.settle(), 'b').map(({ runs }) => runs[0]?.count)).toEqual([1, 1]);
   });
 
-  test('a refusal leads to the hinted point, never to the match or below it (row 21)', () => {
+  test('after a rejection, the leader resends from the hinted index, but never below the match index (row 21)', () => {
     const subject = leader(['a', 'b', 'c'], [1, 1, 1, 1], 1);
     subject.member.propose(['x', 'y', 'z'], 0);
     subject.settle();
-    // It lost entries after 6 on their way; 5 is acknowledged.
+    // The entries after 6 were lost in transit. The follower has acknowledged up to 5.
     expect(appends(subject.receive(refused('b', 2, 8, [6, 2])), 'b')).toMatchObject([{ previousIndex: 6 }]);
     expect(appends(subject.receive(refused('b', 2, 6, [0, 0])), 'b')).toMatchObject([{ previousIndex: 5 }]);
     // A late refusal of what has been acknowledged since changes nothing.
     expect(appends(subject.receive(refused('b', 2, 4, [1, 1])), 'b')).toEqual([]);
   });
 
-  test('a refusal with a hint below the match leads to the match (row 21)', () => {
+  test('after a rejection with a hint below the match index, the leader resends from the match index (row 21)', () => {
     const subject = leader(['a', 'b', 'c'], [1, 1, 1, 1], 1);
     subject.member.propose(['x', 'y'], 0);
     subject.settle();
     expect(appends(subject.receive(refused('b', 2, 7, [2, 1])), 'b')).toMatchObject([{ previousIndex: 5 }]);
   });
 
-  test('an unreachable peer is probed from what it has', () => {
+  test('a peer reported as unreachable is probed from its match index', () => {
     const subject = leader();
     subject.member.propose(['x'], 0);
     subject.settle();
@@ -312,7 +315,7 @@ describe('progress of a follower', () => {
     expect(appends(subject.settle(), 'b')).toEqual([]);
   });
 
-  test('what was lost on its way there takes no place in the window any more', () => {
+  test('appends lost on a broken link no longer count toward the in-flight limit', () => {
     const subject = leader(undefined, undefined, undefined, { maxInflightMessages: 2, maxAppendBytes: 1 });
     subject.member.propose(['x', 'y', 'z'], 0);
     expect(appends(subject.settle(), 'b')).toMatchObject([{ previousIndex: 1 }, { previousIndex: 2 }]);
@@ -322,7 +325,7 @@ describe('progress of a follower', () => {
     expect(rest).toMatchObject([{ previousIndex: 2 }, { previousIndex: 3 }]);
   });
 
-  test('an append lost without a trace is found out with a heartbeat', () => {
+  test('a silently lost append is detected after a heartbeat response, and resent', () => {
     const subject = leader();
     subject.member.propose(['x'], 0);
     subject.settle();
@@ -333,7 +336,7 @@ describe('progress of a follower', () => {
     ]);
   });
 
-  test('one that needs a compacted entry gets the snapshot, and continues after it', () => {
+  test('a follower that needs a compacted entry gets the snapshot, and then the entries after it', () => {
     const subject = leader(['a', 'b', 'c', 'd']);
     subject.member.propose(['x', 'y'], 0);
     subject.settle();
@@ -342,13 +345,13 @@ describe('progress of a follower', () => {
     receiveHeartbeatResponse(subject, 'd');
     expect(appends(subject.receive(refused('d', 1, 0, [0, 0])), 'd')).toEqual([]);
     expect(subject.member.snapshotsToSend).toEqual([{ to: 'd', atLeast: 3 }]);
-    // Nothing more until it has arrived.
+    // No append is sent until the snapshot has arrived.
     expect(appends(receiveHeartbeatResponse(subject, 'd'), 'd')).toEqual([]);
     subject.member.step({ type: 'snapshot-sent', peer: nodeId('d'), index: logIndex(3), ok: true }, 0);
     expect(appends(receiveHeartbeatResponse(subject, 'd'), 'd')).toMatchObject([{ previousIndex: 3 }]);
   });
 
-  test('a snapshot that failed is tried again after a sign of life', () => {
+  test('a failed snapshot transfer is retried after the follower’s next heartbeat response', () => {
     const subject = leader(['a', 'b', 'c', 'd']);
     subject.member.createSnapshot(0);
     receiveHeartbeatResponse(subject, 'd');
@@ -393,7 +396,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.status).toMatchObject({ commitIndex: 2, stableIndex: 1 });
   });
 
-  test('one write is out at a time; what comes meanwhile is in the next one', () => {
+  test('only one disk write is in flight, and entries proposed meanwhile go into the next', () => {
     const subject = leader();
     subject.member.propose(['x'], 0);
     subject.takeUnsettled();
@@ -409,7 +412,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.member.write?.runs.map((run) => run.count)).toEqual([1, 1]);
   });
 
-  test('an acknowledgement of another write than the one that is out is ignored', () => {
+  test('a completion for any write other than the one in flight is ignored', () => {
     const subject = leader();
     subject.member.propose(['x'], 0);
     subject.takeUnsettled();
@@ -419,14 +422,15 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.status.stableIndex).toBe(1);
   });
 
-  test('a late acknowledgement of entries that were replaced meanwhile counts for nothing (row 22)', () => {
+  test('a completed write of entries that were replaced meanwhile is not acknowledged (row 22)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 2);
     subject.receive(heartbeat('b', 2));
     subject.member.step({ type: 'receive', message: appendRequest('b', 2, [1, 1], [2, 2], 0, 'old') }, 0);
     subject.takeUnsettled();
     subject.member.step({ type: 'receive', message: appendRequest('b', 2, [3, 2], [2], 0, 'old') }, 0);
     subject.member.step({ type: 'receive', message: appendRequest('c', 3, [1, 1], [3, 3, 3], 0, 'new') }, 0);
-    // The write with the old entries 2 and 3 is durable: the new ones are not, and the old leader hears nothing.
+    // The write of the old entries 2 and 3 completes. The new entries are not durable yet, and the old leader gets no
+    // response.
     subject.member.completeWrite(0);
     expect(answers(subject.takeUnsettled())).toEqual([]);
     expect(subject.status).toMatchObject({ lastIndex: 4, stableIndex: 1 });
@@ -435,7 +439,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.member.logText()).toBe('1:1 3:new2 3:new3 3:new4');
   });
 
-  test('what takes the place of durable entries is not durable for that: a leader would count itself for it', () => {
+  test('entries that overwrite durable entries count as durable only after their own write', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 1, 1], 1);
     subject.member.step({ type: 'receive', message: appendRequest('b', 2, [1, 1], [2, 2]) }, 0);
     subject.takeUnsettled();
@@ -444,11 +448,11 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.status.stableIndex).toBe(3);
   });
 
-  test('an installation and the entries behind it wait for a write each, and are acknowledged one by one', () => {
+  test('a snapshot installation and the entries after it are written and acknowledged in order', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1);
     subject.member.step({ type: 'receive', message: appendRequest('b', 1, [1, 1], [1]) }, 0);
     subject.takeUnsettled();
-    // While that write is out, a snapshot arrives, and what follows it.
+    // While that write is in flight, a snapshot arrives, followed by an entry.
     const { configuration } = subject.status;
     const metadata = { index: logIndex(9), term: term(1), configuration };
     const [from, to] = [nodeId('b'), nodeId('a')];
@@ -472,7 +476,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(answers(subject.takeUnsettled())).toMatchObject([{ matchIndex: 10 }]);
   });
 
-  test('a later snapshot that comes during an installation is left to be sent again', () => {
+  test('a second snapshot that arrives during an installation is ignored', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1);
     const { configuration } = subject.status;
     const [from, to] = [nodeId('b'), nodeId('a')];
@@ -497,7 +501,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.member.write).toMatchObject({ hardState: undefined, lastIndex: 2 });
   });
 
-  test('committed entries are handed out once, in order, also before they are durable here', () => {
+  test('committed entries are passed on for applying once and in order, even before they are durable locally', () => {
     const subject = new Subject();
     subject.member.step({ type: 'receive', message: appendRequest('b', 1, [0, 0], [1, 1], 1) }, 0);
     subject.takeUnsettled();
@@ -510,7 +514,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     ]);
   });
 
-  test('a node that lacks what it acknowledged reports that and stops sending (row 24)', () => {
+  test('a node that has lost acknowledged entries reports the loss and stops sending (row 24)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1);
     expect(subject.receive(heartbeat('b', 1, 5))).toEqual([]);
     expect(subject.member.forgotten).toEqual({ leader: 'b', acknowledgedIndex: 5, lastIndex: 1 });
@@ -519,10 +523,10 @@ describe('§5 persistence, thesis §10.2.1', () => {
   });
 
   test.each([
-    ['the point before the entries', [2, 2], []],
-    ['the first of the entries', [1, 1], [2, 2]],
-    ['the last of them that is committed here', [1, 1], [1, 2]],
-  ])('falls silent where the leader has another term at %s', (_where, previous, terms) => {
+    ['the previous index of an append', [2, 2], []],
+    ['the first entry of an append', [1, 1], [2, 2]],
+    ['the follower’s commit index', [1, 1], [1, 2]],
+  ])('a follower stops responding if the leader contradicts a committed entry at %s', (_where, previous, terms) => {
     const subject = new Subject(['a', 'b', 'c'], [1, 1, 1], 3);
     subject.receive(heartbeat('b', 3, 0));
     subject.receive(appendRequest('b', 3, [3, 1], [], 3));
@@ -532,7 +536,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.timeOut()).toEqual([]);
   });
 
-  test('nor does it send what it had promised, and was still writing', () => {
+  test('a node that detects lost entries also drops the responses that were waiting for a write', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1);
     subject.member.step({ type: 'receive', message: appendRequest('b', 1, [1, 1], [1]) }, 0);
     subject.takeUnsettled();
@@ -543,7 +547,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
 });
 
 describe('proposals', () => {
-  test('are refused by who does not lead, with the leader it knows', () => {
+  test('a follower refuses proposals and reads, and names its leader', () => {
     const subject = new Subject();
     subject.receive(heartbeat('b', 1));
     const refusal = { type: 'refused', reason: 'not-leader', leader: 'b' };
@@ -552,7 +556,7 @@ describe('proposals', () => {
     expect(subject.member.node.proposeConfiguration([], 0)).toEqual(refusal);
   });
 
-  test('are refused beyond the bound of uncommitted bytes, until some are committed', () => {
+  test('proposals beyond maxUncommittedBytes are refused until entries commit', () => {
     const subject = leader(undefined, undefined, undefined, { maxUncommittedBytes: 20 });
     expect(subject.member.propose(['x'.repeat(14)], 0).type).toBe('accepted');
     expect(subject.member.propose(['x'.repeat(9)], 0)).toMatchObject({ reason: 'overloaded' });
@@ -562,7 +566,7 @@ describe('proposals', () => {
     expect(subject.member.propose(['x'.repeat(9)], 0).type).toBe('accepted');
   });
 
-  test('are refused where they are not commands', () => {
+  test('proposals that are empty or are not commands are refused', () => {
     const subject = leader();
     for (const kind of [ENTRY_KIND.termStart, ENTRY_KIND.configuration, 9]) {
       expect(subject.member.node.propose(Uint8Array.of(kind, 1), 0, Uint32Array.of(2), 0)).toMatchObject({
@@ -577,7 +581,7 @@ describe('proposals', () => {
 });
 
 describe('thesis §6.4 ReadIndex', () => {
-  test('a round confirms all who asked before it started; who asks later waits for the next', () => {
+  test('a heartbeat round confirms the reads requested before it, and later reads wait for the next round', () => {
     const subject = leader();
     const { node, reads } = subject.member;
     expect([node.requestRead(0), node.requestRead(0)]).toMatchObject([{ round: 1 }, { round: 1 }]);
@@ -595,7 +599,7 @@ describe('thesis §6.4 ReadIndex', () => {
     ]);
   });
 
-  test('an answer to an earlier round confirms nothing (row 32)', () => {
+  test('a response to another round, or from a non-member, confirms no read (row 32)', () => {
     const subject = leader();
     subject.member.node.requestRead(0);
     subject.settle();
@@ -605,7 +609,7 @@ describe('thesis §6.4 ReadIndex', () => {
     expect(subject.member.reads).toEqual([]);
   });
 
-  test('numbers are never reused, in a later term neither', () => {
+  test('read round numbers are not reused in a later term', () => {
     const subject = leader();
     subject.member.node.requestRead(0);
     subject.settle();
@@ -619,7 +623,7 @@ describe('thesis §6.4 ReadIndex', () => {
     expect(subject.member.reads).toMatchObject([{ round: 3 }]);
   });
 
-  test('nothing is confirmed before the first entry of the term is committed (§8, row 31)', () => {
+  test('no read is confirmed before the first entry of the term is committed (§8, row 31)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1);
     subject.becomeLeader();
     subject.member.node.requestRead(0);
@@ -630,7 +634,7 @@ describe('thesis §6.4 ReadIndex', () => {
     expect(subject.member.reads).toEqual([{ round: 1, index: 2 }]);
   });
 
-  test('a read sees what was committed when its round started', () => {
+  test('the read index is the commit index at the start of the read’s round', () => {
     const subject = leader();
     subject.member.propose(['x'], 0);
     subject.member.node.requestRead(0);

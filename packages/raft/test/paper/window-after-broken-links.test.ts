@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { accepted, nodeId, Subject } from './helpers.ts';
 
-test('a follower whose link breaks again and again while entries are on their way still gets entries', () => {
+test('a follower keeps receiving entries although its link repeatedly breaks with appends in flight', () => {
   const subject = new Subject(undefined, undefined, undefined, { maxInflightBytes: 100 });
   subject.becomeLeader();
   for (const peer of ['b', 'c']) subject.receive(accepted(peer, 1, 1));

@@ -6,7 +6,7 @@ import { RaftLog } from '../../src/core/log.ts';
 import { runsOf, type StoredEntry } from '../../src/testing/core-member.ts';
 import { seededRandom } from '../../src/testing/seeded-random.ts';
 
-/** The obvious implementation: one array from the base on. */
+/** The reference model: one array of all entries after the base index. */
 class NaiveLog {
   baseIndex = 0;
   baseTerm = 0;
@@ -60,7 +60,7 @@ type Step =
   | { readonly type: 'truncate'; readonly back: number }
   | { readonly type: 'compact' | 'reset'; readonly ahead: number };
 
-/** The same to both. */
+/** Applies the same step to the log and to the model. */
 function change(log: RaftLog, naive: NaiveLog, wanted: Step): void {
   if (wanted.type === 'append') {
     naive.newestTerm += wanted.newTerms;
@@ -88,8 +88,8 @@ function change(log: RaftLog, naive: NaiveLog, wanted: Step): void {
   }
 }
 
-describe('the log of runs', () => {
-  test('equals an array of entries, whatever is appended, truncated, compacted and replaced', () => {
+describe('the in-memory log', () => {
+  test('the log matches an array model under any sequence of appends, truncations, compactions and resets', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), fc.nat(40), (steps, maxBytes) => {
         const log = new RaftLog({ index: logIndex(0), term: term(0) }, []);
@@ -102,7 +102,7 @@ describe('the log of runs', () => {
     );
   });
 
-  test('stays the same while what came entry by entry is joined', () => {
+  test('the log matches an array model while it merges single entries into larger runs', () => {
     const random = seededRandom(3);
     const log = new RaftLog({ index: logIndex(0), term: term(0) }, []);
     const naive = new NaiveLog();
@@ -117,14 +117,14 @@ describe('the log of runs', () => {
     compare(log, naive, 1000);
   });
 
-  test('does not keep objects of its own for each of very many small entries', () => {
+  test('the log stores 10,000 small entries in fewer than 300 objects', () => {
     const log = new RaftLog({ index: logIndex(0), term: term(0) }, []);
     for (let index = 1; index <= 10_000; index += 1)
       log.append(runOf(index, term(1), [Uint8Array.of(ENTRY_KIND.command)]));
     expect(log.runsBetween(logIndex(1), log.lastIndex).length).toBeLessThan(300);
   });
 
-  test('finds the first conflict where a comparison entry by entry finds it', () => {
+  test('findConflict returns the same index as an entry-by-entry comparison', () => {
     const terms = fc
       .array(fc.integer({ min: 1, max: 4 }), { maxLength: 12 })
       .map((list) => list.toSorted((left, right) => left - right));

@@ -49,7 +49,7 @@ function doQuorumsMeet(left: Configuration, right: Configuration): boolean {
   const nodes = [...new Set([...votersOf(left), ...votersOf(right)])];
   for (let mask = 0; mask < 1 << nodes.length; mask += 1) {
     const isIn = (node: NodeId): boolean => ((mask >> nodes.indexOf(node)) & 1) === 1;
-    // A quorum of one and, in what is left, a quorum of the other: two decisions that know nothing of each other.
+    // Two disjoint quorums, one of each configuration, could decide independently.
     if (quorumVote(left, isIn) === 'won' && quorumVote(right, (node) => !isIn(node)) === 'won') return false;
   }
   return true;
@@ -67,18 +67,18 @@ function check(configuration: Configuration): void {
 }
 
 describe('a change of configuration', () => {
-  test('leads to the same place through a joint configuration and one by one', () => {
+  test('a joint change and the same changes made one by one give the same configuration', () => {
     fc.assert(
       fc.property(start, changes, (from, list) => {
         const joint = throughJoint(from, list);
         const simple = oneByOne(from, list);
-        // One by one may pass through no voters at all, where the joint way does not.
+        // Single changes can fail on an intermediate state without voters, which a joint change avoids.
         if (joint !== undefined && simple !== undefined) expect(joint).toEqual(simple);
       }),
     );
   });
 
-  test('goes in steps whose quorums always meet', () => {
+  test('the quorums of consecutive configurations always intersect', () => {
     fc.assert(
       fc.property(start, changes, (from, list) => {
         const next = resultOf(changeConfiguration(from, list));
@@ -93,7 +93,7 @@ describe('a change of configuration', () => {
     );
   });
 
-  test('is encoded and decoded without loss, and nothing else is decoded', () => {
+  test('a configuration survives encoding and decoding, and malformed bytes are rejected', () => {
     const ids = fc
       .uniqueArray(
         fc.string({ minLength: 1, maxLength: 255, unit: 'binary' }).filter((id) => id.length <= 255),
@@ -138,7 +138,7 @@ describe('a change of configuration', () => {
       { voters: ['a', 'b'].map(nodeId), learners: [nodeId('c')] },
     ],
     [
-      'replaces a voter through a joint configuration, and keeps the demoted one a voter until it is left',
+      'replaces a voter through a joint configuration, and demotes the old voter only on leaving it',
       [
         { type: 'add-voter', node: nodeId('d') },
         { type: 'add-learner', node: nodeId('c') },
@@ -151,11 +151,11 @@ describe('a change of configuration', () => {
         autoLeave: true,
       },
     ],
-  ])('%s', (_, list, expected) => {
+  ])('a configuration change %s', (_, list, expected) => {
     expect(resultOf(changeConfiguration(configurationOf(['a', 'b', 'c'].map(nodeId)), list))).toMatchObject(expected);
   });
 
-  test('is refused where no voter would remain, or while the configuration is joint', () => {
+  test('a configuration change is refused if no voter would remain, or while the configuration is joint', () => {
     const single = configurationOf([nodeId('a')]);
     expect(changeConfiguration(single, [{ type: 'remove', node: nodeId('a') }]).type).toBe('invalid');
     expect(changeConfiguration(single, []).type).toBe('invalid');

@@ -1,4 +1,6 @@
-/** A peer may be of another version, or damaged: whatever it says, the node goes on. `FC_RUNS` sets the number of runs. */
+/**
+ * A peer may run another version or be corrupt, so no message may crash the node. `FC_RUNS` sets the number of runs.
+ */
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import type { Configuration } from '../../src/core/configuration.ts';
@@ -13,7 +15,7 @@ vi.setConfig({ testTimeout: 0 });
 
 const NAMES = ['a', 'b', 'c'] as NodeId[];
 const id = fc.constantFrom(...NAMES, 'z', '__proto__') as fc.Arbitrary<NodeId>;
-/** Mostly near what the node has: there the cases are. */
+/** Mostly small values near the node's own terms and indexes, which reach the most branches. */
 const counter = fc.oneof(
   { weight: 12, arbitrary: fc.nat(8) },
   fc.constantFrom(COUNTER_MAX, COUNTER_MAX + 1, Number.MAX_SAFE_INTEGER),
@@ -31,7 +33,7 @@ const entry = fc.oneof(
     .map(([kind, body]) => Uint8Array.from([kind, ...body])),
   configuration.map(configurationEntry),
 );
-/** As the codec of the links gives them: without a gap. Terms are the sender's word. */
+/** Runs have consecutive indexes, as the peer codec guarantees. Their terms are arbitrary. */
 const runs = fc.array(fc.tuple(counter, fc.array(entry, { minLength: 1, maxLength: 3 })), { maxLength: 3 });
 
 const envelope = { from: id, to: fc.constant('a'), term: counter };
@@ -72,7 +74,7 @@ const message = fc.oneof(
 ) as unknown as fc.Arbitrary<Message>;
 
 describe('odd input', () => {
-  test('no message of a peer ends the core, in whatever role it is', () => {
+  test('no peer message makes the Raft core throw, in any role', () => {
     const role = fc.constantFrom('follower', 'candidate', 'leader');
     const logTerms = fc.constantFrom([], [1], [1, 1, 2], [2, 2, 3, 3]);
     const step = fc.oneof({ weight: 8, arbitrary: message }, fc.constant('time' as const));
@@ -91,7 +93,7 @@ describe('odd input', () => {
     );
   });
 
-  test('configurations are read or refused', () => {
+  test('a corrupted configuration is rejected, or decodes to a value that encodes to the same bytes', () => {
     fc.assert(
       fc.property(configuration, fc.nat(), fc.nat(255), (given, place, byte) => {
         const bytes = encodeConfiguration(given);

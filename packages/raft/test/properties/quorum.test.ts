@@ -24,7 +24,7 @@ function quorumsOf({ voters: incoming, outgoing }: Configuration): NodeId[][] {
 }
 
 describe('quorum arithmetic', () => {
-  test('finds the largest index that some quorum has reached', () => {
+  test('quorumIndex returns the largest index that some quorum has reached', () => {
     const indexes = fc.array(fc.nat(20), { minLength: 7, maxLength: 7 });
     fc.assert(
       fc.property(configurations, indexes, (configuration, reached) => {
@@ -35,7 +35,7 @@ describe('quorum arithmetic', () => {
     );
   });
 
-  test('calls a vote won when some quorum granted it, and lost when none can any more', () => {
+  test('a vote is won once a quorum has granted it, and lost once no quorum is possible', () => {
     const votes = fc.array(fc.constantFrom(true, false, undefined), { minLength: 7, maxLength: 7 });
     fc.assert(
       fc.property(configurations, votes, (configuration, cast) => {
@@ -48,13 +48,13 @@ describe('quorum arithmetic', () => {
     );
   });
 
-  test('never counts a learner', () => {
+  test('learners never count toward a quorum', () => {
     const configuration = configurationOf([nodeId('a')], [nodeId('b'), nodeId('c')]);
     expect(quorumIndex(configuration, (node) => (node === 'a' ? 1 : 9))).toBe(1);
     expect(quorumVote(configuration, (node) => (node === 'a' ? undefined : true))).toBe('pending');
   });
 
-  test('takes a node that nothing is known of for one that has reached nothing', () => {
+  test('a node with unknown progress counts as being at index 0', () => {
     const acknowledged = new Map([['a', 5]]);
     const reached = (node: NodeId): number | undefined => acknowledged.get(node);
     expect(quorumIndex(configurationOf(['a', 'b', 'c'].map(nodeId)), reached)).toBe(0);
@@ -62,7 +62,7 @@ describe('quorum arithmetic', () => {
     expect(quorumIndex(configurationOf(['a', 'b', 'c'].map(nodeId)), reached)).toBe(3);
   });
 
-  test('lets nobody decide where there are no voters', () => {
+  test('a configuration without voters commits nothing and wins no vote', () => {
     expect(quorumIndex(NO_MEMBERS, () => 9)).toBe(0);
     expect(quorumVote(NO_MEMBERS, () => true)).toBe('lost');
     expect(majorityIndex([], () => 9)).toBe(Infinity);

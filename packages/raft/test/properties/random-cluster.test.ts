@@ -4,7 +4,7 @@ import { RandomCluster, type RandomClusterOptions } from './random-cluster.ts';
 /** The first seed follows the run's seed; a failure names the one to replay. */
 const FIRST_SEED = Math.abs(Number(process.env['FC_SEED'] ?? 1)) % 1_000_000_000;
 
-/** Clusters of each kind; raise it to search. */
+/** The number of clusters per test. Set `RAFT_SEEDS` for a longer search. */
 const SEEDS = Number(process.env['RAFT_SEEDS'] ?? 15);
 
 function runSeeds(
@@ -28,13 +28,17 @@ function runSeeds(
 }
 
 describe('a cluster under random faults', () => {
-  test('keeps every promise of figure 3, and recovers once it is healed', { timeout: 60_000 + SEEDS * 2_000 }, () => {
+  test('a cluster under random faults keeps the safety properties of figure 3, and recovers when the faults end', {
+    timeout: 60_000 + SEEDS * 2_000,
+  }, () => {
     const total = runSeeds(SEEDS, {}, 8_000);
     expect(total.committed).toBeGreaterThan(SEEDS * 20);
     expect(total.reads).toBeGreaterThan(SEEDS * 10);
   });
 
-  test('keeps them while its members change', { timeout: 60_000 + SEEDS * 2_000 }, () => {
+  test('a cluster under random faults keeps the safety properties during membership changes', {
+    timeout: 60_000 + SEEDS * 2_000,
+  }, () => {
     const total = runSeeds(SEEDS, { changesMembers: true }, 8_000);
     expect(total.committed).toBeGreaterThan(SEEDS * 20);
   });

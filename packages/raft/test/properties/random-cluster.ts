@@ -15,7 +15,7 @@ export interface RandomClusterOptions {
   readonly changesMembers?: boolean;
 }
 
-/** A run has some 10,000. Far more means that something answers itself for ever. */
+/** A normal run has about 10,000 steps. Far more indicates an endless message loop. */
 const MAX_STEPS = 300_000;
 
 interface Event {
@@ -93,7 +93,7 @@ export class RandomCluster {
     return member;
   }
 
-  /** A faulty phase, then a healed one in which everything must come right. */
+  /** Injects faults for `faultyMs`, then heals the cluster and checks that it recovers. */
   run(faultyMs: number): void {
     this.#after(this.#random(100), () => this.#fault());
     this.#after(this.#random(50), () => this.#work());
@@ -141,7 +141,7 @@ export class RandomCluster {
     this.nowMs = untilMs;
   }
 
-  /** Turns what a member owes into events. */
+  /** Schedules a member's pending writes, applies, messages and reads as events. */
   #collect(member: CoreMember): void {
     if (!member.isUp) return;
     member.pull();
@@ -175,7 +175,7 @@ export class RandomCluster {
     member.completeApply(this.nowMs);
   }
 
-  /** The event is lost with the process. */
+  /** Schedules an event that is dropped if the member crashes first. */
   #whileUp(member: CoreMember, delayMs: number, run: () => void): void {
     const node = member.node;
     this.#after(delayMs, () => {

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { logIndex, type ReadRound } from '../../src/core/ids.ts';
 import { CoreCluster } from '../../src/testing/core-cluster.ts';
 
-// Found by the simulator: the requests were held for the write and sent after it, whatever had happened meanwhile.
-test('a candidate that follows another leader before its own vote is durable asks nobody for votes', () => {
+// The vote requests wait for the write. They must be dropped if the campaign ends meanwhile.
+test('a candidate that becomes follower before its own vote is durable sends no vote requests', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.run();
   cluster.slowDisks.add('b');

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { CoreCluster } from '../../src/testing/core-cluster.ts';
 
 describe('a cluster of three', () => {
-  test('elects a leader by itself and replicates', () => {
+  test('three nodes elect a leader and replicate its entries', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.advance(1_100);
     const leader = cluster.leader;
@@ -15,7 +15,7 @@ describe('a cluster of three', () => {
     }
   });
 
-  test('confirms a read with one round', () => {
+  test('the leader confirms a read with one heartbeat round', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     const { node, reads } = cluster.member('a');
@@ -24,7 +24,7 @@ describe('a cluster of three', () => {
     expect(reads).toEqual([{ round: 1, index: 2 }]);
   });
 
-  test('survives the crash of its leader', () => {
+  test('after the leader crashes, another node is elected and no entry is lost', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.propose('a', 'x');

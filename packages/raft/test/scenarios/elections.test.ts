@@ -1,4 +1,7 @@
-/** Elections among several nodes: what partitions, slow disks and closed links do to them. Row numbers: test/faults.test.ts of the repository. */
+/**
+ * Elections among several nodes under partitions, slow disks and closed links. Known faults are listed in
+ * test/faults.test.ts of the repository.
+ */
 import { describe, expect, test } from 'vitest';
 import { logIndex, nodeId, term } from '../../src/core/ids.ts';
 import { configurationOf } from '../../src/core/membership.ts';
@@ -18,7 +21,7 @@ function diskOf(names: readonly string[], terms: readonly number[], inTerm: numb
 
 const termsOf = (cluster: CoreCluster): number[] => cluster.members.map(({ node }) => node.status().term);
 
-test('an election, message by message', () => {
+test('an election sends pre-votes, votes and the first append in that order', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.run();
   cluster.member('a').step({ type: 'campaign' }, 0);
@@ -69,7 +72,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     expect(cluster.member('c').appliedCommands()).toEqual(['x']);
   });
 
-  test('a long log in a low term and a short one in a high term elect a leader (row 8)', () => {
+  test('a long log in a low term and a short log in a high term do not deadlock the election (row 8)', () => {
     const names = ['a', 'b', 'c'];
     const disks = { a: diskOf(names, [2, 2, 2], 2), b: diskOf(names, [2], 8) };
     const cluster = new CoreCluster(names, { disks });
@@ -79,10 +82,10 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     expect(cluster.leader?.node.status().term).toBeGreaterThan(8);
   });
 
-  test("an old leader's heartbeats do not keep a connected quorum from electing (row 9)", () => {
+  test('an old leader’s heartbeats do not keep a connected quorum from electing a new leader (row 9)', () => {
     const cluster = new CoreCluster(['a', 'b', 'bridge', 'old', 'off']);
     cluster.elect('old');
-    // a, b and bridge hear each other; the old leader is left with the bridge, and one is alone.
+    // a, b and bridge are connected. The old leader reaches only bridge, and off is isolated.
     cluster.isolate('off');
     for (const name of ['a', 'b']) {
       cluster.cut(name, 'old');
@@ -101,23 +104,28 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     ['b', 'c'],
     ['a', 'c'],
   ] as const;
-  test.each([1, 2, 3, 4, 5, 6, 7])('a connected majority has one steady leader, with links %i up (row 10)', (mask) => {
-    const cluster = new CoreCluster(['a', 'b', 'c'], { seed: mask });
-    LINKS.forEach(([from, to], position) => {
-      if (((mask >> position) & 1) === 1) return;
-      cluster.cut(from, to);
-      cluster.cut(to, from);
-    });
-    cluster.advance(5_000);
-    const { leader } = cluster;
-    const inTerm = leader?.node.status().term;
-    cluster.propose(leader!.id, 'x');
-    cluster.advance(10_000);
-    expect([cluster.leader?.id, cluster.leader?.node.status().term]).toEqual([leader!.id, inTerm]);
-    expect(cluster.members.filter((member) => member.appliedCommands().includes('x')).length).toBeGreaterThanOrEqual(2);
-  });
+  test.each([1, 2, 3, 4, 5, 6, 7])(
+    'a connected majority keeps a stable leader when only the links in bit mask %i are up (row 10)',
+    (mask) => {
+      const cluster = new CoreCluster(['a', 'b', 'c'], { seed: mask });
+      LINKS.forEach(([from, to], position) => {
+        if (((mask >> position) & 1) === 1) return;
+        cluster.cut(from, to);
+        cluster.cut(to, from);
+      });
+      cluster.advance(5_000);
+      const { leader } = cluster;
+      const inTerm = leader?.node.status().term;
+      cluster.propose(leader!.id, 'x');
+      cluster.advance(10_000);
+      expect([cluster.leader?.id, cluster.leader?.node.status().term]).toEqual([leader!.id, inTerm]);
+      expect(cluster.members.filter((member) => member.appliedCommands().includes('x')).length).toBeGreaterThanOrEqual(
+        2,
+      );
+    },
+  );
 
-  test('a leader that sends but hears nobody makes way (row 11)', () => {
+  test('a leader that can send but not receive is replaced (row 11)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.cut('b', 'a');
@@ -126,7 +134,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     expect(['b', 'c']).toContain(cluster.leader?.id);
   });
 
-  test('a follower that hears but cannot be heard leaves the leader alone (row 11)', () => {
+  test('a follower that can send to the leader but not receive from it causes no election (row 11)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.cut('a', 'c');
@@ -135,10 +143,10 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     expect(termsOf(cluster)).toEqual([2, 2, 2]);
   });
 
-  test('a follower that only refuses appends still hears its leader (row 12)', () => {
+  test('a follower does not campaign while it receives appends, even if it rejects them all (row 12)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
-    // Whatever would bring it up to date is lost; what arrives is refused.
+    // Drop all regular messages of c. It receives only appends that it must reject.
     cluster.lose = ({ from, to }) => from === 'c' || to === 'c';
     const [append] = cluster.delivered
       .filter((message) => message.type === 'append-request' && message.to === 'c')
@@ -155,7 +163,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     ).toEqual([]);
   });
 
-  test('a vote that takes longer than the election time-out is waited for (row 13)', () => {
+  test('a candidate’s election timeout starts only once its vote is durable (row 13)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.run();
     cluster.slowDisks.add('a');
@@ -163,7 +171,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     cluster.member('a').node.setElectionTimeout(5_000);
     cluster.advance(400);
     expect(cluster.member('a').node.status().role).toBe('candidate');
-    // Its disk answers at last: only now are the others asked, and its time starts.
+    // The write completes. Only now are the vote requests sent, and the timeout starts.
     cluster.member('a').completeWrite(cluster.nowMs);
     expect(cluster.member('a').node.nextDeadlineMs()).toBeGreaterThanOrEqual(cluster.nowMs + 500);
     cluster.run();
@@ -171,8 +179,8 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
   });
 });
 
-describe('a closed link is evidence', () => {
-  test('survivors elect within 200 ms when the link to their leader closes', () => {
+describe('fast failover when the link to the leader closes', () => {
+  test('the followers elect a leader within 200 ms after their links to a crashed leader close', () => {
     for (let seed = 1; seed <= 50; seed += 1) {
       const cluster = new CoreCluster(['a', 'b', 'c'], { seed });
       cluster.elect('a');
@@ -185,22 +193,25 @@ describe('a closed link is evidence', () => {
     }
   });
 
-  test.each([10, 80, 400])('survivors with a round trip of %i ms need one vote, as those nearby do', (roundTripMs) => {
-    for (let seed = 1; seed <= 30; seed += 1) {
-      const cluster = new CoreCluster(['a', 'b', 'c', 'd', 'e'], { seed });
-      cluster.elect('a');
-      cluster.crash('a');
-      for (const name of ['b', 'c', 'd', 'e'])
-        cluster.member(name).step({ type: 'link-closed', peer: nodeId('a') }, cluster.nowMs);
-      const begunMs = cluster.nowMs;
-      passApart(cluster, roundTripMs / 2, () => cluster.leader !== undefined);
-      expect(cluster.leader?.node.status().term).toBe(3);
-      // The first survivor does not wait. There are a pre-vote and a vote.
-      expect(cluster.nowMs - begunMs).toBeLessThanOrEqual(1 + 2 * roundTripMs);
-    }
-  });
+  test.each([10, 80, 400])(
+    'with a round trip of %i ms, the followers elect a new leader in one term and two round trips',
+    (roundTripMs) => {
+      for (let seed = 1; seed <= 30; seed += 1) {
+        const cluster = new CoreCluster(['a', 'b', 'c', 'd', 'e'], { seed });
+        cluster.elect('a');
+        cluster.crash('a');
+        for (const name of ['b', 'c', 'd', 'e'])
+          cluster.member(name).step({ type: 'link-closed', peer: nodeId('a') }, cluster.nowMs);
+        const begunMs = cluster.nowMs;
+        passApart(cluster, roundTripMs / 2, () => cluster.leader !== undefined);
+        expect(cluster.leader?.node.status().term).toBe(3);
+        // The first survivor does not wait. There are a pre-vote and a vote.
+        expect(cluster.nowMs - begunMs).toBeLessThanOrEqual(1 + 2 * roundTripMs);
+      }
+    },
+  );
 
-  test('who notices it first need not ask again: the others answer once they have noticed it too', () => {
+  test('a pre-vote request that arrives before the receiver’s own link to the leader closes is granted when it closes', () => {
     for (const laterMs of [1, 5, 60]) {
       const cluster = new CoreCluster(['a', 'b', 'c']);
       cluster.elect('a');
@@ -215,7 +226,7 @@ describe('a closed link is evidence', () => {
     }
   });
 
-  test('a pre-vote of long ago is not answered any more', () => {
+  test('an old pre-vote request is not granted when the receiver’s link to the leader closes later', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.member('b').step({ type: 'link-closed', peer: nodeId('a') }, cluster.nowMs);
@@ -227,7 +238,7 @@ describe('a closed link is evidence', () => {
     expect(cluster.transcript()).toEqual([]);
   });
 
-  test('the pre-vote comes at once, and one that splits is tried again three times at most, after 10 to 80 ms', () => {
+  test('after a closed link, a pre-vote starts at once and is retried up to three times, 10 to 80 ms apart', () => {
     for (let seed = 1; seed <= 20; seed += 1) {
       const cluster = new CoreCluster(['a', 'b', 'c'], { seed });
       cluster.elect('a');
@@ -246,7 +257,7 @@ describe('a closed link is evidence', () => {
     }
   });
 
-  test('survivors do not begin at the same time, and split: they campaign in the order of their names', () => {
+  test('after a closed link, followers campaign staggered by name, to avoid a split vote', () => {
     for (let seed = 1; seed <= 50; seed += 1) {
       const names = ['a', 'b', 'c', 'd', 'e'];
       const cluster = new CoreCluster(names, { seed });
@@ -263,7 +274,7 @@ describe('a closed link is evidence', () => {
     }
   });
 
-  test('a survivor that is still applying its log lets the others be first', () => {
+  test('a follower with many unapplied entries campaigns later than the others', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('c');
     cluster.slowApplies.add('a');
@@ -279,7 +290,7 @@ describe('a closed link is evidence', () => {
     expect(ready).toBeLessThanOrEqual(80);
   });
 
-  test('it is harmless where the others still hear the leader', () => {
+  test('one follower’s closed link causes no election while the others still reach the leader', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.member('b').step({ type: 'link-closed', peer: nodeId('a') }, cluster.nowMs);
@@ -290,7 +301,7 @@ describe('a closed link is evidence', () => {
     expect(cluster.member('b').node.status().leader).toBe('a');
   });
 
-  test('a closed link to another node implies nothing about the leader', () => {
+  test('a follower keeps its leader when its link to another follower closes', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.member('b').step({ type: 'link-closed', peer: nodeId('c') }, cluster.nowMs);
@@ -298,8 +309,8 @@ describe('a closed link is evidence', () => {
   });
 });
 
-describe('handing over', () => {
-  test('a transfer takes one round trip and a vote, without waiting (thesis §3.10)', () => {
+describe('leadership transfer and stepping down', () => {
+  test('a leadership transfer completes with timeout-now and one vote, without any timeout (thesis §3.10)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.transcript();
@@ -321,7 +332,7 @@ describe('handing over', () => {
     `);
   });
 
-  test('the target catches up first, with what was proposed before', () => {
+  test('a leadership transfer first brings its target up to date, and refuses new proposals', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.isolate('b');
@@ -336,7 +347,7 @@ describe('handing over', () => {
     expect(cluster.member('b').appliedCommands()).toEqual(['x', 'y']);
   });
 
-  test('what was proposed in the same turn goes with it', () => {
+  test('an entry proposed in the same turn as a leadership transfer is committed by the new leader', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.member('a').propose(['x'], cluster.nowMs);
@@ -346,7 +357,7 @@ describe('handing over', () => {
     expect(cluster.member('b').appliedCommands()).toEqual(['x']);
   });
 
-  test('without a target it goes to the voter that has most', () => {
+  test('a leadership transfer without a target picks the most up-to-date voter', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.isolate('b');
@@ -356,7 +367,7 @@ describe('handing over', () => {
     expect(cluster.leader?.id).toBe('c');
   });
 
-  test('and not to one that is silent, however much it has', () => {
+  test('a leadership transfer without a target skips an unresponsive voter, even if its log is the longest', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.lose = ({ to, type }) => to === 'c' && type === 'append-request';
@@ -367,8 +378,8 @@ describe('handing over', () => {
     expect(cluster.member('a').node.status().transferringTo).toBe('c');
   });
 
-  test.each(['lost', 'closed'] as const)(
-    'a transfer whose timeout-now is %s is given up, and proposals go on (row 38)',
+  test.each(['timeout-now is lost', 'the link to the target closes'] as const)(
+    'a leadership transfer is aborted, and proposals resume, if %s (row 38)',
     (how) => {
       const cluster = new CoreCluster(['a', 'b', 'c']);
       cluster.elect('a');
@@ -376,7 +387,8 @@ describe('handing over', () => {
       cluster.member('a').step({ type: 'transfer-leadership', to: nodeId('b') }, cluster.nowMs);
       cluster.advance(499);
       expect(cluster.member('a').propose(['x'], cluster.nowMs)).toMatchObject({ reason: 'transferring' });
-      if (how === 'closed') cluster.member('a').step({ type: 'link-closed', peer: nodeId('b') }, cluster.nowMs);
+      if (how === 'the link to the target closes')
+        cluster.member('a').step({ type: 'link-closed', peer: nodeId('b') }, cluster.nowMs);
       else cluster.advance(1);
       expect(cluster.member('a').node.status().transferringTo).toBeUndefined();
       cluster.propose('a', 'x');
@@ -384,7 +396,7 @@ describe('handing over', () => {
     },
   );
 
-  test('a leader that is deposed in the middle of a transfer forgets it (row 38)', () => {
+  test('a leader that steps down during a transfer accepts proposals when it is elected again (row 38)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.lose = (message) => message.type === 'timeout-now';
@@ -398,7 +410,7 @@ describe('handing over', () => {
     expect(cluster.member('a').appliedCommands()).toEqual(['x']);
   });
 
-  test('a timeout-now that comes too late deposes nobody (row 33)', () => {
+  test('a timeout-now from an earlier term does not depose the current leader (row 33)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.hold = (message) => message.type === 'timeout-now';
@@ -410,7 +422,7 @@ describe('handing over', () => {
     expect(cluster.leader?.id).toBe('c');
   });
 
-  test('a leader that abdicates sends no more heartbeats, and another one is elected (row 43)', () => {
+  test('a leader that steps down sends no more heartbeats, and another node is elected (row 43)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.slowDisks.add('a');
@@ -421,10 +433,10 @@ describe('handing over', () => {
     expect(cluster.transcript().filter((line) => line.startsWith('a>') && line.includes('heartbeat'))).toEqual([]);
   });
 
-  test('a leader that is heard only by members that take no entries makes room for one that can commit (row 43)', () => {
+  test('a leader whose quorum answers heartbeats but persists no entries is replaced by one that can commit (row 43)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c', 'd', 'e']);
     cluster.elect('a');
-    // b is well; the disk of c is stuck, and it answers heartbeats; d and e are cut off from a, and hear b.
+    // b is healthy. c answers heartbeats, but its disk is stuck. d and e are cut off from a, but reach b.
     cluster.slowDisks.add('c');
     for (const other of ['d', 'e']) {
       cluster.cut('a', other);
@@ -440,14 +452,14 @@ describe('handing over', () => {
     expect(cluster.leader!.appliedCommands()).toContain('y');
   });
 
-  test('a leader stays while a follower that it needs catches up, however long that takes', () => {
+  test('a leader does not step down while a follower that its quorum needs is slowly catching up', () => {
     const cluster = new CoreCluster(['a', 'b', 'c'], { raft: { maxAppendBytes: 1, maxInflightMessages: 1 } });
     cluster.elect('a');
     cluster.isolate('b');
     for (let count = 0; count < 40; count += 1) cluster.propose('a', 'x');
     cluster.crash('c');
     cluster.heal();
-    // One entry in 400 ms: each alone is far from a stall, all together take many times as long.
+    // One entry per 400 ms: each step is far below the stall timeout, but the total is well above it.
     cluster.hold = ({ from, type }) => from === 'b' && type === 'append-response';
     for (let count = 0; count < 60; count += 1) {
       cluster.advance(400);

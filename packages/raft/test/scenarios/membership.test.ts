@@ -17,8 +17,8 @@ function change(cluster: CoreCluster, ...changes: ConfigurationChange[]): void {
 
 const configurationAt = (cluster: CoreCluster, name: string) => cluster.member(name).node.status().configuration;
 
-describe('one at a time', () => {
-  test('a learner gets the log, counts for nothing, and is promoted', () => {
+describe('single membership changes', () => {
+  test('a learner receives the log, and counts toward the quorum only after its promotion', () => {
     const cluster = new CoreCluster(['a', 'b']);
     cluster.addEmpty('c');
     cluster.elect('a');
@@ -42,7 +42,7 @@ describe('one at a time', () => {
     expect(cluster.member('c').node.status().role).toBe('follower');
   });
 
-  test('a change is refused before the first entry of the term is committed, and while another is pending (row 25)', () => {
+  test('a membership change is refused before the first entry of the term commits, and while another is pending (row 25)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c', 'd']);
     cluster.run();
     cluster.lose = (message) => message.type === 'append-response';
@@ -59,7 +59,7 @@ describe('one at a time', () => {
     expect(node.proposeConfiguration([remove('c')], cluster.nowMs)).toMatchObject({ reason: 'change-pending' });
   });
 
-  test('two leaders cannot each remove another node (row 25)', () => {
+  test('of two leaders’ concurrent removals, only the one of the newer leader takes effect (row 25)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c', 'd']);
     cluster.elect('a');
     // a's removal of d reaches nobody; b is elected and removes c.
@@ -91,7 +91,7 @@ describe('one at a time', () => {
 });
 
 describe('joint consensus (§6)', () => {
-  test('replaces two of three at once, and leaves by itself', () => {
+  test('a joint change replaces two of three voters at once, and the joint configuration ends automatically', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.addEmpty('d');
     cluster.addEmpty('e');
@@ -106,7 +106,7 @@ describe('joint consensus (§6)', () => {
     for (const name of ['d', 'e']) expect(cluster.member(name).appliedCommands()).toEqual(['x']);
   });
 
-  test('needs both majorities while it lasts, for commits, reads and elections', () => {
+  test('a joint configuration needs both majorities for commits, reads and elections', () => {
     const cluster = new CoreCluster(['a', 'b', 'c', 'd', 'e'], {
       configuration: { ...configurationOf(['a', 'b', 'c'].map(nodeId)), outgoing: ['a', 'd', 'e'].map(nodeId) },
     });
@@ -127,7 +127,7 @@ describe('joint consensus (§6)', () => {
     expect(configurationAt(cluster, cluster.leader!.id)).toMatchObject({ voters: ['a', 'b', 'c'], outgoing: [] });
   });
 
-  test('keeps a demoted voter a voter until it is left', () => {
+  test('a demoted voter keeps its vote until the joint configuration ends', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     for (const name of ['d', 'e']) cluster.addEmpty(name);
     cluster.elect('a');
@@ -150,7 +150,7 @@ describe('joint consensus (§6)', () => {
     expect(cluster.member('c').node.status().role).toBe('learner');
   });
 
-  test('is left by the next leader where the first one crashed in it', () => {
+  test('the next leader completes a joint change if the first leader crashes during it', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.addEmpty('d');
     cluster.elect('a');
@@ -166,7 +166,7 @@ describe('joint consensus (§6)', () => {
 });
 
 describe('removal', () => {
-  test('a leader that removes itself stays until the others know, and then steps down (row 28)', () => {
+  test('a leader that removes itself steps down after the others have applied the change (row 28)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     change(cluster, remove('a'));
@@ -204,7 +204,7 @@ describe('removal', () => {
     expect(cluster.leader).toBeUndefined();
   });
 
-  test('a read that waits for the last other member is confirmed when that has left', () => {
+  test('a pending read is confirmed once the only other member is removed', () => {
     const cluster = new CoreCluster(['a', 'b']);
     cluster.elect('a');
     cluster.lose = ({ type }) => type === 'heartbeat-response';
@@ -216,7 +216,7 @@ describe('removal', () => {
     expect(reads).toHaveLength(1);
   });
 
-  test('a removed node that can be reached learns of it', () => {
+  test('a removed node that is reachable applies its own removal', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     change(cluster, remove('c'));
@@ -225,7 +225,7 @@ describe('removal', () => {
     expect(cluster.member('c').node.status().role).toBe('learner');
   });
 
-  test('a removed node that never heard of it disturbs nobody (row 28)', () => {
+  test('a removed node that missed its removal does not disrupt the leader (row 28)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c', 'd']);
     cluster.elect('a');
     cluster.isolate('d');
@@ -238,7 +238,7 @@ describe('removal', () => {
     expect(cluster.leader?.node.status().term).toBe(inTerm);
   });
 
-  test('once a change is confirmed, any majority of the new voters can go on without the old ones', () => {
+  test('once a membership change is confirmed, any majority of the new voters can commit without the old ones', () => {
     for (const survivors of [
       ['b', 'c'],
       ['a', 'c'],
@@ -259,7 +259,7 @@ describe('removal', () => {
     }
   });
 
-  test('a change is confirmed also where the log no longer shows what was before it', () => {
+  test('a membership change is confirmed even if the previous configuration entry has been compacted', () => {
     for (const isRestarted of [false, true]) {
       const cluster = new CoreCluster(['a', 'b', 'c', 'd']);
       cluster.elect('a');
@@ -282,7 +282,7 @@ describe('removal', () => {
     }
   });
 
-  test('a leader that does not know whether its configuration was confirmed confirms it, once', () => {
+  test('a leader that restarts from a snapshot confirms its configuration with exactly one new entry', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     change(cluster, remove('c'));
@@ -303,10 +303,10 @@ describe('removal', () => {
     for (const name of ['a', 'b']) expect(configurationAt(cluster, name).voters).toEqual(['a', 'b']);
   });
 
-  test('a removed leader that is still needed finishes its work', () => {
+  test('a removed leader still helps to elect the remaining voter, and then stops sending', () => {
     const cluster = new CoreCluster(['a', 'b']);
     cluster.elect('a');
-    // a knows that b alone decides now, and has more entries; b does not know and needs a's vote.
+    // a has applied its own removal, and has the longer log. b has not applied it, and so still needs a's vote.
     cluster.lose = ({ to, type }) => to === 'b' && type !== 'vote-request' && type !== 'vote-response';
     const runs = (): void => {
       const { node } = cluster.member('a');
@@ -334,14 +334,14 @@ describe('removal', () => {
     cluster.advance(5_000);
     expect(cluster.leader?.id).toBe('b');
     expect(configurationAt(cluster, 'b').voters).toEqual(['b']);
-    // That was all it was needed for.
+    // Once b leads, a is no longer needed.
     cluster.transcript();
     cluster.advance(5_000);
     expect(cluster.transcript()).toEqual([]);
   });
 });
 
-describe('nodes that know an old configuration', () => {
+describe('nodes with a stale configuration', () => {
   test('a node asked for its vote gives it although it is a learner in its own configuration (row 14)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c'], {
       configuration: configurationOf(['a', 'b'].map(nodeId), [nodeId('c')]),
@@ -357,11 +357,11 @@ describe('nodes that know an old configuration', () => {
     expect(cluster.leader?.id).toBe('b');
   });
 
-  test('a node that forgot its commit index does not count by a configuration that others have left', () => {
+  test('a node that lost its commit index does not elect itself under an obsolete single-voter configuration', () => {
     const cluster = new CoreCluster(['a']);
     for (const name of ['b', 'c']) cluster.addEmpty(name);
     cluster.elect('a');
-    // a alone decided once; the log holds what came after that.
+    // a was once the only voter. Its log also holds the later configurations.
     for (const name of ['b', 'c']) {
       change(cluster, add(name));
       cluster.advance(300);
@@ -375,7 +375,7 @@ describe('nodes that know an old configuration', () => {
     expect(cluster.member('a').node.status().role).not.toBe('leader');
   });
 
-  test('a snapshot brings its configuration, whatever this node had before (row 26)', () => {
+  test('an installed snapshot replaces the node’s configuration, also after a restart (row 26)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c', 'd']);
     cluster.elect('a');
     cluster.isolate('d');

@@ -1,11 +1,14 @@
-/** Logs of several nodes: figure 8, late messages, lost state, snapshots. Row numbers: test/faults.test.ts of the repository. */
+/**
+ * Replication among several nodes: figure 8, late messages, lost state, snapshots. Known faults are listed in
+ * test/faults.test.ts of the repository.
+ */
 import { describe, expect, test } from 'vitest';
 import { logIndex, nodeId, term } from '../../src/core/ids.ts';
 import { configurationOf } from '../../src/core/membership.ts';
 import { CoreCluster } from '../../src/testing/core-cluster.ts';
 import { bootstrappedDisk, commandOf } from '../../src/testing/core-member.ts';
 
-test('replication, message by message', () => {
+test('replication sends the entries, and then the new commit index', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.transcript();
@@ -26,8 +29,8 @@ test('replication, message by message', () => {
 });
 
 /**
- * Figure 8 of the paper: entry 2 of term 2 is on a majority in step (c) and must not be committed by that, for step (d)
- * overwrites it. `commitsByCounting` is told to the followers in (c) as a wrong leader would.
+ * Figure 8 of the paper: in step (c), entry 2 of term 2 is on a majority. That must not commit it, because step (d)
+ * overwrites it. With `commitsByCounting`, the followers are sent the commit index that a faulty leader would send.
  */
 function figure8(commitsByCounting: boolean): CoreCluster {
   const names = ['a', 'b', 'c', 'd', 'e'];
@@ -66,13 +69,13 @@ function figure8(commitsByCounting: boolean): CoreCluster {
   return cluster;
 }
 
-/** Nobody hears a any more; once that is noticed, e is the first to campaign. */
+/** Crashes a, and makes e the first node to campaign. */
 function electE(cluster: CoreCluster): void {
   cluster.crash('a');
   cluster.advance(500);
   cluster.heal();
   cluster.lose = () => false;
-  // The first answer tells it the term.
+  // The first campaign only brings e to the current term.
   cluster.member('e').step({ type: 'campaign' }, cluster.nowMs);
   cluster.run();
   cluster.elect('e');
@@ -88,12 +91,12 @@ describe('§5.4.2, figure 8', () => {
     for (const name of ['b', 'c', 'd', 'e']) expect(cluster.member(name).appliedCommands()).toEqual(['three']);
   });
 
-  test('and a leader that commits by counting is caught', () => {
+  test('the safety checker detects a leader that commits an earlier term’s entry by counting replicas', () => {
     const cluster = figure8(true);
     expect(() => electE(cluster)).toThrow(/completeness|state machine safety|would overwrite a committed entry/);
   });
 
-  test('it is committed with the first entry of the new term', () => {
+  test('an entry of an earlier term commits together with the first entry of the new term', () => {
     const cluster = figure8(false);
     cluster.lose = () => false;
     cluster.advance(200);
@@ -117,7 +120,7 @@ describe('late messages', () => {
     expect(cluster.member('b').disk.entries).toHaveLength(5);
   });
 
-  test('every message delivered twice, and old ones again, changes nothing', () => {
+  test('redelivering all earlier messages changes no log', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.propose('a', 'x');
@@ -141,14 +144,14 @@ function replacedBeforeDurable(): CoreCluster {
   cluster.partition(['a', 'b'], ['c', 'd', 'e']);
   cluster.slowDisks.add('b');
   cluster.propose('a', 'old-1');
-  // The write of old-1 is out at b; old-2 waits for the next one.
+  // b is writing old-1, so old-2 waits for the next write.
   cluster.propose('a', 'old-2');
   cluster.advance(1_200);
   return cluster;
 }
 
 describe('acknowledgements of replaced entries (row 22)', () => {
-  test('are never sent', () => {
+  test('a follower never acknowledges entries that were replaced before they became durable', () => {
     const cluster = replacedBeforeDurable();
     const leader = cluster.leader!.id;
     expect(['c', 'd', 'e']).toContain(leader);
@@ -165,7 +168,7 @@ describe('acknowledgements of replaced entries (row 22)', () => {
       expect(appliedCommands).toEqual(['new']);
   });
 
-  test('would be caught if they were: the old leader would commit what nobody has', () => {
+  test('the safety checker detects a commit based on an acknowledgement of entries that are not durable', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.slowDisks.add('b');
@@ -189,7 +192,7 @@ describe('acknowledgements of replaced entries (row 22)', () => {
 });
 
 describe('a log that was lost (row 24)', () => {
-  test('the node stops answering when its leader counts on what it had', () => {
+  test('a node that lost its log stops responding once the leader refers to entries that it had acknowledged', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.propose('a', 'x');
@@ -230,7 +233,7 @@ describe('§7 snapshots', () => {
     expect(cluster.member('c').appliedCommands()).toEqual(['x', 'y', 'z']);
   });
 
-  test('entries kept before the snapshot save a slow follower from it', () => {
+  test('a slow follower needs no snapshot if the leader has retained the entries that it lacks', () => {
     const cluster = withLaggard(2);
     cluster.heal();
     cluster.advance(400);
@@ -238,7 +241,7 @@ describe('§7 snapshots', () => {
     expect(cluster.member('c').appliedCommands()).toEqual(['x', 'y', 'z']);
   });
 
-  test('a snapshot that the log contains already leaves the log alone', () => {
+  test('a snapshot whose entries the follower already has does not replace its log', () => {
     const cluster = withLaggard();
     const c = cluster.member('c');
     const metadata = { ...cluster.member('a').disk.snapshot.metadata };
@@ -271,7 +274,7 @@ describe('§7 snapshots', () => {
     expect(cluster.member('b').node.baseIndex).toBe(0);
   });
 
-  test('nothing is written or acknowledged behind an installation before it is done', () => {
+  test('entries after a snapshot are not written or acknowledged until its installation completes', () => {
     const cluster = withLaggard();
     cluster.slowDisks.add('c');
     cluster.heal();
@@ -299,7 +302,7 @@ describe('§7 snapshots', () => {
     expect(c.appliedCommands()).toEqual(['x', 'y', 'z', 'late']);
   });
 
-  test('a node starts from a snapshot, or from one with entries before and after it (row 29)', () => {
+  test('a node restarts from a snapshot with log entries before and after it (row 29)', () => {
     const cluster = new CoreCluster(['a']);
     cluster.elect('a');
     cluster.propose('a', '1', '2', '3', '4');
@@ -329,7 +332,7 @@ describe('§7 snapshots', () => {
   });
 });
 
-test('everything unsynced lost on all nodes at once takes back nothing that was acknowledged (row 39)', () => {
+test('acknowledged entries survive when all nodes lose their unsynced writes at once (row 39)', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.propose('a', 'x');
@@ -346,7 +349,7 @@ test('everything unsynced lost on all nodes at once takes back nothing that was 
 test('reads at an old leader are not confirmed after another one was elected (row 33)', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
-  // a stands still, in the middle of everything.
+  // a is cut off, and still considers itself leader.
   cluster.isolate('a');
   for (const name of ['b', 'c']) cluster.member(name).step({ type: 'link-closed', peer: nodeId('a') }, cluster.nowMs);
   const stalled = cluster.member('a');

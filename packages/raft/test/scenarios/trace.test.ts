@@ -1,4 +1,4 @@
-/** What the trace tells somebody who knows nothing else of a node. */
+/** Tests that a node's trace events alone are enough to reconstruct its state. */
 import { expect, test } from 'vitest';
 import { configurationOf } from '../../src/core/membership.ts';
 import type { TraceEvent } from '../../src/core/trace.ts';
@@ -8,7 +8,7 @@ import { textOf } from '../../src/testing/core-member.ts';
 const eventsOf = (cluster: CoreCluster, name: string): TraceEvent[] =>
   cluster.trace.filter(({ state }) => state.node === name);
 
-test('a node that is elected and commits an entry is seen doing so, in order', () => {
+test('the trace shows a node’s election, appends and commits in order', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.propose('a', 'x');
@@ -37,7 +37,7 @@ test('a node that is elected and commits an entry is seen doing so, in order', (
   expect(appended.map((run) => textOf(run.entry(run.firstIndex)))).toEqual(['(term-start)', 'x']);
 });
 
-test('a restart is a second start of the same node, with what its disk had', () => {
+test('the trace shows a restart as a second start event with the persisted state', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.propose('a', 'x');
@@ -50,7 +50,7 @@ test('a restart is a second start of the same node, with what its disk had', () 
   ]);
 });
 
-test('a finished write reports which term and vote it made durable, whatever was decided meanwhile', () => {
+test('a durable event reports the term that was written, even if the node’s term has advanced since', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.slowDisks.add('c');
@@ -74,7 +74,7 @@ test('a finished write reports which term and vote it made durable, whatever was
   );
 });
 
-test('a snapshot takes the place of the log at once, and is durable once it is installed', () => {
+test('the trace shows that a snapshot replaces the log at once, and is durable after its installation', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.isolate('c');

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { logIndex, type Term } from '../../src/core/ids.ts';
 import { CoreCluster } from '../../src/testing/core-cluster.ts';
 
-// Found by the simulator: the installation took the number of the write that the vote waited for, and released it.
-test('a vote that waits for its write is not released by the installation of a snapshot that goes before it', () => {
+// The installation must not reuse the number of the write that the vote waits for, which would release the vote.
+test('a vote response waits for its own write, even if a snapshot installation completes first', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.slowDisks.add('b');
@@ -37,7 +37,7 @@ test('a vote that waits for its write is not released by the installation of a s
   };
   promises();
 
-  // The write that was out when all this came.
+  // Complete the write that was in flight when the vote request and the snapshot arrived.
   b.completeWrite(cluster.nowMs);
   expect(promises()).toEqual([]);
   b.receivedSnapshot = { metadata, state: [] };

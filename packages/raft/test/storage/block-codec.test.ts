@@ -11,7 +11,7 @@ const NUMBER = fc.oneof(fc.integer({ min: 1, max: 2 ** 33 }), fc.constantFrom(2 
 const ENTRY = fc.uint8Array({ maxLength: 40 });
 const DIGEST = fc.uint8Array({ minLength: 8, maxLength: 8 });
 
-/** Runs that follow each other; a change of term starts a new one, but not every new one changes the term. */
+/** Consecutive runs of entries. A new term always starts a new run, but two runs may have the same term. */
 const RUNS = fc
   .tuple(
     NUMBER,
@@ -37,8 +37,8 @@ function contentOf(runs: readonly EntryRun[]): string[] {
   );
 }
 
-describe('blocks', () => {
-  test('are written in the same bytes by every version', () => {
+describe('log blocks', () => {
+  test('a log block encodes to the same bytes as in earlier releases', () => {
     const run = runOf(7, term(3), [Uint8Array.of(1, 2, 3), Uint8Array.of(1, 9)]);
     const { record, digest } = encodeBlock([run], term(2), Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8));
     const hex = [
@@ -56,7 +56,7 @@ describe('blocks', () => {
     expect(digest.toString('hex')).toBe('e91abf37c2ceab95');
   });
 
-  test('what is cut into blocks, encoded and decoded is what it was', () => {
+  test('entries survive being split into blocks, encoded and decoded', () => {
     fc.assert(
       fc.property(RUNS, DIGEST, fc.integer({ min: 60, max: 400 }), (runs, digest, maxBytes) => {
         const blocks = cutIntoBlocks(runs, maxBytes);
@@ -75,7 +75,7 @@ describe('blocks', () => {
     );
   });
 
-  test('a changed byte, a missing end and another key are noticed', () => {
+  test('decoding rejects a block with a changed byte, a truncated block, and a block under the wrong key', () => {
     fc.assert(
       fc.property(RUNS, DIGEST, fc.nat(), fc.integer({ min: 1, max: 255 }), (runs, digest, at, change) => {
         const block = runs.filter((run) => run.term === runs[0]?.term);
@@ -92,7 +92,7 @@ describe('blocks', () => {
   });
 });
 
-test('a marker of the first version, which names no starts, is read', () => {
+test('a marker file of the first format, which lists no start IDs, is still decoded', () => {
   const sealed = seal(Buffer.from(JSON.stringify([1, 5, 7, 40, 9, 11, 'n2', 30])));
   const slot = Buffer.alloc(4096);
   slot.writeUInt16LE(sealed.length, 0);
@@ -110,10 +110,10 @@ test('a marker of the first version, which names no starts, is read', () => {
 });
 
 test.each([
-  ['another number', JSON.stringify([3, 6, 'whatever'])],
-  ['no list', '{"format":3}'],
-  ['no JSON', 'format three'],
-])('a marker of a later version, with %s, is told from a spoilt one', (_how, content) => {
+  ['an unknown version number', JSON.stringify([3, 6, 'whatever'])],
+  ['a JSON object', '{"format":3}'],
+  ['content that is not JSON', 'format three'],
+])('a marker file with a valid checksum and %s is reported as from a later version', (_how, content) => {
   const sealed = seal(Buffer.from(content));
   const file = Buffer.alloc(8192);
   file.writeUInt16LE(sealed.length, 4096);
@@ -121,7 +121,7 @@ test.each([
   expect(() => decodeMarkerFile(file)).toThrow(/^the data directory is from a later version: its marker has /);
 });
 
-test('an identity of a later format is distinguished from a corrupt one by its first line alone', () => {
+test('an identity file of a later format is distinguished from a corrupt one by its first line alone', () => {
   const ours = Buffer.from(encodeIdentity('some', 2)).toString();
   expect(decodeIdentity(Buffer.from(ours), 2)).toEqual({ type: 'known', instanceId: 'some', format: 2 });
   expect(decodeIdentity(Buffer.from(ours.replace('format 2', 'format 3')), 2)).toEqual({ type: 'bad' });
@@ -130,7 +130,7 @@ test('an identity of a later format is distinguished from a corrupt one by its f
   expect(decodeIdentity(later, 2)).toEqual({ type: 'newer', format: 12 });
 });
 
-test('a marker file with any one byte changed still has the same content', () => {
+test('a marker file decodes to the same content after any one byte is corrupted', () => {
   const marker = {
     incarnation: 7,
     starts: ['seventh', 'sixth'],

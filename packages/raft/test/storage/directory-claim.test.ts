@@ -16,7 +16,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-/** What another process is told that opens the database. */
+/** Opens the database in another process, and returns 'opened' or the error code. */
 async function openElsewhere(): Promise<string> {
   const program = `
     const { Level } = await import(${JSON.stringify(import.meta.resolve('level'))});
@@ -26,7 +26,7 @@ async function openElsewhere(): Promise<string> {
   return stdout.trim();
 }
 
-test('a database that is open here is refused a second time, under any path, and stays locked for others', async () => {
+test('an open database cannot be opened again under any path, and stays locked against other processes', async () => {
   const database = await new LevelDisk(directory).openDatabase({ create: true });
   const link = path.join(directory, 'link');
   await symlink(directory, link);
@@ -38,7 +38,7 @@ test('a database that is open here is refused a second time, under any path, and
   expect(await openElsewhere()).toBe('opened');
 });
 
-test('two copies of this package know of one another’s claims', async () => {
+test('a directory claimed through one copy of this package is locked for a second copy in the same process', async () => {
   const copies: (typeof DirectoryClaim)[] = [];
   for (let copy = 0; copy < 2; copy++) {
     vi.resetModules();
@@ -52,7 +52,7 @@ test('two copies of this package know of one another’s claims', async () => {
   (await two.claimDirectory(directory))();
 });
 
-test.skipIf(!existsSync(built))('a child process inherits the open files and not the claim', async () => {
+test.skipIf(!existsSync(built))('a child process does not inherit its parent’s claim on a directory', async () => {
   const database = await new LevelDisk(directory).openDatabase({ create: true });
   const program = `
     const { claimDirectory } = await import(${JSON.stringify(built.href)});

@@ -13,10 +13,10 @@ import { SimulatedDisk } from '../../src/testing/simulated-disk.ts';
 
 const CONFIGURATION = { voters: [nodeId('n1')], outgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-/** What a log holds, in words: entries after the snapshot, the snapshot, and the vote. */
+/** The expected content of a log: the snapshot, the entries after it, and the vote. */
 interface Model {
   readonly snapshot: { readonly index: number; readonly content: string } | undefined;
-  /** Entry `i` of the log is at `i - 1`; those up to the snapshot may stand here or not. */
+  /** Entry `i` of the log is at position `i - 1`. Entries that the snapshot covers are ignored. */
   readonly entries: readonly { readonly term: number; readonly text: string }[];
   readonly hardState: HardState;
 }
@@ -111,7 +111,7 @@ function randomChange(
       : undefined;
   const isReplacing = random(4) === 0 && last > base;
   const first = isReplacing ? base + 1 + random(last - base) : last + 1;
-  // A log that is being replaced may come back with an older term at its end, if not the same entry.
+  // Replacing entries may have an older term than the entries that they replace.
   const runTerm = isReplacing ? Math.max(1, lastTerm + 2 - random(3)) : lastTerm + random(2);
   const texts = Array.from({ length: random(4) + (hardState === undefined ? 1 : 0) }, (_, at) => `${label}.${at}`);
   const kept = texts.length === 0 ? model.entries : model.entries.slice(0, first - 1);
@@ -146,7 +146,7 @@ interface Bugs {
   readonly keepsBlocksAbove?: boolean;
 }
 
-/** The disk with a bug in between: deletions of blocks that are replaced never happen. */
+/** Wraps a disk with a planted bug: blocks that are replaced are never deleted. */
 function withoutDeletions(disk: Disk): Disk {
   return new Proxy(disk, {
     get(target, property, receiver) {
@@ -171,8 +171,8 @@ function withoutDeletions(disk: Disk): Disk {
 }
 
 /**
- * Lives through several losses of power at random moments. Returns what went wrong: acknowledged things that are gone or
- * changed, or damage that nothing has done.
+ * Runs a store through several crashes and power failures at random moments. Returns a description of any failure:
+ * acknowledged data that is lost or changed, or a false report of damage.
  */
 async function live(
   seed: number,
@@ -213,7 +213,7 @@ async function live(
     else disk.losePower();
     if (candidate === undefined) continue;
     changes.cut += 1;
-    // What was under way may have happened or not: look, and go on from what there is.
+    // The interrupted write may or may not have taken effect. Check which, and continue from that state.
     const inspected = new LogStore(disk.mount(), clock, { newInstanceId: () => 'i' });
     const inspecting = inspected.recover();
     await clock.advance(60);
@@ -229,24 +229,24 @@ async function live(
   return undefined;
 }
 
-/** More for a long run: `RAFT_DRIVER_SEEDS`. */
+/** Set `RAFT_DRIVER_SEEDS` to run more seeds. */
 const SEEDS = Number(process.env['RAFT_DRIVER_SEEDS'] ?? 80);
 
 describe('a store whose disk loses power at random moments', () => {
-  test('has what it acknowledged, and either all or nothing of what was under way', async () => {
+  test('after a power failure, the store has every acknowledged write, and all or none of the interrupted one', async () => {
     const changes = { acknowledged: 0, cut: 0, happened: 0 };
     for (let seed = 1; seed <= SEEDS; seed++) expect(await live(seed, {}, changes), `seed ${seed}`).toBeUndefined();
-    // Both outcomes of a cut write occur, often.
+    // Both outcomes of an interrupted write must be frequent.
     expect(changes.acknowledged).toBeGreaterThan(SEEDS * 20);
     expect(changes.happened).toBeGreaterThan(SEEDS / 2);
     expect(changes.cut - changes.happened).toBeGreaterThan(SEEDS / 2);
   }, 1_200_000);
 
-  test('is caught when the disk acknowledges before it syncs', async () => {
+  test('the power failure test fails if the disk acknowledges writes before it syncs', async () => {
     expect(await firstCaught({ acknowledgesBeforeSync: true })).toBeLessThan(50);
   }, 60_000);
 
-  test('is caught when a block written at i leaves the blocks above i', async () => {
+  test('the power failure test fails if overwriting a block does not delete the blocks after it', async () => {
     expect(await firstCaught({ keepsBlocksAbove: true })).toBeLessThan(50);
   }, 60_000);
 });
@@ -325,7 +325,7 @@ async function reasonOf(made: Scene): Promise<string> {
 }
 
 describe('damage', () => {
-  test('a database that forgets its last batches is refused, with or without a complaint', async () => {
+  test('a database that lost its last batches is refused, whether or not it reports corruption', async () => {
     for (const count of [1, 2, 3, 5]) {
       for (const complains of [false, true]) {
         const made = await filled();
@@ -336,13 +336,13 @@ describe('damage', () => {
     }
   });
 
-  test('a complaint alone is enough', async () => {
+  test('a database that reports corruption is refused, even if no batch is missing', async () => {
     const made = await filled();
     made.disk.forgetBatches(0, { complains: true });
     expect(await reasonOf(made)).toMatch(/dropped unreadable records/);
   });
 
-  test('a complaint that opening brings, and the next opening does not, is remembered', async () => {
+  test('a directory stays refused if the database reported corruption only at the first open', async () => {
     const made = await filled();
     const mounted = made.disk.mount();
     const open = mounted.openDatabase.bind(mounted);
@@ -378,7 +378,7 @@ describe('damage', () => {
     }
   });
 
-  test('so is a flipped bit in a file, but for the marker, which is there twice', async () => {
+  test('a flipped bit in any file other than the redundant marker is refused', async () => {
     const { files } = (await filled()).disk.names();
     for (const file of files.filter((name) => name !== 'marker')) {
       for (let byte = 0; byte < 60; byte += 7) {
@@ -389,7 +389,7 @@ describe('damage', () => {
     }
   });
 
-  test('a database that forgets a vote of the term it knows is refused: the node would vote twice', async () => {
+  test('a database that lost its vote in the current term is refused, because the node could vote twice', async () => {
     const made = scene();
     const { store } = await made.open();
     await write(store, 0, [], { term: 3 });
@@ -399,7 +399,7 @@ describe('damage', () => {
     expect(await reasonOf(made)).toMatch(/term and vote .* sent to other nodes \(term 3\)/);
   });
 
-  test('a database that forgets that its last entry was replaced is refused', async () => {
+  test('a database that lost the overwrite of its last entry is refused', async () => {
     const made = scene();
     const { store } = await made.open();
     await write(store, 1, ['a', 'b']);
@@ -411,7 +411,7 @@ describe('damage', () => {
     expect(await reasonOf(made)).toMatch(/entry at index 2 differs from the one that was acknowledged/);
   });
 
-  test('a snapshot alone proves that the directory was used', async () => {
+  test('a directory with only a snapshot file is refused, not treated as new', async () => {
     const made = await filled();
     const { keys } = made.disk.names();
     for (const key of keys) made.disk.remove({ key });
@@ -419,7 +419,7 @@ describe('damage', () => {
     expect(await reasonOf(made)).toMatch(/has data, but its identity file is missing/);
   });
 
-  test('a hole in what compaction has deleted is none in the log, and what came back before it goes', async () => {
+  test('a gap among compacted blocks is not damage, and the blocks before the gap are deleted', async () => {
     const made = scene();
     const { store } = await made.open();
     for (let index = 1; index <= 10; index++) await write(store, index, [`a${index}`]);
@@ -435,7 +435,7 @@ describe('damage', () => {
     expect(made.disk.names().keys.slice(0, 5)).toEqual(blocks.slice(5));
   });
 
-  test('one spoiled slot of the marker is survived, for a torn write looks the same; two are refused', async () => {
+  test('one corrupt marker slot is tolerated like a torn write, and two corrupt slots are refused', async () => {
     const made = await filled();
     made.disk.flipBit({ file: 'marker' }, 10);
     expect(await reasonOf(made)).toBe('whole');
@@ -445,7 +445,7 @@ describe('damage', () => {
     expect(await reasonOf(both)).toMatch(/both slots/);
   });
 
-  test('a spoiled slot hides no more than the last write of the marker: the other is one behind', async () => {
+  test('with one corrupt marker slot, the other slot still reveals the loss of two votes', async () => {
     for (const byte of [10, 4106]) {
       const made = scene();
       const { store } = await made.open();
@@ -458,7 +458,7 @@ describe('damage', () => {
     }
   });
 
-  test('every beginning of a first use can be repeated', async () => {
+  test('a directory opens as empty after a power failure at any point of its creation', async () => {
     // Power is lost after each sync of the creation in turn.
     for (let delayMs = 0; delayMs < 12; delayMs++) {
       const clock = new ManualClock();
@@ -482,7 +482,7 @@ describe('a snapshot that replaces a longer log', () => {
     await sink.commit({ replaceLog: true });
   };
 
-  test('is there or the log is, whenever the power goes', async () => {
+  test('after a power failure during a snapshot installation, either the snapshot or the old log is intact', async () => {
     const found = new Set<string>();
     for (let delayMs = 0; delayMs < 20; delayMs++) {
       const clock = new ManualClock();
@@ -506,7 +506,7 @@ describe('a snapshot that replaces a longer log', () => {
     expect([...found]).toEqual(['snapshot undefined, log to 4', 'snapshot 2, log to undefined']);
   });
 
-  test('is not forgotten without a word once it is acknowledged', async () => {
+  test('the loss of an acknowledged snapshot installation is reported as damage', async () => {
     const made = scene();
     const { store } = await made.open();
     await write(store, 1, ['a', 'b', 'c', 'd']);
@@ -517,7 +517,7 @@ describe('a snapshot that replaces a longer log', () => {
   });
 });
 
-describe('errors of the device', () => {
+describe('I/O errors', () => {
   test('a failed write is reported, and nothing is accepted after it', async () => {
     const made = scene();
     const { store } = await made.open();
@@ -531,14 +531,14 @@ describe('errors of the device', () => {
     expect('damage' in outcome ? 'damaged' : outcome.runs.map((run) => run.count)).toEqual([2]);
   });
 
-  test('a full device has a code of its own', async () => {
+  test('a write to a full device fails with STORAGE_FULL', async () => {
     const made = scene();
     const { store } = await made.open();
     made.disk.failNext('batch', new StorageError('STORAGE_FULL', 'simulated'));
     await expect(write(store, 1, ['a'])).rejects.toMatchObject({ code: 'STORAGE_FULL' });
   });
 
-  test('files of another user are no fault of the device', () => {
+  test('a permission error maps to STORAGE_DENIED, with advice to change the owner', () => {
     // As after `sudo lockd start`: Node has a code for it, LevelDB only a text.
     const fromNode = Object.assign(new Error("EACCES: permission denied, open 'opening.tmp'"), { code: 'EACCES' });
     const fromLevel = new Error('IO error: log/LOCK: Permission denied');
@@ -551,7 +551,7 @@ describe('errors of the device', () => {
     }
   });
 
-  test('a file system that is mounted read-only is named as such', () => {
+  test('a read-only file system maps to STORAGE_READ_ONLY', () => {
     const error = Object.assign(new Error("EROFS: read-only file system, open 'opening.tmp'"), { code: 'EROFS' });
     const { code, remedy } = toStorageError(error, 'opening the log');
     expect([code, remedy]).toEqual(['STORAGE_READ_ONLY', expect.stringMatching(/you can use a copy of the directory/)]);
@@ -564,7 +564,7 @@ describe('errors of the device', () => {
     await expect(write(store, 0, [], { term: 2, vote: 'n1' })).rejects.toMatchObject({ code: 'STORAGE_IO' });
   });
 
-  test('a slot that could not be written, and was written again, is not undone by a crash', async () => {
+  test('a marker slot that is rewritten after a failed write keeps its new content after a crash', async () => {
     const disk = new SimulatedDisk({ clock: new ManualClock(), random: seededRandom(1) });
     const mounted = disk.mount();
     await mounted.writeFile('slots', Buffer.from('old'));
@@ -576,7 +576,7 @@ describe('errors of the device', () => {
     expect(Buffer.from((await disk.mount().readFile('slots')) ?? []).toString()).toBe('new');
   });
 
-  test('a marker that fails in the background fails the next write', async () => {
+  test('a failed background write of the marker makes the next write fail', async () => {
     const made = scene();
     const { store } = await made.open();
     await write(store, 1, ['a']);
@@ -586,7 +586,7 @@ describe('errors of the device', () => {
   });
 });
 
-test('a snapshot that is replaced while it is being opened is no damage: the newer one is opened', async () => {
+test('openSnapshot returns the newer snapshot if the current one is replaced while it is being opened', async () => {
   const clock = new ManualClock();
   const disk = new SimulatedDisk({ clock, random: seededRandom(1) }).mount();
   const store = new LogStore(disk, clock, { newInstanceId: () => 'i' });
@@ -609,8 +609,8 @@ test('a snapshot that is replaced while it is being opened is no damage: the new
   expect(Buffer.from((await source?.read(0, 100)) ?? []).toString()).toBe('state at 2');
 });
 
-describe('the marker', () => {
-  test('is read after the previous process has released the directory, not while it still writes', async () => {
+describe('the marker file', () => {
+  test('the marker is read only after the previous process has released the directory', async () => {
     const made = scene();
     const { store: first } = await made.open();
     const disk = made.disk.mount();
@@ -627,7 +627,7 @@ describe('the marker', () => {
     expect((await made.open()).outcome).toMatchObject({ incarnation: 3 });
   });
 
-  test('is written before each answer where it may not lag, as on macOS', async () => {
+  test('with markerLagMs 0, as on macOS, the marker is synced before each write is acknowledged', async () => {
     const disk = new SimulatedDisk({ clock: new ManualClock(), random: seededRandom(1) });
     const store = new LogStore(disk.mount(), new ManualClock(), { newInstanceId: () => 'i', markerLagMs: 0 });
     await store.recover();
@@ -640,7 +640,7 @@ describe('the marker', () => {
     }
   });
 
-  test('is written at most once in 10 ms for entries alone, and before the answer for a vote', async () => {
+  test('the marker is written at most every 10 ms for entries, but before a vote is acknowledged', async () => {
     const made = scene();
     const { store } = await made.open();
     const before = made.disk.syncs;

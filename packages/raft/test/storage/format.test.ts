@@ -35,7 +35,7 @@ const write = (storage: LogStorage, run: EntryRun): Promise<void> =>
   storage.persist({ write: 1, hardState: undefined, runs: [run], term: run.term, lastIndex: run.lastIndex });
 
 describe('a data directory', () => {
-  test('is marked with a new format before its first entry: earlier programs refuse it, and find no damage', async () => {
+  test('a directory records a new format with its first entry of that format, so older versions refuse it as newer', async () => {
     const storage = await open(2);
     await write(storage, runOf(1, term(1), [Uint8Array.of(1, 1), formatEntry(2)]));
     await storage.close();
@@ -45,7 +45,7 @@ describe('a data directory', () => {
     expect(await verifyDirectory(directory, 2)).toMatchObject({ type: 'whole', lastIndex: 2 });
   });
 
-  test('takes no entry of a format that its program does not know, and stays as it was', async () => {
+  test('an entry of an unknown format is refused, and the directory is unchanged', async () => {
     const storage = await open(2);
     await write(storage, runOf(1, term(1), [Uint8Array.of(1, 1)]));
     await expect(write(storage, runOf(2, term(1), [formatEntry(3)]))).rejects.toMatchObject({
@@ -55,7 +55,7 @@ describe('a data directory', () => {
     expect(await verifyDirectory(directory, 1)).toMatchObject({ type: 'whole', lastIndex: 1 });
   });
 
-  test('is marked before a snapshot of a new format takes the place of its log', async () => {
+  test('a directory records a new format when it installs a snapshot of that format', async () => {
     const registry = new Registry();
     registry.apply(runOf(1, term(1), [formatEntry(2)]));
     const storage = await open(2);

@@ -17,10 +17,12 @@ import { ManualClock } from '../../src/testing/clock.ts';
 import { seededRandom } from '../../src/testing/seeded-random.ts';
 import { SimulatedDisk } from '../../src/testing/simulated-disk.ts';
 
-/** More than one call can be given as arguments. One client that waits for each answer makes a block an operation. */
+/**
+ * More than a function call accepts as arguments. A client that awaits each response creates one block per operation.
+ */
 const BLOCKS = 150_000;
 const WRITES = 3;
-/** Every entry is larger, and so a block of its own. */
+/** Every entry exceeds this size, and so gets a block of its own. */
 const maxBlockBytes = 1;
 
 async function fill(storage: LogStorage, blocks: number, entry = Uint8Array.of(1)): Promise<void> {
@@ -46,11 +48,11 @@ async function install(storage: LogStorage, index: number): Promise<void> {
   await sink.commit({ replaceLog: true });
 }
 
-// Busy machines.
+// Allows for slow or busy machines.
 vi.setConfig({ testTimeout: 60_000 });
 
 describe('a log of very many blocks', () => {
-  test('is replaced by a snapshot that is installed', async () => {
+  test('a snapshot can replace a log of 150,000 blocks', async () => {
     const disk = new SimulatedDisk({ clock: new ManualClock(), random: seededRandom(1) });
     let ids = 0;
     const open = (): LogStore =>
@@ -62,7 +64,7 @@ describe('a log of very many blocks', () => {
     expect(await open().recover()).toMatchObject({ runs: [], snapshot: { index: BLOCKS * 2 } });
   });
 
-  test('opens after a crash has brought back what compaction had deleted of it, but for a hole', async () => {
+  test('a log opens if a crash undid its compaction except for one block', async () => {
     const disk = new SimulatedDisk({ clock: new ManualClock(), random: seededRandom(1) });
     const open = (): LogStore =>
       new LogStore(disk.mount(), new ManualClock(), { newInstanceId: () => 'instance', maxBlockBytes });
@@ -79,7 +81,7 @@ describe('a log of very many blocks', () => {
     expect(await open().recover()).toMatchObject({ runs: [], snapshot: { index: BLOCKS } });
   });
 
-  test('is read block by block: all at once they would take many times the memory of their entries', async () => {
+  test('recovery reads a large log block by block, without holding all records in memory', async () => {
     setFlagsFromString('--expose_gc');
     const collectGarbage = runInNewContext('gc') as () => void;
     const blocks = 30_000;
@@ -107,7 +109,7 @@ describe('a log of very many blocks', () => {
     expect(keptBytes / blocks).toBeLessThan(120);
   });
 
-  test('is dropped from LevelDB in pieces, between which others have their turn', async () => {
+  test('deleting a large log from LevelDB yields to the event loop between batches', async () => {
     const directory = await mkdtemp(path.join(tmpdir(), 'lockd-large-log-'));
     let turns = 0;
     const clock: Clock = {
@@ -132,7 +134,7 @@ describe('a log of very many blocks', () => {
   });
 });
 
-test('what compaction has deleted leaves the disk: LevelDB by itself keeps up to half of all that was ever written', async () => {
+test('log compaction frees the disk space of the deleted entries', async () => {
   const directory = await mkdtemp(path.join(tmpdir(), 'lockd-compacted-log-'));
   const storage = levelStorage(directory, realClock);
   const storedBytes = async (): Promise<number> => {
@@ -144,7 +146,7 @@ test('what compaction has deleted leaves the disk: LevelDB by itself keeps up to
   try {
     const entries = 12;
     await fill(storage, entries, new Uint8Array(1024 * 1024));
-    // LevelDB has put into tables what it had in memory.
+    // Reopening makes LevelDB flush its memtable to table files.
     await storage.close();
     await storage.recover();
     expect(await storedBytes()).toBeGreaterThan(entries * 1024 * 1024);

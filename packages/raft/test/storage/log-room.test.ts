@@ -25,7 +25,7 @@ async function writeAheadBytes(): Promise<number> {
   return (await stat(path.join(directory, 'log', names[0] as string))).size;
 }
 
-test('synced writes do not change the length of LevelDB’s file', async () => {
+test('synced writes do not change the length of LevelDB’s preallocated write-ahead file', async () => {
   const database = await new LevelDisk(directory).openDatabase({ create: true });
   await put(database, 0, 1000);
   const before = await writeAheadBytes();
@@ -35,10 +35,10 @@ test('synced writes do not change the length of LevelDB’s file', async () => {
   await database.close();
 });
 
-test('no write is lost while the file grows, whoever else writes, and however the process ends', async () => {
+test('concurrent writes survive a close or a kill while the write-ahead file is being extended', async () => {
   const database = await new LevelDisk(directory).openDatabase({ create: true });
   const writes = 200;
-  // Large ones come while room is made for them.
+  // Large writes arrive while the file is being extended.
   const bytesOf = (key: number): number => (key % 20 === 0 ? 3 * MIB : 1000);
   for (let key = 0; key < writes; key += 10)
     await Promise.all(

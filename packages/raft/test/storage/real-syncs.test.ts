@@ -9,7 +9,10 @@ import { Level } from 'level';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { LevelDisk } from '../../src/log/level-disk.ts';
 
-/** What was done to files, in order. The simulated disk judges when a store asks for a sync, and cannot tell whether the real one makes it. */
+/**
+ * The file operations, in order. The simulated disk checks when the store requests a sync. These tests check that the
+ * real disk layer performs it.
+ */
 const done = vi.hoisted((): string[] => []);
 const system = vi.hoisted(() => ({ hasYarnHandles: false, renameRefusals: 0 }));
 
@@ -78,7 +81,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-test('a file is on the device before it gets its name, and its name before the write is reported', async () => {
+test('writeFile syncs the file, renames it, and syncs the directory before it resolves', async () => {
   await new LevelDisk(directory).writeFile('snapshot', Buffer.from('state'));
   expect(done).toEqual([
     'write snapshot.tmp',
@@ -115,7 +118,7 @@ test('a process that test-opens the log and does not exit is killed, and the log
   });
 });
 
-test('a slot of the marker is on the device when it is written', async () => {
+test('writing a marker slot syncs it before the write resolves', async () => {
   const disk = new LevelDisk(directory);
   await disk.writeFile('marker', Buffer.alloc(100));
   const slots = await disk.openSlots('marker');
@@ -125,7 +128,7 @@ test('a slot of the marker is on the device when it is written', async () => {
   await slots.close();
 });
 
-test('LevelDB is asked to sync what the log wants synced: one record, several, and very many', async () => {
+test('synced batches of one, several and very many records all pass `sync: true` to LevelDB', async () => {
   const database = await new LevelDisk(directory).openDatabase({ create: true });
   const put = vi.spyOn(Level.prototype, 'put');
   const batch = vi.spyOn(Level.prototype, 'batch');

@@ -24,12 +24,12 @@ describe('withoutPreloads', () => {
     expect(withoutPreloads({ NODE_OPTIONS: given })).toEqual({ NODE_OPTIONS: expected });
   });
 
-  it('returns flags that Node.js accepts', () => {
+  it('withoutPreloads returns flags that Node.js accepts', () => {
     const env = withoutPreloads({ NODE_OPTIONS: cases.map(([given]) => given).join(' ') });
     expect(execFileSync(process.execPath, ['-p', 'process.title'], { env, encoding: 'utf8' })).toBe('--require\n');
   });
 
-  it('keeps other variables, accepts any case of the name, and does not change its argument', () => {
+  it('withoutPreloads matches NODE_OPTIONS in any case, keeps other variables, and does not mutate its argument', () => {
     const given = Object.freeze({ HOME: '-r a', Node_Options: '-r a' });
     expect(withoutPreloads(given)).toEqual({ HOME: '-r a', Node_Options: '' });
   });

@@ -10,7 +10,7 @@ function working(): CoreCluster {
   return cluster;
 }
 
-/** Takes something from the disk of a member, as no disk that keeps its word does, and starts the member again. */
+/** Deletes the vote or the entries from a member's disk, as a faulty disk would, and restarts the member. */
 function spoil(cluster: CoreCluster, name: string, what: 'vote' | 'entries'): void {
   cluster.crash(name);
   const { disk } = cluster.member(name);
@@ -22,11 +22,11 @@ function spoil(cluster: CoreCluster, name: string, what: 'vote' | 'entries'): vo
   cluster.restart(name);
 }
 
-test('a cluster that works breaks no promise', () => {
+test('the safety checker accepts a correct cluster', () => {
   expect(working().checker.committedCount).toBeGreaterThan(3);
 });
 
-test('a second vote in a term is noticed', () => {
+test('the safety checker detects a second vote in one term', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.isolate('a');
@@ -43,7 +43,7 @@ test('a second vote in a term is noticed', () => {
   }).toThrow('one vote a term');
 });
 
-test('a leader without a committed entry is noticed', () => {
+test('the safety checker detects a leader that lacks a committed entry', () => {
   const cluster = working();
   cluster.isolate('a');
   spoil(cluster, 'b', 'entries');
@@ -51,8 +51,8 @@ test('a leader without a committed entry is noticed', () => {
   expect(() => cluster.elect('b')).toThrow('leader completeness');
 });
 
-// As in row 20.
-test('a commit without a quorum of disks is noticed', () => {
+// Covers row 20.
+test('the safety checker detects a commit of an entry that is not durable on a quorum', () => {
   const cluster = working();
   cluster.slowDisks.add('b').add('c');
   cluster.propose('a', 'z');

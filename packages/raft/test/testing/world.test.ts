@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 const exact = { originMs: 0, ratePpm: 0 };
 
 describe('virtual time', () => {
-  test('passes from one occurrence to the next, in the order of time and then of planning', async () => {
+  test('simulated events run in order of time, and in order of scheduling at equal times', async () => {
     const world = new World();
     const seen: string[] = [];
     world.at(20, () => seen.push(`b at ${world.nowUs}`));
@@ -16,7 +16,7 @@ describe('virtual time', () => {
     expect(world.nowUs).toBe(100);
   });
 
-  test('lets promises run to their end before anything else happens', async () => {
+  test('all pending promise callbacks run before the next simulated event', async () => {
     const world = new World();
     const seen: string[] = [];
     world.at(1, () => {
@@ -32,8 +32,8 @@ describe('virtual time', () => {
   });
 });
 
-describe('a process', () => {
-  test('after a stall runs its timers before it reads what arrived, and ends its turn after both', async () => {
+describe('a simulated process', () => {
+  test('after a stall, a simulated process runs timers, then messages, then end-of-turn callbacks', async () => {
     const world = new World();
     const process = new SimulatedProcess('p', world, exact);
     const seen: string[] = [];
@@ -47,7 +47,7 @@ describe('a process', () => {
     expect(seen).toEqual(['timer at 50', 'message', 'turn end']);
   });
 
-  test('with a fast clock has its timers early by just as much', async () => {
+  test('timers of a process with a fast clock fire proportionally early', async () => {
     const world = new World();
     const process = new SimulatedProcess('p', world, { originMs: 700, ratePpm: 200_000 });
     let firedUs = 0;
@@ -59,7 +59,7 @@ describe('a process', () => {
     expect(firedUs).toBe(100_000);
   });
 
-  test('whose clock is corrected has its timers when that shows their time', async () => {
+  test('timers follow the process’s own clock when its rate changes', async () => {
     const world = new World();
     const process = new SimulatedProcess('p', world, exact);
     const firedMs: number[] = [];
@@ -73,7 +73,7 @@ describe('a process', () => {
     expect(process.nowMs()).toBe(795);
   });
 
-  test('on a suspended host has neither a clock nor timers, and makes up for nothing afterwards', async () => {
+  test('a suspended process’s clock and timers stop, and do not catch up after it resumes', async () => {
     const world = new World();
     const process = new SimulatedProcess('p', world, exact);
     const seen: string[] = [];
@@ -93,19 +93,19 @@ describe('a process', () => {
     expect(process.sleptMs).toBe(100);
   });
 
-  test('that is woken before its host was to wake has no timer later for the sleep that it was spared', async () => {
+  test('timers of a process that resumes early are delayed only by the time it was suspended', async () => {
     const world = new World();
     const process = new SimulatedProcess('p', world, exact);
     const firedMs: number[] = [];
     process.clock.after(30, () => firedMs.push(world.nowUs / 1000));
     world.at(10_000, () => process.suspend(100_000));
-    // Past its time, the timer is planned anew for after the sleep.
+    // The timer's original deadline has passed, so it has been rescheduled for after the full suspension.
     world.at(50_000, () => process.wakeUp());
     await world.run(200_000);
     expect(firedMs).toEqual([70]);
   });
 
-  test('that died does nothing any more', async () => {
+  test('a dead process runs no timers and receives no messages', async () => {
     const world = new World();
     const process = new SimulatedProcess('p', world, exact);
     const seen: string[] = [];
