@@ -26,7 +26,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a follower answers once it has applied what the leader had by then, and not before',
     ],
     'jepsen-style-tests/test/acceptance/failover.test.ts': [
-      'of the leader, five times under load: tokens rise, holders never overlap, grants resume',
+      'when the leader is killed five times under load, tokens increase, holders never overlap, and grants resume',
     ],
   },
   '2. Fencing tokens never decrease': {
@@ -35,7 +35,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'shared grants that overlap carry the token of the entry that opened their phase',
     ],
     'jepsen-style-tests/test/acceptance/failover.test.ts': [
-      'of all nodes at once under load: what was granted is still held, later tokens are larger, everyone gets an answer',
+      'when all nodes are killed at once under load, locks stay held, tokens keep increasing, and waiters are served',
     ],
   },
   "3. A release affects only the caller's own grant": {
@@ -59,7 +59,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
     ],
     'packages/client/test/loss.test.ts': ['a wait that passes in the queue has had no effect'],
     'jepsen-style-tests/test/sim/service.test.ts': [
-      'a run in which clients use everything together is clean, and enough happens in it',
+      'a simulated minute of the mixed workload passes all checks, with at least 200 operations',
     ],
   },
   '5. Waiters are served in FIFO order': {
@@ -71,7 +71,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a wait that was cancelled leaves nothing behind on the name',
     ],
     'jepsen-style-tests/test/sim/service.test.ts': [
-      'a run in which clients use everything together is clean, and enough happens in it',
+      'a simulated minute of the mixed workload passes all checks, with at least 200 operations',
     ],
   },
   '6. Leases are bounded': {
@@ -95,7 +95,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'who steals one name gives nobody the others while their holder, who cannot be told, believes in them',
     ],
     'jepsen-style-tests/test/sim/service.test.ts': [
-      'a run in which clients use everything together is clean, and enough happens in it',
+      'a simulated minute of the mixed workload passes all checks, with at least 200 operations',
     ],
   },
   '7. The holder is notified first': {
@@ -119,7 +119,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'within the bound the client has given up before the service ends its session',
     ],
     'jepsen-style-tests/test/sim/service.test.ts': [
-      'a run in which clients use everything together is clean, and enough happens in it',
+      'a simulated minute of the mixed workload passes all checks, with at least 200 operations',
     ],
   },
   '8. Consistency comes before availability': {
@@ -130,7 +130,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'without a majority nothing is granted, and the client is told that nothing happened',
     ],
     'jepsen-style-tests/test/acceptance/failover.test.ts': [
-      'of the leader, five times under load: tokens rise, holders never overlap, grants resume',
+      'when the leader is killed five times under load, tokens increase, holders never overlap, and grants resume',
     ],
   },
   '9. Acknowledged operations are durable': {
@@ -138,10 +138,10 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'with one worker, each operation is synced on two nodes before it is acknowledged',
     ],
     'jepsen-style-tests/test/acceptance/copies.slow.test.ts': [
-      'copies of the directories of a running cluster take no part, whether the originals run on, are frozen or restart',
+      'nodes started from copied data directories never serve, whether the originals keep running, freeze or restart',
     ],
     'jepsen-style-tests/test/acceptance/failover.test.ts': [
-      'of all nodes at once under load: what was granted is still held, later tokens are larger, everyone gets an answer',
+      'when all nodes are killed at once under load, locks stay held, tokens keep increasing, and waiters are served',
     ],
     'packages/raft/test/driver/driver.test.ts': [
       'nodes that are killed or lose power keep every committed entry, and converge',

@@ -12,7 +12,7 @@ const filesOf = (name: string): string[] => readdirSync(folder(name)).filter((fi
 
 describe('known-bad histories are rejected, each by the check its file is named after', () => {
   for (const file of filesOf('known-bad')) {
-    test(`file ${file}`, async () => {
+    test(`the history ${file} fails the check that its name begins with`, async () => {
       const expected = (file.split('--')[0] as string).replaceAll('-', ' ');
       const verdicts = checkHistory(await readHistory(`${folder('known-bad')}/${file}`));
       const verdict = verdicts.find(({ check }) => check.replaceAll(',', '') === expected);
@@ -25,7 +25,7 @@ describe('known-bad histories are rejected, each by the check its file is named 
 
 describe('known-good histories pass every check', () => {
   for (const file of filesOf('known-good')) {
-    test(`file ${file}`, async () => {
+    test(`the history ${file} passes every check`, async () => {
       const verdicts = checkHistory(await readHistory(`${folder('known-good')}/${file}`));
       expect(verdicts.filter(({ outcome }) => outcome !== 'pass' && outcome !== 'nothing')).toEqual([]);
     });
@@ -42,7 +42,7 @@ test('verdicts do not depend on the order of the lines in a file', async () => {
     }
 });
 
-test('a token that went back is told as that, not as a lease that ended early', async () => {
+test('a decreasing token fails only the token monotonicity check, not the lease check', async () => {
   for (const file of ['token-went-back', 'token-of-a-waiter-went-back']) {
     const verdicts = checkHistory(await readHistory(`${folder('known-bad')}/token-monotonicity--${file}.jsonl`));
     expect(verdicts.filter(({ outcome }) => outcome === 'fail').map(({ check }) => check)).toEqual([
@@ -51,7 +51,7 @@ test('a token that went back is told as that, not as a lease that ended early', 
   }
 });
 
-test('the window of a queue that was jumped has how each hold ended: without it they seem to last', async () => {
+test('the counterexample for a FIFO violation includes the end of each hold', async () => {
   const verdicts = checkHistory(
     await readHistory(`${folder('known-bad')}/first-come-first-served--later-one-first.jsonl`),
   );
@@ -64,7 +64,7 @@ test('the window of a queue that was jumped has how each hold ended: without it 
   ]);
 });
 
-test('a failing verdict tells the smallest window in words', async () => {
+test('a linearizability failure describes a minimal counterexample in sentences', async () => {
   const [verdict] = checkHistory(
     await readHistory(`${folder('known-bad')}/linearizability--two-holders-among-many.jsonl`),
   );
@@ -79,7 +79,7 @@ test('a failing verdict tells the smallest window in words', async () => {
   ]);
 });
 
-test('a failing verdict names the answer that cannot be', async () => {
+test('a linearizability failure names the response that no order of operations explains', async () => {
   const [verdict] = checkHistory(
     await readHistory(`${folder('known-bad')}/linearizability--stale-read-says-free.jsonl`),
   );
@@ -103,7 +103,7 @@ function lineOf(owner: string, call: number, returned: number, more: Partial<His
   };
 }
 
-test('the window has who clashed, and not who was answered later because somebody had left', () => {
+test('the counterexample names the two overlapping holders, not a later waiter', () => {
   const [verdict] = checkHistory([
     lineOf('c3/1', 10, 11, {}),
     lineOf('c1/1', 12, 20, {}),
@@ -115,7 +115,7 @@ test('the window has who clashed, and not who was answered later because somebod
   expect(verdict?.summary).toContain('c3/1 (token 10) and c1/1 (token 12) had k at the same time');
 });
 
-test('the window stays small where somebody is told later on that it holds nothing', () => {
+test('the counterexample omits an unrelated earlier holder when a later release fails', () => {
   const [verdict] = checkHistory([
     lineOf('c0/1', 1, 2, {}),
     lineOf('c0/1', 3, 4, { op: 'release', token: null }),
@@ -127,7 +127,7 @@ test('the window stays small where somebody is told later on that it holds nothi
   expect(verdict?.failures[0]?.window.map(({ owner }) => owner)).not.toContain('c0/1');
 });
 
-test('the window does not blame an answer that was right: "others share it" needs the others', () => {
+test('the counterexample for two holders does not blame a correctly refused upgrade', () => {
   const shared = { mode: 'shared', token: 5 } as const;
   const [verdict] = checkHistory([
     lineOf('c0/1', 1, 2, shared),
@@ -141,7 +141,7 @@ test('the window does not blame an answer that was right: "others share it" need
   expect(verdict?.summary).toContain('c0/1 (token 5) and c9/1 (token 11) had k at the same time');
 });
 
-/** A lock used by `clients` processes, with looks, refusals, lost answers and expiries: always a valid history. */
+/** Generates a valid history of `clients` processes, with reads, refusals, lost responses and expiries. */
 function longHistory(operations: number, keys: number, clients: number, seed: number): HistoryLine[] {
   const random = new Random(seed);
   const lines: HistoryLine[] = [];
@@ -190,7 +190,8 @@ function longHistory(operations: number, keys: number, clients: number, seed: nu
     } else if (dice < 0.3) lines.push(line({ op: 'acquire', owner, result: 'fail', holder: lock.holder }));
     else if (dice > 0.98 && now > lock.sinceNs + 5_000_000) lock.holder = undefined;
     else if (dice > 0.6) {
-      // By anybody: what is judged is the lock, not who may release it. Its call must follow the grant.
+      // Any client may release: the check is about the lock's state, not about permissions. The call must follow the
+      // grant.
       lines.push(
         line({
           op: 'release',
@@ -204,13 +205,13 @@ function longHistory(operations: number, keys: number, clients: number, seed: nu
   return lines;
 }
 
-describe('100,000 operations', () => {
+describe('large histories', () => {
   for (const [keys, clients] of [
     [1, 12],
     [8, 24],
     [500, 40],
   ] as const) {
-    test(`on ${keys} names by ${clients} clients are decided in 20 s of CPU time`, () => {
+    test(`100,000 operations on ${keys} names by ${clients} clients are checked within 20 s of CPU time`, () => {
       const lines = longHistory(100_000, keys, clients, 7);
       const before = process.cpuUsage();
       const verdict = checkLinearizability(lines);
@@ -220,7 +221,7 @@ describe('100,000 operations', () => {
     }, 240_000);
   }
 
-  test('with one lie in the middle are rejected, and the window is small', () => {
+  test('one false grant among 100,000 operations is detected, with a counterexample of under 12 lines', () => {
     const lines = longHistory(100_000, 4, 16, 8);
     const grants = lines.filter((line) => line.op === 'acquire' && line.result === 'ok');
     const honest = grants[grants.length >> 1] as HistoryLine;
@@ -244,7 +245,7 @@ describe('100,000 operations', () => {
     expect(verdict.failures[0]?.window.length).toBeLessThan(12);
   }, 240_000);
 
-  test('beyond the budget the verdict is "undecided", not a guess', () => {
+  test('a check that exceeds its step budget returns "undecided"', () => {
     const verdict = checkLinearizability(longHistory(2000, 1, 12, 9), { maxSteps: 100 });
     expect(verdict.outcome).toBe('undecided');
     expect(verdict.summary).toContain('100 steps');

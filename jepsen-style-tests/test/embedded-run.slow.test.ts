@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 const main = fileURLToPath(new URL('../dist/jepsen/main.js', import.meta.url));
 
-test('a short run with embedded instances is clean, and a deploy and a partition take effect', async () => {
+test('a short run with embedded instances passes, and its deploy and partition faults take effect', async () => {
   const out = mkdtempSync(join(tmpdir(), 'lockd-jepsen-'));
   onTestFinished(() => rmSync(out, { recursive: true, force: true }));
   // With this seed, the partition comes first. A deploy may outlast the run, and still counts then.

@@ -12,7 +12,7 @@ import type { FaultContext } from '../src/nemesis/fault.ts';
 const directory = mkdtempSync(join(tmpdir(), 'lockd-clock-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-test('an offset stands in the file as the library reads it', () => {
+test('FakeClock writes its offset in the file format of libfaketime', () => {
   const file = join(directory, 'offsets');
   const clock = new FakeClock('/lib.so', file);
   const read = (): string => readFileSync(file, 'utf8');
@@ -23,14 +23,14 @@ test('an offset stands in the file as the library reads it', () => {
   expect(read()).toBe('-5\n');
 });
 
-test('where there is no library the faults say so', () => {
+test('clock faults report that they are unavailable if libfaketime is not installed', () => {
   const context = { hasFakeClocks: false } as FaultContext;
   for (const fault of CLOCK_FAULTS) expect(fault.unavailable?.(context)).toContain('libfaketime is not installed');
 });
 
-test('of a process with such a clock the wall clock jumps, and the monotonic one does not', async () => {
+test('a FakeClock jump moves a process’s wall clock, but not its monotonic clock', async () => {
   const library = fakeTimeLibrary();
-  // Without the library there is nothing to claim: the faults are skipped.
+  // Without libfaketime the clock faults are skipped, so there is nothing to test.
   if (library === undefined) return;
   const clock = new FakeClock(library, join(directory, 'process'));
   const script = "process.stdin.on('data', () => console.log(JSON.stringify([Date.now(), performance.now()])))";

@@ -22,7 +22,7 @@ const line: HistoryLine = {
 };
 
 describe('a history file', () => {
-  test('gives back what was written, in order, also when it is larger than the buffer', async () => {
+  test('a history larger than the write buffer is read back complete and in order', async () => {
     const path = join(directory, 'history-long.jsonl');
     const writer = new HistoryWriter(path, { maxBufferedBytes: 100_000 });
     for (let token = 1; token <= 5000; token++) await writer.write({ ...line, token, queued: 15, mode: 'shared' });
@@ -43,7 +43,7 @@ describe('a history file', () => {
     ]);
   });
 
-  test('may come from a clock that has run for longer than a number counts nanoseconds exactly', async () => {
+  test('a history with nanosecond timestamps above 2^53 is read in the right order', async () => {
     const path = join(directory, 'history-old-clock.jsonl');
     const sinceNs = 1_765_000_000_000_000_000;
     const at = (call: number): object => ({ ...line, call: sinceNs + call * 1e6, return: sinceNs + call * 1e6 + 5e5 });
@@ -52,32 +52,32 @@ describe('a history file', () => {
     expect(first?.return).toBeLessThan(second?.call as number);
   });
 
-  test('that cannot be read says where and why', async () => {
+  test('reading an invalid history reports the file, the line and the cause', async () => {
     const path = join(directory, 'history-bad.jsonl');
     writeFileSync(path, `${JSON.stringify(line)}\n\n${JSON.stringify({ ...line, result: 'maybe' })}\n`);
     await expect(readHistory(path)).rejects.toThrow(/history-bad\.jsonl:3: "result" must be one of ok, fail, unknown/);
   });
 });
 
-describe('a line is refused', () => {
+describe('history line validation', () => {
   const cases: readonly (readonly [string, object | string, RegExp])[] = [
     ['that is not JSON', '{', /not JSON/],
     ['without a client', { ...line, client: '' }, /"client" must be a non-empty string/],
-    ['with a fraction for an instant', { ...line, call: 1.5 }, /"call" must be a whole number of nanoseconds/],
+    ['with a fractional timestamp', { ...line, call: 1.5 }, /"call" must be a whole number of nanoseconds/],
     ['that returns before it is called', { ...line, return: 5 }, /"return" must not be before "call"/],
-    ['whose unknown outcome has a return', { ...line, result: 'unknown' }, /"return" must be null/],
-    ['that was answered at no time', { ...line, return: null }, /"return" must be an instant/],
+    ['with an unknown result and a return time', { ...line, result: 'unknown' }, /"return" must be null/],
+    ['with a known result and no return time', { ...line, return: null }, /"return" must be an instant/],
     ['that grants without a token', { ...line, token: null }, /"token" must be set/],
     ['with an unknown operation', { ...line, op: 'steal' }, /"op" must be one of/],
-    ['whose grant ends for certain by itself', { ...line, op: 'expire', token: null }, /"result" of an expire/],
+    ['with an expiry whose result is not "unknown"', { ...line, op: 'expire', token: null }, /"result" of an expire/],
     [
-      'with a reason nobody knows',
+      'with an unknown refusal reason',
       { ...line, result: 'fail', token: null, because: 'mood' },
       /"because" must be one of/,
     ],
   ];
   for (const [name, value, message] of cases) {
-    test(`one ${name}`, () => {
+    test(`a history line ${name} is rejected`, () => {
       expect(() => parseHistoryLine(typeof value === 'string' ? value : JSON.stringify(value), 'h:1')).toThrow(message);
     });
   }

@@ -21,7 +21,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true, maxRetries: 10 }));
 
-/** Not asked by its number: a process that has ended may keep that until somebody looks. */
+/** Checks the port instead of the PID, because a zombie process keeps its PID until it is reaped. */
 function isListening(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');
@@ -34,7 +34,7 @@ function isListening(port: number): Promise<boolean> {
 }
 
 test.skipIf(!isBuilt)(
-  'a run of operations that is interrupted leaves no data behind',
+  'an operations test that is interrupted by SIGINT removes its data directories',
   async () => {
     const run = spawn(process.execPath, [built('operations/main'), 'membership'], {
       env: { ...process.env, TMPDIR: folder },
@@ -51,7 +51,7 @@ test.skipIf(!isBuilt)(
 );
 
 test.skipIf(!isBuilt)(
-  'a node ends with the harness that started it, however that ends',
+  'a node exits when the harness that started it is killed',
   async () => {
     const [peerPort, clientPort] = (await freePorts(2, new Random(process.pid))) as [number, number];
     const peer = `127.0.0.1:${peerPort}`;

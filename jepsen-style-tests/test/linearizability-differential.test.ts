@@ -6,7 +6,7 @@ import { naiveIsLinearizable } from './support/naive-checker.ts';
 
 const owners = ['a/1', 'b/1', 'c/1', 'd/1'];
 
-/** Any small history at all: most are contradictory, many are not. */
+/** Generates an arbitrary history line. Most histories of such lines are not linearizable, but many are. */
 function arbitraryLine(kindOfLock: 'exclusive' | 'shared' | 'permit' | 'convert' | 'steal'): fc.Arbitrary<HistoryLine> {
   const mode = kindOfLock === 'convert' ? 'shared' : kindOfLock === 'steal' ? 'exclusive' : kindOfLock;
   const more: HistoryLine['op'][] = kindOfLock === 'convert' ? ['upgrade', 'upgrade', 'downgrade'] : [];
@@ -54,7 +54,7 @@ function arbitraryLine(kindOfLock: 'exclusive' | 'shared' | 'permit' | 'convert'
     });
 }
 
-/** Runs a real lock, records what its clients see, and then lies in one place in half of the cases. */
+/** Generates the history of a correct lock, and then usually shifts the times of one operation. */
 const nearlyTrueHistory = fc
   .record({
     steps: fc.array(
@@ -133,9 +133,9 @@ const nearlyTrueHistory = fc
     return lines;
   });
 
-describe('the checker and the definition tried word for word', () => {
+describe('the linearizability checker compared with a brute-force checker', () => {
   for (const mode of ['exclusive', 'shared', 'permit', 'convert', 'steal'] as const) {
-    test(`agree on small random histories (${mode})`, () => {
+    test(`the checker agrees with the brute-force checker on small random histories (${mode})`, () => {
       let valid = 0;
       fc.assert(
         fc.property(fc.array(arbitraryLine(mode), { maxLength: 7 }), (lines) => {
@@ -150,7 +150,7 @@ describe('the checker and the definition tried word for word', () => {
     });
   }
 
-  test('agree on histories of a real lock, with and without one lie', () => {
+  test('the checker agrees with the brute-force checker on valid histories, and on those with one shifted operation', () => {
     let valid = 0;
     let runs = 0;
     fc.assert(

@@ -4,7 +4,7 @@ import { sleep, waitFor } from '../src/clock.ts';
 import { LockLoad as OperationsLoad } from '../src/operations/lock-load.ts';
 import { LockLoad } from './support/lock-load.ts';
 
-/** Grants every lock at once to whoever asks. */
+/** Fake clients that grant every request at once, even if the lock is held. */
 function generousClients(count: number): LockClient[] {
   let token = 0;
   const acquire = async (): Promise<HeldLock> => {
@@ -18,9 +18,9 @@ function generousClients(count: number): LockClient[] {
 }
 
 test.each([
-  ['kills', () => new LockLoad(generousClients(2), { workers: 4, names: 2 })],
-  ['changes of members', () => new OperationsLoad(generousClients(3))],
-])('the load under which %s are tested sees two that hold one lock', async (_what, start) => {
+  ['failover', () => new LockLoad(generousClients(2), { workers: 4, names: 2 })],
+  ['membership', () => new OperationsLoad(generousClients(3))],
+])('the workload of the %s tests detects two holders of one lock', async (_what, start) => {
   const load = start();
   const { violations } = load.ledger;
   await waitFor(() => violations.length > 0, 20_000, 5);

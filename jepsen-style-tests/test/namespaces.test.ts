@@ -13,18 +13,18 @@ import { Random } from '../src/random.ts';
 
 const ECHO = `require('node:net').createServer((s) => { s.on('error', () => {}); s.pipe(s); }).listen(9000, process.argv[1])`;
 
-test('where nodes cannot have networks of their own the fault says why', () => {
+test('packet faults report why they are unavailable without network namespaces', () => {
   for (const fault of PACKET_FAULTS) {
     expect(fault.unavailable?.({ packets: 'network namespaces need root' } as FaultContext)).toContain('need root');
   }
 });
 
-test('where a network can be made, and no command run in it, that is a reason too', () => {
+test('namespaces count as unavailable if one can be created but `ip netns exec` fails', () => {
   if (namespaceProblem() !== undefined) return;
   const folder = mkdtempSync(join(tmpdir(), 'lockd-ip-'));
   const path = process.env['PATH'];
   try {
-    // As in a container that may not mount what belongs to such a network.
+    // Simulates a container that may not mount the files of a network namespace.
     const script = `#!/bin/sh\ncase "$*" in "netns exec"*) exit 1 ;; esac\nPATH='${path}' exec ip "$@"\n`;
     writeFileSync(join(folder, 'ip'), script, { mode: 0o755 });
     process.env['PATH'] = `${folder}:${path}`;
@@ -35,8 +35,8 @@ test('where a network can be made, and no command run in it, that is a reason to
   }
 });
 
-test('no packet passes to a node that is cut off, none is lost for good, and others can be told from it', async () => {
-  // Where it is not allowed there is nothing to claim: the fault is skipped, with the reason.
+test('dropping a node’s packets blocks one direction, and TCP delivers the data after healing', async () => {
+  // Without network namespaces the fault is skipped, so there is nothing to test.
   if (namespaceProblem() !== undefined) return;
   const networks = new Namespaces(['n1', 'n2'], new Random(process.pid));
   const host = networks.host('n1');

@@ -51,8 +51,8 @@ async function pair(): Promise<{ readonly near: End; readonly far: End }> {
 
 const soon = (condition: () => boolean): Promise<true | undefined> => waitFor(condition, 20_000, 5);
 
-describe('a link', () => {
-  test('passes bytes both ways', async () => {
+describe('a proxied TCP link', () => {
+  test('a healthy link passes bytes both ways', async () => {
     const { near, far } = await pair();
     near.socket.write('ping');
     await soon(() => far.text === 'ping');
@@ -61,7 +61,7 @@ describe('a link', () => {
     expect(network.counters('a', 'b').passedBytes).toBe(4);
   });
 
-  test('that is silent one way holds bytes back, and passes them on when it heals', async () => {
+  test('a link that is silenced in one direction holds bytes back, and delivers them when it heals', async () => {
     const { near, far } = await pair();
     network.set('a', 'b', { mode: 'silence' });
     near.socket.write('late');
@@ -74,7 +74,7 @@ describe('a link', () => {
     expect(await soon(() => far.text === 'late')).toBe(true);
   });
 
-  test('that heals with a reset loses what it held', async () => {
+  test('a silenced link that heals with a reset drops the bytes that it held back', async () => {
     const { near, far } = await pair();
     network.set('a', 'b', { mode: 'silence' });
     near.socket.write('lost');
@@ -84,7 +84,7 @@ describe('a link', () => {
     expect(far.text).toBe('');
   });
 
-  test('that is reset ends connections on both sides and refuses new ones', async () => {
+  test('a link in reset mode resets both ends, and refuses new connections', async () => {
     const { near, far } = await pair();
     network.set('a', 'b', { mode: 'reset' });
     network.set('b', 'a', { mode: 'reset' });
@@ -95,7 +95,7 @@ describe('a link', () => {
     expect((await pair()).near.over).toBeUndefined();
   });
 
-  test('delays without changing the order', async () => {
+  test('a link with delay and jitter preserves the order of bytes', async () => {
     const { near, far } = await pair();
     network.set('a', 'b', { delayMs: 40, jitterMs: 40 });
     const start = monotonicNs();
@@ -108,7 +108,7 @@ describe('a link', () => {
     expect((monotonicNs() - start) / 1e6).toBeGreaterThan(40);
   });
 
-  test('cut within a frame delivers a part of it', async () => {
+  test('a link that is cut within a frame delivers only the first bytes of the frame', async () => {
     const { near, far } = await pair();
     expect(network.cutWithinFrame('a', 'b', 3)).toBe(1);
     near.socket.write('frame');
@@ -116,7 +116,7 @@ describe('a link', () => {
     expect(far.text).toBe('fra');
   });
 
-  test('half open is gone for one side only', async () => {
+  test('a half-open link resets one end, and leaves the other open until it heals', async () => {
     const { near, far } = await pair();
     network.halfOpen('a', 'b');
     expect(await soon(() => near.over === 'ECONNRESET')).toBe(true);
@@ -127,7 +127,7 @@ describe('a link', () => {
     expect(await soon(() => far.over !== undefined)).toBe(true);
   });
 
-  test('across a silent link nothing connects until it heals', async () => {
+  test('no connection is established across a silenced link until it heals', async () => {
     network.set('b', 'a', { mode: 'silence' });
     const near = new End(connect(port, '127.0.0.1'));
     await sleep(50);
@@ -137,7 +137,7 @@ describe('a link', () => {
     expect((await pair()).near.over).toBeUndefined();
   });
 
-  test('to a target that does not listen refuses', async () => {
+  test('a link resets the connection if its target is not listening', async () => {
     target.close();
     const near = new End(connect(port, '127.0.0.1'));
     expect(await soon(() => near.over === 'ECONNRESET')).toBe(true);

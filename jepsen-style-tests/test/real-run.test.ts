@@ -13,7 +13,7 @@ const main = fileURLToPath(new URL('../dist/jepsen/main.js', import.meta.url));
 const out = mkdtempSync(join(tmpdir(), 'lockd-jepsen-'));
 afterAll(() => rmSync(out, { recursive: true, force: true }));
 
-/** Whatever it prints, and how it ended. */
+/** Runs the harness, and resolves with its exit code and output. */
 function run(args: readonly string[]): Promise<{ readonly code: number | null; readonly text: string }> {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [main, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
@@ -27,7 +27,7 @@ function run(args: readonly string[]): Promise<{ readonly code: number | null; r
 
 // Needs the build: the run starts nodes and clients as processes of their own.
 test.skipIf(!existsSync(main))(
-  'a short run with real processes is clean, and leaves histories and a report',
+  'a short run with real processes passes, and writes histories and a report',
   async () => {
     const { code, text } = await run([
       ...['--seconds', '15', '--seed', '20261123', '--clients', '2', '--out', out],
@@ -48,7 +48,7 @@ test.skipIf(!existsSync(main))(
 );
 
 test.skipIf(!existsSync(main))(
-  "the positive control sees what frozen holders of etcd's locks do, or says that there is no etcd",
+  'the positive control detects frozen holders that use lost etcd locks, or reports that etcd is missing',
   { timeout: 240_000 },
   async () => {
     const { code, text } = await run([
@@ -72,11 +72,11 @@ test.skipIf(!existsSync(main))(
 );
 
 describe('a bug planted in real nodes', () => {
-  test('is seen: a waiter that goes to the front of the queue', async () => {
+  test('the harness detects a planted bug that puts a waiter at the front of the queue', async () => {
     const [planted] = PLANTED_IN_NODES;
     const { code, text } = await run([
       ...['--planted', String(planted?.name), '--seconds', '5', '--seed', '1', '--out', join(out, 'planted')],
-      // With fewer clients hardly two of them ever wait at once.
+      // With fewer clients, two of them rarely wait at the same time.
       ...['--workload', 'fifo', '--clients', '5'],
     ]);
     expect(text).toContain(`FAIL  ${planted?.check}`);
@@ -84,7 +84,7 @@ describe('a bug planted in real nodes', () => {
   }, 240_000);
 });
 
-test('a control that sees nothing, or too little, is no success', () => {
+test('the positive control fails if it detects no violation, or has too few samples', () => {
   const verdict = (check: string, outcome: Verdict['outcome']): Verdict => ({
     check,
     outcome,
@@ -105,7 +105,7 @@ test('a control that sees nothing, or too little, is no success', () => {
   });
 });
 
-test.skipIf(!existsSync(main))('a history that must not be is rejected from the command line too', async () => {
+test.skipIf(!existsSync(main))('--check rejects a history with two holders', async () => {
   const bad = fileURLToPath(new URL('./known-bad/linearizability--two-holders.jsonl', import.meta.url));
   const { code, text } = await run(['--check', bad]);
   expect(code).toBe(1);

@@ -23,7 +23,7 @@ import { WORKLOADS } from '../src/workload/messages.ts';
 
 const s = 1e9;
 
-test('a run refuses a directory that holds anything, and says what', () => {
+test('a run refuses an output directory that is not empty, and names its content', () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockd-run-'));
   try {
     expect(emptyDirectory(directory)).toBe(directory);
@@ -46,12 +46,12 @@ describe('the schedule of faults', () => {
     return kinds;
   };
 
-  test('is the same for the same seed, and another for another', () => {
+  test('the same seed gives the same fault schedule, and another seed a different one', () => {
     expect(take(7, 40)).toEqual(take(7, 40));
     expect(take(7, 40)).not.toEqual(take(8, 40));
   });
 
-  test('has each fault once a round', () => {
+  test('the fault schedule includes each fault once per round', () => {
     const faults = chooseFaults(['all']).filter(({ track }) => track === 'server');
     const kinds: string[] = [];
     for (const { fault } of scheduleOf(faults, 1, 'server')) {
@@ -63,7 +63,7 @@ describe('the schedule of faults', () => {
     }
   });
 
-  test('has a fault that did not work once more in its round, and no third time', () => {
+  test('a fault that had no effect is retried once in its round', () => {
     const faults = chooseFaults(['kill-leader', 'bridge']);
     const schedule = scheduleOf(faults, 1, 'server');
     const kinds: string[] = [];
@@ -80,7 +80,7 @@ describe('the schedule of faults', () => {
     ]);
   });
 
-  test('knows faults by kind and by group, and says so when it does not', () => {
+  test('faults are selected by kind or group, and an unknown name throws', () => {
     expect(chooseFaults(['kill-leader']).map(({ kind }) => kind)).toEqual(['kill-leader']);
     expect(chooseFaults(['none'])).toEqual([]);
     expect(new Set([...chooseFaults(['all']), ...chooseFaults(['all'], true)])).toEqual(new Set(ALL_FAULTS));
@@ -88,7 +88,7 @@ describe('the schedule of faults', () => {
   });
 });
 
-describe('a run is judged only if enough happened', () => {
+describe('minimum activity for a valid run', () => {
   const faults = chooseFaults(['kill-leader', 'bridge']);
   const record = (kind: string, worked: boolean): FaultRecord => ({
     kind,
@@ -101,7 +101,7 @@ describe('a run is judged only if enough happened', () => {
   });
   const five = (kind: string): FaultRecord[] => Array.from({ length: 5 }, () => record(kind, true));
 
-  test('ten minutes need 20,000 operations and each fault five times', () => {
+  test('a ten-minute run needs 20,000 operations and five successful injections of each fault', () => {
     expect(isEnough(600, 20_000, faults, [...five('kill-leader'), ...five('bridge')])).toEqual({
       isEnough: true,
       missing: [],
@@ -111,17 +111,17 @@ describe('a run is judged only if enough happened', () => {
     ]);
   });
 
-  test('a part of the workloads needs its share of operations', () => {
+  test('a run with a subset of the workloads needs proportionally fewer operations', () => {
     expect(isEnough(600, 2000, faults, [...five('kill-leader'), ...five('bridge')], 0.1).isEnough).toBe(true);
   });
 
-  test('a fault that was ordered but did not work does not count', () => {
+  test('a fault that was injected but had no effect does not count toward the minimum', () => {
     const records = [...five('kill-leader'), ...five('bridge').slice(1), record('bridge', false)];
     expect(isEnough(600, 20_000, faults, records).missing).toEqual(['bridge worked 4 times of at least 5']);
     expect(isEnough(30, 20_000, faults, [record('bridge', false)]).missing).toEqual(['no fault worked at all']);
   });
 
-  test('a check that needs something rare has to have judged some of it, where a workload brings it about', () => {
+  test('checks of rare events need a minimum of cases, if the run’s workloads and length can produce them', () => {
     const judged = (ends: number, thefts: number): readonly Verdict[] =>
       [['expiry upper bound', ends] as const, ['stolen and told', thefts] as const].map(([check, count]) => ({
         check,
@@ -141,7 +141,7 @@ describe('a run is judged only if enough happened', () => {
   });
 });
 
-test('a fault of clients waits until there is a client: all may have been killed a moment ago', async () => {
+test('a client fault waits for a running client if there is none at the moment', async () => {
   const ending = new AbortController();
   const victim = { name: 'c5', pid: 1, killAndReplace: () => Promise.resolve() } as Partial<Victim> as Victim;
   let looks = 0;
@@ -163,7 +163,7 @@ test('a fault of clients waits until there is a client: all may have been killed
   expect(told).toEqual(['c5 true']);
 });
 
-test('a holder that had written before it was frozen shows nothing: the next one is frozen', async () => {
+test('the freeze fault moves on to the next holder if the first had already finished its write', async () => {
   const calls: string[] = [];
   const victims = ['c1', 'c2'].map((name): Victim => {
     const pause = (): Promise<boolean> => Promise.resolve(calls.push(`${name} stops`) > 0);
@@ -184,15 +184,15 @@ test('a holder that had written before it was frozen shows nothing: the next one
   expect(calls).toEqual(['c1 stops', 'c1 goes on', 'c2 stops', 'c2 goes on']);
 });
 
-describe('arguments', () => {
-  test('are read', () => {
+describe('command-line arguments', () => {
+  test('the options of a run are parsed', () => {
     expect(parseCommand(['--', '--seconds', '600', '--nodes', '5', '--seed', '9', '--out', 'x'], 1)).toMatchObject({
       type: 'run',
       options: { seconds: 600, nodes: 5, seed: 9, out: 'x', ttlMs: 2500 },
     });
   });
 
-  test('that make no sense are refused in words', () => {
+  test('invalid options of a run throw a usage error that names the problem', () => {
     expect(() => parseCommand(['--nodes', 'many'], 1)).toThrow(UsageError);
     expect(() => parseCommand(['--workload', 'mining'], 1)).toThrow(/unknown workload mining/);
     expect(() => parseCommand(['--workload', ''], 1)).toThrow(/--workload needs at least one name/);
@@ -202,7 +202,7 @@ describe('arguments', () => {
     expect(() => parseCommand(['--fault', 'kill'], 1)).toThrow(/^Unknown option '--fault'$/);
   });
 
-  test('with --embedded select only what embedded instances support', () => {
+  test('--embedded selects only the faults and options that embedded instances support', () => {
     expect(parseCommand(['--embedded'], 1)).toMatchObject({ options: { isEmbedded: true, workloads: WORKLOADS } });
     expect(chooseFaults(['members'], true).map(({ kind }) => kind)).toEqual(['deploy', 'kill-and-wipe']);
     expect(() => parseCommand(['--faults', 'deploy'], 1)).toThrow('the fault deploy needs --embedded');
@@ -210,7 +210,7 @@ describe('arguments', () => {
     expect(() => parseCommand(['--embedded', '--election-timeout', '99'], 1)).toThrow('does not work with --embedded');
   });
 
-  test('of the operations are read', () => {
+  test('the arguments of the operations tests are parsed', () => {
     expect(parseOperations([], 7)).toEqual({ test: 'membership', locks: 1_000_000, seed: 7, isKept: false });
     expect(parseOperations(['damage', '--', '--seed=5', '--keep'], 7)).toMatchObject({ seed: 5, isKept: true });
     expect(parseOperations(['snapshots', '5000'], 7)).toMatchObject({ test: 'snapshots', locks: 5000 });
@@ -223,7 +223,7 @@ describe('arguments', () => {
     [['damage', '5'], 'unexpected argument 5'],
     [['damage', '--seed', 'x'], '--seed is a whole number from 0 to 9007199254740991'],
     [['--sed', '5'], "Unknown option '--sed'"],
-  ])('of the operations that make no sense are refused: %j', (args, message) => {
+  ])('the operations tests reject the arguments %j with a usage error', (args, message) => {
     expect(() => parseOperations(args, 7)).toThrow(new UsageError(message));
   });
 });
@@ -241,7 +241,7 @@ describe('a client that was killed', () => {
     holder: null,
   };
 
-  test('leaves what it asked for unknown, and what it held to end by itself', async () => {
+  test('when a client is killed, its pending requests are recorded as unknown and its locks as expiring', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'lockd-collector-'));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const collector = new Collector(folder);
@@ -279,14 +279,14 @@ describe('verdicts of a run', () => {
     return new Map(verdicts.map(({ check, outcome }) => [check, outcome]));
   };
 
-  test('a fenced set that loses an element fails', () => {
+  test('the fenced set check fails if an element is lost', () => {
     const run = (stored: string[]): Map<string, string> =>
       facts((c) => c.added.set('fenced', ['a', 'b']), { stored: new Map([['fenced', stored]]) });
     expect(run(['a', 'b']).get('fenced set')).toBe('pass');
     expect(run(['a']).get('fenced set')).toBe('fail');
   });
 
-  test('an unfenced set that loses nothing though holders were frozen fails: the harness is too weak', () => {
+  test('the unfenced set check fails if no element is lost although holders were frozen', () => {
     const run = (stored: string[], frozen: number): string | undefined =>
       facts((c) => c.added.set('unfenced', ['a', 'b']), {
         stored: new Map([['unfenced', stored]]),
@@ -297,7 +297,7 @@ describe('verdicts of a run', () => {
     expect(run(['a', 'b'], 0)).toBe('nothing');
   });
 
-  test('a job that runs again after it was completed fails', () => {
+  test('the once check fails if a job runs again after it was completed', () => {
     const first = { client: 'c1', key: 'job', start: 1, end: 2, completed: 3 };
     expect(
       facts((c) => c.onceRuns.push(first, { client: 'c2', key: 'job', start: 4, end: 5, completed: null })).get('once'),
@@ -309,7 +309,7 @@ describe('verdicts of a run', () => {
     ).toBe('pass');
   });
 
-  test('leftovers, silent clients and nodes in trouble fail', () => {
+  test('a run fails if locks are left over, a client makes no progress, or a node exits unexpectedly', () => {
     expect(facts(() => {}, { leftovers: ['x is held by c1/1, 0 wait'] }).get('nothing is left behind')).toBe('fail');
     expect(facts(() => {}, { leftovers: undefined }).get('nothing is left behind')).toBe('fail');
     expect(facts(() => {}, { silentClients: ['c3'] }).get('progress')).toBe('fail');
@@ -317,7 +317,7 @@ describe('verdicts of a run', () => {
   });
 });
 
-describe('what a dead holder leaves behind', () => {
+describe('the expiry bound for a dead holder’s lock', () => {
   const history = (grantedAt: number): HistoryLine[] => [
     {
       client: 'c1',
@@ -357,30 +357,30 @@ describe('what a dead holder leaves behind', () => {
   ];
   const options = { ttlNs: 2.5 * s, leadersSinceNs: [], excuses: [] };
 
-  test('comes free within the TTL', () => {
+  test('the expiry check fails if a dead holder’s lock is not free within the session TTL', () => {
     expect(checkExpiryBound(history(5 * s), options).outcome).toBe('pass');
     expect(checkExpiryBound(history(7 * s), options).outcome).toBe('fail');
   });
 
-  test('or within its own lease, which began with the grant', () => {
+  test('the expiry check counts a lock’s own lease from its grant', () => {
     const [grant, ...rest] = history(7 * s) as [HistoryLine, ...HistoryLine[]];
     const late = { ...grant, return: 3 * s, lease: 3 * s };
     expect(checkExpiryBound([late, ...rest], options).outcome).toBe('pass');
     expect(checkExpiryBound([{ ...late, lease: 1 * s }, ...rest], options).outcome).toBe('fail');
   });
 
-  test('or within the TTL of a later leader', () => {
+  test('the expiry check restarts the TTL when a new leader is elected', () => {
     expect(checkExpiryBound(history(7 * s), { ...options, leadersSinceNs: [3.5 * s] }).outcome).toBe('pass');
   });
 
-  test('or some seconds later where nodes were broken: that is judged, too', () => {
+  test('the expiry check allows a limited extra delay after a node fault', () => {
     const excuses = [{ fromNs: 5 * s, toNs: 6 * s }];
     expect(checkExpiryBound(history(10 * s), { ...options, excuses }).outcome).toBe('pass');
     expect(checkExpiryBound(history(12 * s), { ...options, excuses }).outcome).toBe('fail');
   });
 });
 
-describe('deadlines of its own', () => {
+describe('bounds for lock options and steals', () => {
   const line = (fields: Partial<HistoryLine>): HistoryLine => ({
     client: 'c1',
     op: 'acquire',
@@ -394,7 +394,7 @@ describe('deadlines of its own', () => {
     ...fields,
   });
   const options = { ttlNs: 2.5 * s, leadersSinceNs: [], excuses: [] };
-  /** c1 is granted it at 1.1 s, c2 waits from 1.3 s on. */
+  /** c1 gets the lock at 1.1 s, and c2 waits from 1.3 s on. */
   const history = (first: Partial<HistoryLine>, end: readonly HistoryLine[], grantedAtNs: number): HistoryLine[] => [
     line({ token: 5, return: 1.1 * s, result: 'ok', ...first }),
     ...end,
@@ -417,7 +417,7 @@ describe('deadlines of its own', () => {
     line({ op: 'expire', call: 30 * s }),
   ];
 
-  test('maxHold ends a hold in time, counted from a later leader where there is one', () => {
+  test('the expiry check fails if a hold outlasts maxHold, counted from the latest leader change', () => {
     expect(checkExpiryBound(history({ maxHold: 1 * s }, lost, 4 * s), options).outcome).toBe('pass');
     expect(checkExpiryBound(history({ maxHold: 1 * s }, lost, 4.2 * s), options).outcome).toBe('fail');
     expect(
@@ -425,26 +425,26 @@ describe('deadlines of its own', () => {
     ).toBe('pass');
   });
 
-  test('minHold keeps a name no longer than it says', () => {
+  test('the expiry check fails if a name stays reserved for longer than minHold', () => {
     expect(checkExpiryBound(history({ minHold: 1 * s }, givenBack, 4 * s), options).outcome).toBe('pass');
     expect(checkExpiryBound(history({ minHold: 1 * s }, givenBack, 4.2 * s), options).outcome).toBe('fail');
     expect(checkExpiryBound(history({}, givenBack, 4.2 * s), options).outcome).toBe('nothing');
   });
 
-  test('lockDelay comes on top of the deadline that ended the grant', () => {
+  test('the expiry check adds lockDelay to the deadline that ended the grant', () => {
     const grant = { lease: 1 * s, lockDelay: 2 * s };
     expect(checkExpiryBound(history(grant, lost, 6 * s), options).outcome).toBe('pass');
     expect(checkExpiryBound(history(grant, lost, 6.2 * s), options).outcome).toBe('fail');
   });
 
-  test('an extension without an answer may have been carried out', () => {
+  test('the expiry check allows for an extension whose response was lost', () => {
     const [release, expire] = lost as [HistoryLine, HistoryLine];
     const extended = [release, { ...expire, latest: 3 * s }];
     expect(checkExpiryBound(history({ lease: 1 * s }, lost, 4.5 * s), options).outcome).toBe('fail');
     expect(checkExpiryBound(history({ lease: 1 * s }, extended, 4.5 * s), options).outcome).toBe('pass');
   });
 
-  test('a fault that only another client suffers from excuses nothing', () => {
+  test('a fault that affects only an unrelated client does not relax the expiry bound', () => {
     const excuse = { fromNs: 2 * s, toNs: 3 * s };
     const run = (client: string): string =>
       checkExpiryBound(history({ maxHold: 1 * s }, lost, 5 * s), { ...options, excuses: [{ ...excuse, client }] })
@@ -453,7 +453,7 @@ describe('deadlines of its own', () => {
     expect(run('c2')).toBe('nothing');
   });
 
-  test('who was robbed hears of it', () => {
+  test('the steal check fails if the former holder is notified too late, allowing for faults', () => {
     const robbed = (lastHeld: number): HistoryLine[] => [
       line({ token: 5, return: 1.1 * s, result: 'ok' }),
       line({ op: 'expire', call: 9 * s, told: lastHeld + 1e6, lastHeld }),
@@ -468,7 +468,7 @@ describe('deadlines of its own', () => {
     expect(checkStolenTold(robbed(8 * s), { ...told, excuses: [excuse] }).outcome).toBe('fail');
   });
 
-  test('who gives it back in time, or had lost it before, does not show whether the robbed are told', () => {
+  test('the steal check skips a holder that released its lock, or had lost it before the steal', () => {
     const thief = line({
       client: 'c2',
       owner: 'c2/1',
@@ -505,7 +505,7 @@ describe('a steal', () => {
     ...more,
   });
 
-  test('may have ended every grant that stood by then, says its history, and none that came later', () => {
+  test('a steal adds a possible release for each grant held at that time, and for no later grant', () => {
     const releases = thefts([
       acquire('c1/1', 1, 0),
       { ...acquire('c1/1', 1, 20), op: 'release', token: null },

@@ -3,8 +3,8 @@ import { jsonCodec, type ServerMessage } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
 import { TransportTap } from '../src/workload/transport-tap.ts';
 
-describe('what stands between the SDK and its connections', () => {
-  test('counts a connection as ended when it is given up, before that is confirmed, and once', () => {
+describe('TransportTap, which observes the SDK’s connections', () => {
+  test('the tap counts a disconnect once, as soon as close() is called', () => {
     const { tap, connection, handler } = tapped();
     connection.close();
     expect(tap.disconnects).toBe(1);
@@ -12,7 +12,7 @@ describe('what stands between the SDK and its connections', () => {
     expect(tap.disconnects).toBe(1);
   });
 
-  test('knows until when there was a connection for sure: the last request that was answered was sent then', () => {
+  test('the tap sets connectedUntilNs to the send time of the latest answered request', () => {
     const { tap, connection, handler, time } = tapped();
     const release = (seq: number): void => {
       connection.send(jsonCodec.encode([['release', 7, seq, 0, 1]]));
@@ -30,7 +30,7 @@ describe('what stands between the SDK and its connections', () => {
     expect(tap.connectedUntilNs).toBe(20);
   });
 
-  test('tells the openings of two clients apart that number their requests alike', () => {
+  test('the tap distinguishes the open requests of two clients that use the same request ID', () => {
     const { tap, open, time } = tapped();
     const [first, second] = [open(), open()];
     time.ns = 10;

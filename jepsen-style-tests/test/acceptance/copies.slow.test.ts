@@ -20,28 +20,28 @@ async function statusOf(endpoints: readonly string[]): Promise<readonly Row[]> {
   return (await lockdOrThrow('status', '--endpoints', endpoints.join()))['nodes'] as readonly Row[];
 }
 
-/** What the originals do while copies of them run, by what the others say of the copy then. */
-const FATES: readonly (readonly [
+/** What happens to the original leader while the copies run. This determines how the other nodes report its copy. */
+const ORIGINAL_STATES: readonly (readonly [
   what: string,
   away: (cluster: Cluster, name: string) => Promise<unknown>,
   back: (cluster: Cluster, name: string) => unknown,
 ])[] = [
-  ['run on', async () => undefined, () => undefined],
+  ['keep running', async () => undefined, () => undefined],
   ['are frozen', (cluster, name) => cluster.node(name).pause(), (cluster, name) => cluster.node(name).resume()],
   ['restart', (cluster, name) => cluster.node(name).terminate(), (cluster, name) => cluster.node(name).start()],
 ];
 
-test('copies of the directories of a running cluster take no part, whether the originals run on, are frozen or restart', async () => {
+test('nodes started from copied data directories never serve, whether the originals keep running, freeze or restart', async () => {
   await withRealCluster(async ({ cluster, endpoints, directory }) => {
     const load = await LockLoad.start(endpoints, { clients: 2, workers: 4, names: 3 });
     const keeper = await Keepsakes.take(await connect({ endpoints: [...endpoints], sessionTtl: '60s' }), 'kept');
-    for (const [what, away, back] of FATES) {
+    for (const [what, away, back] of ORIGINAL_STATES) {
       const victim = (await cluster.waitForLeader(20_000)) as string;
       const others = cluster.names.filter((name) => name !== victim);
       const copies = await CopiedCluster.start(cluster, join(directory, what), Random.split(process.pid, what));
       try {
         await away(cluster, victim);
-        const isThere = what === 'run on';
+        const isThere = what === 'keep running';
         const words = isThere
           ? `a copy of the data directory of ${victim} was started at `
           : `${victim} is unreachable, but a node with its data directory runs at `;
@@ -73,7 +73,7 @@ test('copies of the directories of a running cluster take no part, whether the o
   });
 }, 480_000);
 
-/** The rows of the copies: an answer of theirs names the originals too. */
+/** Returns the status row of each copy. A copy's status output also lists the original nodes. */
 async function copiesIn({ endpoints }: CopiedCluster): Promise<readonly Row[]> {
   const rows = await Promise.all(endpoints.map((endpoint) => statusOf([endpoint])));
   return rows.map((nodes, position) => {

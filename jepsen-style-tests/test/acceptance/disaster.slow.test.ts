@@ -17,9 +17,9 @@ afterEach(async () => {
   await Promise.allSettled(clients.splice(0).map((client) => client.close()));
 });
 
-/** Who holds what, over all clusters. */
+/** Tracks the lock holders and tokens across all clusters. */
 class Holders {
-  /** What must never happen: two who hold a lock, or a token that is not the largest so far. */
+  /** Violations: two holders of one lock, or a token that is not the largest so far. */
   readonly problems: string[] = [];
   readonly #locks: HeldLock[] = [];
   #largest = 0;
@@ -47,14 +47,14 @@ class Holders {
   }
 }
 
-/** Makes a new cluster of the same three members from `source`, which begins on n1. */
+/** Recovers a new cluster with the same three members from `source`, starting on n1. */
 async function recoverFrom(source: string, { cluster }: RealCluster, ...flags: string[]): Promise<void> {
   const first = cluster.node('n1');
   const { args, dataDir } = first.spec;
   const members = args[args.indexOf('--initial-cluster') + 1] as string;
   const target = ['--name', 'n1', '--data-dir', dataDir, '--initial-cluster', members];
   await lockdOrThrow('recover', source, ...target, '--pause', PAUSE, ...flags);
-  // Those without data come first, and must not found a cluster of their own.
+  // The empty nodes start first. They must not bootstrap a cluster of their own.
   for (const name of ['n3', 'n2', 'n1']) await cluster.node(name).start();
   for (const other of ['n2', 'n3'])
     await lockdOrThrow('member', 'promote', other, '--wait', '--endpoints', cluster.clientUrl('n1'));
@@ -66,7 +66,7 @@ async function destroy(cluster: Cluster, names: readonly string[]): Promise<void
   for (const name of names) cluster.wipe(name);
 }
 
-test('all machines are lost: a backup gives a new cluster, twice, and no token or lock is given twice', async () => {
+test('after all machines are lost, twice, recovery from one backup never repeats a token or gives a lock two holders', async () => {
   await withRealCluster(async (real) => {
     const { cluster, endpoints, directory } = real;
     const holders = new Holders();
@@ -89,7 +89,7 @@ test('all machines are lost: a backup gives a new cluster, twice, and no token o
       stderr: expect.stringContaining('the old cluster may still be running'),
     });
 
-    // Runs on all the time.
+    // This client stays open through both recoveries.
     const application = await connect({ endpoints: [...endpoints], sessionTtl: SESSION_TTL });
     clients.push(application);
     for (let round = 0; round < 2; round++) {
@@ -105,7 +105,7 @@ test('all machines are lost: a backup gives a new cluster, twice, and no token o
   });
 }, 480_000);
 
-test('two of three machines are lost: the data of the third gives a new cluster', async () => {
+test('after two of three machines are lost, a new cluster is recovered from the third data directory', async () => {
   await withRealCluster(async (real) => {
     const { cluster, endpoints } = real;
     const holders = new Holders();

@@ -13,12 +13,12 @@ import { LockLoad } from '../support/lock-load.ts';
 
 describe('real disks that fail (rows 40 and 41)', () => {
   test.each([
-    ['disk-error', 'a sync that fails with EIO stops the node; started again it has everything it acknowledged'],
-    ['disk-stall', 'a leader whose disk stalls leaves its office, and grants go on'],
-    ['disk-hang', 'a node whose disk hangs reports it, and grants go on'],
-    ['disk-full', 'a node without room steps back, and comes back when there is room'],
+    ['disk-error', 'a node stops when a sync fails with EIO, and restarts with all acknowledged data'],
+    ['disk-stall', 'a leader whose disk stalls steps down, and grants continue'],
+    ['disk-hang', 'a node whose disk hangs reports it, and grants continue'],
+    ['disk-full', 'a node with a full disk pauses, and resumes once space is freed'],
   ])(
-    '%s: %s',
+    'with the fault %s, %s',
     async (kind, _claim) => {
       const fault = DISK_FAULTS.find((candidate) => candidate.kind === kind);
       if (fault === undefined) throw new Error(`unknown fault ${kind}`);

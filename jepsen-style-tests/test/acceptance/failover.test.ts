@@ -6,8 +6,8 @@ import { withRealCluster } from '../support/real-cluster.ts';
 
 const KILLS = 5;
 
-describe('real processes: kill -9', () => {
-  test('of the leader, five times under load: tokens rise, holders never overlap, grants resume', async () => {
+describe('kill -9 of real node processes', () => {
+  test('when the leader is killed five times under load, tokens increase, holders never overlap, and grants resume', async () => {
     await withRealCluster(async ({ cluster, endpoints }) => {
       const load = await LockLoad.start(endpoints, { clients: 4, workers: 8, names: 4 });
       const gapsMs: number[] = [];
@@ -18,7 +18,7 @@ describe('real processes: kill -9', () => {
         if (leader === undefined) throw new Error('no leader');
         const startNs = monotonicNs();
         await cluster.node(leader.name).kill();
-        // Grants that were on their way when it died do not count as resumed.
+        // Grants that were in flight when the leader died do not count as resumed.
         const next = await cluster.waitForLeader(20_000, leader);
         const grantsThen = load.ledger.grants;
         expect(await waitFor(() => load.ledger.grants > grantsThen, 20_000, 5), `grants resume under ${next}`).toBe(
@@ -34,7 +34,7 @@ describe('real processes: kill -9', () => {
     });
   }, 240_000);
 
-  test('of all nodes at once under load: what was granted is still held, later tokens are larger, everyone gets an answer', async () => {
+  test('when all nodes are killed at once under load, locks stay held, tokens keep increasing, and waiters are served', async () => {
     await withRealCluster(async ({ cluster, endpoints }) => {
       const load = await LockLoad.start(endpoints, { clients: 4, workers: 8, names: 4 });
       const keeper = await connect({ endpoints: [...endpoints], sessionTtl: '60s' });

@@ -10,7 +10,7 @@ import { LOCKD_BIN } from '../../src/cluster/command.ts';
 import { Random } from '../../src/random.ts';
 import { block, readPage } from '../support/pages.ts';
 
-// One cluster, on which an operator does what the pages say, in their order. Only addresses and directories differ.
+// Runs the commands of the operating manual, in order, against one cluster. Only addresses and directories differ.
 const OPERATE = readPage('docs/operate.md');
 const DRILL = block(readPage('docs/backup.md'), 'sh', 'drill.backup');
 const TOKEN = 'token-of-the-pages';
@@ -46,13 +46,13 @@ afterAll(async () => {
 const here = (command: string): string =>
   command.replaceAll(/[\d.]+:7[12]\d\d\b/g, (address) => addresses.get(address) ?? address);
 
-/** Runs a command that stands on the page. */
+/** Runs a command, after checking that docs/operate.md contains it. */
 async function run(command: string): Promise<string> {
   if (!OPERATE.includes(`\`${command}\``)) throw new Error(`docs/operate.md does not say ${command}`);
   return (await execute('sh', ['-c', here(command)], { cwd: directory, env })).stdout;
 }
 
-/** Starts a node as the page says it for n1. */
+/** Starts a node with the command that the manual gives for n1. */
 function start(host: number, more: (command: string) => string = (command) => command): void {
   const command = more(block(OPERATE, 'sh', 'LOCKD_CLIENT_TOKEN=…'))
     .replace('=…', `=${TOKEN}`)
@@ -60,7 +60,7 @@ function start(host: number, more: (command: string) => string = (command) => co
     .replace('/var/lib/lockd', join(directory, `n${host}`))
     .replace('--listen-client 10.0.0.1', `--listen-client 10.0.0.${host}`)
     .replace('--listen-peer 10.0.0.1', `--listen-peer 10.0.0.${host}`);
-  // A group of its own, which ends as a whole.
+  // A separate process group, so that the shell and the node can be stopped together.
   const node = spawn('sh', ['-c', here(command)], { env, detached: true, stdio: ['ignore', 'pipe', 'ignore'] });
   node.stdout?.resume();
   nodes.set(`n${host}`, node);
@@ -81,7 +81,7 @@ async function roles(): Promise<Record<string, string>> {
   return Object.fromEntries(members.map(({ name, role }) => [name, role]));
 }
 
-test('three machines, a drill, and changes of members work as the pages say', async () => {
+test('the manual’s commands for a three-node setup, a backup drill and membership changes work as written', async () => {
   for (const host of [1, 2, 3]) start(host);
   await execute('lockd', ['run', 'ready', '-w', '30', '--', 'true'], { cwd: directory, env });
 

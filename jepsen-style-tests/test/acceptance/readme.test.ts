@@ -11,11 +11,11 @@ import { withRealCluster } from '../support/real-cluster.ts';
 
 const README = readPage('README.md');
 
-// Not the synchronous form: the links between the nodes run in this process.
+// Must be asynchronous, because the proxies between the nodes run in this process.
 const execute = promisify(execFile);
 
 describe('the README and the guides, as written', () => {
-  test('its SDK snippet and its commands work against a running cluster', async () => {
+  test('the README’s SDK snippet and commands work against a running cluster', async () => {
     await withRealCluster(async ({ endpoints }) => {
       // Only the addresses differ: a test cannot count on the default ports.
       const snippet = block(README, 'js', 'connect(').replace(
@@ -43,7 +43,7 @@ describe('the README and the guides, as written', () => {
     });
   }, 60_000);
 
-  test('its first example prints the documented output, with rising fencing tokens', async () => {
+  test('the README’s first example prints the documented output, with increasing fencing tokens', async () => {
     const dataDir = mkdtempSync(join(tmpdir(), 'lockd-embedded-'));
     const [port] = await freePorts(1, new Random(process.pid * 37));
     const file = join(ROOT, `packages/lockd/try-${process.pid}.mjs`);
@@ -64,10 +64,11 @@ describe('the README and the guides, as written', () => {
     }
   }, 60_000);
 
-  test('a node inside an application, as the guide shows it, serves a client', async () => {
+  test('the createNode example in the guide starts a node that grants a lock', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-embedded-'));
     const ports = await freePorts(6, new Random(process.pid * 31));
-    // Only addresses and directory differ. Beside the package's own sources both imports mean what they mean to a user.
+    // Only the addresses and the directory differ. The file is placed in the package, so that its imports resolve as
+    // for a user.
     const written = new Map(['7101', '7102', '7103', '7201', '7202', '7203'].map((port, at) => [port, `${ports[at]}`]));
     const snippet = block(readPage('docs/guides/create-node.md'), 'js', 'createNode')
       .replaceAll(/\b7[12]0[123]\b/g, (port) => written.get(port) as string)
@@ -83,7 +84,7 @@ describe('the README and the guides, as written', () => {
     }
   }, 60_000);
 
-  test('tests of an application, as the guide shows them, pass', async () => {
+  test('the example tests in the testing guide pass', async () => {
     const file = join(ROOT, `packages/lockd/try-${process.pid}.test.mjs`);
     writeFileSync(file, block(readPage('docs/guides/testing.md'), 'js', 'testCluster'));
     try {

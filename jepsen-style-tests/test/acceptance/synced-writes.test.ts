@@ -19,7 +19,10 @@ function canTrace(): boolean {
   );
 }
 
-/** Syncs of the log: LevelDB's write-ahead files, not the marker's. A call that strace tells in two lines counts once. */
+/**
+ * Counts the syncs of LevelDB's write-ahead files, not those of the marker. A call that strace splits over two lines
+ * counts once.
+ */
 function countedSyncs(trace: string): number {
   return trace.match(/ f(data)?sync\(\d+<[^>]*\.log>/g)?.length ?? 0;
 }
@@ -52,8 +55,8 @@ describe('real processes: an acknowledged operation is on stable storage (needs 
           for (const { tracer } of tracers) execFileSync('kill', ['-INT', `${tracer.pid}`]);
           await Promise.all(ended);
           const syncs = tracers.map(({ file }) => countedSyncs(readFileSync(file, 'utf8')));
-          // Each answer waited for two nodes, and with one worker no sync before it can have held a later operation. The
-          // third node may lag and write several at once.
+          // Each response waited for two nodes. With one worker, no sync can cover more than one operation on those
+          // nodes. The third node may lag and sync several operations at once.
           const total = syncs.reduce((sum, calls) => sum + calls, 0);
           expect(total, `syncs by node: ${syncs.join(', ')}`).toBeGreaterThanOrEqual(2 * OPERATIONS);
           expect(syncs.filter((calls) => calls > 0).length).toBeGreaterThanOrEqual(2);

@@ -30,8 +30,8 @@ test('a rolling upgrade from 0.2.0, a rollback and a second upgrade lose no lock
   await checkRollingUpgrade(second, 2);
 }, 240_000);
 
-describe('real processes: the first release', () => {
-  test('runs a cluster that began its tokens at the time, as long as that can go back', async () => {
+describe('real processes of release 0.1.0', () => {
+  test('0.1.0 can run a level 1 cluster whose tokens began at the bootstrap time', async () => {
     vi.stubEnv('LOCKD_CLUSTER_LEVEL', '1');
     await withRealCluster(async ({ cluster, endpoints }) => {
       let last = 0;
@@ -42,12 +42,12 @@ describe('real processes: the first release', () => {
       };
       await checkProgress();
       expect(last).toBeGreaterThan(RELEASED_US);
-      // It also opens what a crash leaves.
+      // Kill the nodes, so that 0.1.0 must also open directories after a crash.
       await roll(cluster, release.bin, checkProgress, (node) => node.kill());
     });
   }, 120_000);
 
-  test('founds a cluster together with later versions: tokens begin at 1, as it knows them', async () => {
+  test('a cluster bootstrapped with a 0.1.0 member begins its tokens at 1, and keeps them small after an upgrade', async () => {
     await withRealCluster(
       async ({ cluster, endpoints }) => {
         expect(await tokenFrom(endpoints)).toBeLessThan(1000);

@@ -1,4 +1,4 @@
-/** What decoders are given: messages as they should be, as bytes, and the same bytes with something changed. */
+/** Generators of decoder input: valid messages, and edits that corrupt their bytes. */
 import fc from 'fast-check';
 
 const MOST = Number.MAX_SAFE_INTEGER;
@@ -7,7 +7,7 @@ const uint = fc.oneof(
   fc.nat(),
   fc.constantFrom(MOST - 1, MOST, 2 ** 32, 255, 65_536),
 );
-/** Texts that the language, or a library, gives a meaning of its own. */
+/** Strings that have a special meaning in JavaScript or in a library. */
 const special = fc.constantFrom(
   ...['__proto__', 'constructor', 'toJSON', 'then', 'hasOwnProperty', 'at', 'length', '0', '\ufeffmark', '\ufdd0d800'],
 );
@@ -15,7 +15,7 @@ const text = fc.oneof(fc.constantFrom('a', 'b'), special, fc.string({ unit: 'gra
 const few = <T>(arbitrary: fc.Arbitrary<T>): fc.Arbitrary<T[]> => fc.array(arbitrary, { maxLength: 3 });
 const bytes = fc.uint8Array({ maxLength: 12 });
 
-// Sessions are opened by the first entries, so these numbers are theirs.
+// The first three log entries open sessions, so the session IDs are 1 to 3.
 const operation = [fc.integer({ min: 1, max: 3 }), fc.constant(1), uint, fc.nat(3)] as const;
 const options = fc.tuple(
   ...[fc.nat(2), fc.nat(3), fc.nat(9), fc.nat(9), fc.nat(9), few(text)],
@@ -125,7 +125,7 @@ export const message: fc.Arbitrary<readonly unknown[]> = fc.oneof(
   fc.tuple(fc.constant('leader'), fc.option(fc.record({ name: text, client: fc.option(text) }))),
 );
 
-/** First bytes of MessagePack values, which change how everything behind them is read. */
+/** MessagePack type bytes, which change how all following bytes are parsed. */
 const LEADS = [
   0x80, 0x81, 0x90, 0x91, 0xa1, 0xc0, 0xc2, 0xc4, 0xca, 0xcb, 0xcc, 0xcf, 0xd0, 0xd3, 0xd9, 0xdb, 0xdc, 0xdd, 0xdf,
   0xe0,
@@ -137,7 +137,7 @@ const edit = fc.tuple(
 );
 export type Edits = readonly (readonly [kind: string, place: number, byte: number])[];
 
-/** None in half of all cases. */
+/** Up to three byte edits, or none in half of all cases. */
 export const edits: fc.Arbitrary<Edits> = fc.oneof(fc.constant([]), fc.array(edit, { minLength: 1, maxLength: 3 }));
 
 export function edited(given: Uint8Array, changes: Edits): Uint8Array {

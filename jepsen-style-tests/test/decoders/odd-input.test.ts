@@ -1,7 +1,7 @@
 /**
- * Every decoder, on messages as they should be and on changed ones. It returns a value or throws its own kind of error, and
- * what it makes of the bytes is what the first release makes of them: replicas of both run side by side during an upgrade.
- * `FC_RUNS` sets the number of runs (docs/internals/fault-injection.md).
+ * Fuzzes every decoder with valid and corrupted messages. A decoder must return a value or throw its own error class.
+ * Its result must equal that of release 0.1.0, because both versions run side by side during an upgrade. `FC_RUNS` sets
+ * the number of runs (docs/internals/fault-injection.md).
  */
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as Protocol from '@lockd/client/protocol';
@@ -13,7 +13,7 @@ import { command, type Edits, edited, edits, message, peerItem } from './inputs.
 const numRuns = Number(process.env['FC_RUNS'] ?? 600);
 vi.setConfig({ testTimeout: 0 });
 
-/** The parts of a version that decode something. */
+/** The modules of one version that contain decoders. */
 interface Decoders {
   readonly protocol: typeof Protocol;
   readonly commands: {
@@ -66,23 +66,26 @@ function textOf(outcome: Outcome): string {
   return 'error' in outcome ? outcome.error.message : (JSON.stringify(outcome.value) ?? '');
 }
 
-/** `isMeant` is given both outcomes as text, and says whether they may differ. */
+/**
+ * Compares the current decoder with the released one. `isMeant` receives both outcomes as text, and returns true if a
+ * difference is intended.
+ */
 function compare(decode: (version: Decoders) => unknown, ownError: string, isMeant: (text: string) => boolean): void {
   const now = outcomeOf(() => decode(today));
   if ('error' in now) expect(`${now.error.name}: ${now.error.message}`).toMatch(new RegExp(`^${ownError}: `));
   const then = outcomeOf(() => decode(released));
-  // An input that ends the release is no example.
+  // Skip inputs that crash the released decoder.
   if (isMeant(textOf(now) + textOf(then)) || ('error' in then && then.error.name !== ownError)) return;
   if ('error' in then) expect(now).toHaveProperty('error');
   else expect(now).toEqual(then);
 }
 
-/** Extension types of the MessagePack library, which no version has ever written: the release takes them from other nodes. */
+/** MessagePack extension types. No version writes them, but 0.1.0 accepts them from other nodes. */
 function hasExtension(bytes: Uint8Array): boolean {
   return bytes.some((byte) => byte === 0xc1 || (byte >= 0xc7 && byte <= 0xc9) || (byte >= 0xd4 && byte <= 0xd8));
 }
 
-/** Items that the release does not know, which are sent only to nodes that do, and pings, whose fields it ignores. */
+/** Items that 0.1.0 does not support and is never sent, and pings, whose fields it ignores. */
 function isNewItem(text: string): boolean {
   return /"type":"(state-sum|state-differs|history|history-answer)"|"kind":"ping"/.test(text);
 }
@@ -116,7 +119,7 @@ function isNewRule(text: string): boolean {
 }
 
 describe('odd input', () => {
-  test('commands of the log', () => {
+  test('valid and corrupted log commands decode as in 0.1.0', () => {
     fc.assert(
       fc.property(command, edits, (tuple, changes) => {
         const bytes = edited(released.commands.encodeCommand(tuple), changes);
@@ -128,7 +131,7 @@ describe('odd input', () => {
     );
   });
 
-  test('frames between nodes', () => {
+  test('valid and corrupted peer frames decode as in 0.1.0', () => {
     fc.assert(
       fc.property(fc.array(peerItem, { maxLength: 3 }), edits, (items, changes) => {
         const bytes = edited(released.peers.packFrame(items), changes);
@@ -142,11 +145,11 @@ describe('odd input', () => {
     );
   });
 
-  test('the release accepts a ping with a stamp', () => {
+  test('0.1.0 accepts a ping with additional fields', () => {
     expect(released.peers.unpackFrame(today.peers.packFrame([[30, 1, 2, 3]]), 'n1', 'n2')).toEqual([{ kind: 'ping' }]);
   });
 
-  test('messages in MessagePack, of clients and of servers', () => {
+  test('valid and corrupted MessagePack protocol messages parse as in 0.1.0', () => {
     fc.assert(
       fc.property(frame, edits, (messages, changes) => {
         const bytes = edited(today.protocol.msgpackCodec.encode(messages) as Uint8Array, changes);
@@ -156,7 +159,7 @@ describe('odd input', () => {
     );
   });
 
-  test('messages in JSON, of clients and of servers', () => {
+  test('valid and corrupted JSON protocol messages parse as in 0.1.0', () => {
     const change = (text: string, changes: Edits): string =>
       changes.length === 0 ? text : new TextDecoder().decode(edited(new TextEncoder().encode(text), changes));
     fc.assert(
@@ -171,7 +174,7 @@ describe('odd input', () => {
   const opened = [1, 2, 3].map((session) => [20, `nonce ${session}`, 15_000, 0, 0, []]);
   const countable = command.filter((tuple) => typeof tuple[3] !== 'number' || tuple[3] < 2 ** 52);
 
-  test('the log, and snapshots of one version in the other', () => {
+  test('a log gives the same state hash as in 0.1.0, and each version restores the other’s snapshots', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(countable, edits), { maxLength: 30 }), (entries) => {
         const log = [...opened, ...entries.map(([tuple]) => tuple)].map((tuple, place) =>

@@ -20,7 +20,7 @@ function asking(stealAfterMs: number): Options {
   return [MODE.exclusive, 0, 0, 0, 0, [], [], [], 1, '', 0, 1, stealAfterMs];
 }
 
-/** A history by hand: what the log says of requests, and what their clients believe. */
+/** A hand-written history: the requests in the log, and the locks that their clients consider held. */
 class History {
   readonly #requests: KnownRequest[] = [];
   readonly #believed: { readonly owner: string; readonly lock: object }[] = [];
@@ -52,7 +52,7 @@ class History {
     return request;
   }
 
-  /** The log grants the request. Its client believes that it holds the lock until `held` is false. */
+  /** Grants the request in the log. Its client considers the lock held until `held` is set to false. */
   grants(request: KnownRequest, slots: readonly number[] = []): { held: boolean } {
     this.#truth.index += 1;
     Object.assign(request, { state: 'granted', grantedAt: this.#truth.index, slots });
@@ -68,14 +68,14 @@ class History {
   }
 }
 
-describe('a judge of what clients believe notices', () => {
-  test('a newcomer beside somebody who relies on being alone', () => {
+describe('the checker of client-side lock state', () => {
+  test('the checker detects a shared grant while another client holds the name exclusively', () => {
     const history = new History();
     history.grants(history.asks(1, ['a', 'b'], EXCLUSIVE));
     expect(() => history.grants(history.asks(2, ['b'], SHARED))).toThrow('b is granted to session 2');
   });
 
-  test('another name of a lock that was robbed, given away while its holder believes in it', () => {
+  test('the checker detects a grant of one name of a multi-name lock whose holder has lost only another name', () => {
     const history = new History();
     const robbed = history.asks(1, ['a', 'b'], EXCLUSIVE);
     history.grants(robbed);
@@ -84,20 +84,20 @@ describe('a judge of what clients believe notices', () => {
     expect(() => history.grants(history.asks(3, ['b'], EXCLUSIVE))).toThrow('b is granted to session 3');
   });
 
-  test('more permits than the most careful holder allows', () => {
+  test('the checker detects more permits in use than the lowest limit of any holder', () => {
     const history = new History();
     history.grants(history.asks(1, ['a'], permits(2, 1)), [1]);
     history.grants(history.asks(2, ['a'], permits(4, 1)), [2]);
     expect(() => history.grants(history.asks(3, ['a'], permits(4, 2)), [3, 4])).toThrow('4 permits of a are in use');
   });
 
-  test('a slot that two have', () => {
+  test('the checker detects a permit slot with two holders', () => {
     const history = new History();
     history.grants(history.asks(1, ['a'], permits(3, 2)), [1, 2]);
     expect(() => history.grants(history.asks(2, ['a'], permits(3, 1)), [2])).toThrow('a is granted to session 2');
   });
 
-  test('a thief who takes the lock sooner than it said', () => {
+  test('the checker detects a steal before its notice period has passed', () => {
     const history = new History();
     history.grants(history.asks(1, ['a'], EXCLUSIVE));
     const thief = history.asks(2, ['a'], asking(2000));
@@ -105,7 +105,7 @@ describe('a judge of what clients believe notices', () => {
     expect(() => history.grants(thief)).toThrow('a is taken from client 1 1000 ms after it was asked for');
   });
 
-  test('a thief who asked others than it robs', () => {
+  test('the checker detects a steal from a holder that got the lock after the notice was given', () => {
     const history = new History();
     const thief = history.asks(2, ['a'], asking(2000));
     history.grants(history.asks(1, ['a'], EXCLUSIVE));
@@ -113,7 +113,7 @@ describe('a judge of what clients believe notices', () => {
     expect(() => history.grants(thief)).toThrow('who got it after the thief had asked');
   });
 
-  test('a holder who does not hear of the theft', () => {
+  test('the checker detects a holder that is not notified of a steal within 30 s', () => {
     const history = new History();
     const robbed = history.asks(1, ['a'], EXCLUSIVE);
     history.grants(robbed);

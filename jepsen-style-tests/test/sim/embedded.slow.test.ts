@@ -10,7 +10,7 @@ const beginnings = Object.keys(BEGINNINGS);
 
 // Planted bugs show that the checks can fail (`planted/bugs/autopilot.ts`).
 test.for(Object.keys(SCENARIOS).map((name, at) => [name, beginnings[at % beginnings.length] as string] as const))(
-  'embedded instances heal after: %s (beginning: %s)',
+  'embedded instances recover from: %s (bootstrap: %s)',
   { timeout: 240_000 },
   async (faults) => {
     const result = await simulateEmbedded({ seed: 1, faults });
@@ -27,7 +27,7 @@ test('a resolver that often fails does not stall the first deploy', async () => 
   expect(result.counts['DNS answer: error']).toBeGreaterThan(0);
 }, 240_000);
 
-test('an instance of the first cluster joins the third, although only a newcomer has seen the second', async () => {
+test('an instance of the original cluster joins after two cluster replacements, although it missed the first', async () => {
   async function run(fleet: Fleet): Promise<void> {
     const replaceOn = (pod: Pod): Promise<void> => {
       fleet.operator.beginInit({ replaces: fleet.clusterId, force: true, pauseMs: SHORT_PAUSE_MS }, pod);

@@ -2,7 +2,7 @@ import { test } from 'vitest';
 import { simulateEmbedded } from '../../src/sim/embedded/simulation.ts';
 import { expectSameRunTwice } from '../support/sim-claims.ts';
 
-test('embedded instances survive a rolling deploy and a restart of all: twice the same, event by event', async () => {
+test('a simulated rolling deploy and full restart of embedded instances passes, with the same trace on two runs', async () => {
   const faults = ['two concurrent inits', 'rolling deploy without surge', 'SIGTERM to all, disks kept'];
   await expectSameRunTwice(simulateEmbedded, { seed: 2, faults });
 }, 240_000);

@@ -7,7 +7,7 @@ const beginnings = Object.keys(BEGINNINGS);
 
 // Planted bugs show that the checks can fail (`planted/bugs/kubernetes.ts`).
 test.for(Object.keys(SCENARIOS).map((name, at) => [name, beginnings[at % beginnings.length] as string] as const))(
-  'pods recover without an operator after: %s (beginning: %s)',
+  'pods recover without an operator from: %s (bootstrap: %s)',
   { timeout: 240_000 },
   async (faults) => {
     const result = await simulateKubernetes({ seed: 1, faults });
@@ -16,6 +16,6 @@ test.for(Object.keys(SCENARIOS).map((name, at) => [name, beginnings[at % beginni
   },
 );
 
-test('a seed of the Kubernetes world gives the same events twice', async () => {
+test('the Kubernetes simulation gives the same trace twice for one seed', async () => {
   await expectSameRunTwice(simulateKubernetes, { seed: 2, faults: ['random faults on Kubernetes'] });
 }, 240_000);

@@ -11,14 +11,14 @@ function twoCounted(): LatchBook {
   return book;
 }
 
-test('a latch that opens before enough keys were sent is noticed', () => {
+test('the latch checker detects a latch that opens before enough distinct keys were counted', () => {
   const book = new LatchBook();
   book.counts('start', 2, KEEP_MS, 'a', 0);
   book.counts('start', 2, KEEP_MS, 'a', 1);
   expect(() => book.isOpen('start', 2)).toThrow('only 1 keys were counted');
 });
 
-test('a latch that closes again too early is noticed', () => {
+test('the latch checker detects a latch that closes again too early', () => {
   const book = twoCounted();
   book.isClosed('start', 0, 2 * SECOND_NS);
   book.isOpen('start', 2 * SECOND_NS);

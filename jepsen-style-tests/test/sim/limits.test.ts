@@ -5,7 +5,7 @@ import type { Limits, SimulationResult } from '../../src/sim/simulation.ts';
 
 const SEED = 7;
 
-/** A run, and what the nemesis did in it: after each name of a strike, its kind and what it cut or stalled. */
+/** Runs the simulation, and returns the result and the nemesis's trace lines: each fault's name, kind and targets. */
 async function runWith(limits: Limits): Promise<{ readonly result: SimulationResult; readonly faults: string[] }> {
   const faults: string[] = [];
   const result = await simulateRaft({ seed: SEED, limits }, (line, who) => {
@@ -14,18 +14,18 @@ async function runWith(limits: Limits): Promise<{ readonly result: SimulationRes
   return { result, faults };
 }
 
-describe('what is left out of a run', () => {
+describe('limits that reduce a simulated run', () => {
   let whole: Awaited<ReturnType<typeof runWith>>;
   beforeAll(async () => {
     whole = await runWith({});
   }, 60_000);
 
-  test('changes no number that the rest draws', async () => {
-    // A fault that does not depend on who leads or runs just then.
+  test('a fault makes the same random choices when all other faults are omitted', async () => {
+    // Pick a fault that does not depend on which nodes lead or run at that moment.
     const at = whole.faults.findLastIndex((fault) => /strikes \d+: (halves|ring|bridge|one-way cut)$/.test(fault));
     const name = /strikes (\d+)/.exec(whole.faults[at] ?? '')?.[1] ?? '';
     expect(Number(name)).toBeGreaterThan(1);
-    // Without spare machines it would be another fault: there would be fewer to draw from.
+    // Keep the spare machines: without them, the fault would choose among fewer nodes.
     const calm = whole.result.restless.filter((part) => part !== 'spares');
     const { result, faults } = await runWith({ only: [name], clients: 1, calm, gapMs: 2_000 });
     expect(result.strikes.map((strike) => strike.name)).toEqual([name]);
@@ -33,19 +33,19 @@ describe('what is left out of a run', () => {
     expect(result).toMatchObject({ clients: 1, failure: undefined });
   }, 60_000);
 
-  test('is nothing where nothing is said: all strikes by their names are the whole run', async () => {
+  test('a run limited to the names of all its faults equals the unlimited run', async () => {
     const named = await runWith({ only: drawnNames(whole.result), untilMs: 60_000 });
     expect(named.result).toEqual(whole.result);
   }, 60_000);
 
-  test('shortens the faults, and then the liveness phase follows as ever', async () => {
+  test('untilMs ends the fault phase early, and the liveness phase still runs', async () => {
     const { result } = await runWith({ only: [], untilMs: 5_000 });
     expect(result).toMatchObject({ strikes: [], faultsEndedMs: 5_000, failure: undefined });
     expect(result.simulatedMs).toBeGreaterThan(5_000);
     expect(result.simulatedMs).toBeLessThan(30_000);
   }, 60_000);
 
-  test('leaves no cluster that cannot found itself, be it healed before it has', async () => {
+  test('a cluster still bootstraps if the fault phase ends before the bootstrap', async () => {
     for (const untilMs of [0, 100, 250]) {
       const { result } = await runWith({ only: [], untilMs });
       expect(result, `until ${untilMs} ms`).toMatchObject({ faultsEndedMs: untilMs, failure: undefined });
@@ -53,13 +53,13 @@ describe('what is left out of a run', () => {
   }, 60_000);
 });
 
-/** Also those that came to nothing: they looked for somebody to strike. */
+/** Includes the faults that found no target, because they drew random numbers too. */
 function drawnNames({ strikes }: SimulationResult): string[] {
   const numbers = Array.from({ length: 1_000 }, (_, position) => String(position + 1));
   return [...numbers, ...strikes.map(({ name }) => name)];
 }
 
-test('a part of a concern draws the same whatever is drawn beside it', () => {
+test('a split random stream does not depend on draws from its parent or its siblings', () => {
   const draws = (chance: Chance): number[] => Array.from({ length: 8 }, () => chance.below(1_000));
   const quiet = Chance.of(1, 'faults');
   const busy = Chance.of(1, 'faults');

@@ -5,7 +5,7 @@ import { type Endpoint, Network, type NetworkShape } from '../../src/sim/world/n
 
 const exact = { originMs: 0, ratePpm: 0 };
 
-describe('links', () => {
+describe('simulated links', () => {
   const calm: NetworkShape = {
     minDelayUs: 100,
     maxDelayUs: 100,
@@ -43,7 +43,7 @@ describe('links', () => {
     return { world, network, left, right, seen };
   }
 
-  test('carry messages in order, and lose them silently while they are cut in that direction', async () => {
+  test('a simulated link delivers in order, and silently drops messages in a direction that is cut', async () => {
     const { world, network, left, right, seen } = pair();
     await world.run(1_000);
     network.cuts.cut('a', 'b');
@@ -54,7 +54,7 @@ describe('links', () => {
     expect(seen).toEqual(['a gets x from b', 'a gets y from b']);
   });
 
-  test('of a process that died are evidence, of a machine that went dark are not', async () => {
+  test('a peer’s process exit is reported as a closed link, but its loss of power is not', async () => {
     const dead = pair();
     await dead.world.run(1_000);
     dead.network.detach('b', 'closed');
@@ -68,7 +68,7 @@ describe('links', () => {
     expect(dark.seen).toEqual([]);
   });
 
-  test('that are closed and dialled again at once are no evidence', async () => {
+  test('a link that closes and reconnects at once is not reported as closed', async () => {
     const { world, network, left, seen } = pair();
     await world.run(1_000);
     network.close('a', 'b');

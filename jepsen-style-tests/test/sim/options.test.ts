@@ -12,8 +12,8 @@ const name = fc.oneof(
     .map(([n, o]) => `n${n}.${o}.3`),
 );
 
-describe('the line that replays a run', () => {
-  test('asks for that run', () => {
+describe('the replay command of a simulated run', () => {
+  test('a printed replay command parses back to the same seed, node count and limits', () => {
     const maybe = <Value>(of: fc.Arbitrary<Value>): fc.Arbitrary<Value | undefined> =>
       fc.option(of, { nil: undefined });
     fc.assert(
@@ -49,21 +49,21 @@ describe('the line that replays a run', () => {
     ['--seed ', '--seed is a whole number'],
     ['--seed 1 --trace --hash', 'one of --trace, --outline and --hash'],
     ['--seed 1 --shrink-seconds soon', '--shrink-seconds is a number'],
-  ])('%s is refused in words', (line, words) => {
+  ])('the options %s are rejected with a usage message', (line, words) => {
     const parsed = parse(line);
     expect(typeof parsed).toBe('string');
     if (words !== undefined) expect(parsed).toBe(words);
   });
 });
 
-test('a range shrinks its failure by itself, one seed only when asked', () => {
+test('--seeds shrinks a failure by default, and --seed only with --shrink', () => {
   expect(parse('--seeds 1..5')).toMatchObject({ shrinkSeconds: 20 });
   expect(parse('--seeds 1..5 --shrink-seconds 0')).toMatchObject({ shrinkSeconds: 0 });
   expect(parse('--seed 5')).toMatchObject({ shrinkSeconds: 0 });
   expect(parse('--seed 5 --shrink')).toMatchObject({ shrinkSeconds: 120 });
 });
 
-test('the kinds of faults are named one by one, as they are counted', () => {
+test('--fault can be repeated, and accepts names with commas', () => {
   const line = ['--seed', '1', '--fault', 'node killed', '--fault', 'client hears late, and is not heard then'];
   const faults = ['node killed', 'client hears late, and is not heard then'];
   expect(parseOptions(line, () => 1)).toMatchObject({ faults });
@@ -72,13 +72,13 @@ test('the kinds of faults are named one by one, as they are counted', () => {
   );
 });
 
-test('a kind of fault that there is not is refused: a run without any would be clean', async () => {
+test('an unknown --fault exits with 2 and lists the valid faults', async () => {
   const { code, output } = await simulate('--seed', '1', '--fault', 'node kiled');
   expect(code).toBe(2);
   expect(output).toMatch(/no "node kiled".* node killed,/);
 });
 
-test('a planted bug brings the seed that shows it, unless another one is asked for', () => {
+test('--planted defaults to the seed that exposes the bug, unless --seed or --seeds is given', () => {
   const seedFor = (planted: string | undefined): number => (planted === 'held-cached' ? 6 : 1);
   const parsed = (line: string): unknown => parseOptions(line.split(' '), seedFor);
   expect(parsed('--planted held-cached')).toMatchObject({ from: 6, to: 6 });

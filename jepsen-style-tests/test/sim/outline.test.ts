@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Outline } from '../../src/sim/outline.ts';
 
-test('an outline of a long run is a page: what tells, and everything at the end', () => {
+test('the outline of a long trace has under 80 lines: the significant events, and all of the last ones', () => {
   const outline = new Outline();
   for (let event = 1; event <= 10_000; event += 1) {
     if (event % 100 === 0) outline.print(`${event} n1 becomes leader`, 'n1', 'becomes');
@@ -15,14 +15,14 @@ test('an outline of a long run is a page: what tells, and everything at the end'
   expect(lines.slice(-2)).toEqual(['9999 n1 sends', '10000 n1 becomes leader']);
 });
 
-test('an outline of a short run is the run', () => {
+test('the outline of a short trace is the whole trace', () => {
   const outline = new Outline();
   const lines = ['a', 'b', 'c'];
   for (const line of lines) outline.print(line, 'n1', 'sends');
   expect(outline.lines()).toEqual(lines);
 });
 
-test('where a failure is about a client, an outline tells what was said about the same lock and session, and little else', () => {
+test('the outline of a client failure keeps the events of the same lock and session, and the faults', () => {
   const outline = new Outline();
   const log = (who: string, what: string, details: string): void =>
     outline.print(`${who} ${what} ${details}`, who, what);
@@ -44,7 +44,7 @@ test('where a failure is about a client, an outline tells what was said about th
   expect(aboutSession.length).toBeLessThan(10);
 });
 
-test('an outline tells of leaders and members what is new', () => {
+test('the outline keeps changes of leader and membership, and omits routine role changes', () => {
   const outline = new Outline();
   const log = (who: string, what: string, details: string): void =>
     outline.print(`${who} ${what} ${details}`, who, what);

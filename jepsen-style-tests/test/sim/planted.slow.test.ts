@@ -5,7 +5,7 @@ import { simulate } from '../support/sim-cli.ts';
 
 describe('a bug planted in the shipped code', () => {
   test.concurrent.each(PLANTED_BUGS)(
-    '$name is caught: $what',
+    'the simulator detects the planted bug $name: $what',
     async ({ name, shownBy: { seed } }) => {
       const planted = ['--planted', name];
       const first = await simulate(...planted);
@@ -25,7 +25,7 @@ describe('a bug planted in the shipped code', () => {
     SEEDS_ON * 15_000,
   );
 
-  test('does not affect a process that was started without it', async () => {
+  test('a simulation without --planted passes', async () => {
     const { code } = await simulate('--seed', '1', '--world', 'raft');
     expect(code).toBe(0);
   }, 120_000);

@@ -4,14 +4,14 @@ import { PLANTED_IN_NODES } from '../../src/jepsen/planted-bugs.ts';
 import { PLANTED_BUGS } from '../../src/sim/planted/bugs.ts';
 import { applyEdits } from '../../src/sim/planted/edit.ts';
 
-describe('an edit', () => {
+describe('an edit that plants a bug', () => {
   const edit = { module: 'm', find: 'if (a) b;', replace: 'c;' };
 
-  test('ignores differences in white space', () => {
+  test('a planted edit matches code regardless of white space', () => {
     expect(applyEdits('x\nif (a)\n    b;\ny', [edit])).toBe('x\nc;\ny');
   });
 
-  test('throws unless it matches exactly once', () => {
+  test('a planted edit throws unless it matches exactly once', () => {
     expect(() => applyEdits('x', [edit])).toThrow('fits 0 places');
     expect(() => applyEdits('if (a) b; if (a) b;', [edit])).toThrow('fits 2 places');
   });
@@ -21,7 +21,7 @@ describe.each([
   ['the simulator', PLANTED_BUGS],
   ['real nodes', PLANTED_IN_NODES],
 ])('the bugs planted in %s', (_where, bugs) => {
-  test.each([...bugs])('$name matches the built code', ({ edits }) => {
+  test.each([...bugs])('the edits of the planted bug $name apply to the built code', ({ edits }) => {
     for (const module of new Set(edits.map((edit) => edit.module))) {
       const built = readFileSync(new URL(`../../../packages/${module}.js`, import.meta.url), 'utf8');
       const own = edits.filter((edit) => edit.module === module);
@@ -29,7 +29,7 @@ describe.each([
     }
   });
 
-  test('have unique names', () => {
+  test('planted bugs have unique names', () => {
     const names = bugs.map(({ name }) => name);
     expect(names).toEqual([...new Set(names)]);
   });

@@ -11,13 +11,20 @@ test.each<[string, Record<number, string[]>]>([
   ['no seed', { 5: ['a'], 6: ['a', 'b'] }],
   ['seeds 5..6', { 5: ['a', 'b'], 6: ['a', 'b'], 8: ['a', 'b'] }],
   ['seeds 5..7', { 5: ['a', 'b'], 6: ['a', 'b'], 7: ['a', 'b'], 8: ['a', 'b'] }],
-])('%s: clean are the seeds from the first one on that passed in both worlds', (words, hashes) => {
-  const failed = { result: { seed: 8 } };
-  const outcome = { from: 5, hashes: new Map(Object.entries(hashes).map(([seed, of]) => [Number(seed), of])), failed };
-  expect(cleanSeeds(outcome as unknown as RangeOutcome, worlds)).toBe(words);
-});
+])(
+  'the summary reports "%s" as clean: the unbroken range of seeds that passed in both simulations',
+  (words, hashes) => {
+    const failed = { result: { seed: 8 } };
+    const outcome = {
+      from: 5,
+      hashes: new Map(Object.entries(hashes).map(([seed, of]) => [Number(seed), of])),
+      failed,
+    };
+    expect(cleanSeeds(outcome as unknown as RangeOutcome, worlds)).toBe(words);
+  },
+);
 
-test('a range that is interrupted says which seeds were clean', async () => {
+test('a run over a seed range that is interrupted prints the seeds that passed, and exits with 130', async () => {
   const simulator = spawn(process.execPath, [SIMULATOR, '--seeds', '1..2000'], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });

@@ -7,8 +7,8 @@ import type { SimulationResult } from '../../src/sim/simulation.ts';
 const restores = (seed: number): Promise<SimulationResult> =>
   simulateRestores({ seed, world: 'service', faults: [CLUSTER_RESTORED] });
 
-// Planted bugs show that each judge can fail (`planted/bugs/recovery.ts`).
-test('after restores no token has gone back, no lock has two holders, and all clients go on: twice the same, event by event', async () => {
+// Planted bugs show that each check can fail (`planted/bugs/recovery.ts`).
+test('simulated restores never lower a token or give a lock two holders, and replay with the same result', async () => {
   const result = await restores(9);
   expect(result.failure).toBeUndefined();
   expect(result.counts[`fault: ${CLUSTER_RESTORED}`]).toBeGreaterThanOrEqual(1);

@@ -1,19 +1,19 @@
 import { describe, expect, test } from 'vitest';
 import { simulate } from '../support/sim-cli.ts';
 
-/** One of each world, with short runs. `npm run sim -- --planted NAME --shrink` shrinks any other. */
+/** One bug for each simulation, with short runs. `npm run sim -- --planted NAME --shrink` shrinks any other. */
 const BUGS = [
   ['late-append-truncates', 1],
   ['retry-applied-twice', 1],
 ] as const;
-/** The code moves on, and with it what a seed does: one of the next ones shows the bug then. */
+/** Code changes alter what a seed does, so this many following seeds are tried too. */
 const SEEDS = 40;
-/** A bound on the search for machines under load; it ends before, when nothing more can go. */
+/** A time limit for shrinking on a busy machine. Normally it ends earlier, when nothing more can be removed. */
 const SECONDS = '60';
 
 describe('a failing run of a planted bug', () => {
   test.concurrent.each(BUGS)(
-    '%s is shrunk to a third of its faults at most, breaks the same promise, and the line replays it',
+    'a failing run of %s shrinks to at most a third of its faults, and the printed command reproduces it',
     async (bug, seed) => {
       const range = `${seed}..${seed + SEEDS}`;
       const { output } = await simulate('--planted', bug, '--seeds', range, '--jobs', '1', '--shrink-seconds', SECONDS);
@@ -24,7 +24,7 @@ describe('a failing run of a planted bug', () => {
       process.stdout.write(`${bug}: ${sizes?.input.match(/^shrunk: .*$/m)?.[0]}\n`);
       const [, before, after] = sizes?.map(Number) ?? [];
       expect(shrunk?.[1]).toBe(whole?.[1]);
-      // Of very few faults more than a third may be needed.
+      // A run with very few faults may need more than a third of them.
       expect(after).toBeLessThanOrEqual(Math.max(2, (before ?? 0) / 3));
 
       const again = await simulate(...(shrunk?.[2] ?? '').trim().split(' '));

@@ -6,7 +6,10 @@ import type { SimulationRequest, SimulationResult } from '../../src/sim/simulati
 const DRAWN = 40;
 const PARTS = ['loss', 'drift'];
 
-/** A world that breaks a promise when everything in `needs` is there, and another one when strike 1 is there alone. */
+/**
+ * A fake simulation. It violates one guarantee if the run has everything in `needs`, and another one if it has only
+ * fault 1.
+ */
 function world(needs: {
   readonly strikes: readonly number[];
   readonly nodes?: number;
@@ -45,8 +48,8 @@ function world(needs: {
 
 const request = { seed: 1 };
 
-describe('a failing run is shrunk', () => {
-  test('to just the strikes that it needs', async () => {
+describe('shrinking a failing run', () => {
+  test('shrinking keeps exactly the faults that the failure needs', async () => {
     await fc.assert(
       fc.asyncProperty(fc.uniqueArray(fc.integer({ min: 1, max: DRAWN }), { maxLength: 6 }), async (strikes) => {
         const simulate = world({ strikes });
@@ -58,20 +61,20 @@ describe('a failing run is shrunk', () => {
     );
   });
 
-  test('to as few nodes and clients as it needs, and to the unrest it needs', async () => {
+  test('shrinking keeps only the nodes, clients and background noise that the failure needs', async () => {
     const simulate = world({ strikes: [20], nodes: 4, clients: 2, part: 'drift' });
     const { result, request: left } = await shrink(simulate, request, await simulate(request), () => false);
     expect(result).toMatchObject({ nodes: 4, clients: 2, restless: ['drift'] });
     expect(left.limits).toMatchObject({ only: ['20'], clients: 2, calm: ['loss'], untilMs: 0 });
   });
 
-  test('and never to one that breaks another promise', async () => {
+  test('shrinking rejects a smaller run that violates another guarantee', async () => {
     const simulate = world({ strikes: [1, 2] });
     const { result } = await shrink(simulate, request, await simulate(request), () => false);
     expect(result.strikes.map(({ name }) => name)).toEqual(['1', '2']);
   });
 
-  test('and never to one that breaks the same promise in another way', async () => {
+  test('shrinking rejects a smaller run that violates the same guarantee with another message', async () => {
     const told = async (of: SimulationRequest): Promise<SimulationResult> => {
       const result = await world({ strikes: [] })(of);
       const message = `one: ${result.strikes.length > 9 ? 'no service' : 'not everyone has caught up'} after 7 ms`;
@@ -81,7 +84,7 @@ describe('a failing run is shrunk', () => {
     expect(result.strikes.length).toBe(10);
   });
 
-  test('and ends also where a world calls restless what is calm already', async () => {
+  test('shrinking terminates even if the simulation still reports noise that was disabled', async () => {
     const simulate = world({ strikes: [20] });
     const restless = async (of: SimulationRequest): Promise<SimulationResult> => ({
       ...(await simulate(of)),
@@ -91,7 +94,7 @@ describe('a failing run is shrunk', () => {
     expect(left.limits?.calm).toEqual(PARTS);
   });
 
-  test('as far as there is time for it: what it comes to still fails', async () => {
+  test('shrinking that runs out of time still returns a failing run', async () => {
     for (const allowed of [0, 1, 7, 23]) {
       const simulate = world({ strikes: [3, 17, 31], nodes: 5 });
       let runs = -1;

@@ -13,7 +13,7 @@ function calmWorld(): { readonly world: World; readonly strikes: Strikes } {
   return { world, strikes: new Strikes({ world, trace: new Trace(), counters: new Counters() }, schedule) };
 }
 
-test('of strikes that overlap the highest of those that last is in force, and nothing of them stays', async () => {
+test('overlapping faults apply the highest active value, and restore the original when all have ended', async () => {
   const { world, strikes } = calmWorld();
   const shape = { delay: 1 };
   const seen: number[] = [];
@@ -25,7 +25,7 @@ test('of strikes that overlap the highest of those that last is in force, and no
   expect(seen).toEqual([5, 9, 9, 3, 1]);
 });
 
-test('what two strikes hold is let go when the later of them ends, or all of them', async () => {
+test('an effect shared by two faults ends with the later fault, or when the fault phase ends', async () => {
   const { world, strikes } = calmWorld();
   const told: string[] = [];
   const hold = (lastsUs: number): void =>
@@ -38,7 +38,7 @@ test('what two strikes hold is let go when the later of them ends, or all of the
   expect(told).toEqual(['0: 1', '10: 1', '30: 1', '50: 0', '60: 1', '70: 0']);
 });
 
-test('a node is down for as long as the longest of what has ended it', async () => {
+test('a node taken down by several faults restarts when the last of them ends', async () => {
   const { world, strikes } = calmWorld();
   const starts: number[] = [];
   const node = { isUp: false, start: () => starts.push(world.nowUs) } as unknown as Member;
@@ -52,7 +52,7 @@ test('a node is down for as long as the longest of what has ended it', async () 
   expect(starts).toEqual([70]);
 });
 
-test('the end of a cut that was mended meanwhile leaves a later one alone', () => {
+test('healing a cut that was already healed does not heal a later cut of the same link', () => {
   const cuts = new Cuts();
   const mendFirst = cuts.cut('a', 'b');
   cuts.mendHost('a');

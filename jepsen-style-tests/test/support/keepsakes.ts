@@ -1,6 +1,6 @@
 import type { HeldLock, LockClient } from '@lockd/client';
 
-/** One lock of each kind, kept by one client through whatever happens to the cluster, and one request that waits behind them. */
+/** Holds one lock of each kind, and one waiting request, so that a test can check that they survive a fault. */
 export class Keepsakes {
   readonly #client: LockClient;
   readonly #owner: string;
@@ -34,7 +34,7 @@ export class Keepsakes {
     return new Keepsakes(client, owner, locks, client.acquire(named('plain'), { wait: '10m' }));
   }
 
-  /** What is no longer as it was taken; empty where all is well. */
+  /** Returns the locks and records that were lost or changed; empty if there are none. */
   async problems(): Promise<readonly string[]> {
     const problems: string[] = [];
     for (const { name, token, held } of this.#locks) {
@@ -48,7 +48,7 @@ export class Keepsakes {
     return problems;
   }
 
-  /** Releases all, lets the waiter have its turn, and returns its token behind the largest of the others. */
+  /** Releases all locks and lets the waiter acquire. Returns the largest earlier token, and the waiter's token. */
   async giveBack(): Promise<readonly [largest: number, last: number]> {
     for (const lock of this.#locks) await lock.release();
     const last = await this.#waiting;

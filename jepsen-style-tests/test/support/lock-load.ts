@@ -2,10 +2,10 @@ import { connect, type LockClient } from '@lockd/client';
 import { sleep } from '../../src/clock.ts';
 import { GrantLedger } from '../../src/operations/grant-ledger.ts';
 
-/** How long a worker rests between two locks. Without a rest the load takes all CPU time from whatever runs beside it. */
+/** The pause between two acquires of a worker. Without it, the load starves tests that run in parallel. */
 const REST_MS = 150;
 
-/** Workers that take and release locks until told to stop. Whatever they are refused or lose ends the load with an error. */
+/** Workers that acquire and release locks until `stop` is called. Any refusal or lost lock makes `stop` reject. */
 export class LockLoad {
   readonly ledger: GrantLedger = new GrantLedger();
   readonly clients: readonly LockClient[];

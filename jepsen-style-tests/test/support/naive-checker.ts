@@ -1,8 +1,8 @@
 import { type HistoryLine, modeOf } from '../../src/history/history-line.ts';
 
 /**
- * The definition, word for word: tries every order of every subset of the unanswered operations. Shares no code with the
- * real checker. For a handful of lines of one key.
+ * A brute-force linearizability checker: tries every order of the operations, with every subset of the unanswered ones.
+ * It shares no code with the real checker, and is usable only for a few lines of one key.
  */
 export function naiveIsLinearizable(lines: readonly HistoryLine[]): boolean {
   const limits = new Map<string, HistoryLine>();
@@ -12,7 +12,7 @@ export function naiveIsLinearizable(lines: readonly HistoryLine[]): boolean {
       line.return !== null &&
       !(line.op === 'acquire' && line.result === 'fail' && line.because !== undefined) &&
       !(line.op === 'downgrade' && line.result === 'fail') &&
-      // Says nothing where one whose answer was lost may be in the way.
+      // A failed upgrade proves nothing if an acquire with a lost response may have blocked it.
       !(line.op === 'upgrade' && line.result === 'fail' && lines.some((other) => isUnansweredBy(other, line))),
   );
   const thieves = new Set(

@@ -15,7 +15,7 @@ export interface RealCluster {
   readonly directory: string;
 }
 
-/** The directory is removed after a failure too, so the last that each node said is printed. */
+/** Prints the last lines of each node's log, because the directory is removed after a failure too. */
 function printLogs(directory: string): void {
   const logs = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) => /n\d+\.log$/.test(name));
   for (const log of logs.sort()) {
@@ -25,8 +25,8 @@ function printLogs(directory: string): void {
 }
 
 /**
- * Three real node processes of `bin` in a temporary directory, all knowing one leader, while `use` runs. `prepare` may change the
- * nodes before they start.
+ * Runs `use` against three real node processes of `bin`, in a temporary directory, once they agree on a leader.
+ * `prepare` may change the nodes before they start.
  */
 export async function withRealCluster<T>(
   use: (real: RealCluster) => Promise<T>,

@@ -55,7 +55,7 @@ export class Release {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  /** Makes a package loadable: what it imports of others is taken from where this repository has it. */
+  /** Makes a package loadable, by linking its dependencies to those installed in this repository. */
   #prepare(folder: string, name: string): void {
     const modules = join(this.#folder, 'node_modules');
     const manifest = join(modules, name, 'package.json');

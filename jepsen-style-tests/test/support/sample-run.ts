@@ -5,7 +5,7 @@ import type { FaultRecord } from '../../src/nemesis/fault.ts';
 import { Random } from '../../src/random.ts';
 import type { ReportInput } from '../../src/report/report.ts';
 
-/** A made-up run of `seconds` with about `operations` grants, for looking at the page without a cluster. */
+/** A synthetic run of `seconds` with about `operations` grants, to render the report without a cluster. */
 export function sampleRun(operations: number, seconds: number, options: { readonly isBroken: boolean }): ReportInput {
   const random = new Random(5);
   const startNs = 1e12;
@@ -102,7 +102,7 @@ export function sampleRun(operations: number, seconds: number, options: { readon
       endNs: at + 3e9,
     });
   }
-  // Judging takes longer than drawing, and large samples are for drawing.
+  // Skip the checks for large samples: they are slow, and those samples only test rendering.
   const verdicts = operations > 10_000 ? [] : checkHistory(lines);
   return {
     command: `npm run jepsen -- --seconds ${seconds} --nodes 3 --seed 20261123`,

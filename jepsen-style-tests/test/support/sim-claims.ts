@@ -3,10 +3,10 @@ import { monotonicNs } from '../../src/clock.ts';
 import { optionsOf } from '../../src/sim/options.ts';
 import type { Simulate, SimulationRequest, SimulationResult, WorldName } from '../../src/sim/simulation.ts';
 
-/** So long at most, in real time; a slow machine tries fewer fresh seeds. */
+/** The real-time limit. A slow machine tries fewer new seeds. */
 const FRESH_SECONDS = 20;
 
-/** Runs a request twice, and expects the same, event by event. What came of it. */
+/** Runs a simulation twice, expects identical traces, and returns the result. */
 export async function expectSameRunTwice(
   simulate: Simulate,
   request: SimulationRequest,
@@ -21,7 +21,7 @@ export async function expectSameRunTwice(
   return first;
 }
 
-/** Seeds that no run before this one has tried, taken from the run's own seed; it is printed which. */
+/** Expects new seeds, derived from `FC_SEED`, to pass. Prints the seeds that it tried. */
 export async function expectFreshSeedsClean(simulate: Simulate, world: WorldName, seedsMax: number): Promise<void> {
   const from = (Number(process.env['FC_SEED']) >>> 0) + 1_000_000;
   const untilNs = monotonicNs() + FRESH_SECONDS * 1e9;

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 
 export const SIMULATOR: string = fileURLToPath(new URL('../../dist/sim/main.js', import.meta.url));
 
-/** Runs the built simulator as a person would: planted bugs stay in that process. */
+/** Runs the built simulator in a child process, so that planted bugs do not affect the test process. */
 export function simulate(...args: string[]): Promise<{ readonly code: number; readonly output: string }> {
   return new Promise((resolve) => {
     execFile(process.execPath, [SIMULATOR, ...args], { maxBuffer: 1 << 26 }, (error, stdout, stderr) => {
