@@ -3,7 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { DelayLine, MAX_BYTES_UNDER_WAY, type PreciseClock } from '../src/relay/delay-line.ts';
 
-/** Time that passes when the test says so. */
+/** A manual clock. */
 class TestTime implements PreciseClock {
   #nowMs = 0;
   #due: { readonly dueMs: number; readonly callback: () => void }[] = [];
@@ -21,7 +21,7 @@ class TestTime implements PreciseClock {
     const due = this.#due.filter(({ dueMs }) => dueMs <= nowMs);
     this.#due = this.#due.filter(({ dueMs }) => dueMs > nowMs);
     for (const { callback } of due) callback();
-    // A stream tells of its end one turn after its last bytes.
+    // A stream emits 'end' one turn after its last bytes.
     await turn();
     await turn();
   }
@@ -36,7 +36,7 @@ function lineWith(time: TestTime, openMs = 0): { readonly from: PassThrough; rea
   return { from, heard };
 }
 
-test('everything arrives in order, as late as it was sent, and the end comes last', async () => {
+test('DelayLine delivers each write in order after the delay, and then the end of the stream', async () => {
   const time = new TestTime();
   const { from, heard } = lineWith(time);
   from.write('first');
@@ -51,7 +51,7 @@ test('everything arrives in order, as late as it was sent, and the end comes las
   expect(heard).toEqual(['first', 'second', 'end']);
 });
 
-test('what is sent before the connection is open leaves when it is', async () => {
+test('DelayLine starts the delay of an early write only when the connection is open', async () => {
   const time = new TestTime();
   const { from, heard } = lineWith(time, 10);
   from.write('early');
@@ -61,7 +61,7 @@ test('what is sent before the connection is open leaves when it is', async () =>
   expect(heard).toEqual(['early']);
 });
 
-test('a sender waits while too much is under way', async () => {
+test('DelayLine pauses the sender while too many bytes are in flight', async () => {
   const time = new TestTime();
   const { from } = lineWith(time);
   from.write(Buffer.alloc(MAX_BYTES_UNDER_WAY));

@@ -19,13 +19,13 @@ const values = fc.array(fc.oneof(fc.nat(300), fc.nat(1_000_000), fc.integer({ mi
   maxLength: 200,
 });
 
-describe('the histogram', () => {
-  test('is exact below 256', () => {
+describe('the latency histogram', () => {
+  test('the histogram is exact for values below 256', () => {
     const histogram = histogramOf(Array.from({ length: 256 }, (_, value) => value));
     expect([histogram.percentile(50), histogram.percentile(99), histogram.max]).toEqual([127, 253, 255]);
   });
 
-  test('gives any percentile to within one part in 128', () => {
+  test('the histogram gives any percentile to within one part in 128', () => {
     fc.assert(
       fc.property(values, fc.double({ min: 0, max: 100, noNaN: true }), (recorded, percent) => {
         const exact = exactPercentile(recorded, percent);
@@ -36,7 +36,7 @@ describe('the histogram', () => {
     );
   });
 
-  test('keeps count, mean and extremes exactly', () => {
+  test('the histogram keeps the exact count, mean and maximum', () => {
     fc.assert(
       fc.property(values, (recorded) => {
         const { count, mean, max } = histogramOf(recorded).summary();
@@ -47,7 +47,7 @@ describe('the histogram', () => {
     );
   });
 
-  test('is the same after travelling between processes and after merging', () => {
+  test('serializing and merging two histograms equals recording all their values in one', () => {
     fc.assert(
       fc.property(values, values, (first, second) => {
         const merged = Histogram.fromData(JSON.parse(JSON.stringify(histogramOf(first).toData())));
@@ -57,11 +57,11 @@ describe('the histogram', () => {
     );
   });
 
-  test('says 0 of nothing', () => {
+  test('an empty histogram reports 0 for every statistic', () => {
     expect(new Histogram().summary()).toEqual({ count: 0, mean: 0, p50: 0, p99: 0, p999: 0, max: 0 });
   });
 
-  test('takes what is negative, not a number or beyond its range as its nearest end', () => {
+  test('the histogram clamps negative, NaN and too large values to its range', () => {
     const histogram = histogramOf([-5, Number.NaN, 2 ** 50]);
     expect([histogram.min, histogram.max, histogram.count]).toEqual([0, 2 ** 40 - 1, 3]);
   });

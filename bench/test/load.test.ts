@@ -40,8 +40,8 @@ function stallingDriver(fromMs: number, forMs: number): LockDriver {
   };
 }
 
-describe('the closed loop', () => {
-  test('counts the cycles of the measured time only, and says when it begins and ends', async () => {
+describe('closed-loop load', () => {
+  test('a closed-loop run reports the start and end of its measurement, and counts cycles', async () => {
     const phases: string[] = [];
     const result = await finished(runCycles(memory(), cycles, (phase) => phases.push(phase)));
     expect(phases).toEqual(['measuring', 'measured']);
@@ -50,13 +50,13 @@ describe('the closed loop', () => {
     expect(result.errors).toEqual({});
   });
 
-  test('records an acquire that began inside the measured time and ended after it', async () => {
+  test('a closed-loop run records an acquire that began during the measurement and ended after it', async () => {
     let answer = (): void => undefined;
     const nextAnswer = (): Promise<void> =>
       new Promise((resolve) => {
         answer = resolve;
       });
-    // Answered as the measured time begins, and then not before it is over.
+    // Acquires resolve when the measurement begins, and then not again until it ends.
     let gate = nextAnswer();
     const driver: LockDriver = {
       acquire: () => gate,
@@ -74,7 +74,7 @@ describe('the closed loop', () => {
     expect(result.cycles).toBe(cycles.workers);
   });
 
-  test('counts refusals by their code and goes on', async () => {
+  test('a closed-loop run counts errors by code, and continues', async () => {
     const refusing: LockDriver = {
       acquire: () => Promise.reject(Object.assign(new Error('no'), { code: 'LOCKD_OVERLOADED' })),
       release: async () => undefined,
@@ -86,8 +86,8 @@ describe('the closed loop', () => {
   });
 });
 
-describe('the open loop', () => {
-  test('begins as many cycles as the rate says', async () => {
+describe('open-loop load', () => {
+  test('an open-loop run starts cycles at the configured rate', async () => {
     const result = await finished(
       runCycles(memory(), { ...cycles, measureMs: 200, ratePerSecond: 1000 }, () => undefined),
     );
@@ -95,7 +95,7 @@ describe('the open loop', () => {
     expect(Histogram.fromData(result.acquire).count).toBeLessThan(220);
   });
 
-  test('lets a stall be felt by every request that was due in it, where the closed loop shows it once', async () => {
+  test('a stall delays every request that was due during it in an open loop, but only one in a closed loop', async () => {
     const workload = { ...cycles, workers: 1, warmUpMs: 0, measureMs: 400 };
     const closed = await finished(runCycles(stallingDriver(100, 200), workload, () => undefined));
     const open = await finished(
@@ -112,7 +112,7 @@ describe('the open loop', () => {
   });
 });
 
-test('the contended loop hands one name around fairly where the service does', async () => {
+test('the contended workload reports high fairness for a service with a FIFO queue', async () => {
   const workload = { type: 'contended', prefix: 'test', workers: 8, warmUpMs: 10, measureMs: 100 } as const;
   const result = await finished(runContended(memory(), workload, () => undefined));
   expect(result.cycles).toBeGreaterThan(8);
@@ -121,7 +121,7 @@ test('the contended loop hands one name around fairly where the service does', a
   expect(Histogram.fromData(result.handOff as NonNullable<typeof result.handOff>).count).toBeGreaterThan(0);
 });
 
-test('the watch for gaps finds the longest time without a grant', async () => {
+test('GapMonitor reports the longest time without a grant since the last mark', async () => {
   const watch = new GapMonitor(stallingDriver(100, 400), {
     type: 'watch-gaps',
     prefix: 'test',
@@ -139,7 +139,7 @@ test('the watch for gaps finds the longest time without a grant', async () => {
   await finished(watch.finish());
 });
 
-test('locks that are held stay held until all are released', async () => {
+test('the hold workload keeps its locks until releaseAll, which releases each once', async () => {
   const holding = new Holding(memory());
   const held = await finished(holding.hold({ type: 'hold', prefix: 'test', count: 100, inFlight: 7 }));
   expect(held.cycles).toBe(100);

@@ -8,17 +8,20 @@ import { microCases } from '../src/scenarios/micro.ts';
 const directory = mkdtempSync(join(tmpdir(), 'lockd-bench-micro-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
 
-// For the harness and the cases to stay right, not for their speed: nothing here looks at a clock.
+// Checks that the benchmarks still run. No test here asserts on their speed.
 describe('each micro-benchmark', () => {
-  test.each(microCases(directory).map((each) => [each.name, each] as const))('%s', async (_, each) => {
-    const [result] = await runMicro([each], { operations: 70, samples: 2 });
-    expect(result?.operations).toBeGreaterThanOrEqual(2);
-    expect(result?.nanosMedian).toBeGreaterThan(0);
-  });
+  test.each(microCases(directory).map((each) => [each.name, each] as const))(
+    'the micro-benchmark "%s" runs',
+    async (_, each) => {
+      const [result] = await runMicro([each], { operations: 70, samples: 2 });
+      expect(result?.operations).toBeGreaterThanOrEqual(2);
+      expect(result?.nanosMedian).toBeGreaterThan(0);
+    },
+  );
 });
 
-describe('the harness', () => {
-  test('lets samples take turns, after one run that is not measured', async () => {
+describe('the micro-benchmark runner', () => {
+  test('the runner interleaves the samples of its cases, after one warm-up run each', async () => {
     const order: string[] = [];
     const named = (name: string): MicroCase => ({
       name,
@@ -38,7 +41,7 @@ describe('the harness', () => {
     ]);
   });
 
-  test('closes what it prepared when a case fails', async () => {
+  test('the runner closes a case that throws', async () => {
     let closed = false;
     const failing: MicroCase = {
       name: 'failing',

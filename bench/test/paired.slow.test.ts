@@ -25,7 +25,7 @@ function working(data: unknown) {
   return rows.filter(works).map(({ name }) => name);
 }
 
-test('with-lock measures every call on lockd', async () => {
+test('the with-lock benchmark completes cycles for every lockd variant', async () => {
   const { data } = await runWithLock(contextOfTest(), { ...BRIEF, quietMs: 0, only: ['withLock', 'on lockd'] });
   expect(working(data)).toEqual([
     'withLock',
@@ -37,12 +37,12 @@ test('with-lock measures every call on lockd', async () => {
   ]);
 }, 600_000);
 
-test('http measures the HTTP API', async () => {
+test('the http benchmark completes cycles against the HTTP API', async () => {
   const { data } = await runHttp(contextOfTest(), BRIEF);
   expect(working(data)).toContain('lockd /v1/acquire');
 }, 600_000);
 
-test('access measures a cluster that requires a credential', async () => {
+test('the access benchmark completes cycles with and without an access file', async () => {
   const { data } = await runAccess(contextOfTest(), BRIEF);
   expect(working(data)).toEqual(['no access file', '100 credentials', 'no access file, second cluster']);
 }, 600_000);

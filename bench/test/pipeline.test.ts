@@ -4,8 +4,8 @@ import { readProcessUsage } from '../src/measure/process-cpu.ts';
 import { createScratch } from '../src/processes/scratch.ts';
 import { pipelineSystem } from '../src/systems/pipeline-system.ts';
 
-describe('the bare pipeline', () => {
-  test('locks, hands over in order, and leaves nothing behind', async () => {
+describe('the baseline pipeline server', () => {
+  test('the baseline pipeline grants a lock in FIFO order, and its processes exit on stop', async () => {
     const scratch = createScratch(undefined, false);
     const system = await pipelineSystem.start(scratch);
     try {

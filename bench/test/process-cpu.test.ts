@@ -5,15 +5,15 @@ describe('/proc/<pid>/stat', () => {
   const line = (command: string): string =>
     `4711 (${command}) S 1 4711 4711 0 -1 4194560 1000 0 0 0 250 50 0 0 20 0 11 0 12345 1000000000 2560 18446744073709551615 1 1 0 0 0 0 0`;
 
-  test('gives user and system time together, and resident pages', () => {
+  test('parseProcStat returns the sum of user and system time, and the resident size', () => {
     expect(parseProcStat(line('node'), 100, 4096)).toEqual({ cpuSeconds: 3, rssBytes: 2560 * 4096 });
   });
 
-  test('is read right although a command may hold spaces and parentheses', () => {
+  test('parseProcStat accepts a command name with spaces and parentheses', () => {
     expect(parseProcStat(line('a (b) c) S 9'), 100, 4096)).toEqual(parseProcStat(line('node'), 100, 4096));
   });
 
-  test('of another shape is refused', () => {
+  test('parseProcStat rejects a line with too few fields', () => {
     expect(() => parseProcStat('4711 (node) S 1', 100, 4096)).toThrow('not a line');
   });
 });
@@ -24,27 +24,27 @@ describe('ps', () => {
     ['12:34.00 10\n', 754, 10 * 1024],
     ['01:02:03 1\n', 3723, 1024],
     ['2-00:00:01 1\n', 172_801, 1024],
-  ])('%j', (output, cpuSeconds, rssBytes) => {
+  ])('parsePs reads CPU time and resident size from %j', (output, cpuSeconds, rssBytes) => {
     expect(parsePs(output)).toEqual({ cpuSeconds, rssBytes });
   });
 
-  test('of another shape is refused', () => {
+  test('parsePs rejects empty output', () => {
     expect(() => parsePs('')).toThrow('unexpected output of ps');
   });
 });
 
 describe('a running process', () => {
-  test('is charged for work', () => {
+  test('the measured CPU time of a process increases when it works', () => {
     const before = readProcessUsage(process.pid);
     const begun = process.cpuUsage();
-    // Not by a clock: on a busy machine this process may get little of it.
+    // Wait for CPU time, not wall-clock time: on a busy machine, this process may get little CPU.
     while (process.cpuUsage(begun).user < 100_000);
     const after = readProcessUsage(process.pid);
     expect(cpuBetween(before, after)).toBeGreaterThan(0.05);
     expect(after?.rssBytes).toBeGreaterThan(1024 * 1024);
   });
 
-  test('that is gone has no figures', () => {
+  test('a process that does not exist has undefined usage', () => {
     expect(readProcessUsage(2 ** 22 + 7)).toBeUndefined();
     expect(cpuBetween(undefined, readProcessUsage(process.pid))).toBeUndefined();
   });

@@ -54,7 +54,7 @@ const report: Report = {
   data: { figure: 1 },
 };
 
-describe('figures', () => {
+describe('number formatting', () => {
   test.each([
     [12_345.6, '12,346'],
     [12.345, '12.3'],
@@ -66,12 +66,12 @@ describe('figures', () => {
     expect(formatNumber(value)).toBe(text);
   });
 
-  test('that were not measured are a dash in every form', () => {
+  test('a missing count, duration or ratio is shown as a dash', () => {
     expect([formatCount(undefined), formatMillis(undefined), formatRatio(undefined)]).toEqual(['–', '–', '–']);
   });
 });
 
-test('a table is aligned Markdown, with bars in cells escaped', () => {
+test('a table is rendered as aligned Markdown, with pipes in cells escaped', () => {
   expect(tableToMarkdown(report.tables[0] as Report['tables'][number])).toBe(
     ['### A table', '', '| what   | value |', '| ------ | ----: |', '| a\\|b   |     1 |', '| longer |    23 |'].join(
       '\n',
@@ -93,19 +93,19 @@ test('a report names machine, commit, versions and notes', () => {
 });
 
 describe('a chart', () => {
-  test('is one SVG without anything from outside, its texts escaped', () => {
+  test('a chart is a self-contained SVG with escaped text', () => {
     const svg = chartToSvg(report.charts[0] as Report['charts'][number]);
     expect(svg).toMatch(/^<svg xmlns="http:\/\/www\.w3\.org\/2000\/svg"/);
     expect(svg).toContain('A &lt;chart&gt;');
     expect(svg).not.toMatch(/<script|href/);
   });
 
-  test('has no bar where nothing was measured', () => {
+  test('a chart has no bar for a missing value', () => {
     const bars = chartToSvg(report.charts[0] as Report['charts'][number]).match(/<rect[^>]*><title>/g) ?? [];
     expect(bars).toHaveLength(1);
   });
 
-  test('draws a larger value higher', () => {
+  test('bar heights are proportional to their values on a linear scale', () => {
     const heights = [
       ...chartToSvg({
         ...report.charts[0],
@@ -118,21 +118,21 @@ describe('a chart', () => {
   });
 });
 
-describe('saving', () => {
+describe('saveReport', () => {
   let directory = '';
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), 'lockd-bench-test-'));
   });
   afterEach(() => rmSync(directory, { recursive: true }));
 
-  test('writes Markdown, the figures before rounding, and the chart', () => {
+  test('saveReport writes the Markdown, the unrounded JSON and the chart', () => {
     expect(saveReport(report, 'peers', directory)).toEqual(['peers.md', 'peers.json', 'peers.svg']);
     expect(readdirSync(directory).sort()).toEqual(['peers.json', 'peers.md', 'peers.svg']);
     expect(JSON.parse(readFileSync(join(directory, 'peers.json'), 'utf8'))).toEqual(JSON.parse(JSON.stringify(report)));
     expect(readFileSync(join(directory, 'peers.md'), 'utf8')).toContain('](peers.svg)');
   });
 
-  test('takes a plain name only', () => {
+  test('saveReport rejects a name that is empty, hidden or a path', () => {
     for (const name of ['../peers', 'a/b', '', '.hidden'])
       expect(() => saveReport(report, name, directory)).toThrow(RangeError);
   });

@@ -8,7 +8,7 @@ vi.mock('node:fs', async (original) => {
   return { ...fs, rmSync: vi.fn<typeof rmSync>(fs.rmSync) };
 });
 
-test('a directory is removed although a server that was killed writes a moment longer', () => {
+test('removing the scratch directory is retried after ENOTEMPTY', () => {
   const scratch = createScratch(undefined, false);
   scratch.make('server');
   vi.mocked(rmSync).mockImplementationOnce(() => {

@@ -7,33 +7,33 @@ describe('the median', () => {
     [[3], 3],
     [[9, 1, 5], 5],
     [[4, 1, 3, 2], 2.5],
-  ])('of %j is %d', (values, expected) => {
+  ])('the median of %j is %d', (values, expected) => {
     expect(median(values)).toBe(expected);
   });
 
-  test('of nothing is refused: no figure is invented', () => {
+  test('the median of an empty array throws', () => {
     expect(() => median([])).toThrow(RangeError);
   });
 
-  test('leaves its argument as it was', () => {
+  test('median does not mutate its argument', () => {
     const values = [3, 1, 2];
     median(values);
     expect(values).toEqual([3, 1, 2]);
   });
 });
 
-test('the spread relates largest minus smallest to the median', () => {
+test('the spread is the range of the values as a percentage of their median', () => {
   expect(spreadPercent([90, 100, 120])).toBe(30);
 });
 
 describe("Jain's index", () => {
-  test('is 1 for equal shares and 1/n when one party gets everything', () => {
+  test('Jain’s fairness index is 1 for equal shares, and 1/n if one party gets everything', () => {
     expect(jainFairness([5, 5, 5, 5])).toBe(1);
     expect(jainFairness([20, 0, 0, 0])).toBe(0.25);
     expect(jainFairness([0, 0])).toBe(1);
   });
 
-  test('lies between 1/n and 1 and does not depend on the scale', () => {
+  test('Jain’s fairness index is between 1/n and 1, and does not depend on the scale', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(10_000), { minLength: 1 }), (shares) => {
         const index = jainFairness(shares);
