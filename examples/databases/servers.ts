@@ -4,7 +4,7 @@ import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 
-/** A kind of server, and where it is on this machine. */
+/** A database server program that is installed on this machine. */
 export interface ServerProgram {
   readonly name: 'PostgreSQL' | 'MariaDB' | 'MySQL';
   readonly path: string;
@@ -34,7 +34,7 @@ export function installedServers(): readonly ServerProgram[] {
     const folder = folders.find(
       (candidate) =>
         existsSync(join(candidate, file)) &&
-        // MariaDB answers to the name of MySQL's server, too.
+        // MariaDB also installs a `mysqld`.
         (name !== 'MySQL' || !existsSync(join(candidate, 'mariadbd'))),
     );
     return folder === undefined ? [] : [{ name, path: join(folder, file) }];
@@ -44,7 +44,7 @@ export function installedServers(): readonly ServerProgram[] {
 /** Starts a server with an empty database of its own. It listens on no port, and anybody who can open its socket is its administrator. */
 export async function startServer({ name, path }: ServerProgram): Promise<DatabaseServer> {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-sql-'));
-  // No database server runs as root.
+  // Database servers refuse to run as root.
   const nobody = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
   if (nobody.uid !== undefined) chownSync(folder, nobody.uid, nobody.gid);
   const options = { ...nobody, cwd: folder, env: { ...process.env, LC_ALL: 'C' } };
@@ -73,7 +73,7 @@ export async function startServer({ name, path }: ServerProgram): Promise<Databa
   } else {
     socket = join(folder, 'socket');
     const place = ['--no-defaults', `--datadir=${data}`];
-    // MariaDB starts with an empty folder if it has no accounts to look up.
+    // With --skip-grant-tables, MariaDB starts from an empty directory.
     if (name === 'MySQL') prepare(path, [...place, '--initialize-insecure']);
     else prepare('mkdir', [data]);
     args = [
@@ -91,7 +91,7 @@ export async function startServer({ name, path }: ServerProgram): Promise<Databa
   const stop = async (): Promise<void> => {
     process.off('exit', kill);
     if (server.exitCode === null && server.signalCode === null) {
-      // To PostgreSQL it means: at once, with all processes of the server. The data is not needed any more.
+      // For PostgreSQL, SIGQUIT stops all its processes at once. The data is no longer needed.
       server.kill(name === 'PostgreSQL' ? 'SIGQUIT' : 'SIGKILL');
       await once(server, 'exit');
     }
@@ -106,7 +106,7 @@ export async function startServer({ name, path }: ServerProgram): Promise<Databa
   return { socket, stop };
 }
 
-/** Resolves when the server says so on standard error, which is read until it ends. */
+/** Resolves when the server logs that it is ready. Keeps reading standard error until the server exits. */
 function ready(server: ChildProcess): Promise<void> {
   return new Promise((resolve, reject) => {
     let log = '';

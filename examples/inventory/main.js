@@ -1,9 +1,9 @@
-// The story: 8 tickets are left, 4 shops sell them at the same time.
+// Four shops sell the last 8 tickets at the same time.
 //
 //   node examples/inventory/main.js        (after `npm start` or `npm test` has built the packages)
 //   node examples/inventory/main.js postgres://user:password@host/empty-database
 //
-// It starts a cluster of its own, tells what happens, checks the outcome and exits with 1 if it is not as promised.
+// It starts its own cluster, prints what happens, and exits with 1 if the outcome is not as expected.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,7 +22,7 @@ const [place = join(folder, 'store.db')] = process.argv.slice(2);
 const store = await openStore(place);
 const script = fileURLToPath(new URL('./order-process.js', import.meta.url));
 
-/** Starts order processes and opens them all once all are ready; `onEvent` sees what they say. */
+/** Starts the order processes, and lets them begin once all are ready. `onEvent` receives their events. */
 function openShops(names, options, onEvent = () => {}) {
   const waiting = [];
   return names.map((name) =>
@@ -35,7 +35,7 @@ function openShops(names, options, onEvent = () => {}) {
   );
 }
 
-/** All that these processes said, once they have ended. */
+/** Resolves with all events of these processes, once they have exited. */
 async function ended(shops) {
   return (await Promise.all(shops.map((shop) => shop.ended))).flat();
 }

@@ -1,8 +1,8 @@
-// One order process: sells pieces of one item until the shelf is empty. Started several times by main.js.
+// One order process: sells units of one item until it is sold out. main.js starts several of them.
 //
 //   node order-process.js '{"name":"shop-1","place":"…","item":"ticket","mode":"lockd","endpoints":["ws://…"]}'
 //
-// It says what it does as one JSON line each on standard output.
+// It writes each event as one JSON line to standard output.
 
 import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -19,27 +19,27 @@ function say(event) {
 }
 
 /**
- * Sells one piece; false when the shelf is empty. Read, charge, write back: correct only for one process at a time. `lock` is undefined
- * where there is none.
+ * Sells one unit, or returns false if the item is sold out. It reads, charges and writes back, which is correct only
+ * for one process at a time. `lock` is undefined in the run without locks.
  */
 async function sellOne(order, lock) {
   const token = lock?.token;
   const stock = await store.stock(item, lock);
   if (stock === 0) {
-    // Nobody pays for what he does not get: an earlier attempt may have charged the card.
+    // Refund, because an earlier attempt at this order may have charged the card.
     await store.refund(order);
     return false;
   }
   await store.charge(order);
   say({ event: 'charging', stock, token });
   if (isFreezeDue) {
-    // Stands for a long pause, such as a garbage collection. main.js resumes the process.
+    // Simulates a long pause, such as a garbage collection. main.js resumes the process.
     isFreezeDue = false;
     process.kill(process.pid, 'SIGSTOP');
   }
   await pause(chargeMs);
-  // A careful process would also give `lock.signal` to everything it starts. This one does not, on purpose: it stands for a request
-  // that was already on its way when the lock was lost. The fence is for that.
+  // Real code would also pass `lock.signal` to everything that it starts. This code omits that on purpose, to simulate
+  // a request that is already in flight when the lock is lost. The fencing token stops such a request.
   await store.sell(item, stock - 1, name, lock);
   say({ event: 'sold', left: stock - 1, token });
   return true;
@@ -58,7 +58,9 @@ async function sellWithLock() {
   }
 }
 
-/** Begins again where the store refuses the order, with a new lock. It is the same order, so the card is not charged again. */
+/**
+ * If the store rejects the sale, retries with a new lock. The order ID is the same, so the card is not charged again.
+ */
 async function sellUnderLock(client, order) {
   for (let attempt = 1; ; attempt++) {
     try {

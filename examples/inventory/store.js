@@ -11,7 +11,7 @@ export async function openStore(place) {
   if (place.startsWith('postgres')) {
     const client = new pg.Client({
       connectionString: place,
-      // A process that is frozen in the middle of a transaction must not keep the others out for ever.
+      // A process that freezes in the middle of a transaction must not block the others forever.
       idle_in_transaction_session_timeout: 5000,
     });
     // Without a listener, pg ends the process when the server closes the connection. The next query fails in any case.
@@ -45,12 +45,12 @@ class Store {
     await this.#query('CREATE TABLE IF NOT EXISTS items (item TEXT PRIMARY KEY, stock INTEGER NOT NULL)');
     await this.#query('CREATE TABLE IF NOT EXISTS sales (number INTEGER, buyer TEXT NOT NULL, token BIGINT NOT NULL)');
     await this.#query('CREATE TABLE IF NOT EXISTS charges (number TEXT PRIMARY KEY, requests INTEGER NOT NULL)');
-    // The fences, too: each run of the example has a new cluster, whose tokens begin anew.
+    // Reset the fences too: each run of the example has a new cluster, with its own tokens.
     for (const table of ['items', 'sales', 'charges', 'lockd_fences']) await this.#query(`DELETE FROM ${table}`);
     await this.#query('INSERT INTO items VALUES ($1, $2)', [item, stock]);
   }
 
-  /** What the shelf says. With a lock, writes of those who held it before are refused from now on. */
+  /** Returns the current stock. With a lock, it also fences off writes by earlier holders. */
   stock(item, lock) {
     return this.#transaction(lock, async () => {
       const [row] = await this.#query('SELECT stock FROM items WHERE item = $1', [item]);
@@ -67,15 +67,15 @@ class Store {
     });
   }
 
-  /** Who bought, in order. */
+  /** Returns the buyers, in order. */
   async sales() {
     const rows = await this.#query('SELECT buyer, token FROM sales ORDER BY number');
     return rows.map(({ buyer, token }) => ({ buyer, token: Number(token) }));
   }
 
   /**
-   * Stands for the bank, which no transaction of the shop can undo. It charges a card once for each order, however often it is asked:
-   * payment providers call this an idempotency key.
+   * Simulates the bank, whose charges a database rollback cannot undo. It charges a card only once per order, however
+   * often it is called: payment providers call this an idempotency key.
    */
   async charge(order) {
     const request =

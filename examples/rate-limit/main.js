@@ -16,7 +16,7 @@ const CALLS_PER_SECOND = 10;
 const folder = mkdtempSync(join(tmpdir(), 'lockd-rate-'));
 const script = fileURLToPath(new URL('./worker.js', import.meta.url));
 
-/** The API: notes when calls arrive. */
+/** A stand-in for the API, which records when each call arrives. */
 const arrivals = [];
 const api = createServer((_request, response) => {
   arrivals.push(performance.now());

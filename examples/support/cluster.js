@@ -1,4 +1,4 @@
-// A three-node cluster of its own for the story, on free ports, with its data in a temporary folder.
+// Starts a three-node cluster for an example, on free ports, with its data in a temporary folder.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from './ports.js';
 
-/** Tests name the command that they have made for all of them. */
+/** Tests set TESTED_COMMAND to the bundled `lockd` that they share. */
 const LOCKD =
   process.env.TESTED_COMMAND ?? fileURLToPath(new URL('../../packages/lockd/bin/lockd.js', import.meta.url));
 
@@ -28,7 +28,7 @@ export async function startCluster(dataDir) {
     'json',
   ];
   const child = spawn(process.execPath, [LOCKD, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
-  // Also where the story ends before the cluster is ready.
+  // Also stops the nodes if the example exits before the cluster is ready.
   process.once('exit', () => child.kill());
   let errors = '';
   child.stderr.on('data', (chunk) => {
@@ -53,7 +53,7 @@ export async function startCluster(dataDir) {
   };
 }
 
-/** Who leads now, from the nodes themselves; retried for up to ten seconds, because there may be nobody for a moment. */
+/** Asks the nodes for the current leader. Retries for up to ten seconds, because an election may be in progress. */
 export async function findLeader(endpoints) {
   for (let attempt = 0; attempt < 20; attempt++) {
     const status = await lockd('status', '--endpoints', endpoints.join(','));

@@ -1,4 +1,4 @@
-// Starting the processes of an example, reading what they say (one JSON line an event), telling the story, checking it.
+// Helpers for the examples: start processes, read their events (one JSON line each), print progress, check the outcome.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -38,10 +38,7 @@ export function check(claim, holds) {
   if (!holds) failures.push(claim);
 }
 
-/**
- * Runs the story, cleans up whatever happens, also when it is interrupted, and ends the process with 1 if anything was not as
- * promised.
- */
+/** Runs an example and always cleans up, even after a signal. Exits with 1 if any check failed. */
 export async function play(story, cleanUp) {
   let isInterrupted = false;
   const interruption = new Promise((_, reject) => {
@@ -57,7 +54,7 @@ export async function play(story, cleanUp) {
     failures.push(String(error?.stack ?? error));
   } finally {
     for (const child of children) {
-      // Or an interrupted story would go on with what comes after it.
+      // Otherwise an interrupted example would continue with its next step.
       child.removeAllListeners('close');
       child.kill('SIGKILL');
     }

@@ -2,12 +2,15 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 
-/** SQLite is WebAssembly here, and compiling that well takes each process longer than the story needs it. */
+/** SQLite is WebAssembly here. Optimizing it would take each process longer than the example runs. */
 const FLAGS = ['--liftoff-only'];
 
-/** An example tells its story, checks it, and says so in its last line. `args` are for its command line, known when the test begins. */
+/**
+ * Runs an example, which checks its own outcome and reports it in its last line. `args` returns its command-line
+ * arguments, and is called when the test begins.
+ */
 export function expectStory(main: URL, args: () => readonly string[] = () => []): void {
-  test('the story comes out as its own checks say', () => {
+  test('the example passes its own checks and exits with 0', () => {
     const { status, stdout, stderr } = spawnSync(process.execPath, [...FLAGS, fileURLToPath(main), ...args()], {
       encoding: 'utf8',
       timeout: 230_000,

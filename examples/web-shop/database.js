@@ -1,4 +1,5 @@
-// Stands for the shop's database. It stores what it is given, so only the lock keeps two sales from reading the same stock.
+// Simulates the shop's database. It stores whatever it is given, so only the lock keeps two sales from reading the same
+// stock.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';

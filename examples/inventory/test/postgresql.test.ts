@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe } from 'vitest';
 
 const program = installedServers().find(({ name }) => name === 'PostgreSQL');
 
-describe.skipIf(program === undefined)('on PostgreSQL, which has to be installed', () => {
+describe.skipIf(program === undefined)('the inventory example on PostgreSQL (skipped unless it is installed)', () => {
   let server: DatabaseServer | undefined;
   beforeAll(async () => {
     server = program && (await startServer(program));

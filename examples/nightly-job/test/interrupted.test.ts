@@ -6,13 +6,13 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 
-/** Of those whose command line names `folder`. */
+/** Returns the PIDs of the processes whose command line contains `folder`. */
 function processesOf(folder: string): readonly number[] {
   const lines = execFileSync('ps', ['-A', '-ww', '-o', 'pid=,args='], { encoding: 'utf8' }).split('\n');
   return lines.filter((line) => line.includes(folder)).map((line) => Number.parseInt(line, 10));
 }
 
-test('a story that is told to stop leaves neither nodes nor data behind', async () => {
+test('the example stops its nodes and removes its data on SIGTERM', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-interrupted-'));
   try {
     const story = spawn(process.execPath, [fileURLToPath(new URL('../main.js', import.meta.url))], {
