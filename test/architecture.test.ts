@@ -17,7 +17,7 @@ const repository = readRepository();
 describe('this repository', () => {
   const modules = modulesOf(repository);
 
-  test('is what gets checked', () => {
+  test('the architecture check covers the sources of all packages, and the tests', () => {
     expect([...modules.keys()]).toEqual(
       expect.arrayContaining([
         'packages/raft/src/core/ids.ts',
@@ -28,18 +28,18 @@ describe('this repository', () => {
     );
   });
 
-  test('keeps its dependencies pointing inward, without cycles, and one clock in a package', () => {
+  test('the repository follows the import rules, has no forbidden cycles, and has one clock per package', () => {
     expect(checkArchitecture(modules, cycleExceptions).map(asLine)).toEqual([]);
   }, 120_000);
 
-  test('has no leftovers', () => {
+  test('the repository has no to-do markers, machine paths or focused tests', () => {
     const leftovers = [...repository].flatMap(([path, text]) => findLeftovers(path, text));
     expect(leftovers.map(({ path, line, what }) => `${path}:${line}: ${what}`)).toEqual([]);
   });
 });
 
-// A check that never fails proves nothing: each rule is shown what it forbids, and what it allows beside it.
-describe('the rules', () => {
+// Tests each rule with code that it must reject, and with similar code that it must accept.
+describe('the architecture rules', () => {
   const ids = `export type LogIndex = number;\nexport function logIndex(value: number): LogIndex { return value }\n`;
   const base = {
     'packages/raft/src/index.ts': `export * from './core/ids.ts';\n`,
@@ -52,7 +52,7 @@ describe('the rules', () => {
       ({ rule, path }) => `${rule} ${path}`,
     );
 
-  test('accept a tree that obeys them', () => {
+  test('the rules accept a tree with only allowed imports', () => {
     expect(
       check({
         'packages/raft/src/core/log.ts': `import { type LogIndex } from './ids.ts';\nexport type Log = LogIndex[];\n`,
@@ -74,37 +74,57 @@ describe('the rules', () => {
   });
 
   const forbiddenImports: readonly (readonly [string, string, string])[] = [
-    ['raft does not know lockd', 'packages/raft/src/node/a.ts', `import 'lockd';`],
+    ['raft imports lockd', 'packages/raft/src/node/a.ts', `import 'lockd';`],
     [
-      'raft does not know the client',
+      'raft imports a type of the client',
       'packages/raft/src/node/a.ts',
       `import type { X } from '@lockd/client/protocol';`,
     ],
-    ['nor do its tests', 'packages/raft/test/a.test.ts', `import '@lockd/client';`],
-    ['the client does not know lockd', 'packages/client/src/a.ts', `const lockd = await import('lockd');`],
-    ['the client does not know raft', 'packages/client/src/a.ts', `export * from '@lockd/raft';`],
-    ['lockd does not use the SDK', 'packages/lockd/src/a.ts', `import { connect } from '@lockd/client';`],
-    ['lockd does not use test helpers', 'packages/lockd/src/a.ts', `import '@lockd/raft/testing';`],
-    ['nobody imports lockd, not itself either', 'packages/lockd/src/a.ts', `import 'lockd';`],
-    ['the core does not use Node', 'packages/raft/src/core/a.ts', `import { readFileSync } from 'node:fs';`],
-    ['not even its types', 'packages/raft/src/core/a.ts', `export type F = import('node:fs').Stats;`],
-    ['the core uses no package', 'packages/raft/src/core/a.ts', `import 'level';`],
-    ['the core stays inside itself', 'packages/raft/src/core/a.ts', `import '../index.ts';`],
-    ['the protocol stays inside itself', 'packages/client/src/protocol/a.ts', `import 'node:net';`],
-    ['the lock table does not use Node', 'packages/lockd/src/lock-table/a.ts', `import 'node:crypto';`],
-    ['the lock table does not drive raft', 'packages/lockd/src/lock-table/a.ts', `import '@lockd/raft/node';`],
-    ['of raft it knows ids', 'packages/lockd/src/lock-table/a.ts', `import { RaftNode } from '@lockd/raft';`],
-    ['not all of raft', 'packages/lockd/src/lock-table/a.ts', `import * as raft from '@lockd/raft';`],
-    ['the lock table stays inside itself', 'packages/lockd/src/lock-table/a.ts', `import '../index.ts';`],
-    ['packages are imported by name', 'packages/lockd/src/a.ts', `import '../../raft/src/index.ts';`],
-    ['also in the tests of the SDK', 'packages/client/test/a.test.ts', `import '../../lockd/src/index.ts';`],
-    ['scripts need Node only', 'scripts/a.mjs', `import 'ws';`],
+    ['a test of raft imports the client', 'packages/raft/test/a.test.ts', `import '@lockd/client';`],
+    ['the client imports lockd dynamically', 'packages/client/src/a.ts', `const lockd = await import('lockd');`],
+    ['the client re-exports raft', 'packages/client/src/a.ts', `export * from '@lockd/raft';`],
+    ['the server imports the SDK', 'packages/lockd/src/a.ts', `import { connect } from '@lockd/client';`],
+    ['the server imports test helpers', 'packages/lockd/src/a.ts', `import '@lockd/raft/testing';`],
+    ['lockd imports itself by name', 'packages/lockd/src/a.ts', `import 'lockd';`],
+    [
+      'the Raft core imports a Node.js module',
+      'packages/raft/src/core/a.ts',
+      `import { readFileSync } from 'node:fs';`,
+    ],
+    ['the Raft core imports a Node.js type', 'packages/raft/src/core/a.ts', `export type F = import('node:fs').Stats;`],
+    ['the Raft core imports an npm package', 'packages/raft/src/core/a.ts', `import 'level';`],
+    ['the Raft core imports a file outside its folder', 'packages/raft/src/core/a.ts', `import '../index.ts';`],
+    ['the protocol imports a Node.js module', 'packages/client/src/protocol/a.ts', `import 'node:net';`],
+    ['the lock table imports a Node.js module', 'packages/lockd/src/lock-table/a.ts', `import 'node:crypto';`],
+    ['the lock table imports the Raft driver', 'packages/lockd/src/lock-table/a.ts', `import '@lockd/raft/node';`],
+    [
+      'the lock table imports more than IDs from raft',
+      'packages/lockd/src/lock-table/a.ts',
+      `import { RaftNode } from '@lockd/raft';`,
+    ],
+    [
+      'the lock table imports all of raft as a namespace',
+      'packages/lockd/src/lock-table/a.ts',
+      `import * as raft from '@lockd/raft';`,
+    ],
+    ['the lock table imports a file outside its folder', 'packages/lockd/src/lock-table/a.ts', `import '../index.ts';`],
+    [
+      'a source file imports another package by relative path',
+      'packages/lockd/src/a.ts',
+      `import '../../raft/src/index.ts';`,
+    ],
+    [
+      'a test of the SDK imports another package by relative path',
+      'packages/client/test/a.test.ts',
+      `import '../../lockd/src/index.ts';`,
+    ],
+    ['a script imports an npm package', 'scripts/a.mjs', `import 'ws';`],
   ];
-  test.each(forbiddenImports)('%s', (_, path, text) => {
+  test.each(forbiddenImports)('the rules reject an import if %s', (_, path, text) => {
     expect(check({ [path]: text })).toEqual([`imports ${path}`]);
   });
 
-  test('the folders of the SDK import one another in one direction', () => {
+  test('a lower layer of the SDK may not import a higher one', () => {
     const down = {
       'packages/client/src/api/a.ts': `import '../session/b.ts';`,
       'packages/client/src/session/b.ts': `import '../time/clock.ts';`,
@@ -122,7 +142,7 @@ describe('the rules', () => {
     expect(check(files)).toEqual(['imports packages/raft/src/node/a.ts']);
   });
 
-  test('what runs does not load what is for tests', () => {
+  test('production code may not import testing modules', () => {
     const files = {
       'packages/lockd/src/testing/index.ts': `import '../index.ts';`,
       'packages/lockd/src/service.ts': `import './testing/index.ts';`,
@@ -136,15 +156,15 @@ describe('the rules', () => {
     ]);
   });
 
-  test('an import that leads nowhere is reported, not passed over', () => {
+  test('an import of a missing file is reported', () => {
     expect(check({ 'packages/lockd/src/a.ts': `import './gone.ts';` })).toEqual(['unresolved packages/lockd/src/a.ts']);
   });
 
-  test('a file that does not parse is reported, not passed over', () => {
+  test('a file that does not parse throws, instead of being skipped', () => {
     expect(() => check({ 'packages/lockd/src/a.ts': 'import {' })).toThrow('does not parse');
   });
 
-  test('modules that load one another are reported once', () => {
+  test('each import cycle is reported once', () => {
     expect(
       check({
         'packages/lockd/src/a.ts': `import { type B } from './b.ts';`,
@@ -155,7 +175,7 @@ describe('the rules', () => {
     ).toEqual(['cycle packages/lockd/src/a.ts', 'cycle packages/lockd/src/d.ts']);
   });
 
-  test('types may refer to one another within a folder, and not across folders', () => {
+  test('a cycle of type imports is allowed within a folder, but not across folders', () => {
     const files = {
       'packages/lockd/src/a.ts': `import type { B } from './b.ts';`,
       'packages/lockd/src/b.ts': `import type { A } from './a.ts';`,
@@ -168,7 +188,7 @@ describe('the rules', () => {
     expect(check({ ...files, ...across })).toEqual(['cycle packages/lockd/src/a.ts']);
   });
 
-  test('three files may refer to one another, and four only with a reason', () => {
+  test('a cycle of type imports may have three files, and more only with a listed exception', () => {
     const ring = (...names: readonly string[]): Record<string, string> =>
       Object.fromEntries(
         names.map((name, index) => {
@@ -198,13 +218,13 @@ describe('the rules', () => {
     expect(check({ ...oneWay, ...back })).toEqual(['folder-cycle packages/lockd/src/gateway/']);
   });
 
-  test('a package has one clock', () => {
+  test('a second clock.ts in a package is reported', () => {
     expect(check({ 'packages/lockd/src/support/clock.ts': '', 'packages/lockd/src/cli/clock.ts': '' })).toEqual([
       'one-clock packages/lockd/src/cli/clock.ts',
     ]);
   });
 
-  test('a simulated clock is not a second one', () => {
+  test('a clock.ts under testing/ does not count as a second clock', () => {
     expect(check({ 'packages/lockd/src/support/clock.ts': '', 'packages/lockd/src/testing/clock.ts': '' })).toEqual([]);
   });
 });
@@ -212,14 +232,14 @@ describe('the rules', () => {
 describe('the search for leftovers', () => {
   const kinds = (path: string, text: string): string[] => findLeftovers(path, text).map(({ what }) => what);
 
-  test('finds markers, machine paths and focused tests', () => {
+  test('the leftover search finds to-do markers, machine paths and focused tests', () => {
     expect(kinds('docs/a.md', 'first TODO: write this')).toEqual(['marker']);
     expect(kinds('packages/lockd/src/a.ts', '// FIXME later')).toEqual(['marker']);
     expect(kinds('docs/a.md', 'see `/home/somebody/x`')).toEqual(['machine path']);
     expect(kinds('packages/lockd/test/a.test.ts', 'test.only(name, run);')).toEqual(['only']);
   });
 
-  test('leaves relative paths alone', () => {
+  test('the leftover search ignores relative paths that contain "home"', () => {
     expect(kinds('docs/a.md', 'a framework/thing, docs/home/x, todos, ./home/y')).toEqual([]);
   });
 });

@@ -5,7 +5,7 @@ import { readRepository } from './architecture/repository.ts';
 const texts = readRepository();
 const CLI = 'packages/lockd/src/cli';
 
-/** The packages that a module loads at once, with all that it imports; not what it loads later, by `import()`. */
+/** The packages that a module loads statically, directly or transitively. Dynamic `import()` is not followed. */
 function packagesLoadedBy(path: string, seen: Set<string> = new Set()): Set<string> {
   const packages = new Set<string>();
   if (seen.has(path)) return packages;
@@ -22,7 +22,7 @@ function packagesLoadedBy(path: string, seen: Set<string> = new Set()): Set<stri
 const ofRaft = (path: string): string[] =>
   [...packagesLoadedBy(path)].filter((name) => name === '@lockd/raft' || name === '@lockd/raft/node');
 
-test('`lockd --version` loads no command', () => {
+test('the CLI’s entry point statically imports only commander and the client’s protocol and node modules', () => {
   const packages = [...packagesLoadedBy(`${CLI}/main.ts`)].filter((name) => !name.startsWith('node:'));
   expect(packages.toSorted()).toEqual(['@lockd/client/node', '@lockd/client/protocol', 'commander']);
 });
@@ -39,7 +39,7 @@ test.each([
   expect(ofRaft(`${CLI}/${name}.ts`)).toEqual([]);
 });
 
-test.each(['commands/start', 'commands/verify'])('`%s` does', (name) => {
+test.each(['commands/start', 'commands/verify'])('`%s` loads the Raft driver', (name) => {
   expect(ofRaft(`${CLI}/${name}.ts`)).toContain('@lockd/raft/node');
 });
 

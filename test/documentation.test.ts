@@ -7,12 +7,12 @@ const texts = readRepository();
 
 const textOf = (path: string): string => texts.get(path) ?? '';
 
-/** All that `pattern` finds, once each. */
+/** The distinct matches of `pattern` (or of its first group), sorted. */
 function found(text: string, pattern: RegExp): string[] {
   return [...new Set([...text.matchAll(pattern)].map(([match, group]) => group ?? match))].sort();
 }
 
-describe('flags of the command', () => {
+describe('CLI flags in the manual', () => {
   const declared = COMMANDS.flatMap((command) => command.flags ?? []);
   const definitions = declared.flatMap(({ syntax, aliases = [] }) => [syntax, ...aliases]).join('\n');
   const flags = found(definitions, /--[a-z][a-z-]+/g);
@@ -37,12 +37,12 @@ describe('flags of the command', () => {
   // docs/internals/fault-injection.md is about the flags of the test tools.
   test.each(
     [...pages.keys()].filter((page) => page.startsWith('docs/') && page !== 'docs/internals/fault-injection.md'),
-  )('%s names none that does not exist', (page) => {
+  )('%s mentions only CLI flags that exist', (page) => {
     expect(flagsOn(page).filter((flag) => !flags.includes(flag))).toEqual([]);
   });
 });
 
-test('the manual and the files in deploy/ name no metric that does not exist', () => {
+test('the manual and the files in deploy/ mention only metrics that exist', () => {
   const sources = [...texts].flatMap(([path, text]) => (path.startsWith('packages/lockd/src/') ? [text] : []));
   const declared = found(sources.join('\n'), /(?:counter|gauge|histogram)\(\s*'(lockd_\w+)'/gi);
   const files = [
@@ -56,7 +56,7 @@ test('the manual and the files in deploy/ name no metric that does not exist', (
   expect(named.filter((name) => !declared.includes(name))).toEqual([]);
 });
 
-test('the protocol names every operation on a cluster, and why one may be refused', () => {
+test('the protocol’s documentation lists every admin operation and refusal reason', () => {
   const sources = [...texts].flatMap(([path, text]) =>
     /^packages\/lockd\/src\/(admin|levels)\//.test(path) ? [text] : [],
   );
@@ -66,7 +66,7 @@ test('the protocol names every operation on a cluster, and why one may be refuse
   expect(terms.filter((term) => !page.includes(`\`${term}\``))).toEqual([]);
 });
 
-test('the pages install the archive of this version', () => {
+test('the install commands in the manual use the current version', () => {
   const { version } = JSON.parse(textOf('package.json')) as { readonly version: string };
   expect(found([...pages.values()].join('\n'), /\blockd-([\d.]+)\.tgz/g)).toEqual([version]);
 });

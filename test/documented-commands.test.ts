@@ -37,7 +37,7 @@ const PROGRAMS = new Set([
   'yarn',
 ]);
 
-/** Commands of a page: those of its shell scripts, and those in its text, with all that is optional. */
+/** The commands in a page's shell blocks and inline code. Optional arguments in brackets are included. */
 function commandsIn(page: string, text: string): string[][] {
   const scripts = snippetsOf(page, text).filter(({ language }) => language === 'sh');
   const spans = codeSpansOf(text)
@@ -58,7 +58,7 @@ async function problemOf(command: readonly string[]): Promise<string | undefined
     vi.spyOn(process.stdout, 'write').mockReturnValue(true);
     const exitCode = await main(args);
     vi.restoreAllMocks();
-    // Without arguments it is not a command to run but the name of one, such as `lockd member add` or `lockd run --key`.
+    // Words without arguments may only name a command, such as `lockd member add` or `lockd run --key`.
     const isName = args.every((word) => /^[a-z-]+$/.test(word));
     return exitCode === 0 || (isName && !told.join('').includes('unknown')) ? undefined : told.join('');
   }
@@ -70,7 +70,7 @@ async function problemOf(command: readonly string[]): Promise<string | undefined
 
 afterEach(() => vi.restoreAllMocks());
 
-test.each([...pages])('%s: its commands have arguments and flags that exist', async (page, text) => {
+test.each([...pages])('the commands in %s use only arguments and flags that exist', async (page, text) => {
   const problems: string[] = [];
   for (const command of commandsIn(page, text)) {
     const problem = await problemOf(command);
@@ -79,7 +79,7 @@ test.each([...pages])('%s: its commands have arguments and flags that exist', as
   expect(problems).toEqual([]);
 });
 
-test('mistakes in commands would be caught', async () => {
+test('the command check detects misspelled flags, unknown commands and missing files', async () => {
   const page = [
     '```sh',
     "A=1 lockd run x --nonblok -- sh -c 'a; b' # says why",

@@ -14,7 +14,7 @@ const execute = promisify(execFile);
 const FRAMEWORKS = ['nextjs', 'nestjs'];
 const guideOf = (framework: string): string => `docs/guides/${framework}.md`;
 
-/** What the snippets take from the program around them. */
+/** Declarations of the variables and modules that the snippets use without defining them. */
 const SURROUNDINGS = `
 declare module '@opentelemetry/api' { export const metrics: any; }
 declare module 'node-sqlite3-wasm';
@@ -56,7 +56,7 @@ const CONFIGURATION = {
   include: ['*'],
 };
 
-/** Returns what the compiler says of programs, given by file name. */
+/** Type-checks the programs, given by file name, and returns the compiler's errors. */
 async function errorsIn(programs: ReadonlyMap<string, string>): Promise<string[]> {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-snippets-'));
   try {
@@ -67,15 +67,15 @@ async function errorsIn(programs: ReadonlyMap<string, string>): Promise<string[]
     const { stdout } = await execute(compiler, ['--project', folder, '--pretty', 'false']).catch(
       (error: { readonly stdout: string }) => error,
     );
-    // The sources of the packages obey other rules.
+    // Ignore errors in the packages' sources, which are compiled with other options.
     return stdout.split('\n').filter((line) => line.includes(basename(folder)));
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
-// Those of packages/raft run in a test of that package, and print what they say.
-test('JavaScript on the pages uses what there is', async () => {
+// The snippets of packages/raft are run by a test of that package instead.
+test('the JavaScript snippets in the manual type-check against the real API', async () => {
   const snippets = [...pages]
     .flatMap(([page, text]) => snippetsOf(page, text))
     .filter(

@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest';
 import { modulesOf, readRepository } from './architecture/repository.ts';
 
-/** A wait after which the code goes on without a look, and why that is right. */
+/** Awaits that need no epoch check afterwards, and why. */
 const EXCEPTIONS: ReadonlyMap<string, string> = new Map([
   ['await snapshots.stop();', 'the storage is closed only after the installation has ended'],
 ]);
 
 /**
- * Lines that wait in a function which remembers the epoch (`begun`), and do not look at once whether it has ended
- * meanwhile. What goes on without a look could write into a storage that was opened again.
+ * Returns the awaits that are not followed by an epoch check, in functions that saved the epoch as `begun`. Without the
+ * check, the code could write to a storage that has been reopened meanwhile.
  */
-function forgottenLooks(source: string): string[] {
+function uncheckedAwaits(source: string): string[] {
   const lines = source.split('\n').filter((line) => !/^\s*(?:\/\/|\*|\/\*)/.test(line));
   const forgotten: string[] = [];
   let isRemembered = false;
@@ -25,17 +25,19 @@ function forgottenLooks(source: string): string[] {
   return forgotten;
 }
 
-test('whoever waits looks afterwards whether the node has ended or begun again', () => {
+test('the Raft driver checks after each await whether the node has stopped or restarted', () => {
   const sources = [...modulesOf(readRepository())].filter(([path]) => path.startsWith('packages/raft/src/'));
   expect(sources.some(([, text]) => text.includes('const begun ='))).toBe(true);
-  const forgotten = sources.flatMap(([path, text]) => forgottenLooks(text).map((line) => ({ path, line })));
+  const forgotten = sources.flatMap(([path, text]) => uncheckedAwaits(text).map((line) => ({ path, line })));
   expect(forgotten.filter(({ line }) => !EXCEPTIONS.has(line))).toEqual([]);
   expect(forgotten.map(({ line }) => line)).toEqual(expect.arrayContaining([...EXCEPTIONS.keys()]));
 });
 
-test('a look that was forgotten is found', () => {
-  const method = (look: string): string =>
-    ['  async go() {', '    const begun = epoch.current;', '    await work();', look, '    write();', '  }'].join('\n');
-  expect(forgottenLooks(method('    if (begun !== epoch.current) return;'))).toEqual([]);
-  expect(forgottenLooks(method('    write();'))).toEqual(['await work();']);
+test('the epoch check finds an await that no check follows', () => {
+  const method = (check: string): string =>
+    ['  async go() {', '    const begun = epoch.current;', '    await work();', check, '    write();', '  }'].join(
+      '\n',
+    );
+  expect(uncheckedAwaits(method('    if (begun !== epoch.current) return;'))).toEqual([]);
+  expect(uncheckedAwaits(method('    write();'))).toEqual(['await work();']);
 });

@@ -1,6 +1,6 @@
 /**
- * Faults that the literature and the trackers of other Raft implementations report. `(row N)` in sources and in names of tests is a
- * number of this list.
+ * Bugs reported in the literature and in the issue trackers of other Raft implementations. "Known bug N" in comments
+ * and test titles refers to this list.
  */
 import { expect, test } from 'vitest';
 import { readRepository } from './architecture/repository.ts';
@@ -8,7 +8,7 @@ import { readRepository } from './architecture/repository.ts';
 interface Fault {
   readonly row: number;
   readonly what: string;
-  /** Of the test that shows it is mended, where no test names the row. */
+  /** The test that covers the bug, if no test title mentions its number. */
   readonly shownBy?: readonly [file: string, name: string];
 }
 
@@ -20,23 +20,23 @@ const FAULTS: readonly Fault[] = [
   { row: 2, what: 'a candidate does not persist its own vote' },
   { row: 3, what: 'the vote is reset within a term' },
   { row: 4, what: 'a repeated vote counts twice' },
-  { row: 5, what: 'a later term that is merely seen counts as a vote' },
+  { row: 5, what: 'adopting a later term counts as having voted in it' },
   { row: 6, what: 'a node that was cut off deposes the leader when it returns' },
   { row: 7, what: 'a node with a later term and a shorter log can never join again' },
   { row: 8, what: 'pre-votes deadlock: a long log in a low term, a short one in a high term' },
   { row: 9, what: "an old leader's heartbeats keep a connected quorum from electing" },
   { row: 10, what: 'no steady leader while some links are down' },
   { row: 11, what: 'a link that works in one direction only' },
-  { row: 12, what: 'a follower that is catching up never hears its leader' },
+  { row: 12, what: 'a follower that is catching up times out on its leader' },
   { row: 13, what: 'a vote takes longer than the election time-out' },
-  { row: 14, what: 'a learner has to vote, because it is a voter without knowing it' },
+  { row: 14, what: 'a learner has to vote, because it is a voter in a configuration that it has not applied' },
   { row: 15, what: 'entries of earlier terms commit by counting replicas (figure 8)' },
   { row: 16, what: 'a late append truncates acknowledged entries' },
   { row: 17, what: 'a conflict is replaced, and what follows it stays' },
   { row: 18, what: 'the commit index goes beyond what was verified' },
-  { row: 19, what: 'a compacted point is taken for a conflict' },
+  { row: 19, what: 'a compacted entry is treated as a conflict' },
   { row: 20, what: 'an entry commits without a quorum' },
-  { row: 21, what: 'leader and follower never agree on where their logs part' },
+  { row: 21, what: 'leader and follower never agree on where their logs diverge' },
   { row: 22, what: 'a late acknowledgement counts for an entry that was replaced' },
   {
     row: 23,
@@ -78,7 +78,7 @@ const FAULTS: readonly Fault[] = [
   },
   {
     row: 36,
-    what: 'a client believes in a lock that has expired',
+    what: 'a client treats an expired lock as held',
     shownBy: ['packages/client/test/lease.test.ts', 'knows it at its first look, before anything has run'],
   },
   {
@@ -101,16 +101,16 @@ const tests: ReadonlyMap<string, string> = new Map(
   [...readRepository()].filter(([path]) => /^(?:packages\/[^/]+|jepsen-style-tests)\/test\//.test(path)),
 );
 
-test('rows are numbered from 1 on', () => {
+test('known bugs are numbered consecutively from 1', () => {
   expect(FAULTS.map(({ row }) => row)).toEqual(FAULTS.map((_, position) => position + 1));
 });
 
-test.each(FAULTS)('row $row has a test: $what', ({ row, shownBy }) => {
+test.each(FAULTS)('known bug $row has a test: $what', ({ row, shownBy }) => {
   if (shownBy !== undefined) {
     const [file, name] = shownBy;
     expect(tests.get(file)).toContain(name);
     return;
   }
-  const mention = new RegExp(`\\brows? (?:\\d+(?:, | and ))*${row}\\b`);
+  const mention = new RegExp(`\\bknown bugs? (?:\\d+(?:, | and ))*${row}\\b`);
   expect([...tests.values()].some((text) => mention.test(text))).toBe(true);
 });

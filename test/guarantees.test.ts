@@ -168,19 +168,19 @@ function missingTests(evidence: Evidence): readonly string[] {
 }
 
 describe('docs/guarantees.md', () => {
-  test('has nine promises, and tests for each', () => {
+  test('docs/guarantees.md has nine guarantees, and each has a list of tests', () => {
     const page = readFileSync(join(ROOT, 'docs/guarantees.md'), 'utf8');
     const promises = [...page.matchAll(/^## (\d\..*)$/gm)].map(([, promise]) => promise);
     expect(promises).toHaveLength(9);
     expect(Object.keys(EVIDENCE)).toEqual(promises);
   });
 
-  test.each(Object.entries(EVIDENCE))('%s: its tests exist', (_promise, evidence) => {
+  test.each(Object.entries(EVIDENCE))('the tests listed for the guarantee "%s" exist', (_promise, evidence) => {
     expect(Object.keys(evidence).length).toBeGreaterThan(0);
     expect(missingTests(evidence)).toEqual([]);
   });
 
-  test('would be caught naming a test that does not exist', () => {
+  test('the guarantee check detects a listed test that does not exist', () => {
     expect(
       missingTests({ 'test/lint.test.ts': ['nobody wrote this'], 'test/gone.test.ts': ['nor this'] }),
     ).toHaveLength(2);

@@ -5,7 +5,7 @@ import { readRepository } from './architecture/repository.ts';
 
 type Texts = ReadonlyMap<string, string>;
 
-/** Links between pages that lead nowhere: to a file that is not there, or to a heading that the page does not have. */
+/** Returns the links between pages whose target file or heading does not exist. */
 function deadLinks(texts: Texts): string[] {
   const folders = new Set([...texts.keys()].flatMap(foldersAbove));
   return [...texts].flatMap(([page, text]) => {
@@ -33,7 +33,7 @@ function withoutCode(text: string): string {
   return text.replaceAll(/^```[^]*?^```/gm, '');
 }
 
-/** As they stand behind `#`. */
+/** The anchors of a page's headings, as they appear after `#` in a link. */
 function headingsOf(text: string): Set<string> {
   const headings = [...withoutCode(text).matchAll(/^#+ (.*)$/gm)].map(([, heading]) => heading as string);
   return new Set(
@@ -46,7 +46,7 @@ function headingsOf(text: string): Set<string> {
   );
 }
 
-/** Commands on pages that run a test by its name, where no test file in that place has the name. */
+/** Returns the documented `vitest -t` commands whose title matches no test at the given path. */
 function deadTests(texts: Texts): string[] {
   return [...texts].flatMap(([page, text]) => {
     if (!page.endsWith('.md')) return [];
@@ -62,12 +62,12 @@ function deadTests(texts: Texts): string[] {
   });
 }
 
-describe('tests that pages tell a reader to run', () => {
-  test('are there', () => {
+describe('test commands in the manual', () => {
+  test('every test that the manual runs by title exists', () => {
     expect(deadTests(readRepository())).toEqual([]);
   });
 
-  test('would be caught missing', () => {
+  test('the check of test commands detects a wrong path or title', () => {
     const commands = 'npx vitest run a/b -t "it is" npx vitest run a/c -t "it is" npx vitest run a/b -t "it was"';
     const texts = new Map([
       ['README.md', commands],
@@ -81,11 +81,11 @@ describe('tests that pages tell a reader to run', () => {
 });
 
 describe('links between pages', () => {
-  test('lead somewhere', () => {
+  test('every link between pages points to an existing file and heading', () => {
     expect(deadLinks(readRepository())).toEqual([]);
   });
 
-  test('would be caught dead', () => {
+  test('the link check detects a missing file and a missing heading', () => {
     const texts = new Map([
       [
         'README.md',

@@ -7,8 +7,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
-// A linter that skipped its rules would be as silent as one that found nothing.
-describe('the linter, shown a package that breaks the rules, reports', () => {
+// Checks that the lint rules are active, because a skipped rule would also report nothing.
+describe('the linter, run on a package that breaks the rules', () => {
   let folder: string;
   let found: readonly string[];
 
@@ -76,21 +76,24 @@ describe('the linter, shown a package that breaks the rules, reports', () => {
 
   test.each([
     ['a Node module in the core', 'packages/raft/src/core/core.ts: eslint(no-restricted-imports)'],
-    ['the clock', 'packages/raft/src/core/core.ts: eslint(no-restricted-globals)'],
-    ['chance', 'packages/raft/src/core/core.ts: eslint(no-restricted-properties)'],
+    ['direct use of Date', 'packages/raft/src/core/core.ts: eslint(no-restricted-globals)'],
+    ['direct use of Math.random', 'packages/raft/src/core/core.ts: eslint(no-restricted-properties)'],
     ['an import cycle', 'packages/raft/src/core/core.ts: import(no-cycle)'],
-    ['timers taken from a module', 'packages/lockd/src/sleep.ts: eslint(no-restricted-imports)'],
-    ['a print', 'packages/lockd/src/sleep.ts: eslint(no-console)'],
-    ['a forgotten promise', 'packages/lockd/src/promises.ts: typescript(no-floating-promises)'],
-    ['a promise taken for a condition', 'packages/lockd/src/promises.ts: typescript(no-misused-promises)'],
-    ['a switch that forgets a case', 'packages/lockd/src/promises.ts: typescript(switch-exhaustiveness-check)'],
-  ])('%s', (_, diagnostic) => {
+    ['an import of node:timers', 'packages/lockd/src/sleep.ts: eslint(no-restricted-imports)'],
+    ['console.log', 'packages/lockd/src/sleep.ts: eslint(no-console)'],
+    ['a floating promise', 'packages/lockd/src/promises.ts: typescript(no-floating-promises)'],
+    ['a promise used as a condition', 'packages/lockd/src/promises.ts: typescript(no-misused-promises)'],
+    ['a switch that is not exhaustive', 'packages/lockd/src/promises.ts: typescript(switch-exhaustiveness-check)'],
+  ])('the linter reports %s', (_, diagnostic) => {
     expect(found).toContain(diagnostic);
   });
 
-  test.each([...spellingsOfTime.entries()])('time and chance that do not come in through clock.ts, %i: %s', (at) => {
-    expect(
-      found.filter((line) => line.startsWith(`packages/lockd/src/time-${at}.ts: eslint(no-restricted-`)),
-    ).not.toEqual([]);
-  });
+  test.each([...spellingsOfTime.entries()])(
+    'the linter reports time or randomness that bypasses clock.ts (case %i: %s)',
+    (at) => {
+      expect(
+        found.filter((line) => line.startsWith(`packages/lockd/src/time-${at}.ts: eslint(no-restricted-`)),
+      ).not.toEqual([]);
+    },
+  );
 });

@@ -14,7 +14,7 @@ function scriptsIn(texts: Texts): { readonly name: string; readonly command: str
   });
 }
 
-/** Files that a script names and nobody wrote; what lies in `dist` counts as written where its source does. */
+/** Files that an npm script runs but that do not exist. A file in `dist` counts as existing if its source does. */
 function missingFiles(texts: Texts): string[] {
   return scriptsIn(texts).flatMap(({ name, command, folder }) => {
     const files = command.split(' ').filter((word) => /\.[cm]?js$/.test(word) && !word.startsWith('.next/'));
@@ -40,15 +40,15 @@ function missingScripts(texts: Texts): string[] {
 describe('scripts of package.json', () => {
   const repository = readRepository();
 
-  test('name files that exist', () => {
+  test('every file that an npm script runs exists', () => {
     expect(missingFiles(repository)).toEqual([]);
   });
 
-  test('are there where a page, a comment or a message says `npm run`', () => {
+  test('every npm script that a page, comment or message mentions exists', () => {
     expect(missingScripts(repository)).toEqual([]);
   });
 
-  test('would be caught missing', () => {
+  test('the script checks detect a missing file and a missing script', () => {
     const texts = new Map([
       ['package.json', '{ "scripts": { "setup": "node scripts/setup.mjs", "sim": "node run.mjs a/dist/main.js" } }'],
       ['run.mjs', ''],
@@ -59,17 +59,17 @@ describe('scripts of package.json', () => {
   });
 });
 
-describe('an option that npm has kept for itself', () => {
+describe('an option that npm consumed because `--` was missing', () => {
   const program = ['-e', 'console.log("--seed N, --only A, --data-dir DIR")', '--'];
   const kept = (env: NodeJS.ProcessEnv): string | undefined =>
     optionsKeptByNpm(program, ['6'], { npm_lifecycle_event: 'sim', ...env });
 
-  test('is named, with the command that hands it on', () => {
+  test('an option that npm consumed is reported, with the corrected command', () => {
     expect(kept({ npm_config_seed: 'true' })).toMatch(/--seed for itself.* npm run sim -- --seed …$/);
     expect(kept({ npm_config_data_dir: 'x', npm_lifecycle_event: 'start' })).toMatch(/: npm start -- --data-dir …$/);
   });
 
-  test('is none of npm or of another program', () => {
+  test('options of npm itself, and runs outside npm, are not reported', () => {
     expect(kept({ npm_config_only: 'production', npm_config_cache: '/x', npm_config_nodes: '3' })).toBeUndefined();
     expect(optionsKeptByNpm(program, [], { npm_config_seed: '6' })).toBeUndefined();
   });

@@ -3,16 +3,19 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 
-test.each(['client', 'lockd', 'raft'])('%s is found by compilers that do not look at exports', (name) => {
-  // TypeScript with `module: commonjs`, as in many a project.
-  const text = readFileSync(new URL(`../packages/${name}/package.json`, import.meta.url), 'utf8');
-  const { main, types, exports } = JSON.parse(text) as Record<'main' | 'types', string> & {
-    readonly exports: { readonly '.': { readonly types: string; readonly default: string } };
-  };
-  expect([main, types]).toEqual([exports['.'].default, exports['.'].types]);
-});
+test.each(['client', 'lockd', 'raft'])(
+  'the main and types fields of %s match its exports, for compilers that ignore exports',
+  (name) => {
+    // For example, TypeScript with `module: commonjs`.
+    const text = readFileSync(new URL(`../packages/${name}/package.json`, import.meta.url), 'utf8');
+    const { main, types, exports } = JSON.parse(text) as Record<'main' | 'types', string> & {
+      readonly exports: { readonly '.': { readonly types: string; readonly default: string } };
+    };
+    expect([main, types]).toEqual([exports['.'].default, exports['.'].types]);
+  },
+);
 
-test('so are the entry points of the published package', () => {
+test('typesVersions lists every entry point of the published package', () => {
   const text = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
   const { exports, typesVersions } = JSON.parse(text) as {
     readonly exports: Readonly<Record<string, string | { readonly require: { readonly types: string } }>>;
@@ -24,7 +27,7 @@ test('so are the entry points of the published package', () => {
   expect(typesVersions['*']).toEqual(Object.fromEntries(entries));
 });
 
-test('packages name the versions of Node.js that work, and the command refuses the others in words', () => {
+test('all packages declare the supported Node.js versions, and the CLI exits with 64 on any other', () => {
   for (const folder of ['.', 'packages/client', 'packages/lockd', 'packages/raft']) {
     const text = readFileSync(new URL(`../${folder}/package.json`, import.meta.url), 'utf8');
     expect(JSON.parse(text)).toMatchObject({ engines: { node: '^20.19.0 || >=22.12.0' } });

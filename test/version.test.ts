@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 const textOf = (path: string): string => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8');
 
 /** Programs cannot read package.json from a bundle, so they have the version in their sources. */
-test('all packages, the command, the SDK and the image tags say the same version', () => {
+test('all packages, the CLI, the SDK and the image tags have the same version', () => {
   const manifests = [
     'package.json',
     'packages/client/package.json',

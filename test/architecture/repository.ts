@@ -26,7 +26,10 @@ export function readRepository(): Map<string, string> {
   return texts;
 }
 
-/** The modules among them. Declarations for plain JavaScript have no rules to obey, and framework examples follow their framework's. */
+/**
+ * Returns the source modules among these files. Omits declaration files, and the framework examples, which follow their
+ * framework's conventions.
+ */
 export function modulesOf(texts: ReadonlyMap<string, string>): Map<string, string> {
   return new Map(
     [...texts].filter(([path]) => sourceFile.test(path) && !/\.d\.[cm]?ts$|^examples\/frameworks\//.test(path)),

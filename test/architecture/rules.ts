@@ -1,20 +1,20 @@
 import { posix } from 'node:path';
 import { type Import, parseSourceFile, type SourceFile } from './source-file.ts';
 
-/** One broken rule, as a line to read: where, and what the rule says. */
+/** One violation of a rule: where it is, and a message. */
 export interface Violation {
   readonly rule: 'imports' | 'unresolved' | 'cycle' | 'folder-cycle' | 'one-clock' | 'unused-exception';
   readonly path: string;
   readonly message: string;
 }
 
-/** Files that import one another, types included, though they are many; and why. */
+/** A type import cycle that may exceed the size limit, and the reason. */
 export interface CycleException {
   readonly files: readonly string[];
   readonly reason: string;
 }
 
-/** A larger cycle has to be read as a whole, or walked around twice. */
+/** The most files allowed in a cycle of type imports. Larger cycles are hard to understand. */
 const cycleFilesMax = 3;
 
 /** Folders of the SDK. Each may import those after it. */
@@ -29,9 +29,9 @@ interface Area {
   readonly workspace: readonly string[] | 'any';
   /** Packages from elsewhere, `node:` modules included. Where it is `any`, package.json decides. */
   readonly external: readonly string[] | 'any';
-  /** Relative imports end here. By default at the package, and from `src` never at its tests. */
+  /** Relative imports must stay within this folder. The default is the package, and `src` may never import tests. */
   readonly boundary?: string;
-  /** Names that may be taken from an entry point, where not all of it is allowed. */
+  /** Restricts the imports from `specifier` to the names that these files export. */
   readonly onlyNamesFrom?: { readonly specifier: string; readonly files: readonly string[] };
 }
 
@@ -101,7 +101,7 @@ const areas: readonly Area[] = [
     external: 'any',
   },
   { path: 'packages/lockd/bin/', workspace: [], external: [] },
-  // A package's own tests may reach whatever they compare it with.
+  // The tests of raft may import only its own entry points.
   {
     path: 'packages/raft/test/',
     workspace: ['@lockd/raft', '@lockd/raft/node', '@lockd/raft/testing'],
@@ -120,7 +120,7 @@ const areas: readonly Area[] = [
   { path: '', workspace: [], external: 'any', boundary: '' },
 ];
 
-/** What only tests load stands below testing/. These entry points are for tests, too. */
+/** Test-only code is under testing/. These entry points are test-only too. */
 const entriesForTests = new Set(['packages/lockd/src/service.ts']);
 
 /** Unpacks a released version. The tests of every package may compare with those. */
@@ -166,7 +166,7 @@ function checkImports(
         report('imports', imported, `of the SDK's folders, ${clientLayers[layerOf(target)]} is the one that imports`);
       }
       if (inSources(file.path) && isForTests(target) && !isForTests(file.path)) {
-        report('imports', imported, 'what runs does not load what is for tests');
+        report('imports', imported, 'production code may not import testing modules');
       }
       // The root's `dist` is made when the package is packed.
       const isThere = files.has(target) || texts.has(target) || target.endsWith('.json') || target.startsWith('dist/');
@@ -204,8 +204,8 @@ function checkImports(
 }
 
 /**
- * No module loads itself in a cycle. Types may refer to one another within a folder, as records that point at one
- * another do, in up to `cycleFilesMax` files of a package; across folders a cycle of types means that the folders are one.
+ * Forbids runtime import cycles. Allows a cycle of type imports within one folder, of up to `cycleFilesMax` files of a
+ * package. A type cycle across folders means that the folders should be one.
  */
 function checkCycles(files: ReadonlyMap<string, SourceFile>, exceptions: readonly CycleException[]): Violation[] {
   const graph = (includeTypes: boolean): Map<string, string[]> =>
@@ -294,7 +294,7 @@ function cycles(graph: ReadonlyMap<string, readonly string[]>): string[][] {
   return found;
 }
 
-/** A package takes time from one place. Below testing/ a clock is a simulated one. */
+/** Each package has at most one clock.ts. Simulated clocks under testing/ do not count. */
 function checkClocks(paths: Iterable<string>): Violation[] {
   const violations: Violation[] = [];
   const clocks = new Map<string, string>();
@@ -310,7 +310,7 @@ function checkClocks(paths: Iterable<string>): Violation[] {
   return violations;
 }
 
-// The extension as written in this repository is the source's own; compiled programs name their output.
+// Resolves a relative import to its source file. A path into `dist` maps to the file in `src`.
 function resolveRelative(from: string, specifier: string): string {
   const target = posix.join(posix.dirname(from), specifier);
   return target.includes('/dist/') ? target.replace('/dist/', '/src/').replace(/\.js$/, '.ts') : target;
@@ -323,7 +323,7 @@ function packageOf(path: string): string {
   return parts.length > depth ? parts.slice(0, depth).join('/') : '';
 }
 
-/** Place among the layers. Other files of the SDK, and other packages, are in none. */
+/** The index of the path's SDK layer, or NaN for a file outside the layers. */
 function layerOf(path: string): number {
   const layer = clientLayers.findIndex((folder) => path.startsWith(folder));
   return layer < 0 ? Number.NaN : layer;

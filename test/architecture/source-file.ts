@@ -24,7 +24,7 @@ interface SyntaxNode {
   readonly [field: string]: unknown;
 }
 
-/** @throws when the text does not parse: a file the rules cannot read must not pass for one that obeys them. */
+/** @throws if the text does not parse, so that an unreadable file cannot pass the rules. */
 export function parseSourceFile(path: string, text: string): SourceFile {
   const { program, errors } = parseSync(path, text);
   if (errors.length > 0) throw new Error(`${path} does not parse: ${errors[0]?.message}`);
@@ -40,7 +40,7 @@ export function parseSourceFile(path: string, text: string): SourceFile {
     imports.push({ specifier, names: importedNames(node), isTypeOnly, line });
   };
   const statements = program.body as unknown as readonly SyntaxNode[];
-  // Only `import(…)` can stand deeper, and few files have one.
+  // Only `import(…)` can occur below the top level, and few files have one.
   if (text.includes('import(')) for (const statement of statements) walk(statement, look);
   else for (const statement of statements) look(statement);
   return { path, imports };

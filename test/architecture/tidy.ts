@@ -1,4 +1,4 @@
-/** Something left behind: where, and what. */
+/** A line that should not have been committed, and its kind. */
 export interface Leftover {
   readonly path: string;
   readonly line: number;
@@ -7,7 +7,7 @@ export interface Leftover {
 
 const marker = /\b(?:TODO|FIXME|XXX)\b/;
 const machinePath = /(?:^|[^\w./-])\/(?:work|root|home)\/\w/;
-// Words of others, hashes in which anything may occur, and the two files that name what is searched for.
+// Exempt: licenses, the lockfile (whose hashes may match anything), and the two files that contain the search patterns.
 const exempt = /(?:^|\/)LICENSE$|^pnpm-lock\.yaml$|^test\/architecture(?:\/tidy|\.test)\.ts$/;
 const only = /\b(?:test|it|describe|suite|bench)(?:\.\w+)*\.only\b/;
 

@@ -180,7 +180,7 @@ describe('Next.js', { timeout: BUILD_MS }, () => {
   }, BUILD_MS);
 
   test.each(['--turbopack', '--webpack'])(
-    'built with %s, a stopped instance finishes its job and its request, and hands the cluster over',
+    'built with %s, a Next.js instance finishes its job and request on SIGTERM, and hands the cluster over',
     async (bundler) => {
       await build(project, bundler);
       // As in a container image, the output runs in another place, and the project no longer exists.
@@ -208,7 +208,7 @@ describe('NestJS', { timeout: BUILD_MS }, () => {
     await build(project);
   }, BUILD_MS);
 
-  test('a stopped instance finishes its job and its request, and hands the cluster over', async () => {
+  test('a NestJS instance finishes its job and request on SIGTERM, and hands the cluster over', async () => {
     // After its hooks, NestJS sends itself the signal again.
     expect(await deployDuringJob(project)).toBe('SIGTERM');
   });

@@ -7,7 +7,7 @@ export interface Snippet {
   readonly text: string;
 }
 
-/** The pages of the manual, by path. The changelog and results of benchmarks are none. */
+/** The pages of the manual, by path. Excludes the changelog and the benchmark results. */
 export const pages: ReadonlyMap<string, string> = new Map(
   [...readRepository()].filter(([path]) => path.endsWith('.md') && !/^(?:CHANGELOG|bench\/results\/)/.test(path)),
 );
@@ -22,7 +22,7 @@ export function snippetsOf(page: string, text: string): Snippet[] {
   });
 }
 
-/** Returns what stands between backticks in the running text and the tables of a page. */
+/** Returns the inline code spans of a page, outside its fenced blocks. */
 export function codeSpansOf(text: string): string[] {
   return [...text.replaceAll(FENCED, '').matchAll(/`([^`\n]+)`/g)].map(([, code]) => code as string);
 }

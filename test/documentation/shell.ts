@@ -2,8 +2,8 @@ const TOKEN =
   /(?<blank>\\\n|[^\S\n]+)|(?<comment>#.*)|(?<end>\n|&&|\|\||[&;|])|(?<word>(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|[^\s'"\\&;|])+)/gy;
 
 /**
- * Splits a shell script into commands, and those into words without their quotes. Settings of variables before a command
- * are left out. Knows as much of the shell as the pages use.
+ * Splits a shell script into commands, and those into unquoted words. Omits variable assignments before a command.
+ * Supports only the shell syntax that the manual uses.
  */
 export function commandsOf(script: string): string[][] {
   const commands: string[][] = [[]];

@@ -1,8 +1,8 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /**
- * Files that run for long, by beginnings of their paths. The first one judges real processes and needs its share of CPU
- * time, so those that mostly wait begin beside it, and those that simulate come later.
+ * Path prefixes of the slow test files, in starting order. The first one tests real processes and needs CPU time. So
+ * files that mostly wait start beside it, and the CPU-heavy simulations start later.
  */
 const LONG: readonly string[] = [
   'jepsen-style-tests/test/real-run.test.ts',
@@ -20,8 +20,8 @@ const LONG: readonly string[] = [
 ];
 
 /**
- * Long files begin first, so that none runs alone at the end while other cores rest. Vitest itself knows how long a
- * file takes only where it has run before, so not in a fresh clone.
+ * Starts slow files first, so that none runs alone at the end while other cores are idle. Vitest does this itself only
+ * with timings from an earlier run, which a fresh clone lacks.
  */
 export class LongFilesFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -29,7 +29,7 @@ export class LongFilesFirst extends BaseSequencer {
       const place = LONG.findIndex((path) => moduleId.startsWith(`${this.ctx.config.root}/${path}`));
       return place < 0 ? LONG.length : place;
     };
-    // A process that several files share ends when the next file needs its own, so those come last.
+    // Isolated files run last, because each of them ends the worker process that the other files share.
     const isIsolated = ({ project }: TestSpecification): number => (project.config.isolate ? 1 : 0);
     const sorted = await super.sort(files);
     return sorted.toSorted((a, b) => rank(a) - rank(b) || isIsolated(a) - isIsolated(b));

@@ -11,7 +11,7 @@ import type { FaultContext } from '../../src/nemesis/fault.ts';
 import { Random } from '../../src/random.ts';
 import { LockLoad } from '../support/lock-load.ts';
 
-describe('real disks that fail (rows 40 and 41)', () => {
+describe('real disks that fail (known bugs 40 and 41)', () => {
   test.each([
     ['disk-error', 'a node stops when a sync fails with EIO, and restarts with all acknowledged data'],
     ['disk-stall', 'a leader whose disk stalls steps down, and grants continue'],

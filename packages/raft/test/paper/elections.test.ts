@@ -84,7 +84,7 @@ describe('§5.2 leader election', () => {
     expect(sent.filter(({ type }) => type === 'append-request').map(({ to }) => to)).toEqual(['b', 'c', 'd', 'e']);
   });
 
-  test('a vote that arrives twice counts once (row 4)', () => {
+  test('a vote that arrives twice counts once (known bug 4)', () => {
     const subject = new Subject(['a', 'b', 'c', 'd', 'e']);
     const [toB] = voteRequests(subject.becomeCandidate());
     subject.receive(grant(toB!));
@@ -107,7 +107,7 @@ describe('§5.2 leader election', () => {
     expect(subject.status).toMatchObject({ role: 'follower', term: 1, votedFor: 'a', leader: undefined });
   });
 
-  test('a candidate that receives an append in its term becomes follower, and keeps its vote (row 3)', () => {
+  test('a candidate that receives an append in its term becomes follower, and keeps its vote (known bug 3)', () => {
     const subject = new Subject();
     subject.becomeCandidate();
     subject.receive(appendRequest('b', 1, [0, 0], [1]));
@@ -123,14 +123,14 @@ describe('§5.2 leader election', () => {
     expect(voteAnswers(subject.receive(voteRequest('c', 2, [0, 0])))).toEqual([true]);
   });
 
-  test('a node that adopts a later term without granting its vote can still vote in that term (row 5)', () => {
+  test('a node that adopts a later term without granting its vote can still vote in that term (known bug 5)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 1]);
     expect(voteAnswers(subject.receive(voteRequest('b', 7, [1, 1])))).toEqual([false]);
     expect(subject.status).toMatchObject({ term: 7, votedFor: undefined });
     expect(voteAnswers(subject.receive(voteRequest('c', 7, [2, 1])))).toEqual([true]);
   });
 
-  test('a vote is given only when it is durable (row 1)', () => {
+  test('a vote is given only when it is durable (known bug 1)', () => {
     const subject = new Subject();
     subject.member.step({ type: 'receive', message: voteRequest('b', 1, [0, 0]) }, 0);
     expect(voteAnswers(subject.takeUnsettled())).toEqual([]);
@@ -146,7 +146,7 @@ describe('§5.2 leader election', () => {
     expect(subject.settle()).toMatchObject([{ type: 'vote-response', to: 'c', term: 2, granted: true }]);
   });
 
-  test("a candidate's own vote counts, and its requests go out, only when term and vote are durable (row 2)", () => {
+  test("a candidate's own vote counts, and its requests go out, only when term and vote are durable (known bug 2)", () => {
     const subject = new Subject();
     const asked = voteRequests(subject.timeOut());
     for (const request of asked)
@@ -250,7 +250,7 @@ describe('thesis §9.6 PreVote', () => {
     expect(subject.status).toMatchObject({ role: 'pre-candidate', term: 4 });
   });
 
-  test('a pre-candidate adopts the later term of a rejection (rows 7, 8)', () => {
+  test('a pre-candidate adopts the later term of a rejection (known bugs 7, 8)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1]);
     const [asked] = voteRequests(subject.timeOut());
     subject.receive(refusal(asked!, 6));
@@ -293,7 +293,7 @@ describe('§6, thesis §4.2.3: leader stickiness', () => {
     expect(voteAnswers(subject.receive(voteRequest('c', 2, [1, 1], { transfer: true })))).toEqual([true]);
   });
 
-  test('a node that is not a voter in its own configuration still grants a requested vote (row 14)', () => {
+  test('a node that is not a voter in its own configuration still grants a requested vote (known bug 14)', () => {
     const subject = new Subject(['b', 'c']);
     expect(subject.status.role).toBe('learner');
     expect(voteAnswers(subject.receive(voteRequest('b', 1, [0, 0])))).toEqual([true]);

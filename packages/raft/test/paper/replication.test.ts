@@ -166,14 +166,14 @@ describe('§5.3 log replication', () => {
     expect(refusals).toBeLessThanOrEqual(3);
   });
 
-  test('a follower deletes a conflicting entry and all entries after it (row 17)', () => {
+  test('a follower deletes a conflicting entry and all entries after it (known bug 17)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 1, 2, 2, 2], 3);
     subject.receive(appendRequest('b', 3, [2, 1], [3], 0, 'n'));
     expect(subject.member.logText()).toBe('1:1 1:2 3:n3');
     expect(subject.member.disk.entries).toHaveLength(3);
   });
 
-  test('a delayed append that ends before the follower’s last entry truncates nothing (row 16)', () => {
+  test('a delayed append that ends before the follower’s last entry truncates nothing (known bug 16)', () => {
     const subject = new Subject();
     subject.receive(appendRequest('b', 1, [0, 0], [1, 1, 1]));
     const [answer] = answers(subject.receive(appendRequest('b', 1, [0, 0], [1])));
@@ -181,7 +181,7 @@ describe('§5.3 log replication', () => {
     expect(subject.status.lastIndex).toBe(3);
   });
 
-  test('an append that starts below the commit index is accepted, even if that entry is compacted (row 19)', () => {
+  test('an append that starts below the commit index is accepted, even if that entry is compacted (known bug 19)', () => {
     const subject = new Subject();
     subject.receive(appendRequest('b', 1, [0, 0], [1, 1, 1, 1], 4));
     subject.member.createSnapshot(subject.nowMs);
@@ -192,7 +192,7 @@ describe('§5.3 log replication', () => {
     expect(subject.status.lastIndex).toBe(5);
   });
 
-  test('a follower commits no further than what the leader verified (row 18)', () => {
+  test('a follower commits no further than what the leader verified (known bug 18)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 1, 1, 1], 2);
     // The logs match up to index 2. Entries 3 and 4 may be from another leader.
     subject.receive(appendRequest('b', 2, [2, 1], [], 9));
@@ -201,7 +201,7 @@ describe('§5.3 log replication', () => {
     expect(subject.status).toMatchObject({ commitIndex: 3, lastIndex: 3 });
   });
 
-  test('heartbeats carry min(commit, match) (row 18)', () => {
+  test('heartbeats carry min(commit, match) (known bug 18)', () => {
     const subject = leader(['a', 'b', 'c', 'd', 'e']);
     const beats = subject
       .timeOut()
@@ -287,7 +287,7 @@ describe('progress of a follower', () => {
     expect(appends(subject.settle(), 'b').map(({ runs }) => runs[0]?.count)).toEqual([1, 1]);
   });
 
-  test('after a rejection, the leader resends from the hinted index, but never below the match index (row 21)', () => {
+  test('after a rejection, the leader resends from the hinted index, but never below the match index (known bug 21)', () => {
     const subject = leader(['a', 'b', 'c'], [1, 1, 1, 1], 1);
     subject.member.propose(['x', 'y', 'z'], 0);
     subject.settle();
@@ -298,7 +298,7 @@ describe('progress of a follower', () => {
     expect(appends(subject.receive(refused('b', 2, 4, [1, 1])), 'b')).toEqual([]);
   });
 
-  test('after a rejection with a hint below the match index, the leader resends from the match index (row 21)', () => {
+  test('after a rejection with a hint below the match index, the leader resends from the match index (known bug 21)', () => {
     const subject = leader(['a', 'b', 'c'], [1, 1, 1, 1], 1);
     subject.member.propose(['x', 'y'], 0);
     subject.settle();
@@ -365,7 +365,7 @@ describe('progress of a follower', () => {
 });
 
 describe('§5.4.2 committing entries from earlier terms', () => {
-  test('a leader does not commit an older entry by counting replicas (row 15)', () => {
+  test('a leader does not commit an older entry by counting replicas (known bug 15)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1, 2], 2);
     subject.becomeLeader();
     expect(subject.status).toMatchObject({ term: 3, lastIndex: 3 });
@@ -422,7 +422,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     expect(subject.status.stableIndex).toBe(1);
   });
 
-  test('a completed write of entries that were replaced meanwhile is not acknowledged (row 22)', () => {
+  test('a completed write of entries that were replaced meanwhile is not acknowledged (known bug 22)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 2);
     subject.receive(heartbeat('b', 2));
     subject.member.step({ type: 'receive', message: appendRequest('b', 2, [1, 1], [2, 2], 0, 'old') }, 0);
@@ -514,7 +514,7 @@ describe('§5 persistence, thesis §10.2.1', () => {
     ]);
   });
 
-  test('a node that has lost acknowledged entries reports the loss and stops sending (row 24)', () => {
+  test('a node that has lost acknowledged entries reports the loss and stops sending (known bug 24)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1);
     expect(subject.receive(heartbeat('b', 1, 5))).toEqual([]);
     expect(subject.member.forgotten).toEqual({ leader: 'b', acknowledgedIndex: 5, lastIndex: 1 });
@@ -599,7 +599,7 @@ describe('thesis §6.4 ReadIndex', () => {
     ]);
   });
 
-  test('a response to another round, or from a non-member, confirms no read (row 32)', () => {
+  test('a response to another round, or from a non-member, confirms no read (known bug 32)', () => {
     const subject = leader();
     subject.member.node.requestRead(0);
     subject.settle();
@@ -623,7 +623,7 @@ describe('thesis §6.4 ReadIndex', () => {
     expect(subject.member.reads).toMatchObject([{ round: 3 }]);
   });
 
-  test('no read is confirmed before the first entry of the term is committed (§8, row 31)', () => {
+  test('no read is confirmed before the first entry of the term is committed (§8, known bug 31)', () => {
     const subject = new Subject(['a', 'b', 'c'], [1], 1);
     subject.becomeLeader();
     subject.member.node.requestRead(0);

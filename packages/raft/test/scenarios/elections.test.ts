@@ -45,7 +45,7 @@ test('an election sends pre-votes, votes and the first append in that order', ()
 });
 
 describe('pre-vote, CheckQuorum and stickiness together', () => {
-  test('a node that was cut off comes back without a change of leader (row 6)', () => {
+  test('a node that was cut off comes back without a change of leader (known bug 6)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.isolate('c');
@@ -58,7 +58,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     expect(cluster.member('c').node.status().leader).toBe('a');
   });
 
-  test('a node in a later term with a shorter log can join again (row 7)', () => {
+  test('a node in a later term with a shorter log can join again (known bug 7)', () => {
     const names = ['a', 'b', 'c'];
     const cluster = new CoreCluster(names, { disks: { c: diskOf(names, [], 9) } });
     cluster.isolate('c');
@@ -72,7 +72,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     expect(cluster.member('c').appliedCommands()).toEqual(['x']);
   });
 
-  test('a long log in a low term and a short log in a high term do not deadlock the election (row 8)', () => {
+  test('a long log in a low term and a short log in a high term do not deadlock the election (known bug 8)', () => {
     const names = ['a', 'b', 'c'];
     const disks = { a: diskOf(names, [2, 2, 2], 2), b: diskOf(names, [2], 8) };
     const cluster = new CoreCluster(names, { disks });
@@ -82,7 +82,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     expect(cluster.leader?.node.status().term).toBeGreaterThan(8);
   });
 
-  test('an old leader’s heartbeats do not keep a connected quorum from electing a new leader (row 9)', () => {
+  test('an old leader’s heartbeats do not keep a connected quorum from electing a new leader (known bug 9)', () => {
     const cluster = new CoreCluster(['a', 'b', 'bridge', 'old', 'off']);
     cluster.elect('old');
     // a, b and bridge are connected. The old leader reaches only bridge, and off is isolated.
@@ -105,7 +105,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     ['a', 'c'],
   ] as const;
   test.each([1, 2, 3, 4, 5, 6, 7])(
-    'a connected majority keeps a stable leader when only the links in bit mask %i are up (row 10)',
+    'a connected majority keeps a stable leader when only the links in bit mask %i are up (known bug 10)',
     (mask) => {
       const cluster = new CoreCluster(['a', 'b', 'c'], { seed: mask });
       LINKS.forEach(([from, to], position) => {
@@ -125,7 +125,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     },
   );
 
-  test('a leader that can send but not receive is replaced (row 11)', () => {
+  test('a leader that can send but not receive is replaced (known bug 11)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.cut('b', 'a');
@@ -134,7 +134,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     expect(['b', 'c']).toContain(cluster.leader?.id);
   });
 
-  test('a follower that can send to the leader but not receive from it causes no election (row 11)', () => {
+  test('a follower that can send to the leader but not receive from it causes no election (known bug 11)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.cut('a', 'c');
@@ -143,7 +143,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     expect(termsOf(cluster)).toEqual([2, 2, 2]);
   });
 
-  test('a follower does not campaign while it receives appends, even if it rejects them all (row 12)', () => {
+  test('a follower does not campaign while it receives appends, even if it rejects them all (known bug 12)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     // Drop all regular messages of c. It receives only appends that it must reject.
@@ -163,7 +163,7 @@ describe('pre-vote, CheckQuorum and stickiness together', () => {
     ).toEqual([]);
   });
 
-  test('a candidate’s election timeout starts only once its vote is durable (row 13)', () => {
+  test('a candidate’s election timeout starts only once its vote is durable (known bug 13)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.run();
     cluster.slowDisks.add('a');
@@ -379,7 +379,7 @@ describe('leadership transfer and stepping down', () => {
   });
 
   test.each(['timeout-now is lost', 'the link to the target closes'] as const)(
-    'a leadership transfer is aborted, and proposals resume, if %s (row 38)',
+    'a leadership transfer is aborted, and proposals resume, if %s (known bug 38)',
     (how) => {
       const cluster = new CoreCluster(['a', 'b', 'c']);
       cluster.elect('a');
@@ -396,7 +396,7 @@ describe('leadership transfer and stepping down', () => {
     },
   );
 
-  test('a leader that steps down during a transfer accepts proposals when it is elected again (row 38)', () => {
+  test('a leader that steps down during a transfer accepts proposals when it is elected again (known bug 38)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.lose = (message) => message.type === 'timeout-now';
@@ -410,7 +410,7 @@ describe('leadership transfer and stepping down', () => {
     expect(cluster.member('a').appliedCommands()).toEqual(['x']);
   });
 
-  test('a timeout-now from an earlier term does not depose the current leader (row 33)', () => {
+  test('a timeout-now from an earlier term does not depose the current leader (known bug 33)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.hold = (message) => message.type === 'timeout-now';
@@ -422,7 +422,7 @@ describe('leadership transfer and stepping down', () => {
     expect(cluster.leader?.id).toBe('c');
   });
 
-  test('a leader that steps down sends no more heartbeats, and another node is elected (row 43)', () => {
+  test('a leader that steps down sends no more heartbeats, and another node is elected (known bug 43)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.slowDisks.add('a');
@@ -433,7 +433,7 @@ describe('leadership transfer and stepping down', () => {
     expect(cluster.transcript().filter((line) => line.startsWith('a>') && line.includes('heartbeat'))).toEqual([]);
   });
 
-  test('a leader whose quorum answers heartbeats but persists no entries is replaced by one that can commit (row 43)', () => {
+  test('a leader whose quorum answers heartbeats but persists no entries is replaced by one that can commit (known bug 43)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c', 'd', 'e']);
     cluster.elect('a');
     // b is healthy. c answers heartbeats, but its disk is stuck. d and e are cut off from a, but reach b.

@@ -42,7 +42,7 @@ describe('single membership changes', () => {
     expect(cluster.member('c').node.status().role).toBe('follower');
   });
 
-  test('a membership change is refused before the first entry of the term commits, and while another is pending (row 25)', () => {
+  test('a membership change is refused before the first entry of the term commits, and while another is pending (known bug 25)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c', 'd']);
     cluster.run();
     cluster.lose = (message) => message.type === 'append-response';
@@ -59,7 +59,7 @@ describe('single membership changes', () => {
     expect(node.proposeConfiguration([remove('c')], cluster.nowMs)).toMatchObject({ reason: 'change-pending' });
   });
 
-  test('of two leaders’ concurrent removals, only the one of the newer leader takes effect (row 25)', () => {
+  test('of two leaders’ concurrent removals, only the one of the newer leader takes effect (known bug 25)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c', 'd']);
     cluster.elect('a');
     // a's removal of d reaches nobody; b is elected and removes c.
@@ -166,7 +166,7 @@ describe('joint consensus (§6)', () => {
 });
 
 describe('removal', () => {
-  test('a leader that removes itself steps down after the others have applied the change (row 28)', () => {
+  test('a leader that removes itself steps down after the others have applied the change (known bug 28)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     change(cluster, remove('a'));
@@ -225,7 +225,7 @@ describe('removal', () => {
     expect(cluster.member('c').node.status().role).toBe('learner');
   });
 
-  test('a removed node that missed its removal does not disrupt the leader (row 28)', () => {
+  test('a removed node that missed its removal does not disrupt the leader (known bug 28)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c', 'd']);
     cluster.elect('a');
     cluster.isolate('d');
@@ -342,7 +342,7 @@ describe('removal', () => {
 });
 
 describe('nodes with a stale configuration', () => {
-  test('a node asked for its vote gives it although it is a learner in its own configuration (row 14)', () => {
+  test('a node asked for its vote gives it although it is a learner in its own configuration (known bug 14)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c'], {
       configuration: configurationOf(['a', 'b'].map(nodeId), [nodeId('c')]),
     });
@@ -375,7 +375,7 @@ describe('nodes with a stale configuration', () => {
     expect(cluster.member('a').node.status().role).not.toBe('leader');
   });
 
-  test('an installed snapshot replaces the node’s configuration, also after a restart (row 26)', () => {
+  test('an installed snapshot replaces the node’s configuration, also after a restart (known bug 26)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c', 'd']);
     cluster.elect('a');
     cluster.isolate('d');

@@ -82,7 +82,7 @@ function electE(cluster: CoreCluster): void {
 }
 
 describe('§5.4.2, figure 8', () => {
-  test('an entry of an earlier term on a majority is not committed, and may be overwritten (row 15)', () => {
+  test('an entry of an earlier term on a majority is not committed, and may be overwritten (known bug 15)', () => {
     const cluster = figure8(false);
     expect(cluster.member('c').logText()).toBe('1:(configuration) 2:two');
     expect(cluster.member('a').node.status()).toMatchObject({ role: 'leader', term: 4, commitIndex: 1 });
@@ -105,7 +105,7 @@ describe('§5.4.2, figure 8', () => {
 });
 
 describe('late messages', () => {
-  test('a delayed append does not truncate what was acknowledged after it (row 16)', () => {
+  test('a delayed append does not truncate what was acknowledged after it (known bug 16)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     cluster.hold = ({ to, type }) => to === 'b' && type === 'append-request';
@@ -150,7 +150,7 @@ function replacedBeforeDurable(): CoreCluster {
   return cluster;
 }
 
-describe('acknowledgements of replaced entries (row 22)', () => {
+describe('acknowledgements of replaced entries (known bug 22)', () => {
   test('a follower never acknowledges entries that were replaced before they became durable', () => {
     const cluster = replacedBeforeDurable();
     const leader = cluster.leader!.id;
@@ -191,7 +191,7 @@ describe('acknowledgements of replaced entries (row 22)', () => {
   });
 });
 
-describe('a log that was lost (row 24)', () => {
+describe('a log that was lost (known bug 24)', () => {
   test('a node that lost its log stops responding once the leader refers to entries that it had acknowledged', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
@@ -302,7 +302,7 @@ describe('§7 snapshots', () => {
     expect(c.appliedCommands()).toEqual(['x', 'y', 'z', 'late']);
   });
 
-  test('a node restarts from a snapshot with log entries before and after it (row 29)', () => {
+  test('a node restarts from a snapshot with log entries before and after it (known bug 29)', () => {
     const cluster = new CoreCluster(['a']);
     cluster.elect('a');
     cluster.propose('a', '1', '2', '3', '4');
@@ -314,7 +314,7 @@ describe('§7 snapshots', () => {
     expect(cluster.member('a').appliedCommands()).toEqual(['1', '2', '3', '4', '5']);
   });
 
-  test('compaction after every few entries, with followers that come and go, loses nothing (row 30)', () => {
+  test('compaction after every few entries, with followers that come and go, loses nothing (known bug 30)', () => {
     const cluster = new CoreCluster(['a', 'b', 'c']);
     cluster.elect('a');
     const expected: string[] = [];
@@ -332,7 +332,7 @@ describe('§7 snapshots', () => {
   });
 });
 
-test('acknowledged entries survive when all nodes lose their unsynced writes at once (row 39)', () => {
+test('acknowledged entries survive when all nodes lose their unsynced writes at once (known bug 39)', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   cluster.propose('a', 'x');
@@ -346,7 +346,7 @@ test('acknowledged entries survive when all nodes lose their unsynced writes at 
   for (const member of cluster.members) expect(member.appliedCommands()).toEqual(['x']);
 });
 
-test('reads at an old leader are not confirmed after another one was elected (row 33)', () => {
+test('reads at an old leader are not confirmed after another one was elected (known bug 33)', () => {
   const cluster = new CoreCluster(['a', 'b', 'c']);
   cluster.elect('a');
   // a is cut off, and still considers itself leader.

@@ -51,7 +51,7 @@ test('the safety checker detects a leader that lacks a committed entry', () => {
   expect(() => cluster.elect('b')).toThrow('leader completeness');
 });
 
-// Covers row 20.
+// Covers known bug 20.
 test('the safety checker detects a commit of an entry that is not durable on a quorum', () => {
   const cluster = working();
   cluster.slowDisks.add('b').add('c');
