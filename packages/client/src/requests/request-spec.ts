@@ -74,7 +74,8 @@ export function rewordRefusal(
 ): Refusal {
   let { message } = refusal;
   for (const wireName of [wireNames].flat()) {
-    const name = ownName(wireName, prefix);
+    // The access file needs the whole name.
+    const name = ownName(wireName, refusal.code === 'LOCKD_UNAUTHORIZED' ? '' : prefix);
     if (name !== wireName) message = message.replace(JSON.stringify(wireName), () => JSON.stringify(name));
   }
   if (refusal.code === 'LOCKD_SELF_DEADLOCK') message += ` (${waysOut(typeof wireNames === 'string')})`;

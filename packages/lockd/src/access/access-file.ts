@@ -2,8 +2,8 @@ import { readFileSync, statSync } from 'node:fs';
 import { type AccessFileStatus, fileFailure } from '@lockd/client/protocol';
 import { bareToken, ConfigurationError } from '../config/config.ts';
 import type { Clock } from '../support/clock.ts';
-import type { Logger } from '../support/log.ts';
-import type { Credential } from './credential.ts';
+import { auditLoggerOf, type LogFields, type Logger } from '../support/log.ts';
+import { type Credential, PREFIX_RIGHTS } from './credential.ts';
 import {
   AccessFileError,
   hashOf,
@@ -114,7 +114,7 @@ export class AccessFile {
 
   reload(): void {
     const { path: file, log } = this.#dependencies;
-    const [hash, problem] = [this.#hash, this.#problem];
+    const [hash, problem, proofs] = [this.#hash, this.#problem, this.#proofs];
     try {
       if (!this.#load(false)) return;
     } catch (error) {
@@ -126,7 +126,33 @@ export class AccessFile {
       return;
     }
     if (this.#hash !== hash || problem !== undefined) log.info('reloaded the access file', { file, hash: this.#hash });
-    if (this.#hash !== hash) this.onChange();
+    if (this.#hash === hash) return;
+    this.#logChanges(proofs);
+    this.onChange();
+  }
+
+  /** Writes an audit line for each credential. Call this at startup, because the file may have changed while the node was down. */
+  logCredentials(): void {
+    const log = auditLoggerOf(this.#dependencies.log);
+    for (const { fields } of entriesOf(this.#proofs).values()) log.info('the access file has a credential', fields);
+  }
+
+  #logChanges(earlier: Proofs): void {
+    const log = auditLoggerOf(this.#dependencies.log);
+    const [before, after] = [entriesOf(earlier), entriesOf(this.#proofs)];
+    for (const [name, { fields, proofs }] of after) {
+      const old = before.get(name);
+      if (old === undefined) {
+        log.info('the access file adds a credential', fields);
+        continue;
+      }
+      const proofsAdded = [...proofs].filter((proof) => !old.proofs.has(proof)).length;
+      const proofsRemoved = old.proofs.size + proofsAdded - proofs.size;
+      if (proofsAdded + proofsRemoved > 0 || JSON.stringify(fields) !== JSON.stringify(old.fields))
+        log.info('the access file changes a credential', { ...fields, proofsAdded, proofsRemoved });
+    }
+    for (const [name, { fields }] of before)
+      if (!after.has(name)) log.info('the access file removes a credential', fields);
   }
 
   #proven(proof: string | undefined): Proven | undefined {
@@ -150,11 +176,32 @@ export class AccessFile {
     this.#credentials = [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
     this.#problem = undefined;
     this.#warned.clear();
+    for (const [proof, { line }] of entries)
+      if (isSubject(proof) && /[^\S ]|\p{Cf}/u.test(proof))
+        this.warnOnce(
+          `line ${line}: "certificate" has an invisible character, such as a no-break space: type it again`,
+        );
     const [, certified] = entries.find(([proof]) => isSubject(proof)) ?? [];
     if (certified !== undefined && !hasClientCa)
       this.warnOnce(`line ${certified.line}: "certificate" has no effect: set --client-tls-ca`);
     return true;
   }
+}
+
+/** Returns the rights of each credential, as fields for the log, and its hashes and subjects. */
+function entriesOf(all: Proofs): ReadonlyMap<string, { readonly fields: LogFields; readonly proofs: Set<string> }> {
+  const entries = new Map<string, { readonly fields: LogFields; readonly proofs: Set<string> }>();
+  for (const [proof, { credential }] of all) {
+    const { name, isAdmin, quota } = credential;
+    const rights = PREFIX_RIGHTS.map((right) => [right, JSON.stringify(credential.prefixesOf(right))] as const);
+    const entry = entries.get(name) ?? {
+      fields: { credential: name, ...Object.fromEntries(rights), admin: isAdmin, quota },
+      proofs: new Set(),
+    };
+    entries.set(name, entry);
+    entry.proofs.add(proof);
+  }
+  return entries;
 }
 
 /** A pipe, such as a shell makes for `<(…)`, can be read only once. */

@@ -55,6 +55,11 @@ export class Credential {
     return { name: this.name, prefixes: see.slice(0, MAX_PREFIXES_SENT), prefixCount: see.length };
   }
 
+  /** Includes those of the rights that imply it. */
+  prefixesOf(right: PrefixRight): readonly string[] {
+    return this.#prefixes[right];
+  }
+
   /** Returns the sorted prefixes of the names that begin with `prefix` and that it may see. */
   visibleUnder(prefix: string): readonly string[] {
     const { see } = this.#prefixes;

@@ -99,6 +99,8 @@ function treeOf(content: string): Value {
   try {
     JSON.parse(json);
   } catch {
+    if (/^\s*"[^"\n]*"\s*:/.test(json))
+      fail({ line: 1 }, 'the outer braces are missing: write { before the first entry, and } after the last one');
     const end = endOfJson(json);
     fail({ line: json.slice(0, end).trimStart() === '' ? 1 : lineAt(json, end) }, syntaxProblem(json.slice(end)));
   }

@@ -7,6 +7,7 @@ import { type AnyCommand, COMMANDS } from './command-table.ts';
 import { CommandFailure, EXIT, EXIT_CODES_HELP } from './common/exit-codes.ts';
 import { printError } from './common/output.ts';
 import { Settings } from './common/settings.ts';
+import { usageHint } from './usage-hints.ts';
 
 const DETAILS = `
 Examples:
@@ -42,7 +43,7 @@ export async function main(argv: readonly string[]): Promise<number> {
     .version(VERSION)
     .exitOverride()
     .enablePositionalOptions()
-    .configureOutput({ outputError: (text) => process.stderr.write(printableUsageError(text)) })
+    .configureOutput({ outputError: (text) => process.stderr.write(printableUsageError(text, words)) })
     .showHelpAfterError('(run lockd --help or lockd COMMAND --help for usage)')
     .addHelpText('after', DETAILS);
   for (const declaration of COMMANDS) {
@@ -136,9 +137,11 @@ function reportFailure(error: unknown, words: readonly string[]): number {
 }
 
 /** Escapes user input, and omits the value of an unknown flag: `--client-tokn=…` may contain an auth token. */
-function printableUsageError(text: string): string {
+function printableUsageError(text: string, words: readonly string[]): string {
   const [, problem = '', suggestion = ''] = /^(.*?)(\n\(Did you mean [^\n]*\?\))?\n$/s.exec(text) ?? [];
   // No flag has one dash and several letters.
   const hint = /unknown option '-[^-][^']/.test(problem) ? '\n(Put -- before a name that starts with a dash.)' : '';
-  return `${printable(problem.replace(/(unknown option '[^=]*=).*'$/s, "$1…'"))}${suggestion || hint}\n`;
+  const remedy = usageHint(problem, words);
+  const help = remedy === undefined ? suggestion || hint : `\n${printable(remedy)}`;
+  return `${printable(problem.replace(/(unknown option '[^=]*=).*'$/s, "$1…'"))}${help}\n`;
 }

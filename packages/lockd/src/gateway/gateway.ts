@@ -103,6 +103,7 @@ export interface GatewayDependencies {
 export class Gateway {
   /** The lock table reports here what happens to sessions. Only those connected to this node matter. */
   readonly sessions: Sessions;
+  readonly audit: Audit;
   readonly keyed: KeyedRequests;
   readonly route: CommandRoute;
   readonly memory: MemoryGuard;
@@ -170,7 +171,10 @@ export class Gateway {
     });
     this.refusals = new Refusals(clock, metrics);
     const onLimit = (): void => this.refusals.noteTableLimit();
+    const audit = new Audit(dependencies.log, clock);
+    this.audit = audit;
     this.sessions = new Sessions({
+      audit,
       onLimit,
       metrics,
       table,
@@ -203,7 +207,6 @@ export class Gateway {
       givesLeaseGrace: (node) => node === self || peers.givesLeaseGrace(node),
       broadcast: (message) => this.#broadcast(message),
     });
-    const audit = new Audit(dependencies.log, clock);
     this.#queries = new Queries({
       turns,
       clock,

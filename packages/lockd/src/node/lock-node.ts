@@ -107,6 +107,7 @@ export class LockNode {
     const { accessFile: path } = configuration;
     const hasClientCa = configuration.clientTls?.ca !== undefined;
     const accessFile = path === undefined ? undefined : new AccessFile({ path, clock, log, hasClientCa });
+    accessFile?.logCredentials();
     warnOfPublicSecrets(configuration, log);
     await makeDataDirectory(configuration.dataDir);
     await warnOfPermissions(configuration.dataDir, log);

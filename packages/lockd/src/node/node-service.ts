@@ -246,6 +246,7 @@ export class NodeService {
       // Also after a failed final write, so that the process can exit.
       transport.stop(reason);
       turns.stop();
+      gateway.audit.stop();
       await within(environment.clock, DRAIN_MS, this.#parts.activity.history.stop());
     }
   }

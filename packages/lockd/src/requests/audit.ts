@@ -1,6 +1,6 @@
 import { type AdminAnswer, type Identity, originalName, shortened } from '@lockd/client/protocol';
 import type { Clock } from '../support/clock.ts';
-import type { LogFields, Logger } from '../support/log.ts';
+import { auditLoggerOf, type LogFields, type Logger } from '../support/log.ts';
 import { identityWords } from '../support/owner-text.ts';
 import type { Caller } from './responder.ts';
 
@@ -47,16 +47,26 @@ interface Victim {
 }
 
 type Kind = keyof typeof LINES_A_MINUTE;
+type Operation = readonly [session: number, seq: number];
+
+interface Budget {
+  readonly sinceMs: number;
+  lines: number;
+  /** Logs the number of dropped lines. Undefined if there are none. */
+  flush: (() => void) | undefined;
+}
 
 /** Logs when a client takes a lock by force, and when an operator changes the members or the leader. */
 export class Audit {
   readonly #log: Logger;
   readonly #clock: Clock;
   /** By kind and credential, so that a flood of one cannot hide the others. */
-  readonly #budgets = new Map<string, { readonly sinceMs: number; lines: number }>();
+  readonly #budgets = new Map<string, Budget>();
+  /** Logged operations without a result. The rate limit bounds them. */
+  readonly #awaited = new Map<string, (existed: boolean | undefined) => void>();
 
   constructor(log: Logger, clock: Clock) {
-    this.#log = log;
+    this.#log = auditLoggerOf(log);
     this.#clock = clock;
   }
 
@@ -88,21 +98,18 @@ export class Audit {
   }
 
   /** Logs that a client removes the completion of `key`. Without a key, it resets the latch. */
-  reset(lock: string, key: string | undefined, caller: Caller, statement: Statement): void {
+  reset(lock: string, key: string | undefined, caller: Caller, statement: Statement, operation: Operation): void {
     const message = key === undefined ? 'a client resets a latch' : 'a client resets the completion of a job';
-    this.#record(forcedBy(caller), message, caller, statement, { lock: originalName(lock), key: text(key) });
+    const fields = { lock: originalName(lock), key: text(key) };
+    if (this.#record(forcedBy(caller), message, caller, statement, fields))
+      this.#awaitResult(operation, 'a reset', caller, fields);
   }
 
   /** Logs that a client revokes a permit. */
-  revokedPermit(lock: string, holder: Victim, caller: Caller, statement: Statement): void {
-    this.#record(
-      forcedBy(caller),
-      'a client revokes a permit',
-      caller,
-      statement,
-      { lock: originalName(lock) },
-      holder,
-    );
+  revokedPermit(lock: string, holder: Victim, caller: Caller, statement: Statement, operation: Operation): void {
+    const fields = { lock: originalName(lock) };
+    if (this.#record(forcedBy(caller), 'a client revokes a permit', caller, statement, fields, holder))
+      this.#awaitResult(operation, 'the revocation of a permit', caller, { ...fields, fromSession: holder.session });
   }
 
   endedSession(session: Victim, caller: Caller, statement: Statement): void {
@@ -123,6 +130,7 @@ export class Audit {
     this.#record('cluster', change, caller, args, { member, outcome: isIndeterminate ? 'not known' : undefined });
   }
 
+  /** Returns false if the rate limit has dropped the line. */
   #record(
     kind: Kind,
     message: string,
@@ -130,24 +138,10 @@ export class Audit {
     { by, reason }: Statement,
     fields: LogFields,
     victim?: Victim,
-  ): void {
-    const nowMs = this.#clock.nowMs();
+  ): boolean {
     const { address = 'this process', certificate, client, token, identity } = caller;
     const credential = caller.credential?.name;
-    const key = JSON.stringify([kind, credential, token]);
-    let budget = this.#budgets.get(key);
-    if (budget === undefined || nowMs - budget.sinceMs >= MINUTE_MS) {
-      const notLogged = (budget?.lines ?? 0) - LINES_A_MINUTE[kind];
-      if (notLogged > 0 && kind !== 'denied')
-        this.#log.info('audit log rate limit reached: some forced operations were not logged', {
-          notLogged,
-          kind,
-          credential,
-        });
-      budget = { sinceMs: nowMs, lines: 0 };
-      this.#budgets.set(key, budget);
-    }
-    if (++budget.lines > LINES_A_MINUTE[kind]) return;
+    if (!this.#spend(kind, credential, token)) return false;
     this.#log[kind === 'denied' ? 'warn' : 'info'](message, {
       ...fields,
       from: processText(victim?.identity),
@@ -162,6 +156,66 @@ export class Audit {
       fromSession: victim?.session,
       fromToken: victim?.token,
     });
+    return true;
+  }
+
+  #spend(kind: Kind, credential: string | undefined, token: string | undefined): boolean {
+    const nowMs = this.#clock.nowMs();
+    const key = JSON.stringify([kind, credential, token]);
+    let budget = this.#budgets.get(key);
+    if (budget === undefined || nowMs - budget.sinceMs >= MINUTE_MS) {
+      budget?.flush?.();
+      budget = { sinceMs: nowMs, lines: 0, flush: undefined };
+      this.#budgets.set(key, budget);
+    }
+    if (++budget.lines <= LINES_A_MINUTE[kind]) return true;
+    if (budget.flush === undefined) this.#countDropped(budget, kind, { credential, clientToken: token });
+    return false;
+  }
+
+  /** Logs that lines are dropped from now on, and their number at the end of the minute. A crash loses only the number. */
+  #countDropped(budget: Budget, kind: Kind, fields: LogFields): void {
+    const what = kind === 'denied' ? 'denied requests' : 'forced operations';
+    const level = kind === 'denied' ? 'warn' : 'info';
+    this.#log[level](`audit log rate limit reached: further ${what} are only counted in this minute`, {
+      kind,
+      ...fields,
+    });
+    const cancel = this.#clock.after(budget.sinceMs + MINUTE_MS - this.#clock.nowMs(), () => budget.flush?.());
+    budget.flush = () => {
+      cancel();
+      const notLogged = budget.lines - LINES_A_MINUTE[kind];
+      this.#log[level](`audit log rate limit reached: some ${what} were not logged`, { notLogged, kind, ...fields });
+      budget.flush = undefined;
+      budget.lines = LINES_A_MINUTE[kind];
+    };
+  }
+
+  /** The line of a request is written before it is applied. This adds a second line unless it then finds its target. */
+  #awaitResult([session, seq]: Operation, what: string, caller: Caller, fields: LogFields): void {
+    const key = `${session}/${seq}`;
+    if (this.#awaited.has(key)) return;
+    const cancel = this.#clock.after(MINUTE_MS, () => this.#awaited.get(key)?.(undefined));
+    this.#awaited.set(key, (existed) => {
+      cancel();
+      this.#awaited.delete(key);
+      if (existed === true) return;
+      const message =
+        existed === false ? `${what} found nothing, and had no effect` : `the result of ${what} is not known`;
+      this.#log.info(message, { ...fields, credential: caller.credential?.name, address: caller.address });
+    });
+  }
+
+  /** Call this for each operation that the table answers. */
+  answered(session: number, seq: number, value: unknown): void {
+    if (this.#awaited.size > 0)
+      this.#awaited.get(`${session}/${seq}`)?.((value as { existed?: boolean } | null)?.existed);
+  }
+
+  /** Writes the lines that are still due. */
+  stop(): void {
+    for (const budget of this.#budgets.values()) budget.flush?.();
+    for (const finish of this.#awaited.values()) finish(undefined);
   }
 }
 

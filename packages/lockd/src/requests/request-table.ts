@@ -106,6 +106,10 @@ function isSteal(message: RequestOf<'acquire'>): boolean {
   return message[REQUEST.acquire.options]?.steal === true;
 }
 
+function numbersOf(message: OperationMessage): readonly [session: number, seq: number] {
+  return [message[OPERATION.session], message[OPERATION.seq]];
+}
+
 /** An operation that has only a handle. */
 function onHandle(
   op: (typeof OP)['release' | 'cancel' | 'confirm' | 'downgrade' | 'upgrade'],
@@ -325,7 +329,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     },
     audit({ audit }, caller, message) {
       const at = REQUEST['reset-completion'];
-      audit.reset(message[at.name], message[at.key], caller, message[at.metadata] ?? {});
+      audit.reset(message[at.name], message[at.key], caller, message[at.metadata] ?? {}, numbersOf(message));
     },
   },
   'reset-latch': {
@@ -338,7 +342,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
     },
     audit({ audit }, caller, message) {
       const at = REQUEST['reset-latch'];
-      audit.reset(message[at.name], undefined, caller, message[at.metadata] ?? {});
+      audit.reset(message[at.name], undefined, caller, message[at.metadata] ?? {}, numbersOf(message));
     },
   },
   'revoke-permit': {
@@ -374,6 +378,7 @@ export const REQUESTS: { readonly [Type in ClientMessage[0]]: Entry<RequestOf<Ty
         { session, token, identity: identityFrom(table.identityOf(session)) },
         caller,
         message[at.metadata] ?? {},
+        numbersOf(message),
       );
     },
   },

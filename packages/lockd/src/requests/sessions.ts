@@ -7,6 +7,7 @@ import { commandBytes, identityBytes } from '../lock-table/state/footprint.ts';
 import { flatIdentity, IDENTITY_LEVEL, valueIn } from '../lock-table/state/identity.ts';
 import { ShardedMap } from '../lock-table/state/sharded-map.ts';
 import type { Counter, MetricsRegistry } from '../metrics/registry.ts';
+import type { Audit } from './audit.ts';
 import type { CommandRoute } from './command-route.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import { ATTACH_TAG, LocalSession, type LocalSessionOwner, PendingOpen } from './local-session.ts';
@@ -35,6 +36,7 @@ export interface SessionsDependencies {
   readonly hasRoomFor: (bytes: number) => boolean;
   /** Shorter TTLs are raised to this one, because a session must outlive an election. */
   readonly lowestTtlMs: number;
+  readonly audit: Pick<Audit, 'answered'>;
 }
 
 /**
@@ -320,6 +322,7 @@ export class Sessions {
   }
 
   answered(session: number, seq: number, value: unknown): void {
+    this.#dependencies.audit.answered(session, seq, value);
     const local = this.#attached.get(session);
     if (local === undefined) return;
     local.noteAnswered(seq);

@@ -27,6 +27,20 @@ export interface LogOptions {
 /** A logger that discards everything. */
 export const silentLogger: Logger = { debug() {}, info() {}, warn() {}, error() {} };
 
+const auditLoggers = new WeakMap<Logger, Logger>();
+
+/** Creates the logger of the `lockd` command. Its audit lines are written at any log level. */
+export function createCommandLogger(options: LogOptions): Logger {
+  const log = createLogger(options);
+  auditLoggers.set(log, createLogger({ ...options, level: 'info' }));
+  return log;
+}
+
+/** Returns the logger for audit lines. An application's logger is used as it is, with its level. */
+export function auditLoggerOf(log: Logger): Logger {
+  return auditLoggers.get(log) ?? log;
+}
+
 /** Emits a process warning, for mistakes that the application should see even without a logger. */
 export function warn(message: string): void {
   process.emitWarning(printable(message), { type: 'LockdWarning' });

@@ -8,6 +8,7 @@ import type { StatusRow } from '../../src/cli/client/cluster-status.ts';
 import { accessWarnings } from '../../src/cli/commands/status-access.ts';
 import { createLogger } from '../../src/support/log.ts';
 import { FakeClock } from '../support/fake-clock.ts';
+import { accessText } from './access-bench.ts';
 
 const TOKEN = 'lockd_the-auth-token-of-the-billing-team';
 const HASH = hashOf(TOKEN);
@@ -188,9 +189,41 @@ test('a half-written or missing file keeps the last valid version, and is logged
   expect(after(FILE)).toEqual([true, false, 0, expect.stringContaining('reloaded')]);
   expect(after(new Error('ENOENT'))).toEqual([true, true, 0, expect.stringContaining('ENOENT')]);
   expect(after(FILE)).toEqual([true, false, 0, expect.stringContaining('reloaded')]);
-  expect(after('{}')).toEqual([false, false, 1, expect.stringContaining('reloaded')]);
+  expect(after('{}')).toEqual([
+    false,
+    false,
+    1,
+    expect.stringContaining('reloaded'),
+    expect.stringContaining('removes a credential'),
+  ]);
   stop();
   expect(after(FILE)).toEqual([false, false, 1]);
+});
+
+test('a reload logs each credential that it adds, changes or removes, without its hash', () => {
+  const { file, disk, lines } = open(
+    accessText({ same: { see: '' }, grows: { see: 'a/' }, goes: { see: '' }, rotates: {} }),
+  );
+  const sha256 = 'a'.repeat(64);
+  disk.text = accessText({
+    same: { see: '' },
+    grows: { use: 'a/' },
+    comes: { force: '', admin: true },
+    rotates: { sha256 },
+  });
+  file.reload();
+  expect(lines.slice(1)).toEqual([
+    expect.stringMatching(/changes a credential credential=grows .*use=\S*a\//),
+    expect.stringMatching(/adds a credential credential=comes .*admin=true/),
+    expect.stringMatching(/changes a credential credential=rotates .*proofsAdded=1 proofsRemoved=1/),
+    expect.stringMatching(/removes a credential credential=goes/),
+  ]);
+  expect(lines.join()).not.toContain(sha256);
+});
+
+test('entries without outer braces, and a no-break space in a subject, are reported with their cause', () => {
+  expect(() => open(`  "a": {"sha256":["${'a'.repeat(64)}"]},`)).toThrow('the outer braces are missing');
+  expect(open('{"a":{"certificate":"CN=on\u00a0call"}}').lines.join()).toContain('no-break space');
 });
 
 test('after its last quota is removed, the file reports no quotas', () => {

@@ -69,6 +69,11 @@ test('a schedule needs only the right to use its name, and reports a missing rig
   expect(errors[0]).toMatchObject({ code: 'LOCKD_UNAUTHORIZED', message: expect.stringContaining('secret:invoices') });
 });
 
+test("a refusal has the lock's name with the client's prefix, as the access file needs it", async () => {
+  const billing = await (await setUp(1)).client('billing', { prefix: 'app:' });
+  await expect(billing.acquire('secret:1')).rejects.toThrow('"app:secret:1"');
+});
+
 test('LockLost names who took a lock, a re-entry, a permit or the session, and why', async () => {
   const { client, query } = await setUp(1);
   const [victim, oncall] = [await client('billing'), await client('oncall')];
@@ -218,7 +223,7 @@ test('a running node takes a generated credential, survives a broken file, and d
   const node = new Process(
     ['start', '--name', 'n1', '--data-dir', `${file}.data`, '-o', 'json', '--access-file', file]
       .concat('--listen-client', `127.0.0.1:${client}`, '--listen-peer', `127.0.0.1:${peer}`)
-      .concat('--initial-cluster', `n1=127.0.0.1:${peer}`),
+      .concat('--initial-cluster', `n1=127.0.0.1:${peer}`, '--log-level', 'error'),
   );
   onTestFinished(async () => {
     node.child.kill();
@@ -232,7 +237,7 @@ test('a running node takes a generated credential, survives a broken file, and d
   };
   const command = (...args: string[]) => lockd(...args, '--endpoints', endpoint, '--credentials', credentials);
 
-  await write(`{\n${entry}\n}`, 'reloaded the access file');
+  await write(`{\n${entry}\n}`, 'adds a credential');
   await using billing = await connect({
     endpoints: [endpoint],
     credentials,
@@ -250,7 +255,8 @@ test('a running node takes a generated credential, survives a broken file, and d
     stderr: expect.stringMatching(/^lockd: credential "billing" lacks the right "admin"/),
   });
   expect(signal.aborted).toBe(false);
-  await write('{}', 'reloaded the access file');
+  await node.until('the audit line', () => node.stderr.includes('denies a request') || undefined);
+  await write('{}', 'removes a credential');
   expect(await until('the loss', () => signal.reason as unknown)).toMatchObject({ reason: 'session-expired' });
   for (const prefix of ['a/*', '--admin'])
     expect(await lockd('credential', 'a', '--force', prefix)).toMatchObject({ code: 64, stdout: '' });

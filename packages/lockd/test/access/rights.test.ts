@@ -425,7 +425,7 @@ describe('the audit log', () => {
       'make-snapshot',
     ];
     for (const op of changes) oncall.request('admin', op, metadata);
-    expect(lines).toEqual(
+    expect(lines.filter((line) => !line.includes('found nothing'))).toEqual(
       Array(6 + changes.length).fill(expect.stringMatching(/ credential=oncall .*address=10.0.0.9 .*reason=why/)),
     );
   });

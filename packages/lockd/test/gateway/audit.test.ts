@@ -1,5 +1,8 @@
 import { canonicalName } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
+import { Audit } from '../../src/requests/audit.ts';
+import { createCommandLogger, createLogger } from '../../src/support/log.ts';
+import { FakeClock } from '../support/fake-clock.ts';
 import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts';
 
 const OPERATOR = { address: '10.0.0.9', certificate: 'CN=ops' };
@@ -23,7 +26,50 @@ test('resets and revoked permits are logged with their author and reason', () =>
     expect.stringMatching(/resets the completion of a job lock=invoices key=2026-12 by=ops .*reason=rerun/),
     expect.stringMatching(/resets a latch lock=import .*by=ops .*reason=rerun/),
     expect.stringMatching(/revokes a permit lock=exports by=ops .*reason=rerun fromSession=7/),
+    expect.stringMatching(/a reset found nothing, and had no effect lock=invoices key=2026-12/),
+    expect.stringMatching(/a reset found nothing, and had no effect lock=import/),
+    expect.stringMatching(/the revocation of a permit found nothing, and had no effect lock=exports/),
   ]);
+});
+
+test('a reset that finds its target has one line, and one without a result has a second one at the stop', () => {
+  const bench = new GatewayBench();
+  const { lines, gateway } = bench.node('n1');
+  const operator = bench.connect('n1', OPERATOR);
+  const session = opened(bench, operator, 'operator');
+  operator.say(['count-down', session, 1, 0, 'import', 'part', 60_000], ['reset-latch', session, 2, 0, 'import', null]);
+  bench.turn();
+  expect(lines.splice(0)).toEqual([expect.stringContaining('resets a latch')]);
+  operator.say(['reset-latch', session, 3, 0, 'import', null]);
+  gateway.audit.stop();
+  expect(lines).toEqual([expect.stringContaining('resets a latch'), expect.stringContaining('a reset is not known')]);
+});
+
+test.each(['the end of the minute', 'the stop'])('the number of dropped lines is logged once, at %s', (event) => {
+  const bench = new GatewayBench();
+  const { lines, gateway, clock } = bench.node('n1');
+  for (let count = 0; count < 150; count++) gateway.audit.unreserved('a', { client: 'test' }, {});
+  for (let count = 0; count < 13; count++) gateway.audit.denied({ client: 'test' }, 'no right');
+  lines.length = 0;
+  if (event === 'the stop') gateway.audit.stop();
+  else clock.advance(60_000);
+  const counts = [expect.stringContaining('notLogged=50'), expect.stringContaining('notLogged=3 kind=denied')];
+  expect(lines.splice(0)).toEqual(counts);
+  gateway.audit.stop();
+  expect(lines).toEqual([]);
+});
+
+test.each([
+  ["the command's logger writes audit lines at any level", createCommandLogger, 2],
+  ["an application's logger keeps its level", createLogger, 0],
+])('%s', (_, create, count) => {
+  const lines: string[] = [];
+  const log = create({ level: 'error', format: 'json', write: (line) => lines.push(line) });
+  const audit = new Audit(log, new FakeClock());
+  audit.unreserved('a', { client: 'test' }, {});
+  audit.denied({ client: 'test' }, 'no right');
+  log.warn('no audit line');
+  expect(lines).toHaveLength(count);
 });
 
 describe('who takes a lock from its holder', () => {
@@ -113,7 +159,7 @@ describe('who takes a lock from its holder', () => {
         }
     };
     takeInTurn(1, 100);
-    expect(lines).toHaveLength(100);
+    expect(lines.splice(100)).toEqual([expect.stringContaining('further forced operations are only counted')]);
     // Operators have budgets of their own.
     const operator = bench.connect('n1', OPERATOR, { client: 'lockd-cli' });
     operator.say(['acquire', opened(bench, operator, 'operator'), 1, 0, 'x', 0, null, { steal: true }]);

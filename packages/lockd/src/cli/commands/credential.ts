@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { printableJson } from '@lockd/client/protocol';
 import { PREFIX_RIGHTS } from '../../access/credential.ts';
 import { AccessFileError, hashOf, parseAccessFile } from '../../access/parse-access-file.ts';
+import { shellWord } from '../../support/shell-word.ts';
 import { EXIT } from '../common/exit-codes.ts';
 import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
@@ -20,6 +21,19 @@ export function credential(name: string, settings: Settings): Promise<number> {
   for (const [right, prefixes] of rights)
     if (prefixes.some((prefix) => /^-(?:-[a-z]|o$)/.test(prefix)))
       throw usage(`--${right} needs a prefix, such as billing/, or '' for all locks`);
+  // The access file's own messages for these mistakes are about JSON.
+  for (const [right, prefixes] of rights)
+    for (const prefix of prefixes) {
+      const each = prefix
+        .split(',')
+        .filter((part) => part.trim() !== '')
+        .map((part) => `--${right} ${shellWord(part.trim())}`);
+      if (prefix.includes(',')) throw usage(`--${right} takes one prefix: repeat the flag, as in: ${each.join(' ')}`);
+      if (prefix.includes('*'))
+        throw usage(
+          `--${right} takes a prefix, not a pattern: write --${right} billing/, or --${right} '' for all locks`,
+        );
+    }
   const admin = settings.flag('admin') || undefined;
   if (rights.length === 0 && admin === undefined)
     throw usage('give the credential a right: --see, --use or --force with a prefix, or --admin');

@@ -4,7 +4,7 @@ import { LockNode } from '../../node/lock-node.ts';
 import { restrictUmask } from '../../storage/data-directory.ts';
 import { NodeStartError, type StartErrorCode } from '../../storage/node-error.ts';
 import { realClock } from '../../support/clock.ts';
-import { createLogger, LOG_LEVELS } from '../../support/log.ts';
+import { createCommandLogger, LOG_LEVELS } from '../../support/log.ts';
 import { CommandFailure, EXIT, INTERRUPTIONS } from '../common/exit-codes.ts';
 import { print, printJson } from '../common/output.ts';
 import type { Settings } from '../common/settings.ts';
@@ -18,7 +18,7 @@ const EXIT_CODES: Readonly<Record<StartErrorCode, number>> = {
 /** `lockd start`: runs one node in the foreground. Resolves to the exit code when the node has stopped. */
 export async function start(settings: Settings): Promise<number> {
   const configuration = readConfiguration(settings);
-  const log = createLogger({
+  const log = createCommandLogger({
     level: settings.oneOf('log-level', LOG_LEVELS) ?? 'info',
     format: settings.oneOf('log-format', ['human', 'json'] as const) ?? (process.stderr.isTTY ? 'human' : 'json'),
     write: (line) => process.stderr.write(line),

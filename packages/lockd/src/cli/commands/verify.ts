@@ -7,7 +7,7 @@ import { directoriesNear, logDirectory, restrictUmask } from '../../storage/data
 import { asOwnerOf } from '../../storage/directory-owner.ts';
 import { shellWord } from '../../support/shell-word.ts';
 import { EXIT } from '../common/exit-codes.ts';
-import { print, printJson } from '../common/output.ts';
+import { print, printError, printJson } from '../common/output.ts';
 import { type Settings, usage } from '../common/settings.ts';
 
 /** `lockd verify --data-dir DIR`: checks the data of a stopped node, as its next start would. */
@@ -21,6 +21,7 @@ export async function verify(settings: Settings): Promise<number> {
   const near = verdict.type === 'empty' ? await directoriesNear(dataDir) : [];
   if (near.length > 0)
     throw usage(`${dataDir} is not the data directory of a node. Use --data-dir ${near.map(shellWord).join(' or ')}`);
+  if (found === undefined) printError(`lockd: ${dataDir} does not exist: check --data-dir`);
   if (settings.isJson) {
     const { type, ...rest } = verdict;
     printJson({ verdict: type, dataDir, ...rest });

@@ -4,6 +4,7 @@ import {
   type ErrorDetail,
   type Outcome,
   originalName,
+  printable,
   REPLY,
   type ServerMessage,
   TYPE,
@@ -116,7 +117,7 @@ export class Exchange extends Responder {
 
   #respond(status: number, value: unknown): void {
     if (this.#isClosed) return;
-    const body = `${JSON.stringify(value, publicForm)}\n`;
+    const body = `${printable(JSON.stringify(value, publicForm))}\n`;
     this.response.writeHead(status, {
       'content-type': 'application/json',
       'content-length': Buffer.byteLength(body),
