@@ -22,6 +22,8 @@ export interface QueryOptions {
   /** What a node may be too old for, and the version that introduced it. */
   readonly feature?: string;
   readonly version?: string;
+  /** Gets the note that an answer is filtered, when it changes. Default: prints it. */
+  readonly onNote?: (note: string) => void;
 }
 
 /**
@@ -31,7 +33,7 @@ export interface QueryOptions {
  */
 export async function queryFor(
   settings: Settings,
-  { feature = 'this command', version = '0.3.0' }: QueryOptions = {},
+  { feature = 'this command', version = '0.3.0', onNote = printError }: QueryOptions = {},
 ): Promise<Query> {
   const nodes = await knownNodesOf(settings);
   let note: string | undefined;
@@ -44,7 +46,7 @@ export async function queryFor(
         const value = (await connection.query(build, TIMEOUT_MS)) as Value;
         fallback ??= { value };
         const filter = filterNote(connection.welcome?.credential);
-        if (filter !== undefined && filter !== note) printError(filter);
+        if (filter !== undefined && filter !== note) onNote(filter);
         note = filter;
         if (!isGood(value)) continue;
         nodes.startWith(url);

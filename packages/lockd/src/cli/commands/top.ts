@@ -23,7 +23,13 @@ const CLEAR_SCREEN = '\u001b[H\u001b[J';
 export async function top(prefix: string | undefined, settings: Settings): Promise<number> {
   const limit = limitOf(settings, DEFAULT_ROWS.top, LIMITS.maxRowsPerReport);
   const order = settings.oneOf('sort', TOP_ORDERS) ?? 'wait';
-  const query = await queryFor(settings);
+  let note: string | undefined;
+  const query = await queryFor(settings, {
+    onNote: (text) => {
+      note = text;
+      printError(text);
+    },
+  });
   const read = async (): Promise<TopReport> => {
     const report = await query<TopReport>(
       (id) => ['top', id, canonicalName(prefix ?? ''), order, limit],
@@ -46,7 +52,8 @@ export async function top(prefix: string | undefined, settings: Settings): Promi
   else
     for (let lines = describe(first); ; lines = await read().then(describe, describeFailure)) {
       process.stdout.write(CLEAR_SCREEN);
-      print(...lines.slice(0, Math.max(1, (process.stdout.rows || lines.length + 1) - 1)));
+      if (note !== undefined) printError(note);
+      print(...lines.slice(0, Math.max(1, (process.stdout.rows || lines.length + 2) - (note === undefined ? 1 : 2))));
       await pause(REFRESH_MS);
     }
   return EXIT.ok;
