@@ -76,20 +76,20 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   '6. Leases are bounded': {
     'packages/lockd/test/leases/lease-manager.test.ts': [
-      'no session ends by itself sooner than its TTL after the sending of an acknowledged renewal',
-      'a renewal that waits when its expiry is proposed is held back, and dies with the session',
-      'an expiry handed to the next term is refused there',
+      'no session expires sooner than its TTL after an acknowledged renewal was sent',
+      'a pending renewal is never acknowledged if its session’s expiry is proposed and takes effect',
+      'an expiry that was proposed in one term and appended in the next has no effect',
     ],
     'packages/lockd/test/leases/lease-driver.test.ts': [
-      'a leader stalled longer than the TTL ends nobody for that',
-      'for %i ms, each time after %i ms, ends a dead client’s session in its time, and nobody else’s',
+      'expires no live session after a stall that is longer than the TTL',
+      'expires only the dead client’s session, and on time, with pauses of %i ms after every %i ms',
     ],
     'packages/lockd/test/leases/downtime-property.slow.test.ts': [
-      'with random runs, gaps, kills, sleeps and takeovers, nothing ends early or late',
-      'with reboots, clock jumps, a full disk and an older version too, nothing ends early',
+      'no deadline expires early or late under random runs, downtime, kills, sleeps and takeovers',
+      'no deadline expires early under reboots, clock jumps, a full disk and runs of an older version',
     ],
     'packages/lockd/test/leases/renewals.test.ts': [
-      'a follower that was cut off from its leader hands on a renewal that came %s: after %i ms, %i times',
+      'after a partition, a follower forwards only recent renewals (%s: %i ms old, forwarded %i times)',
     ],
     'packages/lockd/test/with-clients/steal.test.ts': [
       'who steals one name gives nobody the others while their holder, who cannot be told, believes in them',
@@ -116,7 +116,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'the more signals have to abort, the earlier they begin: the last one is still in time',
     ],
     'packages/lockd/test/leases/lease-manager.test.ts': [
-      'within the bound the client has given up before the service ends its session',
+      'within the drift bound, the client’s lease ends before the leader expires the session',
     ],
     'jepsen-style-tests/test/sim/service.test.ts': [
       'a simulated minute of the mixed workload passes all checks, with at least 200 operations',

@@ -9,7 +9,7 @@ import { type Host, SimulatedMachine } from './simulated-machine.ts';
 
 const numRuns = Number(process.env['FC_RUNS'] ?? 20);
 const SCRIPTS = 30;
-/** A lock that never ends, for waiters. */
+/** A lock that is never released, so that requests for it wait. */
 const TAKEN = 'taken';
 const KEEP_LATE_MS = 123_000;
 const GRACE = 7 / 6;
@@ -20,7 +20,7 @@ type Kind = (typeof KINDS)[number];
 /** The earliest and the latest true time at which something may end. */
 type Bounds = readonly [earliestMs: number, latestMs: number];
 
-/** Something with a deadline. */
+/** An expectation that a session, lease, reservation, wait or record expires within certain bounds. */
 interface Claim {
   readonly what: string;
   /** Set if `tryLock` of this name shows whether it has ended. */
@@ -29,15 +29,15 @@ interface Claim {
   readonly bounds: () => Bounds;
   /** The client whose `close` ends it. */
   readonly owner?: Script;
-  /** Time that passed without credit, and rightly so. */
+  /** Time that the node is allowed not to count, so that the expiry may be this much later. */
   excusedMs: number;
 }
 
-/** A client, with what the test knows of its session. */
+/** A client, and the test's record of its session. */
 interface Script {
   readonly process: SimulatedProcess;
   readonly ttlMs: number;
-  /** When it sent the last sign of life that was acknowledged, and when it last sent anything. */
+  /** Send times of its last acknowledged renewal, and of its last message. */
   renewedMs: number;
   sentMs: number;
   client?: LockClient;
@@ -53,7 +53,7 @@ interface KeyedLock {
 }
 
 class Scenario {
-  /** Number of claims that were seen to end, and of those for which a `tryLock` showed that. */
+  /** Number of claims whose expiry was observed, and of those that a `tryLock` confirmed. */
   readonly seen = { ended: 0, firstCalls: 0 };
   readonly #machine: SimulatedMachine;
   readonly #chance: Chance;
@@ -63,7 +63,7 @@ class Scenario {
   readonly #keyed: KeyedLock[] = [];
   /** Long-lived clients, which reconnect to each new node. */
   #workers: Script[] = [];
-  /** The claims whose time was over when the current script started. */
+  /** The claims that were overdue when the current script started. */
   #overdueAtStart: Claim[] = [];
   #names = 0;
 
@@ -83,7 +83,7 @@ class Scenario {
     const client = await machine.finish(machine.connect(first.process, 5000));
     await machine.finish(redisOf(client).setnx(TAKEN, 'value'));
     machine.killHost(first);
-    // With short runs and short gaps, a loss in each run would add up.
+    // With short runs and short gaps, any time that is lost in each run accumulates.
     const longestGapMs = chance.pick([1000, 1000, 10_000, 60_000, 3_600_000]);
     const longestRunMs = chance.pick([100, 2000, 20_000]);
     for (let count = 0; count < (longestGapMs === 1000 && !this.#hasFaults ? 2 : 1) * SCRIPTS; count++) {
@@ -136,7 +136,9 @@ class Scenario {
     machine.canWrite = true;
   }
 
-  /** A holder renews its session for a while, but the later records do not last. Random scripts rarely get there. */
+  /**
+   * A holder renews its session, but a full disk or a reboot loses the later records. This is rare in random scripts.
+   */
   async #runWithOutdatedRecord(): Promise<void> {
     const machine = this.#machine;
     const isDiskFull = this.#chance.oneIn(2);
@@ -255,8 +257,8 @@ class Scenario {
         keyed.longestMs = Math.max(keyed.longestMs, lengthMs);
         await client.keyed.extend(keyed.name, keyed.key, lengthMs);
         const extended = sinceCall(lengthMs * GRACE);
-        // An extend restarts the count of what is left, which adds the margin again.
-        // During the grace, the log has only a sixth of the lease as a bound.
+        // An extend restarts the remaining time, which adds the margin again. During the grace, the only bound that the
+        // log provides is a sixth of the lease.
         const graceEndsMs = sinceCall(keyed.longestMs / 6)[1];
         keyed.bounds = [Math.max(keyed.bounds[0], extended[0]), Math.max(latestMs, extended[1], graceEndsMs) + lateMs];
         return;
@@ -290,7 +292,7 @@ class Scenario {
         // A worker repeats a keyed wait at each new node, and cancels a wait by its own clock.
         if (hasEnded || script.process !== host.process || isOver(host.table as LockTable)) return;
         const own = sinceCall(waitMs);
-        // The SDK takes the time of a call's way to the node off its wait.
+        // The SDK subtracts the call's transit time from its wait.
         const bounds: Bounds = [own[0] - (machine.nowMs - sentMs) - 1, own[1]];
         const what = isKeyed ? 'keyed wait' : kind;
         const added = claim(what, () => (isKeyed ? bounds : earlierOf(bounds, ofSession())), { isOver, owner: script });
@@ -299,9 +301,9 @@ class Scenario {
     }
   }
 
-  /** The first call of a script must get a lock whose time is over. */
+  /** Checks that the first call of a script can acquire a lock that is overdue. */
   async #tryOverdue(client: LockClient, host: Host, startedMs: number): Promise<void> {
-    // A clock jump since the start may have preceded the node's reading, and then excuses the claim.
+    // A clock jump since the start may have preceded the node's clock reading. The claim is then exempt.
     const overdue = this.#overdueAtStart.find(
       ({ name, excusedMs }) => name !== undefined && Number.isFinite(excusedMs),
     );
@@ -338,7 +340,7 @@ class Scenario {
     );
   }
 
-  /** Allows everything that exists now to end later. */
+  /** Allows all current claims to expire `ms` later. */
   #excuse(ms: number = Number.POSITIVE_INFINITY): void {
     for (const claim of this.#claims) claim.excusedMs += ms;
   }
@@ -387,10 +389,14 @@ async function check(hasFaults: boolean): Promise<void> {
   expect(seen.firstCalls).toBeGreaterThan(0);
 }
 
-test('with random runs, gaps, kills, sleeps and takeovers, nothing ends early or late', { timeout: 600_000 }, () =>
-  check(false),
+test(
+  'no deadline expires early or late under random runs, downtime, kills, sleeps and takeovers',
+  { timeout: 600_000 },
+  () => check(false),
 );
 
-test('with reboots, clock jumps, a full disk and an older version too, nothing ends early', { timeout: 600_000 }, () =>
-  check(true),
+test(
+  'no deadline expires early under reboots, clock jumps, a full disk and runs of an older version',
+  { timeout: 600_000 },
+  () => check(true),
 );

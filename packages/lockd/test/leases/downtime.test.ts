@@ -56,15 +56,18 @@ async function msUntilFree(machine: SimulatedMachine, intervalMs: number): Promi
   return machine.nowMs - startMs;
 }
 
-describe('between the scripts of one machine', () => {
+describe('downtime between scripts on one machine', () => {
   test.each([
     { uptime: 'hundredths of a second', isLinux: true, latestMs: 19_500 },
     { uptime: 'whole seconds', isLinux: false, latestMs: 22_500 },
-  ])('the lock of a killed script ends after its TTL if the uptime has $uptime', async ({ isLinux, latestMs }) => {
-    const freeMs = await msUntilFree(await afterKill(isLinux), 700);
-    expect(freeMs).toBeGreaterThan(17_500);
-    expect(freeMs).toBeLessThan(latestMs);
-  });
+  ])(
+    'the lock of a killed script expires after its TTL if the uptime has a resolution of $uptime',
+    async ({ isLinux, latestMs }) => {
+      const freeMs = await msUntilFree(await afterKill(isLinux), 700);
+      expect(freeMs).toBeGreaterThan(17_500);
+      expect(freeMs).toBeLessThan(latestMs);
+    },
+  );
 
   test('a lock delay counts from the expiry of the session, not from the start of the next script', async () => {
     const machine = new SimulatedMachine(1);
@@ -75,7 +78,7 @@ describe('between the scripts of one machine', () => {
     expect(await run(machine, isFree)).toBe(true);
   });
 
-  test('a killed waiter whose wait is over does not get the lock', async () => {
+  test('a killed waiter whose wait has timed out does not get the lock', async () => {
     const machine = await afterKill();
     await run(machine, async (locks) => {
       locks.keyed.acquire('job', { lease: '24h', wait: '30s' }).catch(() => {});
@@ -88,22 +91,25 @@ describe('between the scripts of one machine', () => {
   test.each([
     ['a session', {}, 17_500],
     ['a lease', { lease: 3000 }, 3500],
-  ])('the later end of a wait does not put off the lock delay of %s', async (_, options, heldMs) => {
-    const machine = new SimulatedMachine(1);
-    await run(machine, async (locks) => {
-      await locks.keyed.acquire('other', { lease: '1h' });
-      locks.keyed.acquire('other', { lease: '1h' }).catch(() => {});
-      locks.keyed.acquire('other', { lease: '1h' }).catch(() => {});
-      await locks.acquire('job', { ...options, lockDelay: '1m' });
-      await isFree(locks);
-    });
-    await machine.pass(heldMs + 59_000);
-    expect(await run(machine, isFree)).toBe(false);
-    await machine.pass(9000);
-    expect(await run(machine, isFree)).toBe(true);
-  });
+  ])(
+    'a wait that times out later does not postpone the lock delay after the expiry of %s',
+    async (_, options, heldMs) => {
+      const machine = new SimulatedMachine(1);
+      await run(machine, async (locks) => {
+        await locks.keyed.acquire('other', { lease: '1h' });
+        locks.keyed.acquire('other', { lease: '1h' }).catch(() => {});
+        locks.keyed.acquire('other', { lease: '1h' }).catch(() => {});
+        await locks.acquire('job', { ...options, lockDelay: '1m' });
+        await isFree(locks);
+      });
+      await machine.pass(heldMs + 59_000);
+      expect(await run(machine, isFree)).toBe(false);
+      await machine.pass(9000);
+      expect(await run(machine, isFree)).toBe(true);
+    },
+  );
 
-  test('a grant that follows the end of a wait counts from that end', async () => {
+  test('the lease of a grant that another waiter’s timeout unblocks starts at that timeout', async () => {
     const machine = new SimulatedMachine(1);
     await run(machine, async (locks) => {
       await locks.keyed.acquire('job', { lease: '30s', mode: 'shared' });
@@ -115,7 +121,7 @@ describe('between the scripts of one machine', () => {
     expect(24_000 + (await msUntilFree(machine, 4000))).toSatisfy((ms: number) => ms > 90_000 && ms < 100_000);
   });
 
-  test('a short extend during the grace of a long keyed lease outlasts its node', async () => {
+  test('a short extend during the grace of a long keyed lease stays valid after the node is killed', async () => {
     const machine = new SimulatedMachine(1);
     const { key } = await run(machine, (locks) => locks.keyed.acquire('job', { lease: '6m' }));
     await machine.pass(415_000);
@@ -125,7 +131,7 @@ describe('between the scripts of one machine', () => {
     expect(freeMs).toBeLessThan(70_000);
   });
 
-  test('a long gap is counted in the log, so that it survives a snapshot and an older version', async () => {
+  test('long downtime is recorded in the log, so that it survives a snapshot and a rollback', async () => {
     const machine = new SimulatedMachine(1);
     await run(machine, async (locks) => (await locks.acquire('job', { minHold: '10h' })).release());
     await machine.pass(10 * HOUR_MS - 10_000);
@@ -137,7 +143,7 @@ describe('between the scripts of one machine', () => {
     expect(old.result.held).toBe(true);
   });
 
-  test('a gap adds no entries to the log if nothing outlasts it', async () => {
+  test('downtime is not recorded in the log if every deadline has expired during it', async () => {
     const machine = new SimulatedMachine(1);
     const lock = await run(machine, (locks) => locks.keyed.acquire('job', { lease: '10h' }));
     await machine.pass(24 * HOUR_MS);
@@ -145,7 +151,7 @@ describe('between the scripts of one machine', () => {
     expect(next.token - lock.token).toBeLessThan(30);
   });
 
-  test('a gap adds no minutes to the log if every `keep` has ended in it', async () => {
+  test('downtime adds no `countMinute` entries if every `keep` has expired during it', async () => {
     const machine = new SimulatedMachine(1);
     const job = async (locks: LockClient): Promise<number> => {
       let token = 0;
@@ -163,7 +169,7 @@ describe('between the scripts of one machine', () => {
   test.each([
     ['one long gap', 1],
     ['many short gaps', 10],
-  ])('later scripts do not replay the minutes of %s', async (_, gaps) => {
+  ])('later scripts do not replay the `countMinute` entries of %s', async (_, gaps) => {
     const machine = new SimulatedMachine(1);
     await run(machine, (locks) => locks.once('job', { key: 'key', keep: '30d' }, () => {}));
     for (let gap = 0; gap < gaps; gap++) {
@@ -194,7 +200,7 @@ describe('between the scripts of one machine', () => {
     expect(propose.mock.calls.length).toBeLessThan(100);
   });
 
-  test('a deadline that falls due while the overdue expiries are written does not keep the node busy', async () => {
+  test('a deadline that expires while overdue expiries are being written causes no busy loop', async () => {
     const machine = new SimulatedMachine(1);
     await run(machine, async (locks) => [
       await locks.acquire('other'),
@@ -230,7 +236,7 @@ describe('between the scripts of one machine', () => {
     expect(await msUntilFree(machine, 1000)).toBeGreaterThan(10_000);
   });
 
-  test('a sleep between the abort of a deadlock and the next turn does not count towards the grant that follows', async () => {
+  test('a sleep right after a deadlock is broken does not count towards the minHold of the next grant', async () => {
     const machine = new SimulatedMachine(1);
     const { host, result: locks } = await start(machine, async (client) => client);
     await machine.finish(locks.keyed.acquire('something that ages', { lease: '1h' }));
@@ -263,7 +269,7 @@ describe('between the scripts of one machine', () => {
     ['the record is missing', (machine) => Object.assign(machine, { record: undefined })],
     ['the record is damaged', (machine) => Object.assign(machine, { record: machine.record?.replace('{', '{ ') })],
     ['another host has the same name', (machine) => Object.assign(machine, { boots: 7, bootMs: -9 * HOUR_MS })],
-  ])('a gap does not count if %s, but later gaps do', async (_, disturb) => {
+  ])('downtime is not counted if %s, but later downtime is', async (_, disturb) => {
     const machine = await afterKill();
     await disturb(machine);
     await machine.pass(HOUR_MS);
@@ -272,7 +278,7 @@ describe('between the scripts of one machine', () => {
     expect(await run(machine, isFree)).toBe(true);
   });
 
-  test('after a reboot only the uptime counts', async () => {
+  test('after a reboot, only the time since boot counts as downtime', async () => {
     const machine = await afterKill();
     await machine.reboot(HOUR_MS, true);
     await machine.pass(10_000);
@@ -295,7 +301,7 @@ describe('between the scripts of one machine', () => {
     expect(await run(machine, isFree)).toBe(false);
   });
 
-  test('a script that takes one lock needs no more syncs than without the record', async () => {
+  test('the serving record adds no disk syncs to a script that acquires one lock', async () => {
     const syncsOf = async (isOld: boolean): Promise<number> => {
       const machine = new SimulatedMachine(1);
       const script = (locks: LockClient): Promise<void> => isFree(locks).then(() => locks.close());
@@ -307,7 +313,7 @@ describe('between the scripts of one machine', () => {
     expect(await syncsOf(false)).toBeLessThanOrEqual(await syncsOf(true));
   });
 
-  test('a node that cannot write the record deletes it, serves on, and writes it again later', async () => {
+  test('a node that cannot write the serving record deletes it, keeps serving, and writes it again later', async () => {
     const machine = await afterKill();
     const { result: locks } = await start(machine, async (client) => client);
     machine.canWrite = false;
@@ -320,7 +326,7 @@ describe('between the scripts of one machine', () => {
     expect(decodeRecord(machine.record ?? '')).toBeDefined();
   });
 
-  test('a node that can neither write nor delete its own record stops, and the next one serves', async () => {
+  test('a node that can neither write nor delete the serving record stops, and the next node serves', async () => {
     const machine = await afterKill();
     const { host } = await start(machine, isFree);
     Object.assign(machine, { canWrite: false, canRemove: false });
@@ -337,8 +343,8 @@ describe('machine time', () => {
     ['the wall clock if it is behind', { wallMs: 1e6 + 3000, uptimeMs: 55_000 }, 3000],
     ['the uptime if the wall clock has jumped ahead', { wallMs: 9e6, uptimeMs: 55_000 }, 5000],
     ['nothing if the wall clock has gone back', { wallMs: 0, uptimeMs: 55_000 }, 0],
-    ['all of the uptime if it has gone back', { wallMs: 9e6, uptimeMs: 20_000 }, 20_000],
-    ['all of the uptime of another boot', { bootId: 'b', wallMs: 9e6, uptimeMs: 55_000 }, 55_000],
+    ['the full uptime if the uptime has decreased', { wallMs: 9e6, uptimeMs: 20_000 }, 20_000],
+    ['the full uptime if the boot ID has changed', { bootId: 'b', wallMs: 9e6, uptimeMs: 55_000 }, 55_000],
   ])('advances by %s', (_, reading, creditMs) => {
     expect(momentAfter(earlier, { ...earlier, ...reading }).timeMs).toBe(creditMs);
   });

@@ -10,7 +10,7 @@ import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { tableAt } from '../lock-table/bench-client.ts';
 
 export const TTL_MS = 15_000;
-/** How long the leader keeps a session of that TTL after a sign of life. */
+/** How long the leader keeps a session with that TTL after a renewal. */
 export const KEPT_MS: number = withGrace(TTL_MS);
 
 interface Entry {
@@ -42,7 +42,7 @@ export class LeaseNode {
     };
   }
 
-  /** Applies what the log has, up to `upTo`. */
+  /** Applies the log up to index `upTo`. */
   catchUp(upTo: number = this.#cluster.log.length): void {
     for (let index = this.table.index + 1; index <= upTo; index++) {
       const { command, term } = this.#cluster.log[index - 1] as Entry;
@@ -51,7 +51,7 @@ export class LeaseNode {
     }
   }
 
-  /** Wins `term`: its first entry commits, and it applies it. */
+  /** Becomes the leader of `term`, and commits and applies the term's first entry. */
   lead(term: number): void {
     this.#cluster.log.push({ term, command: undefined });
     this.catchUp();
@@ -62,7 +62,7 @@ export class LeaseNode {
     this.nowMs += ms;
   }
 
-  /** What it proposes now. */
+  /** Returns the commands that the node proposes now. */
   due(): Command[] {
     return this.proposals().map((proposal) => proposal.command);
   }
@@ -71,7 +71,7 @@ export class LeaseNode {
     return this.leases.due(this.nowMs);
   }
 
-  /** A renewal and a round that starts after it: returns the stamps acknowledged. */
+  /** Receives a renewal and completes a heartbeat round. Returns the acknowledged stamps. */
   renew(session: number, stamp: number): number[] {
     if (!this.leases.renewalArrived(session, stamp, this.nowMs)) return [];
     const round = this.#cluster.nextRound();
@@ -80,7 +80,7 @@ export class LeaseNode {
   }
 }
 
-/** A log that the test writes, and nodes that apply it when the test says so. Virtual time, a clock for each node. */
+/** A log that the test writes, and nodes that apply it on demand. Each node has its own virtual clock. */
 export class LeaseBench {
   readonly log: Entry[] = [];
   readonly level: number;
@@ -98,7 +98,7 @@ export class LeaseBench {
     return ++this.#round;
   }
 
-  /** An entry of `term` commits. Returns its index. */
+  /** Commits an entry in `term`, and returns its index. */
   commit(term: number, command: Command): number {
     this.log.push({ term, command });
     return this.log.length;

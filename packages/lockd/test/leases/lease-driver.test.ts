@@ -12,7 +12,7 @@ import { MetricsRegistry } from '../../src/metrics/registry.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { takeTurns } from '../support/turns.ts';
 
-/** A lease driver that takes turns of its own. */
+/** Creates a lease driver that schedules its own event loop turns. */
 function leaseDriver({
   propose,
   isUpToDate = () => true,
@@ -63,7 +63,7 @@ test('a leader that stalls between its timer and the end of the turn expires no 
   };
   clock.advance(withGrace(2000));
   clock.endOfTurn = endOfTurn;
-  // A long collection of garbage while the sockets are read.
+  // Simulates a long garbage collection pause while the sockets are being read.
   clock.advance(5000);
   for (const callback of late) callback();
   expect(ended).toEqual([1]);
@@ -73,7 +73,7 @@ test('a leader that stalls between its timer and the end of the turn expires no 
   driver.stop();
 });
 
-test('a deadline further off than a timer reaches is waited for in pieces', () => {
+test('a deadline beyond the maximum timer delay uses several timers, and expires on time', () => {
   const delays: number[] = [];
   const clock = new FakeClock();
   const after = clock.after.bind(clock);
@@ -94,7 +94,7 @@ test('a deadline further off than a timer reaches is waited for in pieces', () =
     table,
     propose: (bytes, start, offsets) => {
       for (const end of offsets) {
-        // Its minutes are counted meanwhile.
+        // The driver also proposes `countMinute` entries.
         if (decodeCommand(bytes, start + 1, end)?.[0] === OP.endOnce) ends++;
         start = end;
       }
@@ -110,7 +110,7 @@ test('a deadline further off than a timer reaches is waited for in pieces', () =
   driver.stop();
 });
 
-test('nothing is ended while the leader’s table is behind the log: a session opened again there would lose what it was just granted', () => {
+test('the leader proposes no expiry while it has unapplied entries, which may renew the session', () => {
   const clock = new FakeClock();
   const table = new LockTable();
   const leases = new LeaseManager();
@@ -130,7 +130,7 @@ test('nothing is ended while the leader’s table is behind the log: a session o
   driver.onStatus({ role: 'leader', isReady: true, term: 1 } as RaftStatus);
   clock.advance(17_600);
   expect(proposals).toBe(0);
-  // The second opening is applied: from now on the session has its whole time.
+  // Applying the repeated open restarts the session's TTL.
   leases.sessionHeard(1, clock.nowMs());
   isUpToDate = true;
   clock.advance(17_400);
@@ -140,7 +140,7 @@ test('nothing is ended while the leader’s table is behind the log: a session o
   driver.stop();
 });
 
-describe('the end of a session', () => {
+describe('the expiry of a session', () => {
   /** A leader of term 1 with a session of 15 s. */
   function leading(isTaken: () => boolean) {
     const clock = new FakeClock();
@@ -162,7 +162,7 @@ describe('the end of a session', () => {
     return { clock, driver, status, proposedAtMs };
   }
 
-  test('is proposed until Raft takes it: the locks of a client that died would never come free', () => {
+  test('is proposed again until Raft accepts it', () => {
     let hasRoom = false;
     const { clock, driver, proposedAtMs } = leading(() => hasRoom);
     clock.advance(17_620);
@@ -172,7 +172,7 @@ describe('the end of a session', () => {
     driver.stop();
   });
 
-  test('is not proposed by a leader that hands over, and is by one for which that comes to nothing', () => {
+  test('is not proposed during a leadership transfer, and is proposed once the transfer is aborted', () => {
     const { clock, driver, status, proposedAtMs } = leading(() => true);
     driver.onStatus({ ...status, transferringTo: 'n2' as NodeId });
     clock.advance(17_900);
@@ -185,7 +185,7 @@ describe('the end of a session', () => {
 });
 
 describe('a leader whose process is stopped and continued', () => {
-  /** It leads from time 0, with a session whose client is dead and one that renews every 5 s. Both have a TTL of 15 s. */
+  /** A leader since time 0, with two sessions of 15 s: one whose client is dead, and one that is renewed every 5 s. */
   function throttled() {
     const world = new World();
     const process = new SimulatedProcess('leader', world, { originMs: 0, ratePpm: 0 });
@@ -225,7 +225,7 @@ describe('a leader whose process is stopped and continued', () => {
     [150, 20],
     [300, 30],
   ])(
-    'for %i ms, each time after %i ms, ends a dead client’s session in its time, and nobody else’s',
+    'expires only the dead client’s session, and on time, with pauses of %i ms after every %i ms',
     async (stoppedMs, runsMs) => {
       const { world, process, proposals } = throttled();
       const stop = (): void => {
@@ -240,7 +240,7 @@ describe('a leader whose process is stopped and continued', () => {
     },
   );
 
-  test('a leader stalled longer than the TTL ends nobody for that', async () => {
+  test('expires no live session after a stall that is longer than the TTL', async () => {
     const { world, process, proposals } = throttled();
     world.in(1_000_000, () => process.stall(60_000_000));
     await world.run(120_000_000);

@@ -9,7 +9,7 @@ import { MINUTE_MS } from '../../src/lock-table/state/completions.ts';
 import { STEP_MS } from '../../src/lock-table/state/steps.ts';
 import { KEPT_MS, LeaseBench, type LeaseNode, TTL_MS } from './lease-bench.ts';
 
-// Thousands of executions, on machines that are busy with other things.
+// The property tests run thousands of cases, possibly on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });
 
 /** A leader of term 1 with one session. */
@@ -22,13 +22,13 @@ function led() {
   return { bench, leader, session };
 }
 
-/** Options of an acquire that asks for nothing. */
+/** The default options of an acquire. */
 const PLAIN: Options = [0, 0, 0, 0, 0, [], [], [], 0, ''];
 
 const endOf = (session: number, term: number, attachment = session) => [OP.endSession, session, term, attachment];
 
-describe('a session lives for its TTL after the last renewal that arrived', () => {
-  test('and its end is proposed then, once', () => {
+describe('session deadlines', () => {
+  test('the leader proposes the expiry once, when the TTL and the grace have passed', () => {
     const { leader, session } = led();
     expect(leader.leases.nextDeadlineMs()).toBe(leader.nowMs + KEPT_MS);
     leader.pass(KEPT_MS - 1);
@@ -60,7 +60,7 @@ describe('a session lives for its TTL after the last renewal that arrived', () =
     expect(leader.due()).toEqual([endOf(session, 1, attachment)]);
   });
 
-  test('one whose connection is closed and that belongs to it is not renewed', () => {
+  test('a connection-bound session cannot be renewed after its connection has closed', () => {
     const { bench, leader } = led();
     const bound = bench.open(1, 'bound', 1);
     bench.commit(1, [OP.detach, bound, 1]);
@@ -69,8 +69,8 @@ describe('a session lives for its TTL after the last renewal that arrived', () =
   });
 });
 
-describe('a renewal is acknowledged when a round that started after its arrival has confirmed the leader', () => {
-  test('not by an earlier round', () => {
+describe('acknowledging a renewal', () => {
+  test('requires a heartbeat round that started after the renewal arrived', () => {
     const { bench, leader, session } = led();
     const early = bench.nextRound();
     leader.leases.roundFor(early);
@@ -84,7 +84,7 @@ describe('a renewal is acknowledged when a round that started after its arrival 
     expect(leader.leases.confirmed(later)).toEqual([]);
   });
 
-  test('a later round confirms what an earlier one was for', () => {
+  test('a later heartbeat round also acknowledges the renewals of an earlier one', () => {
     const { bench, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
     leader.leases.roundFor(bench.nextRound());
@@ -97,7 +97,7 @@ describe('a renewal is acknowledged when a round that started after its arrival 
     ]);
   });
 
-  test('not when the session ended in between', () => {
+  test('a renewal is not acknowledged if its session is closed before the round completes', () => {
     const { bench, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
     const round = bench.nextRound();
@@ -108,14 +108,14 @@ describe('a renewal is acknowledged when a round that started after its arrival 
   });
 });
 
-describe('executions that broke others', () => {
-  test("an old leader's uncommitted end is committed by the new leader's first entry: nothing is acknowledged before that is applied", () => {
+describe('races between renewal, expiry and leader change', () => {
+  test('a new leader acknowledges no renewal until it has applied its first entry, which may commit an earlier expiry', () => {
     const { bench, leader: old, session } = led();
     const next = bench.node();
     next.catchUp();
     old.pass(KEPT_MS);
     const [end] = old.due();
-    // The old leader dies; its entry is in the next leader's log, which has won term 2 but applied nothing of it.
+    // The old leader crashes. The next leader has the entry in its log and has won term 2, but has not applied it.
     bench.commit(1, end!);
     expect(next.renew(session, 1)).toEqual([]);
     next.lead(2);
@@ -123,7 +123,7 @@ describe('executions that broke others', () => {
     expect(next.renew(session, 2)).toEqual([]);
   });
 
-  test('a renewal that waits when its expiry is proposed is held back, and dies with the session', () => {
+  test('a pending renewal is never acknowledged if its session’s expiry is proposed and takes effect', () => {
     const { bench, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
     const round = bench.nextRound();
@@ -138,10 +138,10 @@ describe('executions that broke others', () => {
     expect(leader.renew(session, 2)).toEqual([]);
   });
 
-  test('a renewal that arrives after the expiry was proposed waits too, and is acknowledged if the end is refused', () => {
+  test('a renewal that arrives after the expiry was proposed is acknowledged once the table rejects that expiry', () => {
     const { bench, leader, session } = led();
     leader.pass(KEPT_MS);
-    // An attach is in the log before the end, and not applied yet.
+    // An attach precedes the expiry in the log, and is not applied yet.
     const attachment = bench.commit(1, [OP.attach, session, 'n', 2]);
     const [end] = leader.due();
     expect(leader.renew(session, 1)).toEqual([]);
@@ -158,12 +158,12 @@ describe('executions that broke others', () => {
   test.each([
     ['a repeated open', (session: number): Command => [OP.open, 'n', TTL_MS, session - 1, 0, []]],
     ['an operation', (session: number): Command => [OP.acquire, session, 1, 1, 0, 'a', 0]],
-  ])('%s that comes before the end of a detached session voids it, and a new end comes in its time', (_what, sign) => {
+  ])('%s that precedes the expiry of a detached session voids that expiry and restarts the TTL', (_what, sign) => {
     const { bench, leader, session } = led();
     bench.commit(1, [OP.detach, session, 1]);
     leader.catchUp();
     leader.pass(KEPT_MS);
-    // In the log before the end, and not applied yet.
+    // This entry precedes the expiry in the log, and is not applied yet.
     const attachment = bench.commit(1, sign(session));
     const [end] = leader.due();
     expect(end).toEqual(endOf(session, 1));
@@ -175,7 +175,7 @@ describe('executions that broke others', () => {
     expect(leader.due()).toEqual([endOf(session, 1, attachment)]);
   });
 
-  test('a proposal that Raft did not take is due again, and what renewed meanwhile counts', () => {
+  test('if Raft refuses an expiry, a renewal that arrived meanwhile is acknowledged and restarts the TTL', () => {
     const { leader, session } = led();
     leader.pass(KEPT_MS);
     const [proposal] = leader.proposals();
@@ -189,7 +189,7 @@ describe('executions that broke others', () => {
     expect(leader.due()).toEqual([endOf(session, 1)]);
   });
 
-  test('nor are the end of a lease and the work that is left forgotten where Raft did not take them', () => {
+  test('a lease expiry and a `continueWork` that Raft refused are proposed again', () => {
     const { bench, leader, session } = led();
     bench.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 5000, PLAIN]);
     for (let seq = 2; seq <= 1100; seq++) bench.commit(1, [OP.acquire, session, 1, seq, seq - 1, `n${seq}`, 0]);
@@ -206,7 +206,7 @@ describe('executions that broke others', () => {
     expect(leader.due()).toEqual(ends);
   });
 
-  test('an expiry handed to the next term is refused there', () => {
+  test('an expiry that was proposed in one term and appended in the next has no effect', () => {
     const { bench, leader, session } = led();
     leader.pass(KEPT_MS);
     const [end] = leader.due();
@@ -218,7 +218,7 @@ describe('executions that broke others', () => {
     expect(next.renew(session, 1)).toEqual([1]);
   });
 
-  test('a deposed leader that keeps running proposes nothing, acknowledges nothing, and forgets its rounds', () => {
+  test('a deposed leader proposes no expiry, acknowledges no renewal, and discards its heartbeat rounds', () => {
     const { bench, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
     const round = bench.nextRound();
@@ -232,7 +232,7 @@ describe('executions that broke others', () => {
     expect(leader.leases.nextDeadlineMs()).toBeUndefined();
   });
 
-  test('one that is elected again starts every deadline anew, and old rounds stay forgotten', () => {
+  test('a re-elected leader restarts session deadlines, and ignores heartbeat rounds of its earlier term', () => {
     const { bench, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
     const round = bench.nextRound();
@@ -247,7 +247,7 @@ describe('executions that broke others', () => {
     expect(leader.due()).toEqual([endOf(session, 3)]);
   });
 
-  test('nor does it go on with deadlines of grants that it had counted before', () => {
+  test('a re-elected leader restarts lease deadlines at their full length', () => {
     const { bench, leader, session } = led();
     bench.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 5000, PLAIN]);
     leader.catchUp();
@@ -260,7 +260,7 @@ describe('executions that broke others', () => {
     expect(leader.due()).toEqual([[OP.endGrant, session, 1, 3, 0]]);
   });
 
-  test('a leader that hands over proposes no end and acknowledges no renewal; called off, it needs a new round', () => {
+  test('a leadership transfer suspends expiries and acknowledgements, and an aborted one requires a new heartbeat round', () => {
     const { bench, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
     const round = bench.nextRound();
@@ -279,25 +279,28 @@ describe('executions that broke others', () => {
   });
 });
 
-/** What chrony corrects a clock by at most, unless it is told otherwise: the fastest and the slowest clock. */
+/** The fastest and the slowest clock rate under chrony's default maximum slew. */
 const FAST = 13 / 12;
 const SLOW = 11 / 12;
 
 describe('clock rates', () => {
-  /** True time at which a client has given up, and at which the service first ends its session. Both clocks tick at their own rate. */
+  /**
+   * Returns the true times at which the client's lease ends and the leader expires the session, at the given clock
+   * rates.
+   */
   function race(leaderRate: number, clientRate: number): { lostAt: number; endedAt: number } {
     const { leader, session } = led();
     const start = leader.nowMs;
-    // The client sends at 0, the leader hears at once, which is the worst case, and the client never hears anything else.
+    // Worst case: the renewal sent at time 0 arrives instantly, and the client gets no later acknowledgement.
     expect(leader.renew(session, 1)).toEqual([1]);
     for (let trueMs = 1; ; trueMs++) {
       leader.nowMs = start + Math.floor(trueMs * leaderRate);
-      // What every client counts, whatever its version: docs/protocol.md.
+      // Clients of all versions use this formula: see docs/protocol.md.
       if (leader.due().length > 0) return { lostAt: (TTL_MS * 0.98 - 100) / clientRate, endedAt: trueMs };
     }
   }
 
-  test('within the bound the client has given up before the service ends its session', () => {
+  test('within the drift bound, the client’s lease ends before the leader expires the session', () => {
     for (const [leaderRate, clientRate] of [
       [1, 1],
       [FAST, 1],
@@ -309,7 +312,7 @@ describe('clock rates', () => {
     }
   });
 
-  test('beyond it, it may not have: the assumption is needed', () => {
+  test('beyond the drift bound, the leader can expire the session before the client’s lease ends', () => {
     const { lostAt, endedAt } = race(1.1, 0.9);
     expect(lostAt).toBeGreaterThan(endedAt);
   });
@@ -340,19 +343,19 @@ describe('deadlines of grants and names', () => {
     return log;
   }
 
-  test('each is proposed when it is due: minHold, the wait, the own lease, the lock-delay after it', () => {
+  test('minHold, the wait, the lease and the lock delay each expire when due', () => {
     const { bench, leader } = holding();
     expect(run(bench, leader, 1, 1000)).toEqual([
       `300:${OP.endReserve}`,
       `400:${OP.endWait}`,
-      // 584 ms, looked at every 50 ms.
+      // Due at 584 ms, and polled every 50 ms.
       `600:${OP.endGrant}`,
       `800:${OP.endReserve}`,
     ]);
     expect(leader.table.counters()).toMatchObject({ names: 0, held: 0, waiting: 0 });
   });
 
-  test('a new leader starts each at its full length', () => {
+  test('a new leader restarts each deadline at its full length', () => {
     const { bench, leader } = holding();
     run(bench, leader, 1, 250);
     const next = bench.node();
@@ -360,13 +363,13 @@ describe('deadlines of grants and names', () => {
     expect(run(bench, next, 2, 1000)).toEqual([
       `300:${OP.endReserve}`,
       `400:${OP.endWait}`,
-      // 584 ms, looked at every 50 ms.
+      // Due at 584 ms, and polled every 50 ms.
       `600:${OP.endGrant}`,
       `800:${OP.endReserve}`,
     ]);
   });
 
-  test('also what was changed, released or ended before it led', () => {
+  test('a new leader restores the deadlines of locks that were extended, completed, released or expired earlier', () => {
     const { bench, leader, session } = led();
     let seq = 0;
     const options = (maxHoldMs: number, minHoldMs: number, lockDelayMs: number, reenter: number[]) =>
@@ -390,7 +393,7 @@ describe('deadlines of grants and names', () => {
     expect(run(bench, leader, 1, 250)).toEqual([`150:${OP.endGrant}`]);
     const next = bench.node();
     next.lead(2);
-    // What a client relies on is kept a sixth longer, and looked at every 50 ms.
+    // Leases and maxHold get a grace of one sixth. Deadlines are polled every 50 ms.
     expect(run(bench, next, 2, 1100)).toEqual([
       `300:${OP.endReserve}`,
       `500:${OP.endGrant}`,
@@ -401,7 +404,7 @@ describe('deadlines of grants and names', () => {
     ]);
   });
 
-  test('a record of once is forgotten in its time, though no leader is in office for as long', () => {
+  test('a completion expires on time although each leader’s term is shorter than its `keep`', () => {
     const { bench, leader, session } = led();
     bench.commit(1, [OP.acquire, session, 1, 1, 0, 'job', 0]);
     bench.commit(1, [OP.complete, session, 1, 2, 0, 1, 'key', 10 * MINUTE_MS]);
@@ -418,7 +421,7 @@ describe('deadlines of grants and names', () => {
     expect(term).toBe(4);
   });
 
-  test('from level 2 on a reservation keeps its age through changes of leader, to within some seconds', () => {
+  test('from level 2 on, a reservation keeps its age across leader changes, to within a few seconds', () => {
     const bench = new LeaseBench(2);
     const minHoldMs = 100 * STEP_MS;
     let node = bench.node();
@@ -439,20 +442,20 @@ describe('deadlines of grants and names', () => {
     const passedMs = (term - 1) * reignMs + Number.parseInt(ended, 10);
     expect(passedMs).toBeGreaterThanOrEqual(minHoldMs);
     expect(passedMs).toBeLessThanOrEqual(minHoldMs + 5 * STEP_MS);
-    // Nothing is left to count.
+    // No deadline remains, so the leader proposes no more `countStep` entries.
     expect(run(bench, node, term, reignMs)).toEqual([]);
   });
 
-  test('an extension restarts the lease, and the old end is not proposed', () => {
+  test('an extend restarts the lease, and the old expiry is not proposed', () => {
     const { bench, leader, session } = holding();
     run(bench, leader, 1, 450);
     bench.commit(1, [OP.extend, session, 1, 2, 0, 1, 600]);
     leader.catchUp();
-    // maxHold of 900 ms, and a sixth, comes first.
+    // The maxHold of 900 ms, plus the grace, expires first.
     expect(run(bench, leader, 1, 600)).toEqual([`600:${OP.endMaxHold}`]);
   });
 
-  test('work that is left is proposed at once, and again when it was done and more is left', () => {
+  test('the leader proposes `continueWork` immediately, and again for as long as deferred work remains', () => {
     const { bench, leader, session } = led();
     for (let seq = 1; seq <= 2500; seq++) bench.commit(1, [OP.acquire, session, 1, seq, seq - 1, `n${seq}`, 0]);
     leader.catchUp();
@@ -463,7 +466,7 @@ describe('deadlines of grants and names', () => {
     expect(leader.due()).toEqual([]);
     bench.commit(1, [OP.continueWork]);
     leader.catchUp();
-    // A new leader finds it in the state.
+    // A new leader detects the deferred work from the table.
     const next = bench.node();
     next.lead(2);
     expect(next.due()).toEqual([[OP.continueWork]]);
@@ -474,8 +477,8 @@ describe('deadlines of grants and names', () => {
   });
 });
 
-describe('many', () => {
-  test('100,000 sessions end in bounded steps, and none is forgotten', () => {
+describe('large numbers of deadlines', () => {
+  test('of 100,000 sessions, all that were not renewed expire, in bounded batches', () => {
     const bench = new LeaseBench();
     const leader = bench.node(1000);
     leader.lead(1);
@@ -499,7 +502,7 @@ describe('many', () => {
     const leader = bench.node();
     leader.lead(2);
     expect(leader.leases.pendingDeadlines).toBe(5000);
-    // Its deadline comes with the renewal where it has none yet.
+    // A renewal arms the deadline of a session that has none yet.
     expect(leader.renew(20_000, 1)).toEqual([1]);
     for (let pieces = 1; pieces <= 4; pieces++) {
       expect(leader.leases.nextDeadlineMs()).toBe(0);
@@ -521,7 +524,7 @@ describe('many', () => {
     expect(ends).toEqual([endOf(20_000, 2)]);
   });
 
-  test('a new leader gives 20,000 waits, leases and records of once their deadlines in pieces, too', () => {
+  test('a new leader arms the deadlines of 20,000 waits, leases and completions in slices', () => {
     const { bench, leader, session } = led();
     const lease = [0, 0, 0, 0, 0, [], [], [], 0, ''] as const;
     let seq = 0;
@@ -541,7 +544,7 @@ describe('many', () => {
     expect(next.leases.pendingDeadlines).toBe(20_001);
   });
 
-  test('renewals beyond those that may wait for a round move their deadlines and get no acknowledgement', () => {
+  test('a renewal beyond `maxWaitingRenewals` moves its deadline but is not acknowledged', () => {
     const { leader, session } = led();
     const leases = new LeaseManager({ ...DEFAULT_LEASE_OPTIONS, maxWaitingRenewals: 2 });
     leases.becameReady(1, 0, leader.table);
@@ -552,7 +555,7 @@ describe('many', () => {
     expect(leases.renewalArrived(session, 4, 3000)).toBe(true);
   });
 
-  test('leases that are extended again and again do not pile up', () => {
+  test('repeated extends of a lease do not accumulate deadlines', () => {
     const { bench, leader, session } = led();
     bench.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 600_000, [0, 0, 0, 0, 0, [], [], [], 0, '']]);
     for (let seq = 2; seq < 20_000; seq++) bench.commit(1, [OP.extend, session, 1, seq, seq - 1, 1, 600_000]);
@@ -564,11 +567,11 @@ describe('many', () => {
   test.each([
     ['sessions', (bench: LeaseBench, place: number) => void bench.open(1, `n${place}`)],
     [
-      'records of once',
+      'completions',
       (bench: LeaseBench, place: number) =>
         void bench.commit(1, [OP.complete, 1, 1, place + 1, place, 1, `k${place}`, 600_000]),
     ],
-  ])('waits that came and went are cleared away by themselves, not with 20,000 %s each time', (_what, add) => {
+  ])('deadlines of cancelled waits are cleaned up independently of those of 20,000 %s', (_what, add) => {
     const bench = new LeaseBench();
     const session = bench.open(1);
     bench.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0]);
@@ -587,7 +590,7 @@ describe('many', () => {
     expect(leader.leases.pendingDeadlines).toBeLessThan(20_001 + 2000);
   });
 
-  test('waits that end before their time do not pile up', () => {
+  test('cancelled waits do not accumulate deadlines', () => {
     const { bench, leader, session } = led();
     bench.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0]);
     const other = bench.open(1, 'other');
@@ -605,8 +608,8 @@ describe('many', () => {
   });
 });
 
-describe('promise 6, over random executions', () => {
-  /** What can happen in a step; the leader's clock moves by `ms` before it. */
+describe('bounded leases, over random executions', () => {
+  /** One random event. The leader's clock advances by `ms` before it. */
   const happening = fc.record({
     what: fc.constantFrom(
       'renew',
@@ -625,7 +628,7 @@ describe('promise 6, over random executions', () => {
     ms: fc.oneof(fc.constant(0), fc.nat(3000), fc.nat(20_000)),
   });
 
-  test('no session ends by itself sooner than its TTL after the sending of an acknowledged renewal', () => {
+  test('no session expires sooner than its TTL after an acknowledged renewal was sent', () => {
     fc.assert(
       fc.property(fc.array(happening, { maxLength: 120, size: 'max' }), (happenings) => {
         const bench = new LeaseBench();
@@ -638,7 +641,7 @@ describe('promise 6, over random executions', () => {
         // Renewals are stamped with the true time of their sending.
         const acknowledged = new Map<number, number>();
         let round = 0;
-        // What has been proposed since is in the log, and no round waits for it.
+        // Entries after this index are in the log but uncommitted, so a round does not wait for them.
         let committed = bench.log.length;
         let readIndex = committed;
         let isTransferring = false;
@@ -668,7 +671,7 @@ describe('promise 6, over random executions', () => {
               }
               break;
             case 'confirm':
-              // Confirmed reads mean that the log is applied up to what was committed when their round began.
+              // A confirmed round implies that the log is applied up to the commit index at its start.
               leader.catchUp(readIndex);
               take(leader.leases.confirmed(round));
               break;

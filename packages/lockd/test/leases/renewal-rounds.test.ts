@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { DeadlineHeap } from '../../src/leases/deadline-heap.ts';
 import { RenewalQueue } from '../../src/leases/renewal-queue.ts';
 
-test('after a clean-up the earliest deadline is first', () => {
+test('the heap returns deadlines in order after a clean-up', () => {
   const heap = new DeadlineHeap<{ dueMs: number; isOver: boolean }>();
-  // The earliest is over by then; of the next two the later one stands first.
+  // The clean-up removes the root. Of its two children, the later deadline comes first in the array.
   for (const [dueMs, isOver] of [
     [0, true],
     [600_000, false],
@@ -21,7 +21,7 @@ test('after a clean-up the earliest deadline is first', () => {
   }
 });
 
-test('of two rounds under way the second answers no renewal that came after it', () => {
+test('the second of two concurrent heartbeat rounds does not acknowledge a renewal that arrived after it started', () => {
   const queue = new RenewalQueue();
   const renewal = (stamp: number) => ({ session: 1, stamp, origin: undefined });
   queue.add(renewal(1));
@@ -29,7 +29,7 @@ test('of two rounds under way the second answers no renewal that came after it',
   queue.add(renewal(2));
   queue.assign(2);
   expect(queue.take(1)).toEqual([renewal(1)]);
-  // It came after round 2 had started.
+  // This renewal arrives after round 2 has started.
   queue.add(renewal(3));
   expect(queue.take(2)).toEqual([renewal(2)]);
 });

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import { GatewayBench } from '../support/gateway-bench.ts';
 
-test('what a follower hands to a new leader before that takes renewals is acknowledged as soon as it does', () => {
+test('a renewal that is forwarded to a new leader before it is ready is acknowledged once it is ready', () => {
   const bench = new GatewayBench();
   const client = bench.connect('n2');
   client.say(['open', 1, 'secret', 15_000, 0, null]);
   bench.turn();
   const session = client.all('opened')[0]?.[2] as number;
   const [leader, follower] = [bench.node('n1'), bench.node('n2')];
-  // Elected, which the follower hears at once; the first entry of the term is not applied yet.
+  // The follower already follows the new leader, which has not applied the first entry of its term yet.
   bench.term++;
   leader.follow({ isReady: false });
   follower.follow();
@@ -21,10 +21,10 @@ test('what a follower hands to a new leader before that takes renewals is acknow
 });
 
 test.each([
-  ['a moment ago, of a client that lives', 3000, 1],
-  ['long ago, of a client that has died since', 4000, 0],
+  ['recent', 3000, 1],
+  ['stale', 4000, 0],
 ])(
-  'a follower that was cut off from its leader hands on a renewal that came %s: after %i ms, %i times',
+  'after a partition, a follower forwards only recent renewals (%s: %i ms old, forwarded %i times)',
   (_of, cutMs, times) => {
     const bench = new GatewayBench();
     const client = bench.connect('n2');

@@ -41,11 +41,11 @@ export class SimulatedMachine {
   readonly #internet: Internet;
   readonly #isLinux: boolean;
   readonly #processes = new Set<SimulatedProcess>();
-  /** What the file has contained recently. A power loss can bring back any of it. */
+  /** Recent contents of the file. A power loss can restore any of them. */
   #versions: (string | undefined)[] = [];
   #started = 0;
 
-  /** Other systems than Linux have no boot ID, and an uptime in whole seconds. */
+  /** Systems other than Linux have no boot ID, and report the uptime in whole seconds. */
   constructor(seed: number, isLinux = true) {
     const chance = Chance.of(seed, 'machine');
     this.#chance = chance;
