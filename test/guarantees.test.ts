@@ -12,12 +12,12 @@ type Evidence = Readonly<Record<string, readonly string[]>>;
 const EVIDENCE: Readonly<Record<string, Evidence>> = {
   '1. The lock table is linearizable': {
     'packages/lockd/test/lock-table/modes.test.ts': [
-      'an exclusive lock is granted to one and the next waits',
-      'a larger limit lets waiters in, a smaller one takes nothing away',
+      'an exclusive lock is granted to the first request, and the second waits',
+      'raising the limit grants permits to waiters, and lowering it revokes none',
     ],
     'packages/lockd/test/lock-table/model.test.ts': [
-      'any script gives the same answers, holders, waiters and tokens',
-      'short stories of a few clients and several names too',
+      'random scripts give the same responses, holders, waiters and tokens',
+      'short scripts in which three clients contend for two names give the same results',
     ],
     'packages/lockd/test/node/three-nodes.test.ts': [
       'a read at a follower sees what was acknowledged at the leader before',
@@ -31,15 +31,17 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   '2. Fencing tokens never decrease': {
     'packages/lockd/test/lock-table/modes.test.ts': [
-      'the token is the index of the granting entry, also after the name was forgotten',
-      'shared grants that overlap carry the token of the entry that opened their phase',
+      'the token is the index of the granting entry, also after the name was removed from the table',
+      'overlapping shared grants all carry the token of the first of them',
     ],
     'jepsen-style-tests/test/acceptance/failover.test.ts': [
       'when all nodes are killed at once under load, locks stay held, tokens keep increasing, and waiters are served',
     ],
   },
   "3. A release affects only the caller's own grant": {
-    'packages/lockd/test/lock-table/sessions.test.ts': ['another session, an old handle, a waiter: not held'],
+    'packages/lockd/test/lock-table/sessions.test.ts': [
+      'a release by another session, of an old handle or of a waiting request fails with LOCKD_NOT_HELD',
+    ],
     'packages/lockd/test/gateway/attachments.test.ts': [
       'releases nothing of it behind an attach that will be refused',
       'nor at a node that has not heard of the session yet',
@@ -47,7 +49,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   '4. Operations take effect at most once': {
     'packages/lockd/test/lock-table/sessions.test.ts': [
-      'a repeated operation gets the answer of the one that took effect',
+      'a repeated operation gets the response of the original',
       'a cancel that overtakes its acquire leaves a tombstone',
       'a delayed open of a closed session does not revive it',
     ],
@@ -64,7 +66,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   '5. Waiters are served in FIFO order': {
     'packages/lockd/test/lock-table/modes.test.ts': [
-      'a waiter whose connection is closed is passed over and keeps its place',
+      'a disconnected waiter is skipped, and keeps its position in the queue',
       'shared requests behind an exclusive one wait for it',
     ],
     'packages/lockd/test/with-clients/reservations.test.ts': [

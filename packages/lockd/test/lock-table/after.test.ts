@@ -9,7 +9,7 @@ describe('the details of a grant with a deadline', () => {
     ['an own lease', 5000, 0],
     ['maxHold', 0, 5000],
   ] as const) {
-    test(`a push with ${what} names the highest number of its session that the log held`, () => {
+    test(`a deferred grant with ${what} reports the session’s highest applied sequence number`, () => {
       const { apply, open } = table();
       const [holder, waiter] = [open('h'), open('w')];
       apply([OP.acquire, holder, 1, 1, 0, 'x', 0]);
@@ -21,7 +21,7 @@ describe('the details of a grant with a deadline', () => {
     });
   }
 
-  test('and repeats them for a later request', () => {
+  test('a later status query returns the same `after` as the grant', () => {
     const { table: locks, apply, open } = table();
     const session = open('s');
     apply([OP.acquire, session, 1, 1, 0, 'x', 0, 0, options(5000)]);

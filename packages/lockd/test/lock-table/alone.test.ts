@@ -20,8 +20,8 @@ const session = (id: number): Session =>
 const lock = (state: TableState, owner: Session, seq: number): void =>
   acquire(state, owner, seq, 'a', 1000, 0, undefined);
 
-describe('a name that one request holds alone', () => {
-  test('has no record, also after a snapshot', () => {
+describe('a name with a single holder and no waiters', () => {
+  test('has no NameRecord, also after a restore from a snapshot', () => {
     const owner = session(1);
     const state = stateWith(owner);
     lock(state, owner, 1);
@@ -37,7 +37,7 @@ describe('a name that one request holds alone', () => {
     expect(restored.sessions.get(1)?.requests.get(1)?.isAlone).toBe(true);
   });
 
-  test('gets a record when somebody else asks for it', () => {
+  test('gets a NameRecord when a second request arrives', () => {
     const [first, second] = [session(1), session(2)];
     const state = stateWith(first, second);
     lock(state, first, 1);

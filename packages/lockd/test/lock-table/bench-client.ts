@@ -8,7 +8,7 @@ import { LockTable } from '../../src/lock-table/lock-table.ts';
 import type { TableLimits } from '../../src/lock-table/state/limits.ts';
 import { type Call, recordingSink } from './recording-sink.ts';
 
-/** Options by name, for tests. */
+/** Builds the options tuple of an acquire from named fields. */
 export function options(given: {
   mode?: 'exclusive' | 'shared';
   permits?: number;
@@ -81,17 +81,17 @@ export function restored(chunks: Iterable<Uint8Array>, limits?: TableLimits): Lo
 }
 
 /**
- * A table with sessions that speak to it in turn: what a claim needs in one line a step. For each entry, a snapshot that
- * was begun before it must not show what it changes: see the `touch` methods of `TableState`.
+ * A lock table with helpers that apply one command per call. For each entry, it also checks that a snapshot started
+ * before the entry does not include the entry's changes: see the `touch` methods of `TableState`.
  */
 export class Bench {
   readonly table: LockTable;
   readonly #sink = recordingSink();
   index = 0;
   term = 1;
-  /** So many entries are checked. More would take too long. */
+  /** Only this many entries get the snapshot check, because it is slow. */
   checkedCount = 100;
-  /** The calls of the last entry. */
+  /** The sink calls that the last entry caused. */
   calls: Call[] = [];
 
   constructor(limits?: TableLimits, level = LATEST_LEVEL) {
@@ -115,7 +115,7 @@ export class Bench {
     return new Client(this, opened[1] as number, nonce);
   }
 
-  /** At once. */
+  /** Runs all steps of a listing, and returns its result. */
   list(prefix: string, limit: number, after?: string): NameInfo[] {
     const steps = this.table.list(prefix, limit, after);
     for (;;) {
@@ -124,7 +124,7 @@ export class Bench {
     }
   }
 
-  /** Goes on until nothing is left to do; returns how many entries that took. */
+  /** Applies `continueWork` until no deferred work remains. Returns the number of entries. */
   finishWork(): number {
     let entries = 0;
     while (this.table.hasWorkLeft) {
@@ -134,7 +134,7 @@ export class Bench {
     return entries;
   }
 
-  /** What the last entry said of a request or an operation. */
+  /** Returns the outcome that the last entry reported for a request or an operation. */
   said(session: number, number: number): Outcome {
     let outcome: Outcome = {};
     for (const [name, who, which, first, , fifth] of this.calls) {
@@ -165,7 +165,7 @@ export class Bench {
   }
 }
 
-/** Numbers its operations; acknowledges nothing unless told to. */
+/** A session that numbers its operations. It acknowledges responses only when the test sets `acked`. */
 export class Client {
   readonly bench: Bench;
   readonly id: number;
@@ -180,7 +180,7 @@ export class Client {
     this.nonce = nonce;
   }
 
-  /** Sends an operation under the next seq, or another, and returns what was said of it. */
+  /** Applies an operation, and returns the outcome for `seq`. */
   #send(command: Command, seq: number): Outcome & { readonly handle: number } {
     this.bench.apply(command);
     return { ...this.bench.said(this.id, seq), handle: seq };

@@ -8,11 +8,11 @@ import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { isProblem } from '../../src/requests/validation.ts';
 import { toCommand } from '../support/to-command.ts';
 
-// Thousands of executions, on machines that are busy with other things.
+// The property tests run thousands of cases, possibly on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });
 
 const integer = fc.oneof(fc.nat(300), fc.maxSafeNat());
-/** Any UTF-16, lone surrogates, byte-order marks and the escape itself included, as the gateway lets it in. */
+/** Any UTF-16 string, including lone surrogates, byte-order marks and the escape character, in canonical form. */
 const text = fc
   .array(fc.oneof(fc.integer({ min: 0, max: 0xffff }), fc.constantFrom(0xd800, 0xd801, 0xdc00, 0xfeff, 0xfdd0, 0x41)), {
     maxLength: 150,
@@ -65,7 +65,7 @@ describe('the encoding of commands', () => {
     );
   });
 
-  test('any bytes are a command or nothing, and never an exception', () => {
+  test('applying arbitrary bytes never throws', () => {
     const table = new LockTable();
     let index = 0;
     const bytes = fc.oneof(
@@ -87,7 +87,7 @@ describe('the encoding of commands', () => {
     expect(table.counters().unreadableCommands).toBeGreaterThan(0);
   });
 
-  test('a version that this program does not know does nothing, and is counted', () => {
+  test('a command with an unknown version has no effect, and is counted as unreadable', () => {
     const table = new LockTable();
     const bytes = encodeCommand([OP.open, 'n', 15_000, 0, 0, []]);
     bytes[0] = 2;
@@ -95,7 +95,7 @@ describe('the encoding of commands', () => {
     expect(table.counters()).toMatchObject({ sessions: 0, unreadableCommands: 1 });
   });
 
-  test('numbers at the edge of what is safe survive, those beyond are refused', () => {
+  test('MAX_SAFE_INTEGER round-trips, and larger, negative and fractional numbers are rejected', () => {
     const most: Command = [OP.detach, Number.MAX_SAFE_INTEGER, Number.MAX_SAFE_INTEGER];
     expect(decodeCommand(encodeCommand(most))).toEqual(most);
     for (const wrong of [Number.MAX_SAFE_INTEGER + 1, -1, 0.5, Number.NaN]) {
@@ -110,7 +110,7 @@ describe('requests from the wire', () => {
     return isProblem(result) ? `${result.code}: ${result.message}` : 'accepted';
   };
 
-  test('become commands', () => {
+  test('are converted to commands', () => {
     expect(toCommand(['acquire', 7, 3, 1, 'a', 500, null, null], 4, 1)).toEqual([OP.acquire, 7, 4, 3, 1, 'a', 500]);
     expect(toCommand(['release', 7, 3, 1, 2], 4, 1)).toEqual([OP.release, 7, 4, 3, 1, 2]);
     expect(
@@ -120,11 +120,11 @@ describe('requests from the wire', () => {
     const message = ['acquire', 7, 3, 1, 'a', 0, 250, options];
     const first = [2, 3, 0, 5, 0, [], [], [1], 0, 'k'];
     expect(toCommand(message, 4, 2)).toEqual([OP.acquire, 7, 4, 3, 1, 'a', 0, 250, [...first, 1, 1, 0]]);
-    // What the level does not know is left out, or refused where the rest would mean something else.
+    // Options of a later level are omitted, or refused if omitting them would change the request's meaning.
     expect(toCommand(message, 4, 1)).toEqual([OP.acquire, 7, 4, 3, 1, 'a', 0, 250, first]);
   });
 
-  test('come out well-formed: what goes into the log is what is read from it', () => {
+  test('with lone surrogates round-trip through the log, and stay distinct', () => {
     const made = toCommand(
       ['acquire', 7, 3, 1, 'x\ud800', 500, null, { metadata: { '\udc00': '\ud801' } }],
       1,
@@ -141,10 +141,10 @@ describe('requests from the wire', () => {
     ['a name that is no string', ['acquire', 1, 1, 0, 5, 0], 'LOCKD_INVALID: a name must be a string'],
     ['a negative wait', ['acquire', 1, 1, 0, 'a', -1], 'LOCKD_INVALID: wait'],
     ['a wait too long', ['acquire', 1, 1, 0, 'a', 1e12], 'LOCKD_INVALID: wait must be at most'],
-    ['a lease of nothing', ['acquire', 1, 1, 0, 'a', 0, 0], 'LOCKD_INVALID: lease must be at least 1 ms'],
+    ['a lease of 0', ['acquire', 1, 1, 0, 'a', 0, 0], 'LOCKD_INVALID: lease must be at least 1 ms'],
     ['seq 0', ['acquire', 1, 0, 0, 'a', 0], 'LOCKD_INVALID: an operation must begin'],
     ['acked not below seq', ['release', 1, 3, 3, 1], 'LOCKD_INVALID: an operation must begin'],
-    ['a handle from the future', ['cancel', 1, 3, 0, 3], 'LOCKD_INVALID: a handle must be the seq of an earlier'],
+    ['a handle that is not below seq', ['cancel', 1, 3, 0, 3], 'LOCKD_INVALID: a handle must be the seq of an earlier'],
     ['a fraction', ['acquire', 1.5, 1, 0, 'a', 0], 'LOCKD_INVALID: an operation must begin'],
     ['an unknown mode', ['acquire', 1, 1, 0, 'a', 0, null, { mode: 'x' }], 'LOCKD_INVALID: mode'],
     [
@@ -178,8 +178,8 @@ describe('requests from the wire', () => {
       ['acquire-all', 1, 1, 0, Array.from({ length: 65 }, (_, i) => `n${i}`), 0],
       'LOCKD_INVALID: acquire-all takes 1 to 64',
     ],
-    ['a key of once too long', ['complete', 1, 2, 0, 1, 'k'.repeat(513), 1], 'LOCKD_INVALID: the key of a once job'],
-    ['a record kept too long', ['complete', 1, 2, 0, 1, 'k', 367 * 86_400_000], 'LOCKD_INVALID: a completion record'],
+    ['a job key too long', ['complete', 1, 2, 0, 1, 'k'.repeat(513), 1], 'LOCKD_INVALID: the key of a once job'],
+    ['a keep too long', ['complete', 1, 2, 0, 1, 'k', 367 * 86_400_000], 'LOCKD_INVALID: a completion record'],
     [
       'too many handles',
       ['acquire', 1, 2000, 0, 'a', 0, null, { holding: Array.from({ length: 1025 }, () => 1) }],
@@ -202,16 +202,16 @@ describe('requests from the wire', () => {
       'LOCKD_INVALID: several permits in one acquire need',
     ],
     [
-      'more permits than there are',
+      'more permits than the limit',
       ['acquire', 1, 1, 0, 'a', 0, null, { permits: 3, count: 4 }],
       'LOCKD_INVALID: cannot acquire 4 permits of a semaphore with a limit of 3',
     ],
     ['an operation of a later level', ['confirm', 1, 2, 0, 1], 'LOCKD_PROTOCOL: there is no operation'],
-  ])('%s is refused in clear words', (_, message, expected) => {
+  ])('are refused with a specific message for %s', (_, message, expected) => {
     expect(problem(message)).toContain(expected);
   });
 
-  test('anything at all gives a command that survives the log, or a problem', () => {
+  test('with arbitrary fields yield either an error or a command that round-trips through the log', () => {
     const name = fc.constantFrom(
       'acquire',
       'acquire-all',

@@ -29,7 +29,7 @@ function stepsOf(action: () => void, properties: readonly (keyof LockRequest)[] 
 
 vi.setConfig({ testTimeout: 120_000 });
 
-describe.each([2, 3])('at level %i, the work grows linearly with the names', (level) => {
+describe.each([2, 3])('at level %i, the cost is linear in the number of names', (level) => {
   function start() {
     const bench = new Bench(undefined, level);
     bench.checkedCount = 0;
@@ -90,7 +90,7 @@ describe.each([2, 3])('at level %i, the work grows linearly with the names', (le
   });
 });
 
-test('overtaking has a budget for each entry, and a request that it leaves out is granted by the deadlock search', () => {
+test('overtaking has a work budget per entry, and the deadlock search grants a request that exceeded it', () => {
   const bench = new Bench();
   bench.checkedCount = 0;
   const [a, b] = [bench.open('a'), bench.open('b')];

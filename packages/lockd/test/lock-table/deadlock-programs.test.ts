@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { Bench, type Client } from './bench-client.ts';
 
-/** What a program asks for in one call. It keeps that until its end. */
+/** One acquire of a program. The program holds the lock until it finishes. */
 interface Call {
   readonly names: readonly number[];
   readonly mode: 'exclusive' | 'shared' | 'permit';
@@ -20,13 +20,16 @@ const call: fc.Arbitrary<Call> = fc
     mode: fc.constantFrom('exclusive' as const, 'exclusive' as const, 'shared' as const, 'permit' as const),
     count: fc.integer({ min: 1, max: LIMIT }),
   })
-  // Several names are always asked for exclusively.
+  // An acquire-all is always exclusive.
   .map(({ names, mode, count }) => ({ names, mode: names.length > 1 ? 'exclusive' : mode, count }));
 
 const programs = fc.array(fc.array(call, { minLength: 1, maxLength: 3 }), { minLength: 2, maxLength: 6 });
 const schedule = fc.array(fc.nat(5), { maxLength: 30 });
 
-/** Removes what a program must not ask for: a name that it has, and in an ordered program every name before one that it has. Level 2 misses some deadlocks over a part of the permits. */
+/**
+ * Removes the names that a program must not request: those it already holds and, if `isOrdered`, those that sort before
+ * one it holds. Level 2 misses some deadlocks that involve only some of the permits.
+ */
 function sound(calls: readonly Call[], isOrdered: boolean, level: number): Call[] {
   const had: number[] = [];
   return calls.flatMap((each) => {
@@ -36,7 +39,7 @@ function sound(calls: readonly Call[], isOrdered: boolean, level: number): Call[
   });
 }
 
-/** Asks for one thing after another, and then gives everything back. */
+/** Acquires its locks one after another, and then releases them all. */
 class Program {
   readonly #client: Client;
   readonly #calls: Call[];
@@ -50,12 +53,12 @@ class Program {
     this.#calls = calls;
   }
 
-  /** Session and handle of the present wait. */
+  /** Session and handle of the current wait. */
   get wait(): string | undefined {
     return this.#waitsAs === undefined ? undefined : `${this.#client.id}/${this.#waitsAs}`;
   }
 
-  /** Looks what has become of the present wait. */
+  /** Updates the program's state if the current wait has ended. */
   look(): void {
     if (this.#waitsAs === undefined) return;
     const [, state] = this.#client.state(this.#waitsAs) ?? [];
@@ -88,7 +91,7 @@ class Program {
   }
 }
 
-/** Runs the programs to their end, and breaks deadlocks only when no program can go on. Returns how many were refused. */
+/** Runs the programs to completion, and breaks a deadlock only when all are blocked. Returns how many were refused. */
 function runAll(
   level: number,
   given: readonly (readonly Call[])[],
@@ -103,7 +106,7 @@ function runAll(
   for (let rounds = 0; ; rounds += 1) {
     for (const program of all) program.look();
     const waits = all.flatMap(({ wait }) => wait ?? []);
-    // What was found to wait for ever has not gone on meanwhile.
+    // Waits that were reported as deadlocked must still be waiting.
     expect(waits).toEqual(expect.arrayContaining([...stuck]));
     const left = all.filter(({ isDone }) => !isDone);
     if (left.length === 0) return all.filter(({ wasRefused }) => wasRefused).length;
@@ -122,7 +125,7 @@ function runAll(
 }
 
 describe.each([2, 3])('at level %i, programs that hold one lock while they wait for the next', (level) => {
-  test('always come to their end', () => {
+  test('always terminate', () => {
     fc.assert(
       fc.property(programs, schedule, (given, order) => void runAll(level, given, order, false)),
       { numRuns },

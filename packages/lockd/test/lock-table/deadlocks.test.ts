@@ -9,7 +9,7 @@ function three() {
 
 const holding = (...handles: number[]) => ({ holding: handles });
 
-/** Refuses one, as the leader does that finds them. */
+/** Searches for a deadlock and breaks it, as the leader does. Returns whether there was one. */
 function breakUp(bench: Bench): boolean {
   const waits = bench.table.findDeadlock(bench.index);
   if (waits === undefined) return false;
@@ -18,7 +18,7 @@ function breakUp(bench: Bench): boolean {
 }
 
 describe('callers that wait for each other', () => {
-  test('the last call is refused, and the others go on', () => {
+  test('the newest wait of the cycle is refused, and the others proceed', () => {
     const { bench, a, b, c } = three();
     a.acquire('x');
     b.acquire('y');
@@ -38,7 +38,7 @@ describe('callers that wait for each other', () => {
     expect(bench.holders('z')).toEqual([`${b.id}/2`]);
   });
 
-  test('nobody is refused for a cycle that has dissolved meanwhile', () => {
+  test('no wait is refused if the cycle has dissolved since it was detected', () => {
     const { bench, a, b } = three();
     a.acquire('x');
     b.acquire('y');
@@ -50,7 +50,7 @@ describe('callers that wait for each other', () => {
     expect(b.state(2)).toEqual([2, 'waiting', 1]);
   });
 
-  test('a wait for a permit is stuck only when all who have permits are', () => {
+  test('a wait for a permit is deadlocked only if all permit holders are', () => {
     const { bench, a, b, c } = three();
     const permit = { permits: 2 };
     a.acquire('x');
@@ -63,7 +63,7 @@ describe('callers that wait for each other', () => {
     expect(breakUp(bench)).toBe(true);
   });
 
-  test('who only shares a name with a waiting caller is not stuck', () => {
+  test('a shared request for a name that a waiting caller holds shared is granted', () => {
     const { bench, a, b } = three();
     const shared = { mode: 'shared' } as const;
     a.acquire('x', 0, shared);
@@ -74,11 +74,11 @@ describe('callers that wait for each other', () => {
   });
 });
 
-test('nobody waits behind an acquire-all that waits for what the caller holds', () => {
+test('a request overtakes an acquire-all that is waiting for a lock which the same caller holds', () => {
   const { bench, a, b, c } = three();
   a.acquire('x');
   b.acquireAll(['x', 'y'], 60_000);
-  // Another one does wait.
+  // A caller that holds nothing does wait.
   expect(c.acquire('y', 60_000)).toMatchObject({ waiting: 2 });
   expect(a.acquire('y', 60_000, holding(1))).toHaveProperty('granted');
   a.release(2);
@@ -87,7 +87,7 @@ test('nobody waits behind an acquire-all that waits for what the caller holds', 
   expect(bench.holders('y')).toEqual([`${b.id}/1`]);
 });
 
-test('nor does who comes while the name is taken', () => {
+test('a queued request overtakes an acquire-all that is blocked by its caller, once the name is released', () => {
   const { bench, a, b, c } = three();
   a.acquire('x');
   c.acquire('y');
@@ -98,7 +98,7 @@ test('nor does who comes while the name is taken', () => {
 });
 
 describe('programs that lock in the same order are never refused', () => {
-  test('where an acquire-all has its turn only after another one', () => {
+  test('if an acquire-all is queued behind another acquire-all', () => {
     const { bench, a, b, c } = three();
     a.acquire('x');
     b.acquireAll(['x', 'z'], 60_000);
@@ -109,7 +109,7 @@ describe('programs that lock in the same order are never refused', () => {
     expect(breakUp(bench)).toBe(false);
   });
 
-  test('where an acquire-all wants the name of a caller that waits behind another one', () => {
+  test('if an acquire-all needs a lock whose holder is queued behind another acquire-all', () => {
     const { bench, a, b, c } = three();
     const d = bench.open('d');
     a.acquire('w');
@@ -124,7 +124,7 @@ describe('programs that lock in the same order are never refused', () => {
   });
 });
 
-test('a reader behind a writer that holds nothing is granted out of turn', () => {
+test('a deadlock is resolved by letting a reader overtake a waiting writer that holds nothing', () => {
   const { bench, a, b, c } = three();
   a.acquire('a', 0, { mode: 'shared' });
   c.acquire('c');
@@ -136,7 +136,7 @@ test('a reader behind a writer that holds nothing is granted out of turn', () =>
 });
 
 describe('with several permits', () => {
-  test('a wait is stuck if the permits of callers that can go on are too few', () => {
+  test('a wait is deadlocked if the callers that are not blocked hold too few permits', () => {
     const { bench, a, b, c } = three();
     a.acquire('x');
     b.acquire('jobs', 0, { permits: 3, count: 2 });
@@ -147,7 +147,7 @@ describe('with several permits', () => {
     expect(bench.said(b.id, 2)).toMatchObject({ refused: 'LOCKD_DEADLOCK' });
   });
 
-  test('callers that each hold a part of a semaphore and want more are stuck', () => {
+  test('callers that together hold all permits and each wait for another are deadlocked', () => {
     const { bench, a, b } = three();
     for (const client of [a, b]) client.acquire('jobs', 0, { permits: 2 });
     a.acquire('jobs', 60_000, { permits: 2, ...holding(1) });
@@ -170,15 +170,15 @@ describe.each([2, 3])('at level %i, no deadlock is reported', (level) => {
     expect(breakUp(bench)).toBe(false);
   });
 
-  test.each(['a wait of the cycle', 'somebody else'])('if %s will steal a lock of the cycle', (who) => {
+  test.each(['a waiter in the cycle', 'another client'])('if %s will steal a lock of the cycle', (who) => {
     const bench = new Bench(undefined, level);
     const [a, b, c] = [bench.open('a'), bench.open('b'), bench.open('c')];
     const steal = { steal: true, stealAfterMs: 8000 };
     a.acquire('x');
     b.acquire('y');
-    a.acquire('y', 60_000, { ...holding(1), ...(who === 'somebody else' ? {} : steal) });
+    a.acquire('y', 60_000, { ...holding(1), ...(who === 'another client' ? {} : steal) });
     b.acquire('x', 60_000, holding(1));
-    if (who === 'somebody else') c.acquire('y', 60_000, steal);
+    if (who === 'another client') c.acquire('y', 60_000, steal);
     expect(breakUp(bench)).toBe(false);
   });
 

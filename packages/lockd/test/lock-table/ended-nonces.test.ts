@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { EndedNonces } from '../../src/lock-table/state/ended-nonces.ts';
 
-test('the oldest is forgotten first, and found without stepping over all that were forgotten before', () => {
+test('the oldest nonce is evicted first, without iterating over those evicted earlier', () => {
   const nonces = new EndedNonces(3);
   for (let index = 1; index <= 3; index++) expect(nonces.add(`n${index}`, index)).toBeUndefined();
   const walks = vi.spyOn(Map.prototype, 'entries');
@@ -9,7 +9,7 @@ test('the oldest is forgotten first, and found without stepping over all that we
     expect(nonces.add(`n${index}`, index)).toEqual([`n${index - 3}`, index - 3]);
     expect(nonces.watermark).toBe(index - 3);
   }
-  // A Map keeps the places of what was deleted for a while, and each new walk begins with those.
+  // A Map keeps the slots of deleted entries for a while, and each new iterator has to skip them.
   const count = walks.mock.calls.length;
   walks.mockRestore();
   expect(count).toBeLessThan(10);

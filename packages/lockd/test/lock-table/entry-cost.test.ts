@@ -28,7 +28,7 @@ test.each([
 test.each([
   [2, 0],
   [3, 3],
-])('at level %i, a session with three waits for four names each takes %i more entries to return', (level, entries) => {
+])('at level %i, reattaching a session with three acquire-all waits takes %i further entries', (level, entries) => {
   const bench = new Bench(LIMITS, level);
   const [holder, waiter] = [bench.open('holder'), bench.open('waiter')];
   const held = holder.acquire('d');
@@ -62,7 +62,7 @@ test.each([
   expect(Math.max(...map.maps().map(({ size }) => size))).toBeLessThan(200);
 });
 
-test('the smallest limit follows the permits that are taken', () => {
+test('`LimitTally` reports the smallest remaining limit as permits are removed', () => {
   const tally = new LimitTally();
   for (const limit of [5, 3, 9, 3, 7]) tally.add(limit, 1);
   const smallest = [7, 3, 3, 5, 9].map((limit) => {

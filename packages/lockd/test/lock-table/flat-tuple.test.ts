@@ -19,13 +19,13 @@ const anyTuple = fc.array(
 );
 
 function encodeFlat(tuple: readonly unknown[]): Uint8Array | undefined {
-  // Somewhere in a buffer that others write to as well.
+  // Writes at an offset, as in a shared buffer.
   const target = new Uint8Array(3 + FLAT_BYTES_MAX);
   const end = writeFlat(1, tuple, target, 3);
   return end === undefined ? undefined : target.slice(3, end);
 }
 
-/** What the general decoder makes of it; undefined where it throws. */
+/** Decodes with msgpackr. Returns undefined if that throws. */
 function unpack(bytes: Uint8Array): unknown {
   try {
     return unpackr.unpack(bytes);
@@ -35,7 +35,7 @@ function unpack(bytes: Uint8Array): unknown {
 }
 
 describe('tuples of integers and ASCII strings', () => {
-  test('have the bytes that the general encoder makes', () => {
+  test('are encoded to the same bytes as by msgpackr', () => {
     fc.assert(
       fc.property(flatTuple, (tuple) => {
         const encoded = encodeFlat(tuple);
@@ -46,7 +46,7 @@ describe('tuples of integers and ASCII strings', () => {
     );
   });
 
-  test('are left to the general encoder where they hold anything else', () => {
+  test('fall back to msgpackr if they contain any other value', () => {
     fc.assert(
       fc.property(anyTuple, (tuple) => {
         const encoded = encodeFlat(tuple);
@@ -59,7 +59,7 @@ describe('tuples of integers and ASCII strings', () => {
     }
   });
 
-  test('any bytes are what the general decoder makes of them, or are left to it', () => {
+  test('arbitrary bytes either decode as in msgpackr or fall back to it', () => {
     const tuples = fc.oneof(flatTuple, anyTuple).map((tuple) => Uint8Array.from(packr.pack(tuple)));
     const damaged = fc.tuple(tuples, fc.nat(), fc.nat(255)).map(([bytes, place, byte]) => {
       const changed = Uint8Array.from(bytes);
@@ -69,7 +69,7 @@ describe('tuples of integers and ASCII strings', () => {
     const cut = fc.tuple(tuples, fc.nat()).map(([bytes, length]) => bytes.slice(0, length % (bytes.length + 1)));
     fc.assert(
       fc.property(fc.oneof(tuples, damaged, cut, fc.uint8Array({ maxLength: 40 })), fc.nat(3), (bytes, before) => {
-        // Neighbours in the same buffer are not looked at.
+        // Adjacent bytes in the buffer must not affect the result.
         const run = new Uint8Array(before + bytes.length + 3).fill(0x2a);
         run.set(bytes, before);
         const decoded = decodeFlat(run, before, before + bytes.length);

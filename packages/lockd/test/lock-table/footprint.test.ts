@@ -11,26 +11,29 @@ import { keyedScript, script, story } from './scripts.ts';
 
 const LEVELS = Array.from({ length: LATEST_LEVEL }, (_, below) => below + 1);
 
-test.each(LEVELS)('level %i: after each entry, the running estimate equals that of a restored table', (level) => {
-  fc.assert(
-    fc.property(fc.oneof(script(60), keyedScript(60), story), fc.constantFrom(2, 1000), (steps, maxWorkPerEntry) => {
-      const limits = { ...TABLE_LIMITS, maxWorkPerEntry };
-      const books = new LeaderBooks(tableAt(level, limits));
-      const { table } = books;
-      const writer = books.writer();
-      for (const step of steps) {
-        const command = writer.next(step);
-        if (command === undefined) continue;
-        table.applyEntry(encodeCommand(command), writer.index, writer.term, books.sink);
-        books.note(books.sink.take());
-        const copy = restored(chunksOf(table.beginSnapshot()), limits);
-        expect([table.estimatedBytes, table.recordBytes]).toEqual([copy.estimatedBytes, copy.recordBytes]);
-        expect(table.recordCounts()).toEqual(copy.recordCounts());
-      }
-    }),
-    { numRuns: 100 },
-  );
-});
+test.each(LEVELS)(
+  'at level %i, the running memory estimate equals that of a restored table after each entry',
+  (level) => {
+    fc.assert(
+      fc.property(fc.oneof(script(60), keyedScript(60), story), fc.constantFrom(2, 1000), (steps, maxWorkPerEntry) => {
+        const limits = { ...TABLE_LIMITS, maxWorkPerEntry };
+        const books = new LeaderBooks(tableAt(level, limits));
+        const { table } = books;
+        const writer = books.writer();
+        for (const step of steps) {
+          const command = writer.next(step);
+          if (command === undefined) continue;
+          table.applyEntry(encodeCommand(command), writer.index, writer.term, books.sink);
+          books.note(books.sink.take());
+          const copy = restored(chunksOf(table.beginSnapshot()), limits);
+          expect([table.estimatedBytes, table.recordBytes]).toEqual([copy.estimatedBytes, copy.recordBytes]);
+          expect(table.recordCounts()).toEqual(copy.recordCounts());
+        }
+      }),
+      { numRuns: 100 },
+    );
+  },
+);
 
 const TEXT = 'x'.repeat(500);
 const NAMES = Array.from({ length: 100 }, (_, place) => `${place}${TEXT}`);
@@ -48,7 +51,7 @@ const GROWTH: readonly (readonly [what: string, leastBytes: number, act: (client
   ['a session', 500, ({ bench }) => bench.apply([OP.open, 'other', 15_000, 0, 0, ['k', TEXT]])],
 ];
 
-test.each(GROWTH)('%s counts, and the gateway expects at least as much', (_, leastBytes, act) => {
+test.each(GROWTH)('%s adds to the memory estimate, by no more than the gateway predicts', (_, leastBytes, act) => {
   const bench = new Bench(undefined, LATEST_LEVEL);
   const client = bench.open('client');
   const before = bench.table.estimatedBytes;
@@ -65,7 +68,7 @@ test.each(GROWTH)('%s counts, and the gateway expects at least as much', (_, lea
   expect(bench.table.estimatedBytes - before).toBeLessThanOrEqual(expectedBytes);
 });
 
-test('a waiter counts the reservations that its grant will make', () => {
+test('the memory estimate of a waiter includes the reservations that its grant will create', () => {
   const bench = new Bench(undefined, LATEST_LEVEL);
   const [holder, waiter] = [bench.open('holder'), bench.open('waiter')];
   holder.acquire(NAMES[0] as string);
@@ -75,7 +78,7 @@ test('a waiter counts the reservations that its grant will make', () => {
   expect(bench.table.estimatedBytes).toBeLessThanOrEqual(before);
 });
 
-test('refusals count until they are acknowledged, and nothing remains of closed sessions', () => {
+test('refusals count toward the memory estimate until acknowledged, and closed sessions count nothing', () => {
   const bench = new Bench(undefined, LATEST_LEVEL);
   const [holder, other] = [bench.open('holder'), bench.open('other')];
   holder.acquire('name', 0, { metadata: ['k', TEXT] });

@@ -31,7 +31,7 @@ test('every extend voids an expiry that was already proposed', () => {
   expect(bench.holders('a')).toEqual([]);
 });
 
-test('a repeat voids the timeout of the earlier wait', () => {
+test('a repeated keyed acquire voids the timeout of the earlier wait', () => {
   const bench = new Bench();
   acquire(bench, 'first');
   acquire(bench, 'k', ['a'], 6000, 1000);
@@ -51,7 +51,7 @@ test('only the newest ended keys are remembered', () => {
   ]);
 });
 
-test('a keyed lock is no session', () => {
+test('the ID of a keyed lock cannot be attached or closed as a session', () => {
   const bench = new Bench();
   acquire(bench, 'k');
   const id = bench.index;
@@ -80,7 +80,7 @@ test.each(['key', 'value'])('after a steal, the other names stay reserved until 
   expect(bench.table.estimatedBytes).toBe(emptyBytes);
 });
 
-test('the adapter cannot change only some names of a lock, or a lock with another fencing token', () => {
+test('the Redis adapter cannot change only some names of a lock, or a lock with another fencing token', () => {
   const bench = new Bench();
   const client = bench.open('client');
   operate(client, OP.redisAcquire, ['a', 'b'], 'v', 6000);
@@ -111,7 +111,7 @@ test('recovery reserves each keyed lock for its full lease, and one without expi
 test.each([
   [360_000, 420_000, []],
   [3_600_000, 600_000, [expect.stringContaining('--pause 4200s')]],
-])('a keyed lease of %i ms that has ended gives a pause of %i ms', (leaseMs, pauseMs, warnings) => {
+])('after a released keyed lease of %i ms, the recovery pause is %i ms', (leaseMs, pauseMs, warnings) => {
   const bench = new Bench();
   acquire(bench, 'k');
   bench.apply([OP.keyedExtend, 'k', 0, leaseMs]);

@@ -6,12 +6,12 @@ function two() {
   return { bench, a: bench.open('a'), b: bench.open('b') };
 }
 
-test('opens for all who wait once so many different keys are counted, and stays open', () => {
+test('a latch opens for all waiters when its count of distinct keys is reached, and stays open', () => {
   const { bench, a, b } = two();
   expect(a.acquire('parts', 1000, { latch: 2 })).toMatchObject({ waiting: 1 });
   expect(b.acquire('parts', 1000, { latch: 2 })).toMatchObject({ waiting: 2 });
   expect(b.countDown('parts', 'one')).toMatchObject({ ok: { counted: 1 } });
-  // The same worker, started again.
+  // A restarted worker counts the same key again.
   expect(b.countDown('parts', 'one')).toMatchObject({ ok: { counted: 1 } });
   expect(b.countDown('parts', 'two')).toMatchObject({ ok: { counted: 2 } });
   for (const { id } of [a, b]) expect(bench.said(id, 1)).toEqual({ ok: { done: true } });
@@ -19,7 +19,7 @@ test('opens for all who wait once so many different keys are counted, and stays 
   expect(bench.table.counters()).toMatchObject({ names: 0, held: 0, waiting: 0, completions: 1 });
 });
 
-test('those who wait for another count, and locks of the same name, are not in the way', () => {
+test('a latch wait is independent of waits for another count, and of a lock with the same name', () => {
   const { bench, a, b } = two();
   a.acquire('parts', 1000, { latch: 3 });
   a.acquire('parts', 1000, { latch: 1 });
@@ -30,7 +30,7 @@ test('those who wait for another count, and locks of the same name, are not in t
   expect(a.acquire('parts', 0, { latch: 3 })).toHaveProperty('refused', 'LOCKD_BUSY');
 });
 
-test('a key stays counted when its client is gone', () => {
+test('a key stays counted after its session has expired', () => {
   const { a, b } = two();
   a.countDown('parts', 'one');
   a.expire();
@@ -46,7 +46,7 @@ test('a lock whose name resembles the queue of a latch is independent of it', ()
   expect(bench.said(a.id, 1)).toEqual({ ok: { done: true } });
 });
 
-test('a wait from before level 3 is answered after the upgrade', () => {
+test('a latch wait from before level 3 is answered after the upgrade', () => {
   const bench = new Bench(undefined, 2);
   const a = bench.open('a');
   a.acquire('a:b', 1000, { latch: 1 });

@@ -2,7 +2,7 @@ import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { type Call, recordingSink } from './recording-sink.ts';
 import { ScriptWriter } from './scripts.ts';
 
-/** Keeps, from the sink's calls alone, what a leader knows: the script writer asks it what to end. */
+/** Tracks deadlines from the sink's calls, as a leader does. The script writer uses them to generate expiries. */
 export class LeaderBooks {
   readonly table: LockTable;
   readonly sink = recordingSink();

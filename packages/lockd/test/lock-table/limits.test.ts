@@ -8,28 +8,28 @@ function three() {
 
 const of = (permits: number) => ({ permits });
 
-describe('never more permits are out than the smallest limit among holders and newcomer', () => {
-  test('with a new release that allows more than the old one', () => {
+describe('the smallest limit among the holders and the requester applies', () => {
+  test('if the requester has a larger limit than a holder', () => {
     const { bench, a, b, c } = three();
     a.acquire('jobs', 0, of(2));
     expect(b.acquire('jobs', 0, of(3))).toHaveProperty('granted');
     expect(c.acquire('jobs', 1000, of(3))).toMatchObject({ waiting: 1 });
     expect(bench.table.inspect('jobs')).toMatchObject({ kind: 'semaphore', limit: 2 });
-    // The last of the old release is gone.
+    // Releases the last permit with the smaller limit.
     a.release(1);
     expect(bench.holders('jobs')).toEqual([`${b.id}/1`, `${c.id}/1`]);
     expect(a.acquire('jobs', 0, of(3))).toHaveProperty('granted');
     expect(a.acquire('jobs', 0, of(5))).toHaveProperty('refused', 'LOCKD_BUSY');
   });
 
-  test('with one that allows less', () => {
+  test('if the requester has a smaller limit than the holders', () => {
     const { a, b } = three();
     for (let count = 0; count < 3; count++) a.acquire('jobs', 0, of(5));
     expect(b.acquire('jobs', 0, of(3))).toHaveProperty('refused', 'LOCKD_BUSY');
     expect(b.acquire('jobs', 0, of(5))).toHaveProperty('granted');
   });
 
-  test('with one that makes a semaphore of a lock, and back', () => {
+  test('if lock requests and semaphore requests use the same name', () => {
     const { bench, a, b, c } = three();
     a.acquire('jobs');
     expect(b.acquire('jobs', 1000, of(2))).toMatchObject({ waiting: 1 });
@@ -42,7 +42,7 @@ describe('never more permits are out than the smallest limit among holders and n
     expect(a.acquireAll(['jobs', 'mails'])).toMatchObject({ waiting: 1 });
   });
 
-  test('also of permits that are only reserved', () => {
+  test('if the permit with the smaller limit is only reserved', () => {
     const { a, b } = three();
     a.acquire('api', 0, { ...of(1), minHoldMs: 1000 });
     a.release(1);
@@ -50,7 +50,7 @@ describe('never more permits are out than the smallest limit among holders and n
   });
 });
 
-test('setLimit counts for all who hold or wait, and not for later requests', () => {
+test('setLimit applies to current holders and waiters, but not to later requests', () => {
   const { bench, a, b, c } = three();
   a.acquire('jobs', 0, of(1));
   b.acquire('jobs', 1000, of(1));
@@ -60,7 +60,7 @@ test('setLimit counts for all who hold or wait, and not for later requests', () 
   expect(c.acquire('jobs', 0, of(3))).toHaveProperty('granted');
 });
 
-test('permits of the first level go on with the limit of their name', () => {
+test('existing permits keep their limit when the table is raised to level 2', () => {
   const bench = new Bench();
   const [a, b] = [bench.open('a'), bench.open('b')];
   a.acquire('jobs', 0, of(2));
@@ -76,11 +76,11 @@ test('permits of the first level go on with the limit of their name', () => {
 });
 
 describe('several permits in one acquire', () => {
-  test('are granted at once or not yet, in the order asked', () => {
+  test('are granted together, in FIFO order', () => {
     const { bench, a, b, c } = three();
     expect(a.acquire('jobs', 0, { ...of(5), count: 3 }).detail).toEqual({ slot: 1, slots: [1, 2, 3] });
     expect(b.acquire('jobs', 1000, { ...of(5), count: 3 })).toMatchObject({ waiting: 1 });
-    // Two are free, but somebody waits for them.
+    // Two permits are free, but an earlier request is waiting for them.
     expect(c.acquire('jobs', 1000, of(5))).toMatchObject({ waiting: 2 });
     a.release(1);
     expect(bench.said(b.id, 1).detail).toEqual({ slot: 1, slots: [1, 2, 3] });
@@ -88,7 +88,7 @@ describe('several permits in one acquire', () => {
     expect(bench.table.inspect('jobs')?.holders[0]).toMatchObject({ permits: 3 });
   });
 
-  test('are refused once the limit has sunk below what is asked for', () => {
+  test('are refused when setLimit lowers the limit below the requested count', () => {
     const { bench, a, b, c } = three();
     a.acquire('jobs', 0, of(3));
     b.acquire('jobs', 1000, { ...of(3), count: 3 });

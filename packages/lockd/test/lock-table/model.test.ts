@@ -9,10 +9,10 @@ import { Model } from './model.ts';
 import type { Call } from './recording-sink.ts';
 import { acquireOf, type Step, script, story } from './scripts.ts';
 
-// Thousands of executions, on machines that are busy with other things.
+// The property tests run thousands of cases, possibly on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });
 
-/** What the sender of the last command was told at once, in the model's words. */
+/** Returns the immediate response to the last command, in the model's format. */
 function answerOf(calls: readonly Call[], session: number, seq: number): string | undefined {
   let answer: string | undefined;
   for (const [name, ...args] of calls) {
@@ -54,7 +54,7 @@ function toldSender(command: Command, calls: readonly Call[]): string | undefine
   return answerOf(calls, session, seq);
 }
 
-/** `withTokens` false: where an entry's work was spread over several, tokens are those of the later ones. */
+/** Set `withTokens` to false if work is spread over several entries, because later entries then supply the tokens. */
 function compare(table: LockTable, model: Model, withTokens: boolean): void {
   for (const name of ['a', 'b', 'c', 'd']) {
     const info = table.inspect(name);
@@ -93,7 +93,7 @@ function run(level: number, steps: readonly Step[], limits: TableLimits = TABLE_
     if (command[0] === OP.endReserve) {
       const named = before.find(({ generation }) => generation === command[1]);
       const why = command[1] % 4 === 0 ? 'minHold' : 'delay';
-      // The table's numbers of grants are its own; name, handle and age say which reservation is meant.
+      // Grant numbers are internal to the table, so the reservation is identified by name, handle and age.
       const sameKind = before.filter(
         ({ key, handle, generation }) =>
           key === named?.key && handle === named.handle && generation % 4 === command[1] % 4,
@@ -119,7 +119,7 @@ function run(level: number, steps: readonly Step[], limits: TableLimits = TABLE_
   }
 }
 
-/** Promise 2: on a name, a later grant has a larger token, but for shared grants that overlap. For permits, on a slot. */
+/** Checks that tokens increase per name, or per slot for permits. Overlapping shared grants may have the same token. */
 function checkTokens(calls: readonly Call[], table: LockTable, highest: Map<string, number>, index: number): void {
   for (const [name, ...args] of calls) {
     if (name !== 'granted') continue;
@@ -144,21 +144,21 @@ function checkTokens(calls: readonly Call[], table: LockTable, highest: Map<stri
 }
 
 describe.each(LEVELS)('the table at level %i against a naive model', (level) => {
-  test('any script gives the same answers, holders, waiters and tokens', () => {
+  test('random scripts give the same responses, holders, waiters and tokens', () => {
     fc.assert(
       fc.property(script(60), (steps) => run(level, steps)),
       { numRuns: 150 },
     );
   });
 
-  test('short stories of a few clients and several names too', () => {
+  test('short scripts in which three clients contend for two names give the same results', () => {
     fc.assert(
       fc.property(story, (steps) => run(level, steps)),
       { numRuns: 500 },
     );
   });
 
-  test('a waiter that was passed over learns of its grant when its acquire is repeated', () => {
+  test('a skipped waiter is granted the lock when it repeats its acquire', () => {
     const acquire = { do: 'acquire', name: 0, waits: true, lease: false, options: null } as const;
     run(level, [
       { do: 'open', nonce: 0, flags: 0 },
@@ -171,7 +171,7 @@ describe.each(LEVELS)('the table at level %i against a naive model', (level) => 
     ]);
   });
 
-  test('who waits for more permits than there are now is refused when its turn comes', () => {
+  test('a waiter for more permits than the lowered limit is refused when it reaches the head of the queue', () => {
     const options = { mode: MODE.permit, limit: 2, several: true } as const;
     run(level, [
       { do: 'open', nonce: 0, flags: 0 },
@@ -184,14 +184,14 @@ describe.each(LEVELS)('the table at level %i against a naive model', (level) => 
     ]);
   });
 
-  test('work that is spread over many entries comes to the same', () => {
+  test('spreading work over many entries gives the same holders and waiters', () => {
     fc.assert(
       fc.property(script(80), (steps) => run(level, steps, { ...TABLE_LIMITS, maxWorkPerEntry: 1 })),
       { numRuns: 80 },
     );
   });
 
-  test('long scripts too', () => {
+  test('scripts of up to 600 steps give the same results', () => {
     fc.assert(
       fc.property(script(600), (steps) => run(level, steps)),
       { numRuns: 6 },

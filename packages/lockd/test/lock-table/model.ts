@@ -1,6 +1,6 @@
 /**
- * The lock table again, as simple as possible: lists are searched from the front, nothing is cached or bounded, and answers are kept for ever. It is written
- * from the meaning of each call as docs describe it, not from the code. So a mistake in one of the two shows as a difference.
+ * A naive model of the lock table: linear searches, no caches, no limits, and responses are kept forever. It is written
+ * from the documented behavior, not from the code, so a bug in either shows up as a difference.
  */
 import type { Command, Options } from '../../src/lock-table/commands/definitions.ts';
 
@@ -26,19 +26,19 @@ export interface ModelRequest {
   inner: { readonly ms: number; readonly step: number };
   readonly onceKey: string;
   steal: boolean;
-  /** Asks the holders before it steals. It takes the lock only from grants with numbers up to `takesUpTo`. */
+  /** A steal whose notice period is running. It takes the lock only from grants with numbers up to `takesUpTo`. */
   asks: boolean;
   readonly takesUpTo: number;
-  /** What the caller of this request holds already. */
+  /** The grants that the caller of this request already holds. */
   readonly holding: readonly ModelRequest[];
   grantNumber: number;
   /** For a re-entry: the request whose hold it shares. */
   readonly root: ModelRequest | undefined;
-  /** The owner has not yet said that it knows of the grant. If the grant ends before that, nothing stays reserved. */
+  /** The owner has not confirmed the grant yet. If the grant ends before that, it leaves no reservation. */
   isUnconfirmed: boolean;
   /** The owner released it, but re-entries still share it. */
   isOrphan: boolean;
-  /** A shared request that went past the queue, because its caller shared the name already. */
+  /** A shared request that bypassed the queue, because its caller already held the name shared. */
   bypasses: boolean;
 }
 
@@ -51,7 +51,7 @@ export interface ModelReservation {
   readonly of: ModelRequest;
   /** The grant is over, and only the reservation is left. */
   isAlone: boolean;
-  /** The reservation ends when the owner of the grant has let go of all these handles. */
+  /** The reservation ends when the owner of the grant has released all these handles. */
   readonly revoked?: Set<number>;
 }
 
@@ -79,7 +79,7 @@ export class Model {
   reservations: ModelReservation[] = [];
   readonly limits = new Map<string, number>();
   completions: { key: string; generation: number }[] = [];
-  /** What the sender of the last command is told at once, or undefined. */
+  /** The immediate response to the last command, if any. */
   answer: string | undefined;
   index = 0;
   term = 0;
@@ -192,7 +192,7 @@ export class Model {
     this.forgetEmptyNames();
   }
 
-  /** The command `endReserve` names a reservation by a number of the table's own, so the test says which reservation is meant. */
+  /** `endReserve` identifies a reservation by a number that is internal to the table, so the test passes it in. */
   endReservation(reservation: ModelReservation, index: number, term: number): void {
     this.index = index;
     this.term = term;
@@ -258,7 +258,7 @@ export class Model {
     }
     const request = this.request(id, seq);
     if (request !== undefined && request.state !== 'over' && !request.isOrphan) {
-      // The request may have been passed over while its client did not listen. Now it may have its turn.
+      // The request may have been skipped while its session was detached, and may be grantable now.
       this.grantAll();
       this.answer = this.stateOf(request);
       return;
@@ -346,7 +346,7 @@ export class Model {
       case 12: {
         const alone = this.reservations.filter((r) => r.name === command[5] && r.isAlone);
         this.reservations = this.reservations.filter((r) => !alone.includes(r));
-        // A grant may have left two reservations, but they take one place.
+        // Two reservations of the same grant count as one.
         return `ok:${JSON.stringify({ ended: new Set(alone.map((r) => r.of)).size, isMore: false })}`;
       }
       default:
@@ -566,7 +566,7 @@ export class Model {
     if (request.mode === PERMIT && this.level < 2)
       return this.slotsInUse(name).size < (this.limits.get(name) ?? request.limit);
     if (request.mode === PERMIT) {
-      // The smallest limit among the holders and the newcomer applies, and a lock allows no other holder.
+      // The smallest limit among the holders and the requester applies, and a lock allows no other holder.
       if ([...holders, ...alone].some((holder) => holder.mode !== PERMIT)) return false;
       return this.slotsInUse(name).size + request.count <= Math.min(request.limit, ...this.limitsInUse(name));
     }
@@ -579,7 +579,7 @@ export class Model {
     return [...this.holdersOf(name), ...alone].filter((r) => r.mode === PERMIT).map((r) => r.limit);
   }
 
-  /** The limit that is shown: the smallest of those who have permits. If the name is free, that of the first waiter if it wants permits. */
+  /** The reported limit: the smallest among the permit holders or, if the name is free, that of the first waiter. */
   limitOf(name: string): number | undefined {
     if (this.level < 2) return this.limits.get(name);
     const limits = this.limitsInUse(name);
@@ -594,7 +594,9 @@ export class Model {
     return new Set([...this.holdersOf(name), ...alone].flatMap((holder) => holder.slots));
   }
 
-  /** From level 2 on, a request does not wait behind an acquire-all that waits for what the request's own caller holds. */
+  /**
+   * From level 2 on, a request overtakes an acquire-all that is waiting for a lock which the request's caller holds.
+   */
   private waitsForCaller(waiting: ModelRequest, request: ModelRequest): boolean {
     if (this.level < 2 || waiting.names.length < 2) return false;
     const held = request.holding.filter((hold) => hold.state === 'held' && !hold.isOrphan);
@@ -606,7 +608,7 @@ export class Model {
     return first === undefined || first === request || request.bypasses || this.waitsForCaller(first, request);
   }
 
-  /** The first waiter that listens. From level 3 on, a thief whose notice has ended goes before the others. */
+  /** The first waiter whose session is attached. From level 3 on, a steal whose notice period has ended goes first. */
   private firstOf(name: string): ModelRequest | undefined {
     const waiters = this.waitersOf(name).filter((waiter) => this.listens(waiter));
     const stealers = this.level < 3 ? [] : waiters.filter((waiter) => waiter.steal);
@@ -617,7 +619,10 @@ export class Model {
     return stealers.find(takes) ?? stealers[0] ?? waiters[0];
   }
 
-  /** Takes the name from all who hold it, or only from those who held it when the thief asked. Returns whether there were any. */
+  /**
+   * Revokes the holders of the name; with a notice period, only those that got the notice. Returns whether there were
+   * any.
+   */
   private takesAway(stealer: ModelRequest): boolean {
     const name = stealer.names[0]!;
     if (!stealer.steal || !this.isFirst(stealer)) return false;
@@ -629,7 +634,7 @@ export class Model {
     return alone.length + holders.length > 0;
   }
 
-  /** Whether it is the first in the queue of its name that listens. */
+  /** Whether the request is the first attached waiter for its name. */
   private isFirst(request: ModelRequest): boolean {
     return this.firstOf(request.names[0]!) === request;
   }
@@ -641,7 +646,7 @@ export class Model {
     );
   }
 
-  /** Grants the first request that can have what it wants, until there is none. */
+  /** Grants the first grantable request, until none is left. */
   private grantAll(): void {
     for (;;) {
       const waiting = this.requests.filter((r) => r.state === 'waiting').sort((a, b) => a.place - b.place);
@@ -710,12 +715,14 @@ export class Model {
     this.endHold(root, undefined, false);
   }
 
-  /** What is left of a `minHold`. The first two steps do not count, because they may not have passed yet. */
+  /**
+   * The remaining time of a `minHold`. The first two steps do not count, because their time may not have passed yet.
+   */
   private left({ ms, step }: ModelRequest['inner']): number {
     return Math.max(0, ms - 2000 * Math.max(0, this.steps - step - 2));
   }
 
-  /** Makes an exclusive hold shared if nobody is left who needs it exclusively. */
+  /** Downgrades an exclusive hold if all its remaining re-entries are shared. */
   private shareIfEnough(root: ModelRequest): void {
     if (this.level < 2 || !root.isOrphan || root.mode !== EXCLUSIVE) return;
     if (this.sharers(root).every((sharer) => sharer.mode === SHARED)) this.setMode(root, SHARED);
@@ -736,9 +743,9 @@ export class Model {
       // The mode may have changed during the hold. The name stays reserved in the last one.
       (reservation as { mode: number }).mode = root.mode;
     }
-    // From level 2 on, a client that loses one of several names has time to hear of it.
+    // From level 2 on, after a steal of one name the others stay reserved until the holder has been notified.
     for (const name of root.names) {
-      // From level 3 on, each handle that holds the name has to hear of it.
+      // From level 3 on, every handle that holds the name must be notified.
       const holders = [root, ...sharers].filter((r) => !r.isOrphan && r.names.includes(name));
       const handles = (this.level < 3 ? [root] : holders).map((r) => r.handle);
       const isTold = this.level < 2 || stolen === undefined || handles.length === 0;

@@ -12,8 +12,8 @@ function three(level?: number) {
   return { bench, a: bench.open('a'), b: bench.open('b'), c: bench.open('c') };
 }
 
-describe('promise 1: one exclusive grant, or only shared ones, or at most the limit of permits', () => {
-  test('an exclusive lock is granted to one and the next waits', () => {
+describe('mutual exclusion', () => {
+  test('an exclusive lock is granted to the first request, and the second waits', () => {
     const { bench, a, b } = three();
     expect(a.acquire('x')).toMatchObject({ granted: bench.index });
     expect(b.acquire('x')).toMatchObject({ waiting: 1 });
@@ -35,7 +35,7 @@ describe('promise 1: one exclusive grant, or only shared ones, or at most the li
     expect(b.acquire('x', 0)).toMatchObject({ refused: 'LOCKD_BUSY', refusal: { because: 'holder', holder } });
   });
 
-  test('a shared request that could share with the holders but not overtake a waiter gets that reason', () => {
+  test('a shared try that is blocked only by a waiter is refused with the reason `waiter`', () => {
     const { a, b, c } = three();
     a.acquire('x', 0, shared);
     b.acquire('x');
@@ -43,7 +43,7 @@ describe('promise 1: one exclusive grant, or only shared ones, or at most the li
   });
 });
 
-describe('promise 5: first in the log, first served', () => {
+describe('FIFO order', () => {
   test('shared requests behind an exclusive one wait for it', () => {
     const { bench, a, b, c } = three();
     a.acquire('x', 0, shared);
@@ -55,7 +55,7 @@ describe('promise 5: first in the log, first served', () => {
     expect(bench.holders('x')).toEqual([`${c.id}/1`]);
   });
 
-  test('a waiter behind very many others learns that, and the last one gets its position', () => {
+  test('the last waiter gets its exact position, and other positions are capped at 1,001', () => {
     const { a, b } = three();
     a.acquire('x');
     for (let place = 1; place <= 3000; place++) {
@@ -63,7 +63,7 @@ describe('promise 5: first in the log, first served', () => {
       b.acked = b.seq;
     }
     expect(b.state(900)).toEqual([900, 'waiting', 900]);
-    // Counting on would make everybody's question as long as the queue.
+    // Without the cap, each status query would take time linear in the queue length.
     expect(b.state(2500)).toEqual([2500, 'waiting', 1001]);
   });
 
@@ -79,7 +79,7 @@ describe('promise 5: first in the log, first served', () => {
     expect(bench.waiters('x')).toEqual([`${b.id}/2`, `${c.id}/2`]);
   });
 
-  test('a waiter whose connection is closed is passed over and keeps its place', () => {
+  test('a disconnected waiter is skipped, and keeps its position in the queue', () => {
     const { bench, a, b, c } = three();
     a.acquire('x');
     b.acquire('x');
@@ -94,7 +94,7 @@ describe('promise 5: first in the log, first served', () => {
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('of many waiters whose connections are closed each is passed over once, not at every release', () => {
+  test('each of many disconnected waiters is skipped once, not at every release', () => {
     const { bench, a, b } = three();
     a.acquire('x');
     const gone = Array.from({ length: 1000 }, (_, place) => bench.open(`gone ${place}`));
@@ -118,7 +118,7 @@ describe('promise 5: first in the log, first served', () => {
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('when the connections of many waiters come back, no search passes all that are still detached', () => {
+  test('reattaching a waiter does not scan all the waiters that are still detached', () => {
     const { bench, a } = three();
     a.acquire('x');
     const away = Array.from({ length: 1000 }, (_, place) => bench.open(`away ${place}`));
@@ -132,7 +132,7 @@ describe('promise 5: first in the log, first served', () => {
     expect(bench.holders('x')).toEqual([`${away[500]?.id}/1`]);
   });
 
-  test('who comes back finds what is free', () => {
+  test('a waiter that reattaches is granted a lock that became free while it was detached', () => {
     const { bench, a, b } = three();
     a.acquire('x');
     b.acquire('x');
@@ -143,7 +143,7 @@ describe('promise 5: first in the log, first served', () => {
     expect(bench.said(b.id, 1)).toMatchObject({ granted: bench.index });
   });
 
-  test('those behind a waiter whose connection closes get what it stood in the way of', () => {
+  test('requests that were blocked only by a waiter are granted when that waiter disconnects', () => {
     const { bench, a, b, c } = three();
     a.acquire('x', 0, shared);
     b.acquire('x');
@@ -166,7 +166,7 @@ describe('promise 5: first in the log, first served', () => {
     expect(bench.holders('x')).toHaveLength(3);
   });
 
-  test('steal goes first and notifies the holders', () => {
+  test('a steal overtakes the waiters and notifies the holders', () => {
     const { bench, a, b, c } = three();
     a.acquire('x');
     b.acquire('x');
@@ -176,7 +176,7 @@ describe('promise 5: first in the log, first served', () => {
     expect(a.release(1)).toMatchObject({ refused: 'LOCKD_NOT_HELD' });
   });
 
-  test('of several names held at once the one is stolen, and the others are free after their lockDelay', () => {
+  test('stealing one name of an acquire-all keeps the others reserved for their lockDelay', () => {
     const { bench, a, b, c } = three();
     a.acquireAll(['x', 'y'], 0, { lockDelayMs: 200 });
     b.acquire('y');
@@ -186,8 +186,8 @@ describe('promise 5: first in the log, first served', () => {
   });
 });
 
-describe('promise 2: tokens', () => {
-  test('the token is the index of the granting entry, also after the name was forgotten', () => {
+describe('fencing tokens', () => {
+  test('the token is the index of the granting entry, also after the name was removed from the table', () => {
     const { bench, a } = three();
     const first = a.acquire('x').granted;
     expect(first).toBe(bench.index);
@@ -198,7 +198,7 @@ describe('promise 2: tokens', () => {
     expect(second).toBeGreaterThan(first as number);
   });
 
-  test('shared grants that overlap carry the token of the entry that opened their phase', () => {
+  test('overlapping shared grants all carry the token of the first of them', () => {
     const { a, b, c } = three();
     const { granted } = a.acquire('x', 0, shared);
     expect(b.acquire('x', 0, shared).granted).toBe(granted);
@@ -209,17 +209,17 @@ describe('promise 2: tokens', () => {
     expect(a.acquire('x', 0, shared).granted).toBeGreaterThan(granted as number);
   });
 
-  test('what is left of ended sessions keeps no phase open', () => {
+  test('a shared grant does not inherit the token of an expired session’s hold', () => {
     const { bench, a, b } = three();
     a.acquire('x', 0, shared, 0, 2);
-    // In the order of handles the waiter is cleared away before the hold, and lets the next in.
+    // Requests are removed in handle order, so the waiter goes before the hold, and unblocks the next waiter.
     a.acquire('x', 1000, undefined, 0, 1);
     b.acquire('x', 1000, shared);
     a.expire();
     expect(bench.said(b.id, 1).granted).toBe(bench.index);
   });
 
-  test('reservations that shared grants have left are not gone over by the next ones', () => {
+  test('a shared acquire does not scan the reservations of earlier shared grants', () => {
     const { bench, a, b } = three();
     for (let handle = 1; handle < 1000; handle += 2) {
       a.acquire('x', 0, { ...shared, minHoldMs: 3_600_000 });
@@ -234,7 +234,7 @@ describe('promise 2: tokens', () => {
     looks.mockRestore();
   });
 
-  test('a downgrade keeps the token, which opens the phase, and those at the head join it', () => {
+  test('a downgrade keeps the token, and shared waiters at the head of the queue are granted with it', () => {
     const { bench, a, b, c } = three();
     const { granted } = a.acquire('x');
     b.acquire('x', 1000, shared);
@@ -244,7 +244,7 @@ describe('promise 2: tokens', () => {
     expect(bench.waiters('x')).toEqual([`${c.id}/1`]);
   });
 
-  test('an upgrade gets a new token, and fails at once where others share', () => {
+  test('an upgrade gets a new token, and fails immediately if there are other shared holders', () => {
     const { bench, a, b } = three();
     const { granted } = a.acquire('x', 0, shared);
     b.acquire('x', 0, shared);
@@ -268,13 +268,13 @@ describe('semaphores', () => {
     expect(bench.said(c.id, 1)).toMatchObject({ granted: bench.index, detail: { slot: 1 } });
   });
 
-  test('at level 1 the limit is part of the state: another one is a conflict', () => {
+  test('at level 1, a request with a different limit is refused with LOCKD_CONFLICT', () => {
     const { a, b } = three(1);
     a.acquire('s', 0, two);
     expect(b.acquire('s', 0, { permits: 3 })).toMatchObject({ refused: 'LOCKD_CONFLICT', refusal: { limit: 2 } });
   });
 
-  test('a larger limit lets waiters in, a smaller one takes nothing away', () => {
+  test('raising the limit grants permits to waiters, and lowering it revokes none', () => {
     const { bench, a, b, c } = three();
     a.acquire('s', 0, { permits: 1 });
     b.acquire('s', 1000, { permits: 1 });
@@ -290,7 +290,7 @@ describe('semaphores', () => {
     expect(bench.said(c.id, c.seq)).toMatchObject({ detail: { slot: 1 } });
   });
 
-  test('at level 1 a name has one kind while it is in use', () => {
+  test('at level 1, a name in use cannot be both a lock and a semaphore', () => {
     const { a, b } = three(1);
     a.acquire('x');
     expect(b.acquire('x', 0, two)).toMatchObject({ refused: 'LOCKD_KIND_MISMATCH' });
@@ -301,7 +301,7 @@ describe('semaphores', () => {
     expect(a.acquireAll(['y', 'x'])).toMatchObject({ refused: 'LOCKD_KIND_MISMATCH' });
   });
 
-  test('hundreds of slots come back in order', () => {
+  test('reuse released slots in ascending order, also with 300 slots', () => {
     const bench = new Bench();
     const a = bench.open('a');
     for (let i = 1; i <= 300; i++) expect(a.acquire('s', 0, { permits: 300 }).detail).toEqual({ slot: i });
@@ -319,7 +319,7 @@ describe('several names at once', () => {
     expect(bench.table.counters()).toMatchObject({ names: 0, held: 0 });
   });
 
-  test('wait until all are free, hold none meanwhile, and nobody behind gets past', () => {
+  test('wait until all are free, hold none meanwhile, and are not overtaken', () => {
     const { bench, a, b, c } = three();
     a.acquire('x');
     b.acquire('y');
@@ -335,7 +335,7 @@ describe('several names at once', () => {
 });
 
 describe('re-entry', () => {
-  test('shares the hold, its token and its end; the last release frees the name', () => {
+  test('shares the hold and its token, and the last release frees the name', () => {
     const { bench, a, b } = three();
     const { granted } = a.acquire('x');
     expect(a.acquire('x', 0, { reenter: [1] })).toMatchObject({ granted, detail: { shares: 1, holdCount: 2 } });
@@ -346,7 +346,7 @@ describe('re-entry', () => {
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('a hold that is taken away is taken from all who share it', () => {
+  test('ends when the lease of the outer hold expires', () => {
     const { bench, a, b } = three();
     a.acquire('x', 0, undefined, 500);
     a.acquire('x', 0, { reenter: [1] });
@@ -357,7 +357,7 @@ describe('re-entry', () => {
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('without it, a caller that declares that it holds the name gets a deadlock error', () => {
+  test('a wait for a name that the caller holds, without re-entry, is refused with LOCKD_SELF_DEADLOCK', () => {
     const { a } = three();
     a.acquire('x');
     expect(a.acquire('x', 1000, { holding: [1] })).toMatchObject({ refused: 'LOCKD_SELF_DEADLOCK' });
@@ -374,11 +374,11 @@ describe('re-entry', () => {
   });
 });
 
-describe('time on grants', () => {
+describe('leases, hold times and completions', () => {
   const started = (bench: Bench, kind: string) =>
     bench.calls.filter((call) => call[0] === 'deadlineStarted' && call[1] === kind);
 
-  test('an own lease expires by its own generation only: an expiry proposed before an extension is void', () => {
+  test('a lease expiry that was proposed before an extend has no effect', () => {
     const { bench, a } = three();
     expect(a.acquire('x', 0, undefined, 500).detail).toEqual({ leaseMs: 500, after: 1 });
     expect(a.extend(1, 800)).toMatchObject({ ok: { leaseMs: 800 } });
@@ -389,7 +389,7 @@ describe('time on grants', () => {
     expect(bench.said(a.id, 1)).toEqual({ ended: 'lease-expired' });
   });
 
-  test('maxHold ends a grant however well its session is', () => {
+  test('maxHold ends a grant although its session is alive', () => {
     const { bench, a } = three();
     a.acquire('x', 0, { maxHoldMs: 900 });
     bench.apply([OP.endMaxHold, a.id, 1, bench.term]);
@@ -415,7 +415,7 @@ describe('time on grants', () => {
     expect(b.acquire('x', 0)).toHaveProperty('granted');
   });
 
-  test('minHold on permits reserves the slot: a rate limit', () => {
+  test('minHold on a permit reserves its slot, which acts as a rate limit', () => {
     const { bench, a, b } = three();
     const rate = { permits: 2, minHoldMs: 1000 };
     a.acquire('api', 0, rate);
@@ -427,7 +427,7 @@ describe('time on grants', () => {
     expect(bench.said(a.id, 3).detail).toEqual({ slot: 1 });
   });
 
-  test('minHold on very many permits: a refusal does not visit each of them', () => {
+  test('a refusal does not scan all of 1,000 permits that minHold reserves', () => {
     const { bench, a, b } = three();
     const rate = { permits: 1000, minHoldMs: 60_000 };
     for (let count = 0; count < 1000; count++) {
@@ -447,7 +447,7 @@ describe('time on grants', () => {
     expect(b.acquire('api', 0, rate)).toMatchObject({ refusal: { because: 'minHold' } });
   });
 
-  test('lockDelay begins with an unclean end, and with no clean one', () => {
+  test('lockDelay applies after a session expiry, but not after a release', () => {
     const { bench, a, b } = three();
     a.acquire('x', 0, { lockDelayMs: 200 });
     a.release(1);
@@ -455,7 +455,7 @@ describe('time on grants', () => {
     b.acquire('x');
     a.expire();
     expect(b.acquire('x', 0)).toMatchObject({ refusal: { because: 'delay' } });
-    // Calls of the entry before this one: the expiry started it.
+    // The session expiry started the lock delay, so the waiter has not been granted the lock.
     expect(bench.holders('x')).toEqual([]);
     const standing: number[] = [];
     const steps = bench.table.deadlines(
@@ -466,7 +466,7 @@ describe('time on grants', () => {
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('and where a lease of its own or maxHold has ended the grant', () => {
+  test('lockDelay applies after the lease or maxHold of a grant expires', () => {
     const { bench, a, b } = three();
     const rests = { lockDelayMs: 200 };
     a.acquire('x', 0, rests, 500);
@@ -476,7 +476,7 @@ describe('time on grants', () => {
     for (const name of ['x', 'y']) expect(b.acquire(name, 0)).toMatchObject({ refusal: { because: 'delay' } });
   });
 
-  test('once: below level 3 a waiter learns of the completion at the release, a later request at once', () => {
+  test('once: below level 3, a waiter gets `done` at the release, and a later request gets it immediately', () => {
     const { bench, a, b, c } = three(2);
     const once = { onceKey: '2026-11-23' };
     a.acquire('nightly', 0, once);
@@ -488,7 +488,7 @@ describe('time on grants', () => {
     expect(c.acquire('nightly', 0, { onceKey: 'tomorrow' })).toHaveProperty('granted');
   });
 
-  test('once: a crash before completion runs again', () => {
+  test('once: a waiter runs the job if the holder’s session expires before the completion', () => {
     const { bench, a, b } = three();
     a.acquire('nightly', 0, { onceKey: 'k' });
     b.acquire('nightly', 1000, { onceKey: 'k' });
@@ -502,7 +502,7 @@ describe('inspection', () => {
     [10, 'a few'],
     [5000, 'most'],
   ])(
-    'a list that takes several steps shows what stands there at its end, though %i of its first names go meanwhile',
+    'a listing in several steps returns the final state, although %i of its first names are released meanwhile',
     (gone) => {
       const bench = new Bench();
       const a = bench.open('a');
@@ -511,7 +511,7 @@ describe('inspection', () => {
         a.acked = a.seq;
         return a.acquire(nameOf(number)).handle;
       };
-      // From the last to the first: as many are cut off as can be.
+      // Descending order makes the listing discard as many candidates as possible.
       const handles = new Map<number, number>();
       for (let number = 60_000; number > 0; number -= 2) handles.set(number, acquire(number));
       const steps = bench.table.list('n', 1000, undefined);
@@ -563,7 +563,7 @@ describe('inspection', () => {
     for (const info of shown) expect(info).toMatchObject({ holderCount: 1001, waiterCount: 1001 });
   });
 
-  test('shows the metadata of a session with all that it holds', () => {
+  test('merges the metadata of a session into that of each of its holds', () => {
     const bench = new Bench();
     bench.apply([OP.open, 'a', 15_000, 0, 0, ['host', 'web-1', 'job', 'any']]);
     const a = new Client(bench, bench.index, 'a');
@@ -576,7 +576,7 @@ describe('inspection', () => {
     ]);
   });
 
-  test('shows holders without their metadata where an answer would outgrow a frame', () => {
+  test('omits the metadata of holders if the response would exceed a frame', () => {
     const bench = new Bench();
     const a = bench.open('a');
     const metadata = ['note', 'x'.repeat(4000)];

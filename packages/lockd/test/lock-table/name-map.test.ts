@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { NameMap } from '../../src/lock-table/state/name-map.ts';
 
-/** Enough to be spread over many maps, from one map on. */
+/** Enough names for the single map to be split into many. */
 const MANY = 10_000;
 const entry = (number: number): { readonly name: string } => ({ name: `name/${number}` });
 
-describe('names', () => {
-  test('are found, counted and deleted alike, however many there are', () => {
+describe('NameMap', () => {
+  test('finds, counts and deletes names before and after it is split into several maps', () => {
     const names = new NameMap<{ readonly name: string }>();
     const entries = Array.from({ length: MANY }, (_, number) => entry(number));
     for (const [position, added] of entries.entries()) {
@@ -23,14 +23,14 @@ describe('names', () => {
     expect([...names.values()]).toEqual([]);
   });
 
-  test('that are present throughout are all visited by an iteration, whatever is added and removed meanwhile', () => {
+  test('an iteration visits every name that is present throughout, despite concurrent additions and deletions', () => {
     const names = new NameMap<{ readonly name: string }>();
     for (let number = 0; number < 100; number++) names.add(entry(number));
     const visited = new Set<string>();
     let next = 100;
     for (const { name } of names.values()) {
       visited.add(name);
-      // Soon there are so many that they are spread over other maps.
+      // These additions soon cause the map to be split.
       for (let count = 0; next < MANY && count < 200; count++) names.add(entry(next++));
       names.delete('name/99');
     }

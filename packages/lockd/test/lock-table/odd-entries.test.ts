@@ -1,4 +1,4 @@
-/** What a log or a snapshot says, however it came there: a node goes on with it, or says what is wrong. */
+/** Unusual content in a log or snapshot: the table either handles it or reports what is invalid. */
 import { describe, expect, test } from 'vitest';
 import { decodeCommand, encodeCommand } from '../../src/lock-table/commands/command.ts';
 import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
@@ -33,12 +33,15 @@ function restored(...records: readonly StateRecord[]): LockTable {
   return table;
 }
 
-test.each(['at', 'length', 'constructor', '__proto__', ''])('a command called "%s" does nothing', (name) => {
-  const text = new TextEncoder().encode(name);
-  expect(decodeCommand(Uint8Array.of(1, 0x91, 0xa0 | text.length, ...text))).toBeUndefined();
-});
+test.each(['at', 'length', 'constructor', '__proto__', ''])(
+  'a command whose opcode is the string "%s" is not decoded',
+  (name) => {
+    const text = new TextEncoder().encode(name);
+    expect(decodeCommand(Uint8Array.of(1, 0x91, 0xa0 | text.length, ...text))).toBeUndefined();
+  },
+);
 
-test('an entry cannot refer to parts of itself, by which a few bytes would expand to gigabytes', () => {
+test('an entry with internal references is rejected, because a few bytes could expand to gigabytes', () => {
   const [named, again] = [0x69, 0x70].map((type) => [0xd6, type, 0, 0, 0, 1]) as [number[], number[]];
   expect(decodeCommand(Uint8Array.of(1, 0x92, ...named, 0x91, 0, ...again))).toBeUndefined();
 });
@@ -52,22 +55,25 @@ describe('sequence numbers near 2^53', () => {
     expect(isProblem(toCommand(message, 1, 1))).toBe(true);
   });
 
-  test.each([MOST, MOST - 1, MOST - 7])('a log that has %d opens, and gives a snapshot that ends', (seq) => {
-    const table = tableOf(OPEN, [OP.acquire, 1, 1, seq, seq - 1, 'a', 0]);
-    expect(table.counters().held).toBe(1);
-    const copy = copyOf(table);
-    expect(copy.describe()).toEqual(table.describe());
-    copy.applyEntry(encodeCommand([OP.endSession, 1, 1, 0]), 3, 1, SILENT_SINK);
-  });
+  test.each([MOST, MOST - 1, MOST - 7])(
+    'a log with the sequence number %d can be applied, snapshotted and restored',
+    (seq) => {
+      const table = tableOf(OPEN, [OP.acquire, 1, 1, seq, seq - 1, 'a', 0]);
+      expect(table.counters().held).toBe(1);
+      const copy = copyOf(table);
+      expect(copy.describe()).toEqual(table.describe());
+      copy.applyEntry(encodeCommand([OP.endSession, 1, 1, 0]), 3, 1, SILENT_SINK);
+    },
+  );
 });
 
-describe('records of a snapshot whose checksum is right', () => {
+describe('snapshot records with a valid checksum', () => {
   const session: StateRecord = [RECORD.session, 1, 'n', 15_000, 0, [], 1, 1, 0, 0, 0, 3];
   const permit = (slot: number): StateRecord => {
     return [RECORD.request, 1, 1, 's', 6, 6, 1, 0, 0, 0, 1, 0, 0, 0, slot, '', [], [], 0];
   };
 
-  test('a permit that was re-entered is taken, although the re-entry has no slot of its own', () => {
+  test('are restored for a re-entered permit, although the re-entry has no slot of its own', () => {
     const permits = [[], [1]].map((reenter, place): Command => {
       return [OP.acquire, 1, 1, place + 1, 0, 's', 0, 0, [MODE.permit, 1, 0, 0, 0, [], reenter, [], 0, '']];
     });
@@ -76,18 +82,18 @@ describe('records of a snapshot whose checksum is right', () => {
     expect(copyOf(table).describe()).toEqual(table.describe());
   });
 
-  test('a high slot takes no more room than a low one', () => {
+  test('are restored for a permit in slot 2^40', () => {
     expect(restored(session, [RECORD.limit, 's', 3], permit(2 ** 40)).counters().held).toBe(1);
   });
 
   test.each<[string, StateRecord[]]>([
     ['of an unknown kind', [['at', 1]]],
     ['with a field of another type', [[RECORD.session, 1, 'n', '15000', 0, [], 1, 1, 0, 0, 0, 3]]],
-    ['twice', [session, session]],
-    ['with an answer that nobody could have asked for', [session, [RECORD.answer, 1, 2 ** 40, 'live']]],
-    ['with an answer that is no JSON', [session, [RECORD.answer, 1, 1, 'done', '{']]],
+    ['that are duplicated', [session, session]],
+    ['with a response for an impossible sequence number', [session, [RECORD.answer, 1, 2 ** 40, 'live']]],
+    ['with a response that is not JSON', [session, [RECORD.answer, 1, 1, 'done', '{']]],
     ['with a permit in no slot', [session, [RECORD.limit, 's', 3], permit(0)]],
-    ['with work that nobody knows', [session, [RECORD.work, 1, 'constructor', 1]]],
+    ['with deferred work of an unknown kind', [session, [RECORD.work, 1, 'constructor', 1]]],
   ])('%s are refused with a reason', (_what, records) => {
     expect(() => restored(...records)).toThrow(/^the snapshot has an invalid record of kind .*: /);
   });

@@ -4,13 +4,13 @@ import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { Bench, chunksOf, restored } from './bench-client.ts';
 
-test('a next leader keeps a record of once for its whole time, where the minute of its beginning was almost over', () => {
+test('a new leader keeps a completion for its full `keep` if a `countMinute` entry directly followed it', () => {
   const bench = new Bench();
   const a = bench.open('a');
   const lock = a.acquire('job', 0, { onceKey: 'today' });
-  // Kept for a minute.
+  // The fixture completes with a `keep` of one minute.
   a.complete(lock.handle, 'today');
-  // A moment later a minute of the leader ends, and so does its office.
+  // The leader's minute timer fires right afterwards, and then its term ends.
   bench.apply([OP.countMinute]);
   const lengths: number[] = [];
   for (const _ of {
@@ -22,7 +22,7 @@ test('a next leader keeps a record of once for its whole time, where the minute 
   expect(lengths).toEqual([60_000]);
 });
 
-test('a completion answers the waiters of its key, wherever they are in the queue and however many', () => {
+test('a completion answers all waiters with its key, at any position in the queue', () => {
   const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 2 });
   const [a, b, away] = [bench.open('a'), bench.open('b'), bench.open('away')];
   a.acquire('job', 0, { onceKey: 'today', minHoldMs: 300_000 });
@@ -42,7 +42,7 @@ test('a restored table shows the same latest completions', () => {
   const bench = new Bench();
   const a = bench.open('a');
   const { handle } = a.acquire('job', 0);
-  // With this many, a snapshot has them in the order of their hashes.
+  // With this many completions, the snapshot stores them in hash order.
   for (let day = 1; day <= 5000; day++) {
     const command = [OP.complete, a.id, a.epoch, day + 1, day, handle, `day ${day}`, 60_000] as const;
     bench.table.apply(command, bench.table.index + 1, bench.term, SILENT_SINK);

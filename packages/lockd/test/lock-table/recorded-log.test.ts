@@ -13,7 +13,7 @@ import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { LeaderBooks } from './leader-books.ts';
 import { script } from './scripts.ts';
 
-// Thousands of executions, on machines that are busy with other things.
+// The tests replay thousands of entries, possibly on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });
 
 const folder = new URL('./fixtures/', import.meta.url);
@@ -34,7 +34,7 @@ function record(): string {
     const command = writer.next(step);
     if (command !== undefined) add(encodeCommand(command));
   }
-  // One thing of everything that scripts do not say: metadata, long names, other alphabets, unreadable entries.
+  // Adds what the scripts do not generate: metadata, long names, non-ASCII text and unreadable entries.
   writer.index++;
   add(encodeCommand([OP.open, 'last', 15_000, writer.index - 1, 1, ['host', 'höst', '__proto__', 'x']]));
   const session = writer.index;
@@ -66,7 +66,7 @@ if (wanted !== undefined) {
 
 describe('a recorded log replays to the same state', () => {
   const files = readdirSync(folder).filter((file) => file.endsWith('.txt'));
-  test('there is one for each version of the commands', () => {
+  test('a fixture exists for command version 1', () => {
     expect(files).toContain('log-v1.txt');
   });
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { Bench } from './bench-client.ts';
 
-/** A holds x twice: as 1, and by re-entry as 2. */
+/** Session a holds x twice: as handle 1, and by re-entry as handle 2. */
 function twice(outer = {}, inner = {}) {
   const bench = new Bench();
   const [a, b] = [bench.open('a'), bench.open('b')];
@@ -13,7 +13,7 @@ function twice(outer = {}, inner = {}) {
 
 const shared = { mode: 'shared' } as const;
 
-test('a hold that was re-entered cannot be downgraded: the other section may rely on it', () => {
+test('a hold cannot be downgraded while it has a re-entry', () => {
   const { a, b } = twice();
   for (const handle of [1, 2]) expect(a.downgrade(handle)).toMatchObject({ refused: 'LOCKD_CONFLICT' });
   a.release(2);
@@ -22,7 +22,7 @@ test('a hold that was re-entered cannot be downgraded: the other section may rel
   expect(b.acquire('x', 0, shared)).toHaveProperty('granted');
 });
 
-test('a reader that entered as part of a writer lets other readers in when the writer is done', () => {
+test('releasing an exclusive hold that has only a shared re-entry admits other readers', () => {
   const { bench, a, b } = twice({}, shared);
   b.acquire('x', 1000, shared);
   expect(bench.holders('x')).toEqual([`${a.id}/1`]);
@@ -32,7 +32,7 @@ test('a reader that entered as part of a writer lets other readers in when the w
   expect(bench.holders('x')).toEqual([`${b.id}/1`]);
 });
 
-test('nobody gets in while another writer is inside', () => {
+test('readers keep waiting while an exclusive re-entry remains', () => {
   const { bench, a, b } = twice({}, shared);
   a.acquire('x', 0, { reenter: [1] });
   b.acquire('x', 1000, shared);
@@ -42,7 +42,7 @@ test('nobody gets in while another writer is inside', () => {
   expect(bench.holders('x')).toContain(`${b.id}/1`);
 });
 
-test('the longer lockDelay counts', () => {
+test('the longer lockDelay of a hold and its re-entry applies', () => {
   const { bench, a } = twice({ lockDelayMs: 10 }, { lockDelayMs: 2000 });
   a.expire();
   expect(bench.table.inspect('x')?.reservations).toMatchObject([{ why: 'delay', restMs: 2000 }]);
@@ -63,7 +63,7 @@ test('an upgraded re-entry stays exclusive when the outer handle is released', (
   expect(b.acquire('x', 0, { mode: 'shared' })).toHaveProperty('refused', 'LOCKD_BUSY');
 });
 
-test('a shared request inside a shared hold bypasses a waiting writer, but cannot pass that right on', () => {
+test('a shared request inside a shared hold bypasses a waiting writer, but a request nested inside it does not', () => {
   const bench = new Bench();
   const [a, b] = [bench.open('a'), bench.open('b')];
   a.acquire('x', 0, { mode: 'shared' });

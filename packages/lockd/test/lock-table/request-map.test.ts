@@ -18,11 +18,11 @@ const operation = fc.record({
   handle: fc.integer({ min: 1, max: 60 }),
 });
 
-/** Undefined: as many as in production, so that all of these requests are in one table. */
+/** Handles per page. Undefined selects the production value, with which all these requests fit in one page. */
 const pageHandles = fc.constantFrom(4, undefined);
 
 describe('the requests of a session', () => {
-  test('are what a plain Map would hold, in ascending order, however many pages they fill', () => {
+  test('match a plain Map and are listed in ascending order, with any number of pages', () => {
     fc.assert(
       fc.property(pageHandles, fc.array(operation, { maxLength: 120 }), (handles, operations) => {
         const requests = new RequestMap({ bytes: 0, answerBytes: 0, reservedRecords: 0 }, handles);
@@ -47,7 +47,7 @@ describe('the requests of a session', () => {
     );
   });
 
-  test('are all visited if present throughout, also while others come and go and pages are made', () => {
+  test('are all visited by an iteration if present throughout, despite concurrent additions and deletions', () => {
     fc.assert(
       fc.property(pageHandles, fc.nat(30), fc.array(operation, { maxLength: 60 }), (handles, count, operations) => {
         const requests = new RequestMap({ bytes: 0, answerBytes: 0, reservedRecords: 0 }, handles);

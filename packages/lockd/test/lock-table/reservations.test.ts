@@ -9,10 +9,10 @@ function two() {
 }
 
 const HOUR_MS = 3_600_000;
-/** As the SDK asks for it. */
+/** The options as the SDK sends them. */
 const report = { minHoldMs: HOUR_MS, lockDelayMs: 1000, confirms: true };
 
-/** What a leader would arm now, without waits. */
+/** Returns the deadlines that a new leader would arm, except waits. */
 function deadlines(bench: Bench): [kind: string, lengthMs: number][] {
   const found: [string, number][] = [];
   const steps = bench.table.deadlines((kind, _session, _handle, _key, lengthMs) => {
@@ -22,8 +22,8 @@ function deadlines(bench: Bench): [kind: string, lengthMs: number][] {
   return found;
 }
 
-describe('a grant that its owner never knew of leaves nothing behind', () => {
-  test('where it was cancelled', () => {
+describe('grant confirmation', () => {
+  test('an unconfirmed grant leaves no reservation if it is cancelled', () => {
     const { bench, a, b } = two();
     expect(a.acquire('x', 0, report).detail).toEqual({ unconfirmed: true });
     a.cancel(1);
@@ -31,7 +31,7 @@ describe('a grant that its owner never knew of leaves nothing behind', () => {
     expect(deadlines(bench)).toEqual([]);
   });
 
-  test('where its session has ended', () => {
+  test('an unconfirmed grant leaves no reservation if its session expires', () => {
     const { a, b } = two();
     b.acquire('x');
     a.acquire('x', 1000, report);
@@ -40,14 +40,14 @@ describe('a grant that its owner never knew of leaves nothing behind', () => {
     expect(b.acquire('x', 0)).toHaveProperty('granted');
   });
 
-  test('on none of several names', () => {
+  test('an unconfirmed acquire-all leaves no reservation on any name', () => {
     const { a, b } = two();
     a.acquireAll(['x', 'y'], 0, report);
     a.expire();
     expect(b.acquireAll(['x', 'y'], 0)).toHaveProperty('granted');
   });
 
-  test('but several names that it waited for stay reserved once it has confirmed them', () => {
+  test('an acquire-all that waited and was then confirmed reserves all its names', () => {
     const { bench, a, b } = two();
     b.acquire('y');
     a.acquireAll(['x', 'y'], 1000, report);
@@ -58,7 +58,7 @@ describe('a grant that its owner never knew of leaves nothing behind', () => {
     for (const name of ['x', 'y']) expect(b.acquire(name, 0)).toHaveProperty('refused', 'LOCKD_BUSY');
   });
 
-  test('and once it is confirmed, or used in any other way, what was asked for', () => {
+  test('a grant that was confirmed or released leaves its reservation', () => {
     const { bench, a, b } = two();
     a.acquire('x', 0, report);
     expect(a.confirm(1)).toEqual({ ok: null, handle: 2 });
@@ -69,7 +69,7 @@ describe('a grant that its owner never knew of leaves nothing behind', () => {
     expect(bench.table.inspect('x')).toMatchObject({ holders: [], reservations: [{ why: 'delay', restMs: HOUR_MS }] });
   });
 
-  test('and what was asked for where the client does not confirm, as those of the first release', () => {
+  test('a client that does not use confirmations, such as 0.1, always leaves its reservation', () => {
     const { a, b } = two();
     a.acquire('x', 0, { minHoldMs: HOUR_MS });
     a.expire();
@@ -77,14 +77,14 @@ describe('a grant that its owner never knew of leaves nothing behind', () => {
   });
 });
 
-test('leases and reservations keep their age, up to the steps that may not have passed', () => {
+test('a new leader subtracts the counted steps, except the last two, from leases and reservations', () => {
   const { bench, a } = two();
   a.acquire('x', 0, { maxHoldMs: 60_000 }, 30_000);
   a.acquire('y', 0, { minHoldMs: HOUR_MS });
   a.release(2);
   for (let step = 0; step < 12; step++) bench.apply([OP.countStep]);
   expect(deadlines(bench)).toEqual([
-    // Clocks that run fast are allowed for where a client relies on the time.
+    // Leases and maxHold are reduced by less, to allow for a fast clock.
     ['lease', 30_000 - Math.floor((60 * STEP_MS) / 7)],
     ['max-hold', 60_000 - Math.floor((60 * STEP_MS) / 7)],
     ['reserve', HOUR_MS - 10 * STEP_MS],
@@ -93,7 +93,7 @@ test('leases and reservations keep their age, up to the steps that may not have 
   expect(deadlines(bench)[0]).toEqual(['lease', 30_000]);
 });
 
-test("a re-entry's minHold needs steps until it has passed, also after a snapshot", () => {
+test('a re-entry’s minHold requires `countStep` entries until it has passed, also after a restore', () => {
   const { bench, a } = two();
   a.acquire('x', 0);
   a.acquire('x', 0, { reenter: [1], minHoldMs: 3 * STEP_MS });
@@ -106,7 +106,7 @@ test("a re-entry's minHold needs steps until it has passed, also after a snapsho
   expect(needs).toEqual([true, true, true, true, true, false]);
 });
 
-describe('who loses one of several names', () => {
+describe('stealing one name of an acquire-all', () => {
   function robbed(options = {}) {
     const bench = new Bench();
     const [holder, stealer, waiter] = [bench.open('holder'), bench.open('thief'), bench.open('waiter')];
@@ -116,18 +116,18 @@ describe('who loses one of several names', () => {
     return { bench, holder, stealer, waiter };
   }
 
-  test('loses all, and nobody gets the others before it has heard of that', () => {
+  test('ends the whole grant, and reserves the other names until the holder releases it', () => {
     const { bench, holder, stealer, waiter } = robbed();
     expect(holder.state(1)).toEqual([1, 'ended', 'stolen']);
     expect(['x', 'y', 'z'].map((name) => bench.holders(name))).toEqual([[`${stealer.id}/1`], [], []]);
     expect(bench.table.inspect('z')?.reservations).toMatchObject([{ why: 'break', restMs: 17_500 }]);
-    // What the SDK sends when it has told its caller.
+    // The SDK sends this release after it has notified its caller.
     expect(holder.release(1)).toMatchObject({ refused: 'LOCKD_NOT_HELD' });
     expect(bench.holders('y')).toEqual([`${waiter.id}/1`]);
     expect(stealer.acquire('z', 0)).toHaveProperty('granted');
   });
 
-  test('and if it never hears of it, after the TTL of its session', () => {
+  test('frees the other names after the session TTL if the holder never releases', () => {
     const { bench, waiter } = robbed();
     expect(deadlines(bench)).toEqual([
       ['reserve', 17_500],
@@ -143,7 +143,7 @@ describe('who loses one of several names', () => {
     expect(bench.table.inspect('z')).toBeUndefined();
   });
 
-  test('leaves its lockDelay, whatever it has heard', () => {
+  test('keeps the other names reserved for their lockDelay even if the holder releases', () => {
     const { bench, holder } = robbed({ lockDelayMs: 1000 });
     holder.release(1);
     expect(bench.holders('y')).toEqual([]);
@@ -151,7 +151,7 @@ describe('who loses one of several names', () => {
 });
 
 describe('unreserve', () => {
-  test('ends what is reserved, and lets in who waits', () => {
+  test('ends the reservation, and grants the lock to the waiter', () => {
     const { bench, a, b } = two();
     a.acquire('x', 0, { minHoldMs: HOUR_MS });
     a.release(1);
@@ -161,7 +161,7 @@ describe('unreserve', () => {
     expect(a.unreserve('x')).toMatchObject({ ok: { ended: 0 } });
   });
 
-  test('leaves permits that are in use', () => {
+  test('does not affect permits that are held', () => {
     const { bench, a, b } = two();
     const rate = { permits: 2, minHoldMs: HOUR_MS };
     a.acquire('x', 0, rate);

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { type Command, MODE, OP, type Options } from '../../src/lock-table/commands/definitions.ts';
 
 /**
- * Scripts of commands as fast-check draws and shrinks them. Steps name sessions and handles by how long ago they were made,
- * so that a script stays meaningful when steps before it are taken out.
+ * One step of a script that fast-check generates and shrinks. Steps refer to sessions and handles by their age, so that
+ * a script stays meaningful when earlier steps are removed.
  */
 export type Step =
   | { readonly do: 'open'; readonly nonce: number; readonly flags: number }
@@ -253,7 +253,7 @@ const allOf = (by: number): Step => ({
 });
 const onHandle = (op: number, by: number, back: number): Step => ({ do: 'on-handle', op, by, back });
 
-/** A step, or a few that belong together. */
+/** One step, or a few related steps. */
 const scene: fc.Arbitrary<Step[]> = fc.oneof(
   {
     weight: 6,
@@ -282,7 +282,7 @@ const scene: fc.Arbitrary<Step[]> = fc.oneof(
   { weight: 4, arbitrary: fc.nat(1).map((which): Step[] => [{ do: 'end-reserve', which }]) },
   {
     weight: 3,
-    // Lets others share several names, and wants them for itself again.
+    // Downgrades an acquire-all, lets another client share one name, and tries to upgrade again.
     arbitrary: fc
       .tuple(actor, actor, fc.nat(1))
       .map(([by, other, name]) => [
@@ -294,7 +294,7 @@ const scene: fc.Arbitrary<Step[]> = fc.oneof(
   },
   {
     weight: 3,
-    // Gives up its wait for several names while others queue behind it.
+    // Cancels an acquire-all while another request is queued behind it.
     arbitrary: fc
       .tuple(actor, actor, fc.nat(1))
       .map(([by, other, name]) => [allOf(by), acquireOf(other, name, {}), onHandle(OP.cancel, by, 0)]),
@@ -324,12 +324,12 @@ const scene: fc.Arbitrary<Step[]> = fc.oneof(
   },
   {
     weight: 3,
-    // Gives a permit back whose slot stays reserved.
+    // Releases a permit whose slot stays reserved.
     arbitrary: actor.map((by) => [acquireOf(by, 0, { mode: MODE.permit, minHold: true }), onHandle(OP.release, by, 0)]),
   },
   {
     weight: 3,
-    // Enters once more, and leaves the outer hold first.
+    // Re-enters a lock, and releases the outer hold first.
     arbitrary: actor.map((by) => [
       acquireOf(by, 0, { maxHold: true }),
       acquireOf(by, 0, { reenter: [0] }),
@@ -339,22 +339,22 @@ const scene: fc.Arbitrary<Step[]> = fc.oneof(
 );
 
 /**
- * Three clients and two names, often asked for together: what goes wrong between several names takes few steps, but these in a
- * row, and a long script draws them rarely.
+ * Short scripts with three clients and two names, often acquired together. Bugs that involve several names need a few
+ * specific steps in a row, which a long random script rarely generates.
  */
 export const story: fc.Arbitrary<Step[]> = fc
   .array(scene, { minLength: 2, maxLength: 8, size: 'max' })
   .map((scenes) => [0, 1, 2].map((nonce): Step => ({ do: 'open', nonce, flags: 0 })).concat(scenes.flat()));
 
-/** What a script needs to know of the table to say something meaningful. */
+/** The table state that the script writer needs to generate meaningful commands. */
 export interface ScriptView {
-  /** Cluster level: nothing is said that it does not know. */
+  /** The cluster level. Commands of a later level are not generated. */
   readonly level: number;
   attachmentOf(session: number): number | undefined;
   epochOf(session: number): number | undefined;
   generationOf(session: number, handle: number): number;
   completionGenerationOf(key: string): number;
-  /** Generations of the reservations that stand. */
+  /** Generations of the current reservations. */
   reservations(): readonly number[];
   /** The current leases or waits of keyed locks. */
   keyedDeadlines?(kind: 'lease' | 'wait'): readonly { readonly lock: number; readonly generation: number }[];
@@ -364,13 +364,13 @@ interface Author {
   readonly id: number;
   readonly nonce: string;
   seq: number;
-  /** Unacknowledged by its client, so that repetitions are answered. */
+  /** The highest acknowledged sequence number. Repeats of later operations are still answered. */
   acked: number;
 }
 
 const NAMES = ['a', 'b', 'c', 'd'];
 
-/** Turns steps into commands, one at a time. Keeps the books that clients and leaders would keep. */
+/** Converts steps to commands, one at a time. Tracks the state that clients and leaders would track. */
 export class ScriptWriter {
   index = 0;
   term = 1;
@@ -382,7 +382,7 @@ export class ScriptWriter {
     this.#view = view;
   }
 
-  /** The next command, for the entry `this.index`; undefined where the step says nothing here. */
+  /** Returns the command for the entry `this.index`, or undefined if the step does not apply. */
   next(step: Step): Command | undefined {
     const command = this.#command(step);
     if (command === undefined) return undefined;

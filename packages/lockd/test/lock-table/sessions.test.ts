@@ -9,7 +9,7 @@ function two() {
 }
 
 describe('sessions', () => {
-  test('are named by the index of the entry that opened them, and opened once for each nonce', () => {
+  test('get the index of their open entry as ID, and are opened only once per nonce', () => {
     const bench = new Bench();
     const a = bench.open('a');
     expect(a.id).toBe(1);
@@ -29,17 +29,17 @@ describe('sessions', () => {
     ]);
   });
 
-  test('nor after so many other sessions have ended that its nonce is forgotten', () => {
+  test('a delayed open does not revive a closed session whose nonce has been evicted', () => {
     const bench = new Bench({ ...TABLE_LIMITS, maxEndedNonces: 3 });
     bench.open('old').close();
     for (let i = 0; i < 5; i++) bench.open(`n${i}`).close();
     const [[name, , code]] = bench.apply([OP.open, 'old', 15_000, 0, 0, []]) as [[string, string, string]];
     expect([name, code]).toEqual(['openRefused', 'LOCKD_SESSION_EXPIRED']);
-    // Who has seen what is forgotten may open.
+    // An open that carries an index after the evicted nonces is accepted.
     expect(bench.open('fresh').id).toBe(bench.index);
   });
 
-  test('an open that has seen the future is refused', () => {
+  test('an open that carries a future log index is refused', () => {
     const bench = new Bench();
     expect(bench.apply([OP.open, 'a', 15_000, 99, 0, []])[0]).toMatchObject([
       'openRefused',
@@ -49,7 +49,7 @@ describe('sessions', () => {
     ]);
   });
 
-  test('are attached with the next epoch, by those who know the nonce', () => {
+  test('can be attached only with their nonce and a higher epoch', () => {
     const { bench, a } = two();
     expect(bench.apply([OP.attach, a.id, 'guess', 2])[0]).toMatchObject([
       'attachRefused',
@@ -69,7 +69,7 @@ describe('sessions', () => {
     ]);
   });
 
-  test('what an older connection still sends has no effect and no answer: that would reach the new one', () => {
+  test('an operation from a superseded connection has no effect and gets no response', () => {
     const { bench, a } = two();
     a.attach(2);
     a.epoch = 1;
@@ -78,7 +78,7 @@ describe('sessions', () => {
     expect(bench.holders('x')).toEqual([]);
   });
 
-  test('a detach by an older connection does not count', () => {
+  test('a detach from a superseded connection is ignored', () => {
     const { bench, a } = two();
     a.attach(2);
     a.detach(1);
@@ -87,7 +87,7 @@ describe('sessions', () => {
     expect(bench.calls).toEqual([['sessionDetached', a.id]]);
   });
 
-  test('one that belongs to its connection cannot be attached again, and ends at its deadline', () => {
+  test('a connection-bound session cannot be reattached, and keeps its locks until it expires', () => {
     const { bench, b } = two();
     const bound = bench.open('bound', OPEN_FLAG.connectionBound);
     bound.acquire('x');
@@ -100,7 +100,7 @@ describe('sessions', () => {
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('one that releases on disconnect ends at once', () => {
+  test('a session with releaseOnDisconnect ends as soon as it is detached', () => {
     const { bench, b } = two();
     const bound = bench.open('bound', OPEN_FLAG.connectionBound | OPEN_FLAG.releaseOnDisconnect);
     bound.acquire('x');
@@ -110,7 +110,7 @@ describe('sessions', () => {
     expect(bench.table.isAlive(bound.id)).toBe(false);
   });
 
-  test('end by expiry only in the term that decided it, and not when attached since', () => {
+  test('an expiry is ignored if it is from an earlier term, or if the session was attached since', () => {
     const { bench, a } = two();
     const attachment = bench.table.attachmentOf(a.id) as number;
     bench.term = 2;
@@ -124,7 +124,7 @@ describe('sessions', () => {
     expect(bench.table.counters().refusedEnds).toBe(2);
   });
 
-  test('after the end every operation is refused with that reason', () => {
+  test('an operation of an expired session is refused with LOCKD_SESSION_EXPIRED', () => {
     const { a } = two();
     a.acquire('x');
     a.expire();
@@ -133,19 +133,19 @@ describe('sessions', () => {
   });
 });
 
-describe('promise 4: at most once', () => {
-  test('a repeated operation gets the answer of the one that took effect', () => {
+describe('at-most-once operations', () => {
+  test('a repeated operation gets the response of the original', () => {
     const { bench, a, b } = two();
     a.acquire('x');
     expect(b.acquire('x', 0)).toMatchObject({ refused: 'LOCKD_BUSY' });
     a.release(1);
-    // The name is free now, and the operation was answered: its client may have that answer.
+    // The name is free now, but the client may already have received the refusal.
     expect(b.acquire('x', 0, undefined, 0, 1)).toMatchObject({ refused: 'LOCKD_BUSY' });
     expect(a.release(1, 2)).toEqual({ ok: null, handle: 2 });
     expect(bench.holders('x')).toEqual([]);
   });
 
-  test('a repeated acquire gets the state of its request now', () => {
+  test('a repeated acquire gets the current state of its request', () => {
     const { bench, a, b } = two();
     a.acquire('x');
     b.acquire('x');
@@ -156,7 +156,7 @@ describe('promise 4: at most once', () => {
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('a re-sent request after its grant ended gets the reason, and takes nothing', () => {
+  test('an acquire that is repeated after its grant ended gets the reason, and acquires nothing', () => {
     const { bench, a } = two();
     a.acquire('x', 0, undefined, 500);
     bench.apply([OP.endGrant, a.id, 1, bench.term, 0]);
@@ -164,7 +164,7 @@ describe('promise 4: at most once', () => {
     expect(bench.table.inspect('x')).toBeUndefined();
   });
 
-  test('a waiting request outlives its acknowledgement, and its repetition gets its current state', () => {
+  test('a waiting request stays queued after the client acknowledges it, and is granted later', () => {
     const { bench, a, b } = two();
     a.acquire('x');
     b.acquire('x');
@@ -179,7 +179,7 @@ describe('promise 4: at most once', () => {
     expect(b.release(1)).toMatchObject({ ok: null });
   });
 
-  test('what is acknowledged is a stale duplicate: no effect, no answer', () => {
+  test('a duplicate of an acknowledged operation has no effect and gets no response', () => {
     const { bench, a } = two();
     a.acquire('x');
     a.release(1);
@@ -190,7 +190,7 @@ describe('promise 4: at most once', () => {
     expect(bench.holders('x')).toEqual([]);
   });
 
-  test('beyond the window an operation is refused without effect, and may come again', () => {
+  test('an operation beyond the sequence window is refused without effect, and can be retried', () => {
     const { a } = two();
     expect(a.acquire('x', 0, undefined, 0, 1025)).toMatchObject({ refused: 'LOCKD_LIMIT' });
     a.acked = 1;
@@ -204,7 +204,7 @@ describe('promise 4: at most once', () => {
     expect(bench.table.inspect('x')).toBeUndefined();
   });
 
-  test('a cancel that comes after the grant gives it back, in the same entry', () => {
+  test('a cancel that arrives after the grant releases the lock in the same entry', () => {
     const { bench, a, b } = two();
     a.acquire('x');
     b.acquire('x');
@@ -214,8 +214,8 @@ describe('promise 4: at most once', () => {
   });
 });
 
-describe('promise 3: a release touches only its own grant', () => {
-  test('another session, an old handle, a waiter: not held', () => {
+describe('a release affects only its own grant', () => {
+  test('a release by another session, of an old handle or of a waiting request fails with LOCKD_NOT_HELD', () => {
     const { bench, a, b } = two();
     a.acquire('x');
     expect(b.release(1)).toMatchObject({ refused: 'LOCKD_NOT_HELD' });
@@ -291,7 +291,7 @@ describe('bounded work', () => {
     expect(new Set(bench.table.inspect('x')!.holders.map((holder) => holder.token))).toEqual(new Set([token]));
   });
 
-  test('stealing from many shared holders takes further entries, and then is granted', () => {
+  test('a steal from many shared holders is spread over several entries, and is then granted', () => {
     const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
     const [a, b] = [bench.open('a'), bench.open('b')];
     for (let i = 0; i < 25; i++) a.acquire('x', 0, { mode: 'shared' });
@@ -300,7 +300,7 @@ describe('bounded work', () => {
     expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   });
 
-  test('two that steal from many shared holders get it one after the other, each with its own fencing token', () => {
+  test('two steals from many shared holders are granted in sequence, each with its own fencing token', () => {
     const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
     const [a, b, c] = [bench.open('a'), bench.open('b'), bench.open('c')];
     for (let i = 0; i < 35; i++) a.acquire('x', 0, { mode: 'shared' });
@@ -315,7 +315,7 @@ describe('bounded work', () => {
     expect(bench.holders('x')).toHaveLength(1);
   });
 
-  test('a hold counts with all its re-entries: a session full of them does not end in one entry', () => {
+  test('re-entries count toward the work budget of an entry when a session expires', () => {
     const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
     const a = bench.open('a');
     for (const name of ['x', 'y', 'z', 'w']) a.acquire(name);
@@ -340,7 +340,7 @@ describe('limits', () => {
     maxReentries: 1,
   };
 
-  test('each is refused by name, and leaves nothing behind', () => {
+  test('a request that exceeds a table limit is refused with LOCKD_LIMIT, and changes nothing', () => {
     const bench = new Bench(small);
     const [a, b] = [bench.open('a'), bench.open('b')];
     expect(bench.apply([OP.open, 'c', 15_000, 0, 0, []])[0]).toMatchObject([

@@ -7,18 +7,18 @@ function three() {
   return { bench, a: bench.open('a'), b: bench.open('b'), c: bench.open('c') };
 }
 
-test('who waits behind an acquire-all gets the free name when that is given up', () => {
+test('a request that is queued behind an acquire-all gets its free name when the acquire-all is cancelled', () => {
   const { bench, a, b, c } = three();
   a.acquire('x');
   const all = b.acquireAll(['x', 'y']);
   expect(all).toMatchObject({ waiting: 1 });
-  // `y` is free, and kept for b, who came first.
+  // `y` is free, but b is ahead in its queue.
   expect(c.acquire('y')).toMatchObject({ waiting: 2 });
   b.cancel(all.handle);
   expect(bench.holders('y')).toEqual([`${c.id}/1`]);
 });
 
-test('an upgrade of several names fails where others share any of them', () => {
+test('an upgrade of an acquire-all fails if another client shares any of its names', () => {
   const { a, b } = three();
   const all = a.acquireAll(['x', 'y']);
   a.downgrade(all.handle);
@@ -26,7 +26,7 @@ test('an upgrade of several names fails where others share any of them', () => {
   expect(a.upgrade(all.handle)).toMatchObject({ refused: 'LOCKD_CONFLICT' });
 });
 
-test('a permit whose reservation is over gives its slot back', () => {
+test('the slot of a released permit is free again when its reservation ends', () => {
   const { bench, a, b, c } = three();
   const rate = { permits: 2, minHoldMs: 1000 } as const;
   const first = a.acquire('s', 0, rate);
@@ -37,7 +37,7 @@ test('a permit whose reservation is over gives its slot back', () => {
   expect(b.acquire('s', 0, rate).detail).toEqual({ slot: 1 });
 });
 
-test('maxHold ends a hold that its first owner has released and a re-entry keeps', () => {
+test('maxHold ends a hold that only a re-entry still keeps', () => {
   const { bench, a } = three();
   const first = a.acquire('x', 0, { maxHoldMs: 1000 });
   a.acquire('x', 0, { reenter: [first.handle] });

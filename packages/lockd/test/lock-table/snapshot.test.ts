@@ -10,10 +10,10 @@ import { restored, tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';
 import { keyedScript, type Step, script } from './scripts.ts';
 
-// Thousands of executions, on machines that are busy with other things.
+// The property tests run thousands of cases, possibly on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });
 
-/** Small, so that scripts reach them: work is left behind all the time, and nonces are forgotten. */
+/** Limits that scripts reach, so that work is often deferred and nonces are evicted. */
 const SMALL: TableLimits = {
   ...TABLE_LIMITS,
   maxWorkPerEntry: 2,
@@ -28,7 +28,7 @@ interface Entry {
   readonly term: number;
 }
 
-/** The log that a script makes, with the continuations that its leader would propose a little later. */
+/** Returns the log of a script, with the `continueWork` entries that a leader would propose shortly afterwards. */
 function logOf(steps: readonly Step[], limits: TableLimits, level: number): Entry[] {
   const books = new LeaderBooks(tableAt(level, limits));
   const writer = books.writer();
@@ -80,7 +80,7 @@ function snapshotDuring(
   return chunks;
 }
 
-/** Cut again where nobody expects it. */
+/** Splits the chunks again at arbitrary boundaries. */
 function recut(chunks: readonly Uint8Array[], size: number): Uint8Array[] {
   const whole = Buffer.concat(chunks);
   const cut: Uint8Array[] = [];
@@ -90,14 +90,14 @@ function recut(chunks: readonly Uint8Array[], size: number): Uint8Array[] {
 
 describe('snapshots', () => {
   for (const [what, limits, level] of [
-    ['the limits of the program', TABLE_LIMITS, 1],
+    ['the default limits', TABLE_LIMITS, 1],
     ['limits that every script reaches', SMALL, 1],
-    ['the limits of the program', TABLE_LIMITS, 2],
+    ['the default limits', TABLE_LIMITS, 2],
     ['limits that every script reaches', SMALL, 2],
-    ['the limits of the program', TABLE_LIMITS, 3],
+    ['the default limits', TABLE_LIMITS, 3],
     ['limits that every script reaches', SMALL, 3],
   ] as const) {
-    test(`restoring one and replaying the rest gives what replaying everything gives, with ${what} at level ${level}`, () => {
+    test(`restoring a snapshot and replaying the rest equals replaying the whole log, with ${what} at level ${level}`, () => {
       fc.assert(
         fc.property(
           level < 3 ? script(120) : fc.oneof(script(120), keyedScript(120)),
@@ -125,7 +125,7 @@ describe('snapshots', () => {
             const { sessions, names, held, waiting, completions } = replayed.counters();
             expect(copy.counters()).toMatchObject({ sessions, names, held, waiting, completions });
 
-            // A snapshot of the copy says the same.
+            // A snapshot of the copy restores to the same state.
             const again = restored(snapshotDuring(copy, [], 0, 0, 100), limits);
             expect(again.describe()).toEqual(replayed.describe());
           },
@@ -135,7 +135,7 @@ describe('snapshots', () => {
     });
   }
 
-  test('a plain hold that is first re-entered while the snapshot runs is in it as a plain one', () => {
+  test('a snapshot does not include a re-entry that is applied while it is being read', () => {
     const commands: Command[] = [
       [OP.open, 'n', 15_000, 0, 0, []],
       [OP.acquire, 1, 1, 1, 0, 'x', 0],
@@ -158,33 +158,33 @@ describe('snapshots', () => {
     return [OP.acquire, 1, 1, seq, seq - 1, 'x', 0, 0, options];
   };
   test.each<[string, Command[], Command]>([
-    ['a session that is opened again', [openedBy('a'), [OP.detach, 1, 1]], openedBy('a')],
-    ['one whose wait is over', [openedBy('a'), openedBy('b'), takes(1, 1), takes(2, 1, 1000)], [OP.endWait, 2, 1, 1]],
-    ['one whose lease is over', [openedBy('a'), takes(1, 1, 0, 500)], [OP.endGrant, 1, 1, 1, 0]],
-    ['a lease that is extended', [openedBy('a'), takes(1, 1, 0, 500)], [OP.extend, 1, 1, 2, 1, 1, 800]],
-    ['a hold that is shared from now on', [openedBy('a'), takes(1, 1)], [OP.downgrade, 1, 1, 2, 1, 1]],
-    ['a re-entry into one', [openedBy('a'), takes(1, 1), reenters(2, 1)], [OP.downgrade, 1, 1, 3, 2, 1]],
+    ['a session is reopened', [openedBy('a'), [OP.detach, 1, 1]], openedBy('a')],
+    ['a wait times out', [openedBy('a'), openedBy('b'), takes(1, 1), takes(2, 1, 1000)], [OP.endWait, 2, 1, 1]],
+    ['a lease expires', [openedBy('a'), takes(1, 1, 0, 500)], [OP.endGrant, 1, 1, 1, 0]],
+    ['a lease is extended', [openedBy('a'), takes(1, 1, 0, 500)], [OP.extend, 1, 1, 2, 1, 1, 800]],
+    ['a hold is downgraded', [openedBy('a'), takes(1, 1)], [OP.downgrade, 1, 1, 2, 1, 1]],
     [
-      'a share that is exclusive from now on',
-      [openedBy('a'), takes(1, 1), [OP.downgrade, 1, 1, 2, 1, 1]],
-      [OP.upgrade, 1, 1, 3, 2, 1],
+      'a downgrade of a re-entry is applied',
+      [openedBy('a'), takes(1, 1), reenters(2, 1)],
+      [OP.downgrade, 1, 1, 3, 2, 1],
     ],
+    ['a hold is upgraded', [openedBy('a'), takes(1, 1), [OP.downgrade, 1, 1, 2, 1, 1]], [OP.upgrade, 1, 1, 3, 2, 1]],
     [
-      'a semaphore that is given another limit',
+      'the limit of a semaphore changes',
       [openedBy('a'), [OP.acquire, 1, 1, 1, 0, 'x', 0, 0, [MODE.permit, 1, 0, 0, 0, [], [], [], 0, '']]],
       [OP.setLimit, 1, 1, 2, 1, 'x', 2],
     ],
     [
-      'a record of finished work that is over',
+      'a completion expires',
       [openedBy('a'), takes(1, 1), [OP.complete, 1, 1, 2, 1, 1, 'nightly', 500]],
       [OP.endOnce, completionKey('x', 'nightly'), 3, 1],
     ],
     [
-      'a reservation that is stolen',
+      'a reserved name is stolen',
       [openedBy('a'), openedBy('b'), takes(1, 1, 0, 0, 500), [OP.release, 1, 1, 2, 1, 1]],
       takes(2, 1, 0, 0, 0, 1),
     ],
-  ])('%s while the snapshot runs is in it as it was', (_what, commands, then) => {
+  ])('a snapshot keeps the earlier state if %s while it is being read', (_what, commands, then) => {
     const log = [...commands, then].map((command) => ({ command, term: 1 }));
     const before = new LockTable();
     applyTo(before, log, 1, commands.length);
@@ -200,10 +200,11 @@ describe('snapshots', () => {
   ];
   const acquires = (session: number, seq: number): Command => [OP.acquire, session, 1, seq, seq - 1, `x${seq}`, 1000];
 
-  test('a session with so many requests that they are spread meanwhile is in it as it was', () => {
+  test('a snapshot keeps the earlier state if a session’s request map is split into pages while it is being read', () => {
     const at = 4002;
     const commands = [...opened, ...Array.from({ length: at - 2 }, (_, place) => acquires(1, place + 1))];
-    // Its 4,097th request comes while the snapshot is being read; from the first on some of them also go.
+    // The session gets its 4,097th request while the snapshot is being read, and some of its early requests are
+    // released.
     for (let seq = 4001; seq <= 6000; seq++)
       commands.push(seq % 4 === 0 ? [OP.release, 1, 1, seq, seq - 1, seq - 3000] : acquires(1, seq));
     const log = commands.map((command) => ({ command, term: 1 }));
@@ -217,7 +218,7 @@ describe('snapshots', () => {
     expect(replayed.counters().held).toBe(5000);
   });
 
-  test('what is left when all of it is written is put in its place in pieces, and without them at once', () => {
+  test('a restore gives the same state whether its final work is done in slices or at once', () => {
     const seqs = Array.from({ length: 1000 }, (_, place) => place + 1);
     const commands = [...opened, ...seqs.flatMap((seq) => [acquires(1, seq), acquires(2, seq)])];
     const log = commands.map((command) => ({ command, term: 1 }));
@@ -236,11 +237,11 @@ describe('snapshots', () => {
     expect(tables[0]).toEqual(tables[1]);
   });
 
-  // Work is left behind on a name, or for a session, that is gone before its turn comes.
+  // Work is deferred for a name or a session that is removed before the work runs.
   const SHARED: Options = [MODE.shared, 0, 0, 0, 0, [], [], [], 0, ''];
   const waitsBehind = (session: number, seqs: readonly number[]): Command[] =>
     seqs.map((seq) => [OP.acquire, session, 1, seq, 0, 'x', 1000, 0, SHARED]);
-  /** Session 1 held x and gave it back, 2 waited five times; the budget of 2 left three of the waits for later. */
+  /** Session 1 has released x, for which session 2 has five waits. The budget of 2 has deferred three of the grants. */
   const leftBehind: Command[] = [
     [OP.open, 'a', 15_000, 0, 0, []],
     [OP.open, 'b', 15_000, 0, 0, []],
@@ -257,14 +258,14 @@ describe('snapshots', () => {
     ['a name whose last waiter left before its turn', [...releases, ...cancels]],
     ['a name whose last holder left before its waiters had their turn', [...cancels, ...releases]],
     [
-      'a session that ended before its waiters were looked at',
+      'a session that ended before its waits were processed',
       [
         [OP.detach, 3, 1],
         [OP.endWait, 3, 1, 1],
         [OP.endSession, 3, 1, 3],
       ],
     ],
-  ] as [string, Command[]][])('work that was left for %s is the same in a copy', (_what, then) => {
+  ] as [string, Command[]][])('deferred work for %s gives the same state after a restore', (_what, then) => {
     const limits = { ...TABLE_LIMITS, maxWorkPerEntry: 2 };
     const ending: Command[] = [[OP.close, 1, 1, 4, 0], [OP.continueWork], [OP.continueWork]];
     const log = [...leftBehind, ...then, ...ending].map((command) => ({ command, term: 1 }));
@@ -323,7 +324,7 @@ describe('snapshots', () => {
     expect(table.stateHash()).toBe(before);
   });
 
-  test('cancelling a snapshot makes room for the next', () => {
+  test('a new snapshot can start after the running one is cancelled', () => {
     const table = restored(chunks, TABLE_LIMITS);
     const reader = table.beginSnapshot();
     reader.next();

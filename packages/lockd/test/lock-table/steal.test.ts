@@ -13,14 +13,14 @@ function asked() {
 test('a steal with notice notifies the holders, and takes the lock from them later', () => {
   const { bench, a, b } = asked();
   expect(bench.calls.filter(([name]) => name === 'wanted')).toEqual([['wanted', a.id, 1]]);
-  // Whoever has not heard of it is told with the next answer.
+  // A holder that missed the notice gets it with its next status query.
   expect(a.state(1)).toMatchObject([1, 'granted', expect.anything(), { wanted: true }]);
   bench.apply([OP.endAsking, b.id, 1, bench.term]);
   expect(bench.holders('x')).toEqual([`${b.id}/1`]);
   expect(a.state(1)).toEqual([1, 'ended', 'stolen']);
 });
 
-test('a holder that has released in time loses nothing', () => {
+test('a steal with notice is granted as soon as the holder releases', () => {
   const { bench, a, b, c } = asked();
   c.acquire('x');
   a.release(1);
@@ -29,7 +29,7 @@ test('a holder that has released in time loses nothing', () => {
   expect(bench.holders('x')).toEqual([`${b.id}/1`]);
 });
 
-test('nothing is taken once the steal is cancelled, or from a holder that came after the notice', () => {
+test('a steal does not revoke a holder that acquired after the notice, or any holder once it is cancelled', () => {
   const { bench, a, b, c } = asked();
   b.detach();
   a.release(1);
@@ -50,7 +50,7 @@ test('a short notice ends on time although a request with a longer one came late
   expect(bench.holders('x')).toEqual([`${b.id}/1`]);
 });
 
-test('a shared grant that bypasses the waiting steal gets notice and is stolen like the one around it', () => {
+test('a nested shared grant that bypasses a waiting steal gets the notice, and is stolen with the outer grant', () => {
   const { bench, a, b } = asked();
   expect(a.acquire('x', 1000, { mode: 'shared', holding: [1] })).toMatchObject({ detail: { wanted: true } });
   bench.apply([OP.endAsking, b.id, 1, bench.term]);

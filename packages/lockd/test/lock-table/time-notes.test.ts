@@ -3,12 +3,12 @@ import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { TimeNotes } from '../../src/lock-table/state/time-notes.ts';
 import { Bench } from './bench-client.ts';
 
-test('an entry is as old as the first note after it, and a newer one has none', () => {
+test('an entry gets the time of the first time note after it, or none if no note follows', () => {
   const notes = new TimeNotes([10, 5000, 20, 9000]);
   expect([1, 9, 10, 19, 20].map((index) => notes.timeOf(index))).toEqual([5000, 5000, 9000, 9000, undefined]);
 });
 
-test('ages stay right to a few hundredths, though few notes are kept', () => {
+test('ages stay accurate to 6 % although fewer than 1,000 of 200,000 time notes are kept', () => {
   const notes = new TimeNotes();
   const end = 200_000;
   for (let index = 1; index <= end; index++) notes.add(index, index * 5000);
@@ -20,7 +20,7 @@ test('ages stay right to a few hundredths, though few notes are kept', () => {
   }
 });
 
-test('holders and waiters are shown with the time since which they are there', () => {
+test('inspect reports since when each holder has held and each waiter has waited', () => {
   const bench = new Bench();
   const [a, b] = [bench.open('a'), bench.open('b')];
   const shared = { mode: 'shared' } as const;
@@ -35,7 +35,7 @@ test('holders and waiters are shown with the time since which they are there', (
   expect(info?.waiters.map(({ since }) => since)).toEqual([3000]);
 });
 
-test('a lock that was held before the upgrade to the level that has notes is shown without a time, not with that of the upgrade', () => {
+test('inspect reports no start time for a lock that was acquired before the upgrade to level 2', () => {
   const bench = new Bench();
   const client = bench.open('a');
   client.acquire('x');
@@ -46,7 +46,7 @@ test('a lock that was held before the upgrade to the level that has notes is sho
   expect([sinceOf('x'), sinceOf('y')]).toEqual([undefined, 3000]);
 });
 
-test('a holder is shown with what it waits for itself', () => {
+test('inspect reports the names that a holder is itself waiting for', () => {
   const bench = new Bench();
   const [a, b] = [bench.open('a'), bench.open('b')];
   a.acquire('x');
