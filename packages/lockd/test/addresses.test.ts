@@ -7,13 +7,13 @@ import {
   splitHostPort,
 } from '../src/config/addresses.ts';
 
-/** Hosts, and what of them the error has to name. */
+/** Invalid hosts, each with a pattern that the error must match. */
 const WRONG: readonly (readonly [host: string, named: RegExp])[] = [
   ['10.0.0.256', /10\.0\.0\.256 is not an IPv4 address.*0 to 255/],
   ['999.1', /999\.1 is not an IPv4 address/],
   ['10.0.0', /four numbers/],
   ['1.2.3.4.5', /four numbers/],
-  // Would lead to 8.0.0.1.
+  // A leading zero means octal, so this would be 8.0.0.1.
   ['010.0.0.1', /four numbers/],
   ['db?1', /cannot contain "\?"/],
   ['db#1', /cannot contain "#"/],
@@ -40,28 +40,28 @@ const RIGHT = [
 ];
 
 describe('an address', () => {
-  test.each(WRONG)('of %j is refused, with the reason', (host, named) => {
+  test.each(WRONG)('with the host %j is refused, with the reason', (host, named) => {
     expect(hostPortProblem(`${host}:7101`)).toMatch(named);
-    // In a URL some of these end the host before the port.
+    // In a URL, some of these characters end the host before the port.
     expect(clientUrlProblem(`ws://${host}:7101`)).toMatch(
       /[?#/\\]/.test(host) ? /cannot contain|give|use the address/ : named,
     );
   });
 
-  test.each(RIGHT)('of %s is taken', (host) => {
+  test.each(RIGHT)('with the host %s is accepted', (host) => {
     expect(hostPortProblem(`${host}:7101`)).toBeUndefined();
     for (const url of [`ws://${host}:7101`, `wss://${host}`, `ws://${host}:7101/`, `wss://user:pw@${host}/lockd?a=b`])
       expect(clientUrlProblem(url)).toBeUndefined();
   });
 
   test.each(['', 'db', 'db:', ':1', 'db:65536', 'ws://db:1', 'db:1:2', 'db:1\n', ' db:1'])(
-    '%j is no HOST:PORT',
+    '%j is refused as HOST:PORT',
     (text) => {
       expect(hostPortProblem(text)).toBeDefined();
     },
   );
 
-  test('of IPv6 has brackets', () => {
+  test('with an IPv6 host requires brackets', () => {
     expect(hostPortProblem('fd00::1:7101')).toMatch(/\[HOST\]:PORT/);
     expect(hostPortProblem('::1')).toMatch(/\[HOST\]:PORT/);
   });
@@ -77,23 +77,23 @@ describe('an address', () => {
     'ws://db/\nFORGED',
     'ws://db/#a',
     'ws://[db',
-  ])('%j is nothing that clients can connect to', (text) => {
+  ])('%j is refused as a client URL', (text) => {
     expect(clientUrlProblem(text)).toMatch(/ws:\/\/|not an IPv6/);
   });
 
-  test('to listen at may be a name that only this machine knows, and nothing else that is wrong', () => {
+  test('to listen on may be `node.1`, but none of the other invalid hosts', () => {
     expect(hostPortProblem('node.1:7101', 'listen')).toBeUndefined();
     for (const [host] of WRONG.filter(([wrong]) => wrong !== 'node.1' && !wrong.startsWith('[')))
       expect(hostPortProblem(`${host}:7101`, 'listen')).toBeDefined();
   });
 
-  test('of this machine alone is known in every spelling', () => {
+  test('is recognized as loopback in every spelling', () => {
     const own = ['localhost', 'LocalHost', '127.0.0.1', '127.8.8.8', '::1', '0:0:0:0:0:0:0:1'];
     const others = ['localhost.example', '0.0.0.0', '128.0.0.1', '::', '::2', '127.0.0.1.example', 'fe80::1%eth0'];
     expect([...own, ...others].filter(isLoopback)).toEqual(own);
   });
 
-  test('is read as it is meant', () => {
+  test('is normalized when it is parsed', () => {
     const read = (text: string): string => formatHostPort(splitHostPort(text));
     expect(['[::1]:7101', 'db.internal.:1', '127.1:2', '0:3', '10.0.0.1.:4'].map(read)).toEqual([
       ...['[::1]:7101', 'db.internal.:1', '127.0.0.1:2', '0.0.0.0:3', '10.0.0.1:4'],
