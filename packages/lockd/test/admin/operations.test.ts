@@ -8,7 +8,7 @@ import { FakeClock } from '../support/fake-clock.ts';
 
 const node = (name: string): NodeId => name as NodeId;
 
-/** A leader, or not, whose log commits at once unless it is told to hold back. */
+/** A leader or follower whose proposals commit immediately, unless `holdsBack` is set. */
 class FakeCluster {
   self = node('n1');
   role: RaftStatus['role'] = 'leader';
@@ -127,7 +127,7 @@ function ask(op: string, args: Readonly<Record<string, unknown>> = {}): { value:
   return box;
 }
 
-describe('on the leader', () => {
+describe('admin operations on the leader', () => {
   test('adding a member makes it a learner and puts its address into the log', () => {
     const answer = ask('member-add', { name: 'n4', peer: 'host4:7201' });
     clock.advance(100);
@@ -151,13 +151,13 @@ describe('on the leader', () => {
     ['member-remove', {}, 'invalid'],
     ['transfer-leader', { name: 'n9' }, 'unknown-member'],
     ['member-dance', { name: 'n2' }, 'unknown-operation'],
-  ])('%s with %j is refused as %s, at once and without a change', (op, args, reason) => {
+  ])('%s with %j is refused immediately as %s, and changes nothing', (op, args, reason) => {
     const { value } = ask(op, args);
     expect(value).toMatchObject({ ok: false, reason });
     expect(cluster.voters).toEqual(['n1', 'n2', 'n3']);
   });
 
-  test('a voter whose new address finds no room in the log keeps its vote, and is moved when there is some', () => {
+  test('an address change that Raft refuses as overloaded is retried, and the voter keeps its vote', () => {
     const accepts = cluster.proposeAddress.bind(cluster);
     cluster.proposeAddress = () => ({ type: 'refused', reason: 'overloaded', leader: cluster.self });
     const answer = ask('member-add', { name: 'n2', peer: 'elsewhere:7201' });
@@ -177,14 +177,14 @@ describe('on the leader', () => {
     expect(cluster.addressOf(node('n2'))?.client).toBe('ws://elsewhere:7101');
   });
 
-  test('an address that the log would not keep adds nobody', () => {
+  test('member-add refuses an address that is too long for the log', () => {
     for (const address of [{ peer: `${'x'.repeat(1024)}:1` }, { peer: 'host4:7201', client: 'x'.repeat(1025) }]) {
       expect(ask('member-add', { name: 'n4', ...address }).value).toMatchObject({ ok: false, reason: 'invalid' });
     }
     expect(cluster.learners).toEqual([]);
   });
 
-  test('a learner is promoted when it has all but 2,000 entries, and not before', () => {
+  test('a learner can be promoted only when it lags by at most 2,000 entries', () => {
     cluster.learners = [node('n4')];
     expect(ask('member-promote', { name: 'n4' }).value).toMatchObject({ ok: false, reason: 'not-connected' });
     cluster.heard('n4', 5000, 'snapshot');
@@ -205,7 +205,7 @@ describe('on the leader', () => {
   test('a removal that would leave no reachable majority is refused unless it is forced', () => {
     clock.advance(5000);
     cluster.heard('n2', cluster.lastIndex);
-    // n3 has been silent: of n1 and n3, only n1 would be there.
+    // n3 is unreachable, so only one of the two remaining voters would be available.
     expect(ask('member-remove', { name: 'n2' }).value).toMatchObject({
       ...{ reason: 'quorum-at-risk', missing: ['n3'] },
       message: expect.stringContaining('remove them first (lockd member remove n3)') as string,
@@ -215,7 +215,7 @@ describe('on the leader', () => {
     expect(forced.value).toMatchObject({ ok: true });
   });
 
-  test('a leader that is new in office waits for the first word of the others before it calls a quorum at risk', () => {
+  test('a new leader waits for the first responses of its followers before it reports `quorum-at-risk`', () => {
     cluster.heard('n2', cluster.lastIndex);
     cluster.heard('n3', 0, 'probe');
     const answer = ask('member-remove', { name: 'n2' });
@@ -224,7 +224,7 @@ describe('on the leader', () => {
     cluster.heard('n3', cluster.lastIndex);
     clock.advance(100);
     expect(answer.value).toMatchObject({ ok: true });
-    // Who stays silent is not waited for.
+    // The wait for a follower that never responds is bounded.
     cluster.voters = ['n1', 'n2', 'n3'].map(node);
     cluster.heard('n3', 0, 'probe');
     const refusal = ask('member-remove', { name: 'n2' });
@@ -232,7 +232,7 @@ describe('on the leader', () => {
     expect(refusal.value).toMatchObject({ reason: 'quorum-at-risk', missing: ['n3'] });
   });
 
-  test('the silent one may be removed', () => {
+  test('an unreachable voter can be removed without force', () => {
     clock.advance(5000);
     cluster.heard('n2', cluster.lastIndex);
     const answer = ask('member-remove', { name: 'n3' });
@@ -240,7 +240,7 @@ describe('on the leader', () => {
     expect(answer.value).toMatchObject({ ok: true, name: 'n3', voters: ['n1', 'n2'] });
   });
 
-  test('the only voter stays', () => {
+  test('the only voter cannot be removed', () => {
     cluster.voters = [node('n1')];
     expect(ask('member-remove', { name: 'n1' }).value).toMatchObject({ reason: 'last-voter' });
   });
@@ -255,7 +255,7 @@ describe('on the leader', () => {
     expect(answer.value).toMatchObject({ ok: true });
   });
 
-  test('a leader that is to be removed hands over first', () => {
+  test('a leader that is to be removed transfers leadership and forwards the request', () => {
     const answer = ask('member-remove', { name: 'n1' });
     clock.advance(50);
     expect(cluster.transferred.length).toBeGreaterThan(0);
@@ -270,7 +270,7 @@ describe('on the leader', () => {
     expect(request).toMatchObject({ op: 'member-remove', args: { name: 'n1', repeated: true } });
   });
 
-  test('while another change is in progress it waits, and reports that at the timeout', () => {
+  test('a request waits while another configuration change is pending, and fails with `change-pending` at the timeout', () => {
     cluster.answers = 'change-pending';
     const answer = ask('member-add', { name: 'n4', peer: 'host4:7201' });
     clock.advance(14_000);
@@ -304,12 +304,9 @@ describe('on the leader', () => {
     expect(answer.value).toMatchObject({ ok: false, reason: 'transfer-failed' });
   });
 
-  test.each(['frobnicate', 'constructor', 'toString', '__proto__'])(
-    'an operation that nobody knows is refused, also one called %s',
-    (op) => {
-      expect(ask(op, { name: 'n2' }).value).toMatchObject({ ok: false, reason: 'unknown-operation' });
-    },
-  );
+  test.each(['frobnicate', 'constructor', 'toString', '__proto__'])('the unknown operation %s is refused', (op) => {
+    expect(ask(op, { name: 'n2' }).value).toMatchObject({ ok: false, reason: 'unknown-operation' });
+  });
 
   test('the list shows the progress of each member', () => {
     cluster.learners = [node('n4')];
@@ -342,7 +339,7 @@ describe('on the leader', () => {
   });
 });
 
-describe('elsewhere', () => {
+describe('admin operations on a follower', () => {
   beforeEach(() => {
     cluster.role = 'follower';
     cluster.leader = node('n2');
@@ -354,14 +351,14 @@ describe('elsewhere', () => {
     return payload.id;
   }
 
-  test('a request goes to the leader, and its answer comes back', () => {
+  test('a request is forwarded to the leader, and the response is relayed back', () => {
     const answer = ask('member-list');
     expect(sent[0]).toMatchObject({ to: 'n2', payload: { type: 'admin' } });
     operations.onPayload(node('n2'), { type: 'admin-answer', id: idOf(0), json: '{"ok":true,"leader":"n2"}' });
     expect(answer.value).toEqual({ ok: true, leader: 'n2' });
   });
 
-  test('of what a client sends along only what operations know is passed on', () => {
+  test('only known arguments are forwarded to the leader', () => {
     let deep: unknown[] = [];
     for (let depth = 0; depth < 100_000; depth++) deep = [deep];
     ask('member-remove', { name: 'n3', force: true, deep, peer: deep });
@@ -372,7 +369,7 @@ describe('elsewhere', () => {
     });
   });
 
-  test('a request whose leader is lost goes to the next one, as one that may have been done', () => {
+  test('a request is forwarded again to the next leader if the link to the first one fails', () => {
     const answer = ask('member-remove', { name: 'n3' });
     operations.onPeerDown(node('n2'));
     cluster.leader = node('n3');
@@ -382,12 +379,12 @@ describe('elsewhere', () => {
     expect(answer.value).toEqual({ ok: true });
   });
 
-  test('a node that does not lead sends a forwarded request back', () => {
+  test('a follower responds to a forwarded request with `askLeader`', () => {
     operations.onPayload(node('n3'), { type: 'admin', id: 7, json: '{"op":"member-list","args":{}}' });
     expect(sent).toEqual([{ to: 'n3', payload: { type: 'admin-answer', id: 7, json: '{"askLeader":true}' } }]);
   });
 
-  test('without a leader the operator gets an error at the timeout; from a node that is not serving, at once', () => {
+  test('`no-leader` is returned at the timeout if there is no leader, and immediately if the node is not serving', () => {
     cluster.leader = undefined;
     const answer = ask('member-list');
     clock.advance(16_000);
@@ -396,7 +393,7 @@ describe('elsewhere', () => {
     expect(ask('member-list').value).toMatchObject({ ok: false, reason: 'no-leader' });
   });
 
-  test('nonsense from a peer is dropped, and more than 64 requests at once are refused', () => {
+  test('malformed messages from a peer are dropped, and more than 64 concurrent requests are refused', () => {
     for (const json of ['{', 'null', '1', '[]', '{"op":1}', '['.repeat(100_000)])
       operations.onPayload(node('n2'), { type: 'admin', id: 1, json });
     operations.onPayload(node('n2'), { type: 'admin-answer', id: 99, json: '{"ok":true}' });
