@@ -15,7 +15,7 @@ const STATES: Readonly<Record<string, Partial<MemberView>>> = {
   full: { isHealthy: false, diskFullMs: 5000 },
 };
 
-/** Reads `A B:silent c@zone/machine`. Voters have capital letters, and earlier members have run for longer. */
+/** Parses `A B:silent c@zone/machine`. Voters have capital letters, and earlier members have run for longer. */
 function members(text: string): MemberView[] {
   return text.split(' ').map((word, startedMs) => {
     const [located = '', state = ''] = word.split(':');
@@ -95,7 +95,7 @@ describe('embedded instances, with A as the leader', () => {
     ['A@1 B@1 C@2 d@1 e@1 f@2 g@2 h@3:behind', 'y@3', 'nothing'],
     ['A@1 B@2 C@3 d@1 e@1 f@2 g@2', 'x@4', 'nothing'],
     ['A@1 B@1:quiet C@2 d@1 e@1 f@2 g@2 h@2 i@3', '', 'remove h'],
-  ])('members %s, applicants "%s": %s', (text, applicants, expected) => {
+  ])('with the members %s and the applicants "%s", the next change is: %s', (text, applicants, expected) => {
     const view = {
       mode: 'seats',
       leader: nodeId('A'),
@@ -114,12 +114,12 @@ describe('embedded instances, with A as the leader', () => {
   test.each([
     ['A B C:silent d e f', 'voters A B d'],
     ['A B C d e f g h', 'remove h'],
-  ])('members %s are ranked by their start, and not by their order in the configuration', (text, expected) => {
+  ])('members %s are ranked by start time, not by their order in the configuration', (text, expected) => {
     const view = { mode: 'seats', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
     expect(shown(nextChange({ ...view, members: members(text).toReversed() }))).toBe(expected);
   });
 
-  test('from any placement, single swaps reach the best possible spread and keep the leader', () => {
+  test('from any placement, single swaps reach the best spread over failure domains and keep the leader', () => {
     const domain = fc.tuple(fc.nat(3), fc.nat(2)).map((numbers) => numbers.join('/'));
     const count = (domains: string[]) => [domains.map((each) => each[0]), domains].map((all) => new Set(all).size);
     fc.assert(
@@ -171,7 +171,7 @@ describe('a standalone cluster that lists A, B and C or c', () => {
     ['A B c:behind', '', 'nothing'],
     ['A B c', '', 'voters A B c'],
     ['A B C d', '', 'nothing'],
-  ])('members %s, empty "%s": %s', (text, empty, expected) => {
+  ])('with the members %s, of which "%s" restarted empty, the next change is: %s', (text, empty, expected) => {
     const view = { mode: 'listed', members: members(text), listed: names('A B C c'), empty: names(empty) } as const;
     expect(shown(nextChange({ ...view, isEnabled: true }))).toBe(expected);
     expect(nextChange({ ...view, isEnabled: false })).toBeUndefined();

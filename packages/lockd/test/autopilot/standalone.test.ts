@@ -29,7 +29,7 @@ async function start(without?: string) {
   return { time, nodes, startEmpty, leader, voters, isRegistered };
 }
 
-test('each member in turn returns with an empty disk, and votes again', async () => {
+test('each member that restarts with an empty disk is replaced, and becomes a voter again', async () => {
   const { time, startEmpty, voters, isRegistered } = await start();
   for (const name of NAMES) {
     startEmpty(name);
@@ -63,7 +63,7 @@ test('a member that is stopped and returns with its data is not replaced', async
   expect(leader()?.metrics()).toContain('lockd_autopilot_changes_total 0');
 });
 
-test.each(['n2', 'n3'])('nothing is replaced if %s runs without the flag', async (without) => {
+test.each(['n2', 'n3'])('no member is replaced if %s runs without --autopilot', async (without) => {
   const { time, startEmpty, voters, isRegistered } = await start(without);
   startEmpty('n3');
   await time.pass(15_000);
