@@ -41,7 +41,7 @@ async function* inPieces(content: Uint8Array): AsyncGenerator<Uint8Array, void, 
   for (let from = 0; from < content.length; from += 1000) yield content.subarray(from, from + 1000);
 }
 
-test('a backup is read as it was written, and only its owner may read it', async () => {
+test('a backup round-trips, and only its owner can read the file', async () => {
   await write(file, headerOf(CONTENT), inPieces(CONTENT));
   const { header, snapshot } = await openBackup(file);
   expect(header).toEqual(headerOf(CONTENT));
@@ -51,7 +51,7 @@ test('a backup is read as it was written, and only its owner may read it', async
   expect(statSync(file).mode & 0o077).toBe(0);
 });
 
-test('content that ends early or is another one leaves the earlier backup as it was', async () => {
+test('a download that does not match the checksum leaves the previous backup unchanged', async () => {
   writeFileSync(file, 'the last one');
   for (const content of [CONTENT.subarray(5), Buffer.concat([CONTENT, CONTENT])])
     await expect(write(file, headerOf(CONTENT), inPieces(content))).rejects.toThrow('does not match the checksum');
@@ -59,7 +59,7 @@ test('content that ends early or is another one leaves the earlier backup as it 
   expect(readdirSync(directory)).toEqual(['backup']);
 });
 
-test('two commands that write the same backup at once leave a whole one', async () => {
+test('two concurrent writes to the same path leave one intact backup', async () => {
   const others = Buffer.from('what another node knows '.repeat(900));
   let isOtherDone = false;
   async function* afterTheOther(): AsyncGenerator<Uint8Array, void, void> {
@@ -76,12 +76,12 @@ test('two commands that write the same backup at once leave a whole one', async 
   expect(readdirSync(directory)).toEqual(['backup']);
 });
 
-test('a symbolic link stays one, and the backup goes where it leads', async () => {
+test('a backup to a symbolic link is written to the link’s target, and keeps the link', async () => {
   const disk = join(directory, 'disk');
   mkdirSync(disk);
   symlinkSync('disk/newest', file);
   symlinkSync('locks', join(disk, 'newest'));
-  // The first time there is no file yet.
+  // In the first round, the link's target does not exist yet.
   for (const content of [CONTENT, Buffer.from('later')]) {
     await write(file, headerOf(content), inPieces(content));
     expect(statSync(join(disk, 'locks')).size).toBeGreaterThan(content.length);
@@ -93,16 +93,19 @@ test('a symbolic link stays one, and the backup goes where it leads', async () =
   ]);
 });
 
-test.skipIf(process.platform === 'win32')('a directory, or what is no file, stays what it is', async () => {
-  await expect(write(directory, headerOf(CONTENT), inPieces(CONTENT))).rejects.toThrow('it is a directory');
-  const nowhere = join(directory, 'absent', 'backup');
-  await expect(write(nowhere, headerOf(CONTENT), inPieces(CONTENT))).rejects.toThrow(/no directory .*absent$/);
-  const server = createServer().listen(file);
-  await once(server, 'listening');
-  await expect(write(file, headerOf(CONTENT), inPieces(CONTENT))).rejects.toThrow('it is a device or pipe');
-  expect(statSync(file).isSocket()).toBe(true);
-  server.close();
-});
+test.skipIf(process.platform === 'win32')(
+  'a backup to a directory, a missing directory or a socket is refused',
+  async () => {
+    await expect(write(directory, headerOf(CONTENT), inPieces(CONTENT))).rejects.toThrow('it is a directory');
+    const nowhere = join(directory, 'absent', 'backup');
+    await expect(write(nowhere, headerOf(CONTENT), inPieces(CONTENT))).rejects.toThrow(/no directory .*absent$/);
+    const server = createServer().listen(file);
+    await once(server, 'listening');
+    await expect(write(file, headerOf(CONTENT), inPieces(CONTENT))).rejects.toThrow('it is a device or pipe');
+    expect(statSync(file).isSocket()).toBe(true);
+    server.close();
+  },
+);
 
 test('every changed byte, every truncation and every foreign file is refused with a clear error', async () => {
   const small = Buffer.from('small');

@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import { firstIndex, type KnownIndexes } from '../../src/backup/first-index.ts';
 
 const TODAY_MS = 1_800_000_000_000;
-/** Entries that clients may have heard of after the last token. */
+/** Allows for entries that clients may have observed after the last known token. */
 const MARGIN = 1_000_000;
 const known: KnownIndexes = { wallMs: TODAY_MS, sourceIndex: 5000, writtenMs: undefined, above: undefined };
 
-test('a log begins at the time in microseconds, above every known index', () => {
+test('the first index is the time in microseconds, and above every known index', () => {
   expect(firstIndex(known)).toEqual({ index: TODAY_MS * 1000 });
   expect(firstIndex({ ...known, above: 5000 })).toEqual({ index: TODAY_MS * 1000 });
   const above = TODAY_MS * 1000 + 5;

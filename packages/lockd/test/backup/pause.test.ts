@@ -21,30 +21,36 @@ test.each([
   [3, 60 * MINUTE, 'open', 70 * MINUTE],
   [2, 6 * MINUTE, 'closed', MINUTE],
   [2, 60 * MINUTE, 'open', 70 * MINUTE],
-] as const)('at level %i, a TTL of %i ms of an %s session gives a pause of %i ms', (level, ttlMs, session, pauseMs) => {
-  expect(pauseAfter(tableWith(level, ttlMs, session))).toBe(pauseMs);
-});
+] as const)(
+  'at level %i, a session with a TTL of %i ms that is %s gives a recovery pause of %i ms',
+  (level, ttlMs, session, pauseMs) => {
+    expect(pauseAfter(tableWith(level, ttlMs, session))).toBe(pauseMs);
+  },
+);
 
 test.each([
   [2, 2, 'open'],
   [2, 3, 'closed'],
   [3, 3, 'closed'],
-] as const)('the longest of several TTLs counts (opened at level %i, then level %i and %s)', (first, level, state) => {
-  const bench = new Bench(undefined, first);
-  const sessions = [15_000, 6 * MINUTE, 30_000].map((ttlMs) => {
-    bench.apply([OP.open, `nonce ${ttlMs}`, ttlMs, 0, 0, []]);
-    return bench.index;
-  });
-  bench.table.raiseLevel(level, bench.index, bench.term);
-  if (state === 'closed') for (const session of sessions) bench.apply([OP.close, session, 1, 1, 0]);
-  expect(pauseAfter(bench.table)).toBe(7 * MINUTE);
-});
+] as const)(
+  'the recovery pause covers the longest of several TTLs (opened at level %i, then level %i and %s)',
+  (first, level, state) => {
+    const bench = new Bench(undefined, first);
+    const sessions = [15_000, 6 * MINUTE, 30_000].map((ttlMs) => {
+      bench.apply([OP.open, `nonce ${ttlMs}`, ttlMs, 0, 0, []]);
+      return bench.index;
+    });
+    bench.table.raiseLevel(level, bench.index, bench.term);
+    if (state === 'closed') for (const session of sessions) bench.apply([OP.close, session, 1, 1, 0]);
+    expect(pauseAfter(bench.table)).toBe(7 * MINUTE);
+  },
+);
 
-test('a recovered cluster remembers the longest TTL of its source', () => {
+test('a recovered cluster retains the longest TTL of its source', () => {
   expect(pauseAfter(recoveredState(tableWith(3, 6 * MINUTE, 'open'), 100, 2))).toBe(7 * MINUTE);
 });
 
-test('the operator is warned only if the source knows a TTL that the pause does not cover', () => {
+test('a warning is printed only if the source records a TTL that the pause does not cover', () => {
   const linesFor = (table: LockTable, pauseMs = pauseAfter(table)) => pauseAssumptions(pauseCoverage(table, pauseMs));
   expect(linesFor(tableWith(3, 100_001, 'closed'))).toEqual([expect.stringContaining('TTL above 100 s')]);
   expect(linesFor(tableWith(3, 60 * MINUTE, 'closed'))).toEqual([

@@ -7,7 +7,7 @@ import { Bench } from '../lock-table/bench-client.ts';
 
 const FIRST = 1_800_000_000_000_000;
 
-/** Kinds and names of all deadlines that a leader of this table counts. */
+/** Returns the kinds and names of all deadlines that a leader would arm for this table. */
 function deadlinesOf(table: LockTable): string[] {
   const found: string[] = [];
   const steps = table.deadlines((kind, _session, _handle, key) => found.push(`${kind} ${key}`));
@@ -25,7 +25,7 @@ function reservedMs(table: LockTable): Record<string, number> {
   return found;
 }
 
-test.each([1, 2, LATEST_LEVEL])('level %i: only reservations and records of `once` remain', (level) => {
+test.each([1, 2, LATEST_LEVEL])('at level %i, only reservations and completions survive a recovery', (level) => {
   const bench = new Bench(undefined, level);
   const [holder, other] = [bench.open('holder'), bench.open('other')];
   holder.acquire('plain');
@@ -57,7 +57,7 @@ test.each([1, 2, LATEST_LEVEL])('level %i: only reservations and records of `onc
 });
 
 describe.each([2, LATEST_LEVEL])('at level %i', (level) => {
-  test('reservations restart with their full duration, however many steps the cluster has counted', () => {
+  test('recovered reservations restart with their full duration, however much time the cluster has counted', () => {
     const bench = new Bench(undefined, level);
     const countSteps = (count: number): void => {
       for (let step = 0; step < count; step++) bench.apply([OP.countStep]);
@@ -82,7 +82,7 @@ describe.each([2, LATEST_LEVEL])('at level %i', (level) => {
     });
   });
 
-  test('several permits of one acquire keep all their slots and their limit', () => {
+  test('a recovered grant of several permits keeps all its slots reserved, with its limit', () => {
     const bench = new Bench(undefined, level);
     bench.open('holder').acquire('pool', 0, { permits: 4, count: 3, lockDelayMs: 5000 });
 
