@@ -21,7 +21,7 @@ const record = { name: 'own', cluster };
 
 type Given = Partial<InstanceState & LocalView>;
 
-/** Returns the state and the view of an instance that has no data, and has never probed. */
+/** Returns the state and view of an instance with no data that has never probed, overridden by `given`. */
 function instance(given: Given): [InstanceState, LocalView] {
   const view = { nowMs: NOW, record: undefined, isRunning: false, hasLeader: false, leaderUrl: undefined };
   return [
@@ -82,7 +82,7 @@ test.each<[string, Given, string]>([
 test.each([
   ['watch', ['missing', 'rival', 'replaced voter']],
   ['recheck', ['missing', 'rival', 'silent']],
-] as const)('a %s probe asks at the address of a member unless that member is connected', (kind, expected) => {
+] as const)('a %s probe contacts the address of a member only if that member is not connected', (kind, expected) => {
   const peers = [peer('connected', true), peer('missing', false)];
   const origin = { missingVoters: [{ client: 'replaced voter' }] };
   const own = { client: 'own', members: [{ client: 'own' }, ...peers], cluster: { origin } } as unknown as Report;
@@ -92,7 +92,7 @@ test.each([
   expect(known.filter((client) => !skipped.includes(client))).toEqual(expected);
 });
 
-describe("the leader's answer", () => {
+describe('the leader’s response', () => {
   const replaced = probed(0, { result: { type: 'leaderless', cluster: successor, forMs: 0, rivals: [] } });
 
   test.each<[string, Given, 'join' | 'leave', ReturnType<typeof answerOf>, string | undefined, number]>([
@@ -121,7 +121,7 @@ describe("the leader's answer", () => {
     expect([change?.type, delayMs]).toEqual([type, delay]);
   });
 
-  test('that the peer port was reached also holds for later leaders', () => {
+  test('that the peer port is reachable is retained for later leaders', () => {
     const after = (given: Given, more: object) =>
       afterAnswer(...instance(given), { op: 'join', target }, { ...answerOf('waiting'), ...more }).state.isReached;
     expect([after({}, {}), after({}, { isReached: true }), after({ isReached: true }, {})]).toEqual([
@@ -131,7 +131,7 @@ describe("the leader's answer", () => {
     ]);
   });
 
-  test('is requested from the leader that a refusal names, or else searched for', () => {
+  test('is requested from the leader that a refusal names, or discovery starts again', () => {
     const after = (leader?: string) =>
       afterAnswer(
         ...instance({ target }),
@@ -149,7 +149,7 @@ test.each<[string, Given, string, string]>([
   ['has applied', answered('waiting'), 'leaving', 'leaving'],
   ['runs a node', MEMBER, 'leaving', 'leaving'],
   ['has a node that cannot start', { record }, 'leaving', 'left'],
-])('the phases of a leaving instance that %s', (_, given, atOnce, nextRound) => {
+])('leave() moves to the expected phases for an instance that %s', (_, given, atOnce, nextRound) => {
   const [state, view] = instance(given);
   const leaving = withLeaving(state, view, true);
   expect([leaving.phase, observe(leaving, view).phase]).toEqual([atOnce, nextRound]);

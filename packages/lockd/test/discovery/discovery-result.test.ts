@@ -6,7 +6,7 @@ import type { ClusterRecord, Report } from '../../src/discovery/protocol.ts';
 
 /**
  * `x` and `y` are unrelated. `x1` and `x2` were both created to replace `x`, and `x3` replaces `x1`. `z` replaces a
- * successor of `x1` that was created when no instance knew the family of `x1`.
+ * successor of `x1` that was created when no instance had a record of the family of `x1`.
  */
 const CLUSTERS: Readonly<Record<string, ClusterRecord>> = {
   x: { id: 'x', family: 'x', firstIndex: 10, replaces: null },
@@ -42,7 +42,7 @@ test.each([
   ['-', '- -', 'no-cluster'],
   ['-', '- x x*', 'leader x'],
   ['-', '- x y*', 'leader y'],
-  // The own report of an instance that only remembers its cluster.
+  // The instance's own report, if it has only a record of its cluster and no node.
   ['-', 'x y*', 'leader y'],
   ['-', 'x -', 'leaderless x'],
   ['-', '- x', 'leaderless x'],
@@ -61,7 +61,7 @@ test.each([
   ['x2', 'x2* x1*', 'leader x2'],
   ['x', 'x* x3*', 'leader x3'],
   ['x1', 'x1* z*', 'leader z'],
-])('an instance of %s that finds %s concludes: %s', (own, found, expected) => {
+])('for an instance of cluster %s that discovers %s, the result is %s', (own, found, expected) => {
   expect(shown(conclude(CLUSTERS[own], probeOf(found)))).toBe(expected);
 });
 
@@ -94,12 +94,33 @@ describe('the state of an instance without a leader', () => {
       /with: lockd init --peers dns:shop$/,
     ],
     ['a short search', '-', probeOf('-'), { listedMs: 2999 }, 'pending', /lockd init/],
-    ['answers without itself', '-', probeOf('-'), { noClusterMs: 59_999, listedMs: 0 }, 'pending', /does not list/],
-    ['60 s of those', '-', probeOf('-'), { noClusterMs: 60_000, listedMs: 0 }, 'uninitialized', /lockd init/],
+    [
+      'discovery results that omit the instance',
+      '-',
+      probeOf('-'),
+      { noClusterMs: 59_999, listedMs: 0 },
+      'pending',
+      /does not list/,
+    ],
+    [
+      '60 s of results that omit the instance',
+      '-',
+      probeOf('-'),
+      { noClusterMs: 60_000, listedMs: 0 },
+      'uninitialized',
+      /lockd init/,
+    ],
     ['a timeout', '-', probeOf('-', failing(false)), {}, 'pending', /a:1 \(why\) cannot be reached/],
     ['empty discovery', '-', probeOf('-', { discoveryProblem: 'no address' }), {}, 'pending', /no address/],
     ['a lost quorum', '-', probeOf('- x'), {}, 'no-quorum', /dns:shop --replaces x$/],
-    ['a restart beside a silent machine', '-', probeOf('x? x?', failing(false)), {}, 'no-quorum', /--replaces x$/],
+    [
+      'a restart while another machine does not respond',
+      '-',
+      probeOf('x? x?', failing(false)),
+      {},
+      'no-quorum',
+      /--replaces x$/,
+    ],
     ['a restart with another secret', '-', probeOf('x? x?', rejecting), {}, 'pending', /\(secret\) cannot be reached$/],
     [
       'a restart without discovery',
@@ -109,10 +130,17 @@ describe('the state of an instance without a leader', () => {
       'pending',
       /no address/,
     ],
-    ['a lost quorum beside a stranger', '-', probeOf('x? x', rejecting), {}, 'no-quorum', /--replaces x$/],
+    [
+      'a lost quorum while another machine has another secret',
+      '-',
+      probeOf('x? x', rejecting),
+      {},
+      'no-quorum',
+      /--replaces x$/,
+    ],
     ['an election', 'x', probeOf('x'), { leaderlessMs: 29_999 }, 'pending', /x has no leader/],
     ['a stale disk', 'x', probeOf('x y*'), { dataDir: '/data' }, 'no-quorum', /join cluster y .* delete \/data$/],
-  ])('after %s', (_, own, probe, more, state, reason) => {
+  ])('has the expected state and reason after %s', (_, own, probe, more, state, reason) => {
     expect(stateAfter(own, probe, more)).toEqual({ state, reason: expect.stringMatching(reason) });
   });
 });

@@ -63,7 +63,7 @@ function outputUntil(last: string, logs: readonly Command[][], pauseMs?: number)
 
 const open = (ttlMs: number): Command => [OP.open, 'nonce', ttlMs, 0, 0, []];
 
-test('the pause is the longest that any surviving log calls for', async () => {
+test('the pause is the longest that any surviving log requires', async () => {
   const output = await outputUntil('Waiting', [[open(15_000)], [open(6 * MINUTE)], [open(30_000)]]);
   expect(output).toContain('Waiting 7 min');
   expect(output).not.toMatch(/Warning|keyed/);
@@ -76,7 +76,7 @@ test('the operator is warned of a keyed lease that the pause does not cover', as
   );
 });
 
-test('the operator is told which locks had no expiry, and stay reserved', async () => {
+test('the output lists the locks that had no expiry and stay reserved', async () => {
   const redis: Command = [OP.redisAcquire, 1, 1, 1, 0, ['forever'], 'value', 0];
   expect(await outputUntil('This lock', [[open(15_000), redis]], 0)).toContain(
     'This lock had no expiry, and is reserved until lockd release --force: forever',
@@ -116,14 +116,14 @@ describe('with an unreachable instance', () => {
     await expect(init({})).rejects.toMatchObject({ code: 'unreachable' });
   });
 
-  test('a replacement without a terminal names it, and fails as unreachable', async () => {
+  test('a replacement without confirmation fails, and the error lists the instance', async () => {
     const message = expect.stringContaining('unreachable instances: down (');
     await expect(init({ replaces: 'lost' })).rejects.toMatchObject({ code: 'unreachable', message });
     const declined = init({ replaces: 'lost' }, { confirm: async () => false });
     await expect(declined).rejects.toMatchObject({ code: 'unconfirmed', message });
   });
 
-  test('a replacement names it, and continues after the confirmation without --force', async () => {
+  test('a replacement lists the instance, and continues after confirmation without --force', async () => {
     const lines: string[] = [];
     const confirm = async (): Promise<boolean> => lines.join().includes('may be voters too: down (');
     await new Promise<void>((resolve, reject) => {
@@ -159,7 +159,7 @@ describe('with instances that remember a cluster', () => {
   });
 });
 
-test('init refuses two instances that advertise one address, even with force', async () => {
+test('init refuses two instances that advertise the same address, even with force', async () => {
   const dial = (client: string) => survivor(client, [], { client: 'wss://172.17.0.2:7101' });
   const environment = { clock: new FakeClock(), discover: async () => ['a', 'b'], dial, notify: () => {} };
   const message = expect.stringMatching(/172\.17\.0\.2:7101.*`advertise`/);

@@ -18,10 +18,10 @@ function setUp(isMember = false) {
   return { clock, controller, processes, register };
 }
 
-describe('the processes of an instance', () => {
+describe('the instance of several local processes', () => {
   const guest = {};
 
-  test('make it leave only when all are leaving, and return for a new one', () => {
+  test('leaves only when all processes are leaving, and returns when a new one registers', () => {
     const { controller, processes, register } = setUp();
     register(guest, false);
     expect(processes.registerHost(true)).toEqual({ phase: 'staying', processes: 2 });
@@ -34,7 +34,7 @@ describe('the processes of an instance', () => {
     expect(controller.isLeaving).toBe(false);
   });
 
-  test('make it leave when the last one that stays is killed', () => {
+  test('leaves when the last process that is not leaving is killed', () => {
     const { controller, processes, register } = setUp();
     register(guest, false);
     processes.registerHost(true);
@@ -42,19 +42,22 @@ describe('the processes of an instance', () => {
     expect(controller.isLeaving).toBe(true);
   });
 
-  test('do not include one with another directory', () => {
+  test('refuses a process that has another data directory', () => {
     const { processes, register } = setUp();
     expect(register(guest, false, 'other')).toMatchObject({ ok: false });
     expect(processes.registerHost(true)).toEqual({ phase: 'leaving', processes: 1 });
   });
 
-  test.each([true, false])('get time to register after a takeover, in which one returns: %s', (returns) => {
-    const { clock, controller, processes, register } = setUp(true);
-    expect(processes.registerHost(true).phase).toBe('leaving');
-    clock.advance(1200);
-    expect(controller.isLeaving).toBe(false);
-    if (returns) register(guest, false);
-    clock.advance(1000);
-    expect(controller.isLeaving).toBe(!returns);
-  });
+  test.each([true, false])(
+    'waits after a takeover for the other processes to register (one registers: %s)',
+    (returns) => {
+      const { clock, controller, processes, register } = setUp(true);
+      expect(processes.registerHost(true).phase).toBe('leaving');
+      clock.advance(1200);
+      expect(controller.isLeaving).toBe(false);
+      if (returns) register(guest, false);
+      clock.advance(1000);
+      expect(controller.isLeaving).toBe(!returns);
+    },
+  );
 });

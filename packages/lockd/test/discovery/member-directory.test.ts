@@ -18,7 +18,7 @@ beforeEach(async () => {
 
 afterEach(() => rmSync(dataDir, { recursive: true, force: true }));
 
-test('a new member sets the old one aside, and a discarded one leaves nothing', async () => {
+test('create() moves the old member to member.previous, and discard() deletes the new one', async () => {
   await store.create({ name: 'new', cluster });
   expect(await store.read()).toEqual({ name: 'new', cluster });
   await store.discard();
@@ -26,7 +26,7 @@ test('a new member sets the old one aside, and a discarded one leaves nothing', 
   expect(readdirSync(dataDir)).toEqual(['member.previous']);
 });
 
-test('the mark of a copy lasts as long as the member', async () => {
+test('the copy marker persists until a new member is created', async () => {
   expect(await store.isCopy()).toBe(false);
   await store.markCopy();
   expect(await new MemberDirectory(dataDir, realClock).isCopy()).toBe(true);
@@ -34,7 +34,7 @@ test('the mark of a copy lasts as long as the member', async () => {
   expect(await store.isCopy()).toBe(false);
 });
 
-test('the remembered cluster outlasts the member, and its corruption is reported', async () => {
+test('the cluster record survives discard(), and its corruption is reported', async () => {
   expect(await store.readCluster()).toBeUndefined();
   await store.writeCluster(cluster);
   await store.discard();
@@ -53,7 +53,7 @@ test('a crash before the last rename does not lose the new member', async () => 
   expect(await store.read()).toMatchObject({ name: 'old' });
 });
 
-test('a corrupt record is reported, and not taken for an empty directory', async () => {
+test('a corrupt member record is reported, not treated as an empty directory', async () => {
   writeFileSync(join(store.path, 'member.json'), '{');
   await expect(store.read()).rejects.toThrow('member.json is missing or corrupt');
 });

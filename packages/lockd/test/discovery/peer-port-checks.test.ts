@@ -14,7 +14,7 @@ function fixture() {
   return { clock, sockets, checks };
 }
 
-test('a port is reached once a connection has opened, and the result expires', () => {
+test('a port counts as reachable once a connection has opened, until the result expires', () => {
   const { clock, sockets, checks } = fixture();
   expect([checks.check('a:1'), checks.check('a:1')]).toEqual([{ isReached: false }, { isReached: false }]);
   sockets[0]?.emit('open');
@@ -26,7 +26,7 @@ test('a port is reached once a connection has opened, and the result expires', (
   expect(checks.check('a:1')).toEqual({ isReached: false });
 });
 
-test('a port that does not respond keeps its problem while it is dialled again', () => {
+test('the error of an unreachable port is still reported while it is dialled again', () => {
   const { clock, sockets, checks } = fixture();
   checks.check('a:1');
   clock.advance(2000);

@@ -13,7 +13,7 @@ import {
 const cluster = { id: 'x', family: 'x', firstIndex: 10, replaces: null };
 const successor = { id: 'x1', family: 'x', firstIndex: 20, replaces: 'x' };
 
-/** Reads `a sole leads copy i=50 t=2`: the member's name, its properties, and its last index and term. */
+/** Parses `a sole leads copy i=50 t=2`: the member's name, its properties, and its last index and term. */
 function reportOf(id: string, text: string): Report {
   const [name = '', ...words] = text.split(' ');
   const number = (key: string, otherwise: number): number =>
@@ -34,7 +34,7 @@ function evidenceOf(other: Report, secondLeader?: SecondLeader): Evidence {
   return { result: { type: 'leaderless', cluster, forMs: 0, rivals: [] }, reports: [other], secondLeader };
 }
 
-/** Returns which of two instances yields, after probes at these intervals. */
+/** Returns which of two instances is quarantined after probes at these intervals. */
 function loser(first: string, second: string, intervalsMs: readonly number[] = []): string {
   const yields = (own: Report, other: Report): boolean => {
     let found: SecondLeader | undefined;
@@ -64,9 +64,12 @@ test.each([
   ['a sole copy', 'a sole closed', 'neither'],
   ['a sole copy', 'a sole leads 0.3', 'first'],
   ['a sole leads i=51', 'a sole leads 0.3', 'neither'],
-])('of two instances that are the same member, %s and %s, the one that yields is: %s', (first, second, expected) => {
-  expect(loser(first, second)).toBe(expected);
-});
+])(
+  'of two instances that are the same member, "%s" and "%s", the quarantined one is: %s',
+  (first, second, expected) => {
+    expect(loser(first, second)).toBe(expected);
+  },
+);
 
 describe('of two members of one cluster', () => {
   test.each([
@@ -79,7 +82,7 @@ describe('of two members of one cluster', () => {
     ['a sole leads copy t=3', 'b leads t=3', 'neither'],
     ['a sole leads t=4', 'b leads t=3', 'neither'],
     ['a sole leads', 'b follows t=3', 'neither'],
-  ])('%s and %s, the one that yields at once is: %s', (first, second, expected) => {
+  ])('"%s" and "%s", the one that is quarantined immediately is: %s', (first, second, expected) => {
     expect(loser(first, second)).toBe(expected);
   });
 
@@ -92,11 +95,11 @@ describe('of two members of one cluster', () => {
     ['a leads', 'b leads i=51', 'first'],
     ['a sole leads copy i=90', 'b sole leads', 'first'],
     ['a follows', 'b leads', 'neither'],
-  ])('%s and %s, the one that yields after 5 s is: %s', (first, second, expected) => {
+  ])('"%s" and "%s", the one that is quarantined after 5 s is: %s', (first, second, expected) => {
     expect(loser(first, second, SECONDS)).toBe(expected);
   });
 
-  test('a leader does not yield to a deposed one that it saw before and after a long stall', () => {
+  test('a leader is not quarantined because of a deposed leader that it probed before and after a long stall', () => {
     expect(loser('a sole leads t=4', 'b leads t=3', [60_000])).toBe('neither');
   });
 });
@@ -112,7 +115,7 @@ test('the first member of a successor is not stopped by a probe from before its 
   expect(verdictOn(successor, own, evidenceOf(reportOf('2', 'b')))).toBeUndefined();
 });
 
-test("a caller's report counts only if it is a successor, the same member or a second leader", () => {
+test('a caller’s report is evidence of a split brain only if it is from a successor, the same member or a second leader', () => {
   const own = reportOf('1', 'a leads');
   const stranger = { ...reportOf('2', 'a leads'), cluster: { ...successor, family: 'y', replaces: 'y' } };
   const callers = [{ ...stranger, cluster: successor }, reportOf('2', 'a'), reportOf('2', 'b leads')];
@@ -120,13 +123,13 @@ test("a caller's report counts only if it is a successor, the same member or a s
   expect([own, stranger, reportOf('2', 'b follows')].filter((caller) => isEvidence(own, caller))).toEqual([]);
 });
 
-test("a caller's report counts if its cluster replaces this one without knowing its family", () => {
+test('a caller’s report is evidence if its cluster replaces this one but has another family', () => {
   const own = { ...reportOf('1', 'a leads'), cluster: successor };
   const caller = { ...reportOf('2', 'b leads'), cluster: { id: 'x2', family: 'x1', firstIndex: 30, replaces: 'x1' } };
   expect([isEvidence(own, caller), isEvidence(caller, own)]).toEqual([true, false]);
 });
 
-test('a copy that does not yield is probed again, and named in a warning', () => {
+test('a copy that is not quarantined is probed again, and named in a warning', () => {
   const [own, copy] = [reportOf('1', 'a sole leads i=51'), reportOf('2', 'a sole leads 0.3')];
   expect(suspectsAmong(own, [copy, reportOf('3', 'b follows')])).toEqual(['2', 'leader']);
   expect(forkWarnings(own, evidenceOf(copy))).toEqual([expect.stringContaining('at 2 runs a copy')]);
