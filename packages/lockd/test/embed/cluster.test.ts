@@ -56,7 +56,7 @@ const reasonOf = (client: EmbeddedClient, pattern: RegExp): Promise<InstanceStat
   });
 
 describe('two instances', { timeout: 240_000 }, () => {
-  test('name the command that helps before init and after a lost quorum, and need no restart', async () => {
+  test('report the command to run before init and after a lost quorum, and recover without a restart', async () => {
     const first = await embed(0, { sessionTtl: '8s' });
     await reasonOf(first, /no cluster exists/);
     const command = `lockd init --peers 127.0.0.1:${port},127.0.0.1:${port + 1}`;
@@ -161,7 +161,7 @@ test('a second close() shortens the handover of the only instance', async () => 
   expect(await client.cluster.status()).toMatchObject({ isHost: false });
 });
 
-test('an instance needs no route to its advertised address, for init or for the clients of any process', async () => {
+test('init and the clients of all local processes work without a route to the advertised address', async () => {
   // Nothing listens on the published port, as behind a NAT without hairpinning.
   const options = { peers: '127.0.0.1', host: '127.0.0.1', advertise: `127.0.0.1:${port + 1}` };
   const host = await embed(0, options);
@@ -178,7 +178,7 @@ test('an instance exports its state as metrics, without a node and with one', as
     const [response] = await once(get(`https://127.0.0.1:${port}/metrics`, { rejectUnauthorized: false }), 'response');
     return (await text(response)).split('\n').filter((line) => /^lockd_(instance|build_info).* [1-9]/.test(line));
   };
-  // A fixed list that omits the instance cannot be out of date.
+  // A static peer list cannot be stale, so the instance settles although the list omits it.
   const client = await embed(0, { peers: `127.0.0.1:${port + 1}`, host: '127.0.0.1' });
   expect(await client.cluster.settled()).toBe('uninitialized');
   expect(await metrics()).toEqual([
@@ -198,7 +198,7 @@ test('an instance exports its state as metrics, without a node and with one', as
 }, 50_000);
 
 describe('local faults', () => {
-  test('embed resolves if discovery fails, and reports that', async () => {
+  test('embed() resolves if discovery fails, and status() reports the failure', async () => {
     const client = await embed(0, { peers: () => Promise.reject(new Error('the registry is down')) });
     expect(await reasonOf(client, /the registry is down/)).toMatchObject({ state: 'pending' });
     await expect(client.close({ handover: 'soon' as never })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
@@ -226,7 +226,7 @@ describe('local faults', () => {
   );
 
   test.each(['dns:shop.test', 'shop.test'])(
-    'peers %s, which does not resolve, is named as the reason',
+    'if peers %s does not resolve, status() and errors report ENOTFOUND',
     async (peers) => {
       const dns = await startDnsServer();
       cleanups.push(() => dns.close());
@@ -242,12 +242,12 @@ describe('local faults', () => {
     await expect(embedding).rejects.toThrow('discovery returned no address');
   });
 
-  test('an error names the address of the instance', async () => {
+  test('a connect timeout error includes the address of the instance', async () => {
     const embedding = embed(0, { background: false, connectTimeout: 100 });
     await expect(embedding).rejects.toThrow(`no session within 100 ms at wss://127.0.0.1:${port}:`);
   });
 
-  test('the own address is the local one with the own port, or else the source of the route', async () => {
+  test('findOwnHost prefers a local address with the instance’s port, and falls back to the route’s source address', async () => {
     const at = (host: string, offset = 0) => ({ host, port: port + offset });
     expect(await findOwnHost([at('127.0.0.2', 1), at('127.0.0.3')], port)).toBe('127.0.0.3');
     expect(await findOwnHost([at('127.0.0.1', 1)], port)).toBe('127.0.0.1');

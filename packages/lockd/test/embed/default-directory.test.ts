@@ -28,7 +28,7 @@ import { builtPackage } from '../support/embedded.ts';
 import { neighbouringPorts } from '../support/ports.ts';
 import { Process } from '../support/processes.ts';
 
-/** `meanwhile` runs once, in the place of another process, before the call with this number that uses the file system. */
+/** Simulates another process: `meanwhile` runs once, just before the file system call with the number `at`. */
 const race = vi.hoisted(() => ({ calls: 0, at: -1, meanwhile: (): void => {} }));
 
 vi.mock('node:os', async (original) => ({
@@ -72,7 +72,7 @@ describe("the directory of a port of 'this-machine'", () => {
     return dataDir;
   }
 
-  /** Does what a process does whose default directory has this name, and returns the directory that it uses. */
+  /** Simulates the start of a process whose default directory has this name. Returns the directory that it uses. */
   const start = (own: string, port = 1): string => fill(directoryOfPort(port, at(own), 'update').dataDir);
 
   test('is that of the first process, for as long as it exists', () => {
@@ -83,7 +83,7 @@ describe("the directory of a port of 'this-machine'", () => {
     expect(readdirSync(join(records(), '1'))).toHaveLength(1);
   });
 
-  test('a directory that has data is kept, and the warning names both', () => {
+  test('is the process’s own default directory if that has data, with a warning that names both', () => {
     for (const name of ['shell', 'cron']) fill(at(name));
     expect(directoryOfPort(1, at('shell'), 'update')).toEqual({ dataDir: at('shell') });
     expect(directoryOfPort(1, at('cron'), 'update')).toEqual({
@@ -100,7 +100,7 @@ describe("the directory of a port of 'this-machine'", () => {
     ['a deleted directory', 'gone'],
     ["the second process's deleted directory", 'cron'],
     ["the first process's deleted directory", 'shell'],
-  ])('with %s, two processes agree at whichever step the second one starts', (_, deleted) => {
+  ])('is the same for two racing processes, at every interleaving, with %s', (_, deleted) => {
     for (let step = 0, isRaced = true; isRaced; step++) {
       for (const name of readdirSync(root)) rmSync(at(name), { recursive: true });
       if (deleted !== undefined) rmSync(start(deleted), { recursive: true });
@@ -118,20 +118,20 @@ describe("the directory of a port of 'this-machine'", () => {
     }
   });
 
-  test('a temporary directory is not recorded if the home directory is elsewhere, and the CLI records nothing', () => {
+  test('is not recorded by the CLI, or if it is temporary and the home directory is elsewhere', () => {
     directoryOfPort(1, at('shell'), 'read');
     vi.stubEnv('HOME', '/srv/account');
     expect([start('one'), start('two')]).toEqual([at('one'), at('two')]);
     expect(existsSync(records())).toBe(false);
   });
 
-  test("another user's directory is not followed", () => {
+  test('is ignored if it belongs to another user', () => {
     start('shell');
     vi.spyOn(process, 'geteuid').mockReturnValue(54_321);
     expect(start('cron')).toBe(at('cron'));
   });
 
-  test('if the recorded directory is read-only, the error does not advise a directory with other locks', async () => {
+  test('causes an error if it is read-only, and the error states that other processes share it', async () => {
     start('shell');
     const probe = vi.spyOn(promises, 'mkdtemp').mockRejectedValue(new Error('EROFS'));
     syncBuiltinESMExports();
@@ -144,7 +144,7 @@ describe("the directory of a port of 'this-machine'", () => {
     );
   });
 
-  test('without a usable record, each process keeps its default directory', () => {
+  test('is each process’s default directory if the record cannot be written', () => {
     mkdirSync(lockdDirectoryIn(root), { recursive: true });
     writeFileSync(records(), '');
     expect([start('shell'), start('cron')]).toEqual([at('shell'), at('cron')]);
@@ -152,7 +152,7 @@ describe("the directory of a port of 'this-machine'", () => {
     expect([start('systemd'), existsSync(at('nonexistent'))]).toEqual([at('systemd'), false]);
   });
 
-  test('processes that start at once in different environments share their locks, also with the CLI', async () => {
+  test('is shared by processes that start concurrently in different environments, and by the CLI', async () => {
     const NODE_OPTIONS = `--import=${new URL('account.mjs', import.meta.url).href}`;
     const port = await neighbouringPorts(1);
     const explicit = await startWorker({ peers: 'this-machine', port, dataDir: at('explicit') }, NODE_OPTIONS);
@@ -176,7 +176,7 @@ describe("the directory of a port of 'this-machine'", () => {
   });
 });
 
-describe('the default directory of an instance with a new host', () => {
+describe('the default directory of an instance whose host has changed', () => {
   const secret = 's'.repeat(32);
   const at = (name: string): string => join(root, 'state', 'lockd', `cluster-${name}`);
 
@@ -187,7 +187,7 @@ describe('the default directory of an instance with a new host', () => {
     }
   }
 
-  /** Resolves to the name under which the instance's data was left, if it has any. */
+  /** Resolves to the original name of the directory that the instance has adopted, if any. */
   async function start(options: Partial<EmbedOptions>, unlockedMs = 0): Promise<string | undefined> {
     const { settings } = parseOptions({ peers: 'dns:shop', secret, port: 80, ...options });
     await adoptDirectory(settings, realClock, unlockedMs);
@@ -196,15 +196,25 @@ describe('the default directory of an instance with a new host', () => {
   }
 
   test.each<[string, string[], Partial<EmbedOptions>, string | undefined]>([
-    ['takes over the only one', ['80-10.0.0.1', '800-10.0.0.2', '8'], { host: '10.0.0.9' }, '80-10.0.0.1'],
-    ['takes over one whose host extends the new one', ['80-10.0.0.91'], { host: '10.0.0.9' }, '80-10.0.0.91'],
-    ['takes over one without a host', ['80'], { host: 'fd00::1' }, '80'],
-    ['takes over one if `host` was removed', ['80-fd00__1'], {}, '80-fd00__1'],
+    [
+      'is adopted from the only earlier directory of the port',
+      ['80-10.0.0.1', '800-10.0.0.2', '8'],
+      { host: '10.0.0.9' },
+      '80-10.0.0.1',
+    ],
+    [
+      'is adopted from a host whose name starts with the new one',
+      ['80-10.0.0.91'],
+      { host: '10.0.0.9' },
+      '80-10.0.0.91',
+    ],
+    ['is adopted from a directory without a host', ['80'], { host: 'fd00::1' }, '80'],
+    ['is adopted if `host` was removed', ['80-fd00__1'], {}, '80-fd00__1'],
     ['is kept if it exists', ['80-a', '80-b'], { host: 'b' }, '80-b'],
-    ['leaves those of listed hosts alone', ['80-a', '80-b'], { host: 'c', peers: 'A,c' }, '80-b'],
+    ['is not adopted from a host that `peers` lists', ['80-a', '80-b'], { host: 'c', peers: 'A,c' }, '80-b'],
     ['is empty after it was moved away', ['80-10.0.0.9.old'], { host: '10.0.0.9' }, undefined],
     ['is empty after it was moved away at the earlier host', ['80-10.0.0.1.old'], { host: '10.0.0.9' }, undefined],
-    ['ignores a backup', ['80-10.0.0.1', '80-10.0.0.1-backup'], { host: '10.0.0.9' }, '80-10.0.0.1'],
+    ['is not adopted from a backup copy', ['80-10.0.0.1', '80-10.0.0.1-backup'], { host: '10.0.0.9' }, '80-10.0.0.1'],
     ['is empty after it was moved away, without a host', ['80-old'], {}, undefined],
   ])('%s', async (_, left, options, expected) => {
     leave(...left);
@@ -212,20 +222,20 @@ describe('the default directory of an instance with a new host', () => {
     expect(warnings).toEqual([]);
   });
 
-  test('is empty, with a warning, if several directories may be the right one', async () => {
+  test('is empty, with a warning, if there are several candidates', async () => {
     leave('80-a', '80-b');
     expect(await start({ host: 'c' })).toBeUndefined();
     expect(warnings).toEqual([expect.stringContaining(`${at('80-a')}, ${at('80-b')}`)]);
   });
 
-  test('is not taken from an instance that runs, or has no data yet', async () => {
+  test('is not adopted from an instance that is running, or has no data yet', async () => {
     leave('80-running', '80-stopped');
     mkdirSync(at('80-new'));
     onTestFinished(await lockDirectory(join(at('80-running'), 'lock')));
     expect(await start({ host: 'c' })).toBe('80-stopped');
   });
 
-  test('is not taken from an instance that starts meanwhile', async () => {
+  test('is not adopted from an instance that starts concurrently', async () => {
     leave('80-starting');
     const clock = await import('../../src/support/clock.ts');
     vi.spyOn(clock, 'pause').mockImplementation(async () =>
@@ -239,7 +249,7 @@ describe('the default directory of an instance with a new host', () => {
     expect(await Promise.all([1, 2, 3, 4].map(() => start({ host: 'b' }, 20)))).toEqual(Array(4).fill('80-a'));
   });
 
-  test('has the cluster and its `once` records', async () => {
+  test('keeps the cluster and its completions', async () => {
     const port = await neighbouringPorts(101);
     const { embed } = await builtPackage();
     const optionsAt = (host: string): EmbedOptions => ({ peers: host, host, port, secret, releaseTimeout: 200 });

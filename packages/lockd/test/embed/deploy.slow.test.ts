@@ -183,7 +183,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectHeld();
   });
 
-  test('keep a lock if a voter leaves while another is dead', async () => {
+  test('keep a lock if one voter shuts down while another has crashed', async () => {
     const [dead, leaving, last] = await createCluster();
     const expectHeld = await hold();
     await kill(dead);
@@ -268,7 +268,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectHeld();
   });
 
-  test('set a copy of the only voter aside, even if it has served and was restarted', async () => {
+  test('move a copy of the only voter’s directory aside, even if the copy has served and was restarted', async () => {
     const first = await start();
     expect(await init()).toMatchObject({ code: 0 });
     await expectGrant(first);
@@ -290,7 +290,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectGrant(copy);
   });
 
-  test('remember their cluster after they stopped in turn, and refuse a plain init', async () => {
+  test('keep their cluster ID after they stopped one by one, and refuse a plain init', async () => {
     const [first, second, last] = await createCluster();
     const { clusterId } = await statusOf(first);
     for (const pod of [first, second]) await close(pod);
@@ -304,7 +304,7 @@ describe.runIf(process.platform === 'linux')('instances that find each other thr
     await expectGrant(pods[0]!);
   });
 
-  test('stall a rollout with a wrong secret, and keep serving', async () => {
+  test('stall a rollout that has a wrong secret, and keep serving', async () => {
     const pods = await createCluster();
     const wrong = await start({ secret: OTHER_SECRET });
     // Longer than an instance needs to conclude that no cluster exists.

@@ -25,7 +25,7 @@ test('the first tryLock after the TTL gets the lock of a killed script', async (
   script.child.kill('SIGKILL');
   await once(script.child, 'exit');
 
-  // 7/6 of the TTL, the second that the record is ahead, and the rounding of the uptime.
+  // 7/6 of the TTL, plus the second by which the serving record is ahead, plus the rounding of the uptime.
   const machine = localMachine(dataDir, '');
   const expiredMs = machine.uptimeMs() + 3400 + 4 * machine.uptimeResolutionMs;
   await until('the TTL to pass', () => machine.uptimeMs() > expiredMs);
@@ -34,7 +34,7 @@ test('the first tryLock after the TTL gets the lock of a killed script', async (
   expect(await locks.tryLock('job')).toMatchObject({ name: 'job' });
 });
 
-test('the local machine overwrites the start of its record, removes it, and reports the uptime', () => {
+test('localMachine overwrites and removes the serving record, and reports the uptime', () => {
   const dataDir = temporaryDirectory();
   const machine = localMachine(dataDir, 'cluster');
   expect(machine.readRecord()).toBeUndefined();
@@ -49,7 +49,7 @@ test('the local machine overwrites the start of its record, removes it, and repo
   expect(uptimeMs).toBeLessThan(afterMs + 1000);
 });
 
-test('a copy of a data directory, and another cluster at its path, have another home', () => {
+test('home() differs for a copy of a data directory, and for another cluster at the same path', () => {
   const [dataDir, copy] = [temporaryDirectory(), temporaryDirectory()];
   mkdirSync(join(dataDir, 'raft'));
   writeFileSync(join(dataDir, 'raft', 'identity'), 'identity');

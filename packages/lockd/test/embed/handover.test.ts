@@ -24,7 +24,7 @@ describe('the wait for a handover', () => {
     expect(time.nowMs).toBe(5000);
   });
 
-  test('starts anew if the process for which the machine stayed has gone', async () => {
+  test('restarts if the process that kept the machine a member has exited', async () => {
     const { handover, time, phases } = setUp('staying');
     handover.request(() => true);
     await handover.wait(() => 5000);
@@ -34,7 +34,7 @@ describe('the wait for a handover', () => {
     expect(time.nowMs).toBe(63_000);
   });
 
-  test('needs no instance once the machine has left', async () => {
+  test('sends no request once the machine has left', async () => {
     const { handover, register } = setUp('left');
     handover.request(() => true);
     await handover.wait(() => 5000);
@@ -43,7 +43,7 @@ describe('the wait for a handover', () => {
     expect(register).not.toHaveBeenCalled();
   });
 
-  test('times out while a lock delays it, and the process leaves later', async () => {
+  test('times out while a held lock delays it, and the process starts leaving after the release', async () => {
     const { handover } = setUp('staying');
     let isBusy = true;
     handover.request(() => !isBusy);

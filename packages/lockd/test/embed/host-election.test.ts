@@ -71,7 +71,7 @@ test.each<[string, () => void, number]>([
   ['a link of a running process', () => symlinkSync(String(process.ppid), marker), 10_000],
   ['a file of a running process', () => writeFileSync(marker, String(process.ppid)), 10_000],
   ['an empty file', () => writeFileSync(marker, ''), 500],
-])('a marker that is %s is respected until its timeout', async (_, create, timeoutMs) => {
+])('a marker that is %s blocks other candidates until its timeout', async (_, create, timeoutMs) => {
   create();
   const probe = absent();
   const election = electionWith(async () => 'server');
@@ -86,7 +86,7 @@ test.each<[string, () => void, number]>([
   expect(election.server).toBe('server');
 });
 
-test('after a failed start, the failure is repeated for a second without another attempt', async () => {
+test('after a failed start, calls fail with the same error for a second without another attempt', async () => {
   const start = vi.fn<() => Promise<string>>().mockRejectedValueOnce(new Error('in use')).mockResolvedValue('server');
   const election = electionWith(start);
   await expect(election.findOrHost(absent())).rejects.toThrow('in use');

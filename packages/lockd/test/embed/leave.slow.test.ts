@@ -60,7 +60,7 @@ async function workersOfVoter(count: number, lockd?: string): Promise<[EmbeddedC
 const isHost = async (worker: Worker): Promise<boolean> => (await worker.call<InstanceStatus>('status')).isHost;
 
 describe('leave()', { timeout: 240_000 }, () => {
-  test('hands the vote over, and all clients of the process keep working under later leaders', async () => {
+  test('hands the vote over, and all clients of the process keep working across later leader changes', async () => {
     const [first, sibling] = await Promise.all([embed(0), embed(0)]);
     await first.cluster.init({ force: true });
     const second = await joined(1);
@@ -98,7 +98,7 @@ describe('leave()', { timeout: 240_000 }, () => {
 });
 
 describe('a machine with several processes', { timeout: 240_000 }, () => {
-  test('stays when its host closes, and leaves with its last process, which hosts the instance for that', async () => {
+  test('stays a member when its host process closes, and leaves when its last process closes', async () => {
     const [other, host, guest] = (await workersOfVoter(2)) as [EmbeddedClient, Worker, Worker];
     const { members } = await other.status();
     await host.call('leave');
@@ -124,7 +124,7 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     expect(await roles(other)).toEqual(['voter 1']);
   });
 
-  test('stays when a process closes during a takeover, and leaves when the one that stayed is killed', async () => {
+  test('stays a member when a process leaves during a takeover, and leaves when the remaining one is killed', async () => {
     const [other, host, leaver, stayer] = (await workersOfVoter(3)) as [EmbeddedClient, Worker, Worker, Worker];
     const { members } = await other.status();
     host.child.kill('SIGKILL');
@@ -135,10 +135,10 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     expect(await leaver.call('cycle', 'name')).toBeGreaterThan(0);
   });
 
-  test('counts a process by the ID in its directory, and not by the path', async () => {
+  test('matches processes by the ID in their directory, not by its path', async () => {
     const [other, host] = (await workersOfVoter(1)) as [EmbeddedClient, Worker];
     const idFile = join(machine(0).dataDir, 'directory-id');
-    // This stands for the same volume at another mount point.
+    // Simulates the same volume at another mount point.
     const mounted = join(directory, 'mounted');
     mkdirSync(mounted);
     symlinkSync(idFile, join(mounted, 'directory-id'));
@@ -146,7 +146,7 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
     await host.call('leave');
     expect(await roles(other)).toEqual(['learner 1', 'voter 0']);
 
-    // And this for another volume at the same mount point.
+    // Simulates another volume at the same mount point.
     writeFileSync(idFile, 'another');
     await startWorker(machine(0));
     await guest.call('status');
@@ -171,7 +171,7 @@ describe('a machine with several processes', { timeout: 240_000 }, () => {
   });
 });
 
-describe('the warning at exit', { timeout: 240_000 }, () => {
+describe('the warning about an exit without leave()', { timeout: 240_000 }, () => {
   test('is printed only by the last process of a voter', async () => {
     const [, host, guest, last] = (await workersOfVoter(3)) as [EmbeddedClient, Worker, Worker, Worker];
     expect(await guest.end('exit')).not.toContain(WARNING);

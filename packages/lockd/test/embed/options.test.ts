@@ -6,7 +6,7 @@ const secret = 'a'.repeat(32);
 const settingsOf = (options: object) => parseOptions({ secret, ...options } as EmbedOptions).settings;
 
 describe('the options of embed', () => {
-  test('a list takes hosts, ports and IPv6 addresses, and drops duplicates', () => {
+  test('a peer list accepts hosts, ports and IPv6 addresses, and drops duplicates', () => {
     const addresses = [
       { host: 'a', port: 8000 },
       { host: '10.0.0.5', port: 9000 },
@@ -16,18 +16,18 @@ describe('the options of embed', () => {
       expect(settingsOf({ peers, port: '8000' }).peers).toEqual({ type: 'list', addresses });
   });
 
-  test('during next build, missing peers are explained as a call at build time', () => {
+  test('the error for missing peers mentions `next build` during a Next.js build', () => {
     vi.stubEnv('NEXT_PHASE', 'phase-production-build');
     expect(() => settingsOf({ peers: undefined })).toThrow('during next build');
     expect(settingsOf({ peers: 'this-machine' }).peers).toEqual({ type: 'this-machine' });
   });
 
-  test('dns:NAME is a name, and dns:PORT is the host "dns"', () => {
+  test('dns:NAME is a DNS name, but dns:PORT is the host "dns"', () => {
     expect(settingsOf({ peers: ' dns:shop ' })).toMatchObject({ peers: { type: 'dns', name: 'shop' }, port: 7101 });
     expect(settingsOf({ peers: 'dns:8000' }).peers).toMatchObject({ addresses: [{ host: 'dns', port: 8000 }] });
   });
 
-  test('the result of a function is parsed at each call', async () => {
+  test('the result of a `peers` function is parsed at each call', async () => {
     const { peers } = settingsOf({
       peers: vi.fn<() => Promise<string[]>>().mockResolvedValueOnce(['a']).mockResolvedValueOnce([]),
     });
@@ -53,7 +53,7 @@ describe('the options of embed', () => {
     ['web-1.example:9000', { host: 'web-1.example', port: 9000 }],
     ['fd00::1', { host: 'fd00::1', port: 8000 }],
     ['[fd00::1]:9000', { host: 'fd00::1', port: 9000 }],
-  ])('advertise %j gives the published address, and the default port of the peers', (advertise, address) => {
+  ])('advertise %j sets the published address, and the default port of the peers', (advertise, address) => {
     expect(settingsOf({ peers: 'a', port: 8000, advertise })).toMatchObject({
       port: 8000,
       advertise: address,
@@ -61,7 +61,7 @@ describe('the options of embed', () => {
     });
   });
 
-  test('with advertise, a wildcard host is accepted and selects no other directory', () => {
+  test('with advertise, a wildcard host is accepted and does not change the default directory', () => {
     const { dataDir } = settingsOf({ peers: 'a' });
     expect(settingsOf({ peers: 'a', advertise: 'a', host: '0.0.0.0' })).toMatchObject({ host: '0.0.0.0', dataDir });
   });

@@ -130,7 +130,7 @@ async function startPm2(): Promise<(...args: string[]) => Promise<unknown>> {
 }
 
 test.skipIf(!hasPm2)(
-  'PM2 reloads, scales and loses its host without a safety violation',
+  'locks stay exclusive while PM2 reloads, scales, and has its host process killed',
   { timeout: 300_000 },
   async () => {
     const pm2 = await startPm2();

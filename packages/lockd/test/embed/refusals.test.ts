@@ -33,19 +33,22 @@ function pendingBecause(status: () => Promise<InstanceStatus>, reason: RegExp): 
 
 describe("status() of 'this-machine'", () => {
   // With 16 MiB, the node opens no session either.
-  test.each([100, 16])('with %i MiB of free space names the threshold, and settled() waits for space', async (mib) => {
-    const file = join(options.dataDir, 'free');
-    writeFileSync(file, `${mib}`);
-    vi.stubEnv('FREE_MIB_FILE', file);
-    const host = await startWorker(options, `--import=${new URL('small-disk.mjs', import.meta.url).href}`);
-    await pendingBecause(() => host.call('status'), new RegExp(`${mib} MiB are left.* below 128 MiB.*Free up space`));
-    const client = await embed();
-    const settled = client.cluster.settled();
-    await pendingBecause(() => client.cluster.status(), /the disk is full/);
-    writeFileSync(file, '200');
-    expect(await settled).toBe('ready');
-    expect(await client.tryAcquire('name')).toMatchObject({ ok: true });
-  });
+  test.each([100, 16])(
+    'with %i MiB of free space reports the threshold, and settled() waits for space',
+    async (mib) => {
+      const file = join(options.dataDir, 'free');
+      writeFileSync(file, `${mib}`);
+      vi.stubEnv('FREE_MIB_FILE', file);
+      const host = await startWorker(options, `--import=${new URL('small-disk.mjs', import.meta.url).href}`);
+      await pendingBecause(() => host.call('status'), new RegExp(`${mib} MiB are left.* below 128 MiB.*Free up space`));
+      const client = await embed();
+      const settled = client.cluster.settled();
+      await pendingBecause(() => client.cluster.status(), /the disk is full/);
+      writeFileSync(file, '200');
+      expect(await settled).toBe('ready');
+      expect(await client.tryAcquire('name')).toMatchObject({ ok: true });
+    },
+  );
 
   test('reports a full lock table until locks are released', async () => {
     await startWorker(options, '--max-old-space-size=44');

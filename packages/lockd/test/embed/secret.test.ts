@@ -39,7 +39,7 @@ async function statusCodeOf(url: string, options: RequestOptions): Promise<numbe
 }
 
 describe('a cluster with a secret', { timeout: 240_000 }, () => {
-  test('admits only holders of the secret on both ports, except to the probes and metrics', async () => {
+  test('admits only peers and clients that have the secret, except for probes and metrics', async () => {
     const node = await (await start(1, { secret: OLD })).leader();
     const endpoints = [node.clientUrl];
     const own = secretTls([OLD]);
@@ -108,7 +108,7 @@ describe('a cluster with a secret', { timeout: 240_000 }, () => {
     await open({ endpoints: [nodes[1]?.clientUrl ?? ''], transport: nodes[0]?.localTransport() });
   });
 
-  test('is never used without TLS', async () => {
+  test('refuses ws:// endpoints, and `tls` together with `secret`', async () => {
     const endpoints = ['ws://127.0.0.1:1'];
     await expect(connect({ endpoints, secret: OLD })).rejects.toThrow('`secret` needs TLS');
     await expect(connect({ endpoints: ['127.0.0.1:1'], secret: OLD, tls: {} })).rejects.toThrow('not both');
@@ -144,7 +144,7 @@ describe('LOCKD_SECRET', () => {
     expect(accessOf(settings).tls !== undefined).toBe(hasSecret);
   });
 
-  test('secures lockd start, unless another setting decides who may connect', () => {
+  test('secures lockd start, unless another authentication setting is given', () => {
     const addresses = { 'listen-client': '0.0.0.0:1', 'listen-peer': '0.0.0.0:2', 'initial-cluster': 'n1=a:2' };
     const secretWith = (flags: object, variable = OLD): unknown => {
       const given = { name: 'n1', 'data-dir': '.', ...addresses, ...flags };

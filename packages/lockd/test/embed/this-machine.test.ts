@@ -110,7 +110,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect(results).toMatchObject([{ value: 'ran' }, { name: 'name' }]);
   });
 
-  test('clients of one directory share a node, which has no peer port and stops with the last of them', async () => {
+  test('clients of one directory share a node, which has no peer port and stops when the last client closes', async () => {
     const [first, second] = await Promise.all([embed(), embed({ dataDir: `${options.dataDir}/../data` })]);
     expect(await first.cluster.settled()).toBe('ready');
     const status = await second.cluster.status();
@@ -147,7 +147,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect((await lockd('ls', '--endpoints', `127.0.0.1:${options.port}`)).stderr).toContain('LOCKD_UNAUTHORIZED');
   });
 
-  test('leave() has nothing to hand over, validates its options, and may follow close()', async () => {
+  test('leave() has no effect, validates its options, and may be called after close()', async () => {
     const client = await embed();
     await client.cluster.leave({ handover: '1h' });
     expect(await client.tryAcquire('name')).toMatchObject({ ok: true });
@@ -157,7 +157,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     await client.cluster.leave('SIGTERM' as never);
   });
 
-  test('close() may be repeated, and status() then reports it', async () => {
+  test('close() is idempotent, and status() then reports that the client is closed', async () => {
     const client = await embed();
     await Promise.all([client.close(), client.close()]);
     expect(await client.cluster.status()).toMatchObject({ reason: 'the client is closed', isHost: false });
@@ -218,7 +218,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect(await (await embed()).cluster.settled()).toBe('ready');
   });
 
-  test('a frozen host keeps the node, and a deleted directory is reported instead of bootstrapped again', async () => {
+  test('a frozen host process is not replaced, and a deleted directory is reported instead of bootstrapped again', async () => {
     const host = await startWorker();
     const client = await embed();
     await client.cluster.settled();
@@ -226,7 +226,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     const frozen = { state: 'pending', isHost: false, reason: expect.stringContaining('is frozen') };
     await until('the host to freeze', async () => (await client.cluster.status()).state !== 'ready');
     expect(await client.cluster.status()).toMatchObject(frozen);
-    // Another process starts all the same.
+    // Another process can still start.
     expect(await (await startWorker()).call('status')).toMatchObject(frozen);
     rmSync(options.dataDir, { recursive: true });
     host.child.kill('SIGKILL');
@@ -245,7 +245,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     expect(reason).toMatch(/was removed or replaced.*Stop all processes of the application/);
   });
 
-  test('under an orchestrator, it requires an explicit directory and still warns', async () => {
+  test('under an orchestrator, requires an explicit directory and still warns', async () => {
     vi.stubEnv('KUBERNETES_SERVICE_HOST', 'set');
     await expect(embed({ dataDir: undefined })).rejects.toMatchObject({
       code: 'configuration',
@@ -264,7 +264,7 @@ describe("embed({ peers: 'this-machine' })", { timeout: 240_000 }, () => {
     ['WEBSITE_INSTANCE_ID', 'Azure App Service'],
     ['CONTAINER_APP_REPLICA_NAME', 'Azure Container Apps'],
     ['CLOUD_RUN_JOB', 'Cloud Run'],
-  ])('with %s, it warns once of replicas on %s, and is not refused', (variable, platform) => {
+  ])('with %s set, warns once about replicas on %s, and does not throw', (variable, platform) => {
     vi.stubEnv('KUBERNETES_SERVICE_HOST', '');
     vi.stubEnv(variable, 'set');
     refuseOrchestrator(parseOptions({ peers: 'this-machine' }).settings);

@@ -23,7 +23,7 @@ beforeEach(() => {
   return () => rmSync(home, { recursive: true, force: true, maxRetries: 5 });
 });
 
-describe('with the refusals of Windows simulated', () => {
+describe('with the restrictions of Windows simulated', () => {
   test("'this-machine' starts, writes a snapshot, and keeps its locks when the host is killed", async () => {
     for (const [name, value] of Object.entries(environment)) if (name !== 'NODE_OPTIONS') vi.stubEnv(name, value);
     const options = { peers: 'this-machine', port: await neighbouringPorts(1) };
@@ -59,7 +59,7 @@ describe('with the refusals of Windows simulated', () => {
     expect((await run).stdout).toBe('win32\n');
   });
 
-  test('lockd run explains that it does not work', async () => {
+  test('lockd run fails with a message that it does not work on Windows', async () => {
     const run = new Process(['run', 'name', '--', 'true'], environment);
     expect([await run.ended(), run.stderr]).toEqual([64, expect.stringContaining('does not work on Windows')]);
   });
