@@ -11,15 +11,15 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
 });
 
-/** Killed when the test is over, if it is still there. */
+/** Starts an application that is killed at the end of the test. */
 function start(...given: ConstructorParameters<typeof Application>): Application {
   const application = new Application(...given);
   cleanups.push(() => application.kill());
   return application;
 }
 
-describe('an application with a node inside, as built', { timeout: 240_000 }, () => {
-  test('blocked on the leader for longer than its session TTL, it detects the loss of its own lock and affects no other client', async () => {
+describe('an application with an embedded node (built package)', { timeout: 240_000 }, () => {
+  test('loses only its own lock if it blocks the leader’s process for longer than its session TTL', async () => {
     // The leader must not change, so the election timeout outlasts a stall of the machine.
     const { members, remove } = await configurations(3, { electionTimeoutMs: 3500 });
     cleanups.push(remove);
@@ -60,7 +60,7 @@ describe('an application with a node inside, as built', { timeout: 240_000 }, ()
     ]);
     expect(cycles).toBeGreaterThan(2);
     expect(await node.status()).toMatchObject({ leader: own.name, term });
-    // The service thinks the same of both.
+    // The cluster's state agrees with the application's for both locks.
     await client.withLock('brief', () => undefined);
     expect(await client.tryAcquire('patient')).toMatchObject({ ok: false });
   });
@@ -69,7 +69,7 @@ describe('an application with a node inside, as built', { timeout: 240_000 }, ()
     ['that has closed its client and stopped its node', 'stop', 0],
     ['that has closed its client and forgotten its node', 'end', 0],
     ['that exits in the middle of writes', 'exit', 7],
-  ])('one %s exits immediately, and its log is intact', async (_, command, code) => {
+  ])('%s exits immediately, and its log is intact', async (_, command, code) => {
     const { members, remove } = await configurations(1);
     cleanups.push(remove);
     const [member] = members as [(typeof members)[0]];

@@ -13,7 +13,7 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
 });
 
-/** A node, and the configuration of another one with the same data directory. */
+/** Starts a node, and returns the configuration of a second node with the same data directory. */
 async function nodeAndRival(thread: 'own' | 'caller' = 'own'): Promise<NodeConfiguration> {
   const { createNode } = await builtPackage();
   const [own, other] = [await configurations(1), await configurations(1)];
@@ -24,7 +24,7 @@ async function nodeAndRival(thread: 'own' | 'caller' = 'own'): Promise<NodeConfi
   return { ...(other.members[0] as NodeConfiguration), dataDir: member.dataDir };
 }
 
-/** What another process says that wants to run a node there. */
+/** Runs `lockd start` on the directory. Returns its exit code, and whether the error mentions another process. */
 async function exitCodeElsewhere({ dataDir, listenClient, listenPeer, name }: NodeConfiguration): Promise<unknown> {
   const address = ({ host, port }: { host: string; port: number }): string => `${host}:${port}`;
   const peer = address(listenPeer);
@@ -40,9 +40,9 @@ const refusal = {
   message: expect.stringMatching(/this process/) as string,
 };
 
-describe('a data directory with a node, as built', { timeout: 240_000 }, () => {
+describe('the data directory of a node (built package)', { timeout: 240_000 }, () => {
   test.each(['own', 'caller'] as const)(
-    'is refused to a second node of the process, thread: %s, and to other processes after that',
+    'is refused to a second node in the process (thread: %s), and then still to other processes',
     async (thread) => {
       const { createNode } = await builtPackage();
       const rival = await nodeAndRival(thread);
@@ -95,7 +95,7 @@ describe('a data directory with a node, as built', { timeout: 240_000 }, () => {
     const next = await createNode(member);
     cleanups.push(() => next.stop());
     vi.advanceTimersByTime(60_000);
-    // Where the system lists no open files, nothing else keeps a second node out.
+    // On systems that do not list open files, only this set keeps a second node out.
     const claimed = Reflect.get(globalThis, Symbol.for('lockd.claimed-directories')) as ReadonlySet<string>;
     expect(claimed.size).toBe(1);
   });
@@ -108,8 +108,8 @@ describe('a data directory with a node, as built', { timeout: 240_000 }, () => {
 
   test.each([
     ['is new', undefined, 700],
-    ['is there, open to all', 0o755, 755],
-  ])('that %s has only private files, with lockd start', async (_, made, own) => {
+    ['already exists with mode 755', 0o755, 755],
+  ])('contains only private files after lockd start if it %s', async (_, made, own) => {
     const { members, remove } = await configurations(1);
     cleanups.push(remove);
     const [{ dataDir, name }] = members as [NodeConfiguration];

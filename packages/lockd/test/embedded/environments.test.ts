@@ -48,7 +48,7 @@ describe('the thread of embed()', () => {
       ' --tls-min-v1.2',
     ],
     ['beside a flag that threads refuse', '--use-openssl-ca --require "./pre load.cjs" --max-old-space-size=300', ''],
-  ])('runs no preload of NODE_OPTIONS %s, and keeps the heap flag', async (_, nodeOptions, kept) => {
+  ])('skips the preloads of NODE_OPTIONS %s, and keeps the heap flag', async (_, nodeOptions, kept) => {
     const preload = `
       const threads = require('node:worker_threads');
       if (!threads.isMainThread) throw new Error('the preload ran again');
@@ -68,7 +68,7 @@ describe('where embed() cannot run', () => {
   test.each([
     ['cjs', 'bundle.cjs'],
     ['esm', 'bundle.mjs'],
-  ] as const)('a one-file %s bundle is told to mark lockd as external', async (format, outfile) => {
+  ] as const)('the error in a single-file %s bundle advises marking lockd as external', async (format, outfile) => {
     const entryPoints = [writeProgram()];
     await build({
       absWorkingDir: directory,
@@ -85,7 +85,7 @@ describe('where embed() cannot run', () => {
   });
 
   test.each([[[]], [['--allow-fs-write=*']], [['--allow-fs-write=*', '--allow-worker']]])(
-    'the permission model with %j is named as the cause',
+    'the error under the permission model with %j names that model as the cause',
     async (grants) => {
       const advice = expect.stringContaining('cannot run a node under the permission model');
       expect(await linesOf([PERMISSION, '--allow-fs-read=*', ...grants, writeProgram()])).toEqual([advice, advice]);

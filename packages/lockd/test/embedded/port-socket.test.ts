@@ -5,7 +5,7 @@ import { PortSocket, portSocketEnds } from '../../src/embedded/port-socket.ts';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
 import { until } from '../support/until.ts';
 
-/** Two ends, and what happened at the second one. */
+/** Returns two connected ends, and the events at the second one. */
 function pair(): { readonly near: PortSocket; readonly far: PortSocket; readonly events: string[] } {
   const [near, far] = portSocketEnds().map((end) => new PortSocket(end)) as [PortSocket, PortSocket];
   const events: string[] = [];

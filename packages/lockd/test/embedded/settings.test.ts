@@ -61,7 +61,7 @@ test('a setting of the wrong type is a configuration error that names it', () =>
   );
 });
 
-test('a member list with two million spaces is parsed in linear time', () => {
+test('a member list that contains two million spaces is parsed in linear time', () => {
   const spaces = ' '.repeat(1_000_000);
   expect([...parseInitialCluster(`n1 = a:1${spaces}n2${spaces}=b:1`).keys()]).toEqual(['n1', 'n2']);
 });

@@ -15,7 +15,7 @@ afterEach(async () => {
 });
 
 describe.each(['own', 'caller'] as const)(
-  'three nodes in one process, thread: %s, as built',
+  'three nodes in one process with thread: %s (built package)',
   { timeout: 240_000 },
   (thread) => {
     let nodes: EmbeddedNode[];
@@ -60,7 +60,7 @@ describe.each(['own', 'caller'] as const)(
   },
 );
 
-describe('a node in a worker thread, as built', { timeout: 240_000 }, () => {
+describe('a node in a worker thread (built package)', { timeout: 240_000 }, () => {
   async function alone(more: Partial<NodeConfiguration> = {}): Promise<NodeConfiguration> {
     const { members, remove } = await configurations(1, more);
     cleanups.push(remove);
@@ -69,7 +69,7 @@ describe('a node in a worker thread, as built', { timeout: 240_000 }, () => {
 
   test('is reached by its own process without a socket', async () => {
     const { createNode } = await builtPackage();
-    // Nobody listens there: it stands for an address that leads here only from outside.
+    // Nothing listens at this address. It simulates one that is routable only from outside.
     const node = await createNode(await alone({ advertiseClient: 'ws://127.0.0.1:1' }));
     cleanups.push(() => node.stop());
     const client = await connect({ transport: node.localTransport() });
@@ -99,9 +99,9 @@ describe('a node in a worker thread, as built', { timeout: 240_000 }, () => {
   });
 
   test.each([
-    ['an error that nobody has caught', 'throw new Error("planted")', /planted/],
-    ['want of memory', 'for (const all = []; ; ) all.push(new Array(1e6).fill(0.5))', /memory limit/],
-  ])('that crashes from %s calls onFatal once, and the others keep running', async (_, planted, reason) => {
+    ['an uncaught error', 'throw new Error("planted")', /planted/],
+    ['running out of memory', 'for (const all = []; ; ) all.push(new Array(1e6).fill(0.5))', /memory limit/],
+  ])('calls onFatal once if it crashes from %s, and the other nodes keep running', async (_, planted, reason) => {
     const { createNode } = await builtPackage();
     const { members, remove } = await configurations(3);
     cleanups.push(remove);
@@ -142,7 +142,9 @@ describe('a node in a worker thread, as built', { timeout: 240_000 }, () => {
   });
 });
 
-test('a log line without fields reaches the logger with one argument, as built', { timeout: 240_000 }, async () => {
+test('a log line without fields reaches the logger with one argument (built package)', {
+  timeout: 240_000,
+}, async () => {
   const { members, remove } = await configurations(1);
   cleanups.push(remove);
   const calls: unknown[][] = [];
