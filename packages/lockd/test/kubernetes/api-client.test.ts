@@ -37,7 +37,7 @@ describe('readServiceAccount', () => {
     });
   });
 
-  it('names the fix outside a pod, without a token, and for a token without a pod', () => {
+  it('throws an error with the remedy outside a pod, without a token, and for a token without a pod', () => {
     expect(() => readServiceAccount({}, mount())).toThrow('only inside a pod');
     expect(() => readServiceAccount(environment, join(mount(), 'none'))).toThrow('automountServiceAccountToken: true');
     expect(() => readServiceAccount(environment, mount({ ...CLAIMS, pod: undefined }))).toThrow('not bound to a pod');
@@ -107,7 +107,7 @@ describe.skipIf(!canSign)('ApiClient', () => {
   });
 
   it.each<[string, Reply]>([
-    ['is no list', (response) => response.end('{}')],
+    ['is not a list', (response) => response.end('{}')],
     ['is cut off', (response) => response.write(listText([]).slice(0, -3), () => response.destroy())],
     ['has an unreadable pod', page([{}])],
     ['is a redirect', failure(302, { location: '/' })],
@@ -143,7 +143,7 @@ describe.skipIf(!canSign)('ApiClient', () => {
     expect(requests).toEqual([]);
   });
 
-  it('gives up on a list and on a watch that are silent', async () => {
+  it('times out a list and a watch that get no response', async () => {
     const { api, clock, requests } = await serve(
       () => {},
       page([object('a')]),

@@ -130,7 +130,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       return () => server.stop();
     }, 150_000);
 
-    it('lists more pods than one page has, and only those of the selector that have not ended', async () => {
+    it('lists pods across several pages, and only those that match the selector and have not ended', async () => {
       const namespace = await Namespace.create();
       const { environment } = await namespace.startPod('own');
       const spec = { containers: [{ name: 'app', image: 'app' }] };
@@ -148,7 +148,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
     it.each<[string, (namespace: Namespace) => Promise<unknown>]>([
       ['is force-deleted', (namespace) => namespace.delete('a', 0)],
       ['loses its label', ({ pods }) => server.request('PATCH', `${pods}/a`, { metadata: { labels: { app: null } } })],
-    ])('notices that its pod %s', async (_, change) => {
+    ])('detects that its pod %s', async (_, change) => {
       const namespace = await Namespace.create();
       const { environment } = await namespace.startPod('a');
       const api = new ApiClient(readServiceAccount(environment, environment['TEST_SERVICE_ACCOUNT']));
@@ -162,7 +162,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       await ended;
     });
 
-    it("rejects with the fix for a missing permission, token or label, and for another pod's directory", async () => {
+    it('rejects with the remedy for a missing permission, token or label, and for another pod’s directory', async () => {
       const forbidden = await Namespace.create(['get']);
       await expect(forbidden.run('a')).rejects.toThrow(`--serviceaccount=${forbidden.name}:default`);
 
@@ -232,7 +232,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       expect(await a.call<number>('cycle', 'order')).toBeGreaterThan(token);
     });
 
-    it('lets lockd init --force override a pod that blocks, and restarts a container without the API', async () => {
+    it('lets lockd init --force override a blocking pod, and restarts an instance while the API is down', async () => {
       const namespace = await Namespace.create();
       await namespace.startPod('crashing');
       const pod = await namespace.startPod('a');
@@ -290,7 +290,7 @@ describe.skipIf(lacksKubernetes || process.platform !== 'linux')(
       expect((await namespace.lockd(pod, 'ls', '--peers', PEERS)).stdout).toContain('order');
     });
 
-    it('takes the vote from a pod that loses its label, and returns it with the label', async () => {
+    it('removes the vote of a pod that loses its label, and restores it when the label returns', async () => {
       const namespace = await Namespace.create();
       const [a] = (await Promise.all(['a', 'b', 'c'].map((name) => namespace.run(name)))) as [Worker];
       await statusWhen(a, hasThreeVoters);

@@ -12,7 +12,7 @@ const REPLACEMENT: Plan = { lost: OLD, family: OLD.family, missingVoters: ['b', 
 const PAUSE_MS = 7000;
 
 describe('an attempt to create or replace a cluster', () => {
-  it('creates after 7/6 of the largest session TTL, in the family of the selector', async () => {
+  it('creates the cluster after 7/6 of the largest session TTL, in the family of the selector', async () => {
     const world = await new World(report('a'), report('b', {}, { sessionTtlMs: 12_000 })).start(CREATION).pass(15_000);
     expect(world.outcome).toBe('done');
     expect(world.bootstrap).toMatchObject({
@@ -21,7 +21,7 @@ describe('an attempt to create or replace a cluster', () => {
     });
   });
 
-  it('quarantines the survivors, waits as long as their logs demand, and records the missing voters', async () => {
+  it('quarantines the survivors, waits as long as their logs require, and records the missing voters', async () => {
     const world = await new World(voter('a', 5000), report('d')).start(REPLACEMENT).pass(61_000);
     expect(world.requests.find(({ op }) => op === 'quarantine')?.atMs).toBe(0);
     const missingVoters = ['b', 'c'].map((name) => ({ client: clientOf(name), clusterId: OLD.id }));
@@ -37,7 +37,7 @@ describe('an attempt to create or replace a cluster', () => {
     expect([world.outcome, world.clientsOf('reserve')]).toEqual(['the cluster has changed', []]);
   });
 
-  it('finds a pod that has started between the last search and the list after it', async () => {
+  it('aborts if an unresponsive pod appears in the final pod list', async () => {
     const world = await new World(report('a')).start(CREATION).pass(PAUSE_MS - 250);
     let count = 0;
     world.onList = () => ++count === 3 && world.pods.set('silent', pod('silent'));
@@ -66,14 +66,14 @@ describe('an attempt to create or replace a cluster', () => {
     ['a pod appears with a cluster', (world) => world.add(voter('x', 60_000)), 'has appeared with cluster old'],
     ['a pod with another label has a cluster', (world) => world.add(voter('x', 0), { labels: {} }), 'x does not match'],
     ['a missing voter responds', (world) => world.reports.set(clientOf('c'), voter('c', 0)), 'c:7101 does not match'],
-  ])('gives up if %s during the pause', async (_, happen, outcome) => {
+  ])('aborts if %s during the pause', async (_, happen, outcome) => {
     const world = await new World(voter('a', 5000)).start(REPLACEMENT).pass(3000);
     happen(world);
     await world.pass(57_000);
     expect([world.outcome, world.bootstrap]).toEqual([expect.stringContaining(outcome), undefined]);
   });
 
-  it('waits for a silent voter whose pod has only lost its label, but not for another pod at its address', async () => {
+  it('is blocked by an unresponsive voter whose pod has lost its label, but not by another pod at its address', async () => {
     const outcomeWith = async (other: Pod): Promise<string | undefined> => {
       const world = new World(voter('a', 5000));
       world.pods.set(other.name, other);
@@ -83,7 +83,7 @@ describe('an attempt to create or replace a cluster', () => {
     expect(await outcomeWith(pod('database', { labels: {}, ip: 'b' }))).toBe('done');
   });
 
-  it('goes on after an outage of the API at the end of the pause, but not during it', async () => {
+  it('waits for the API to return if it is down at the end of the pause', async () => {
     const world = await new World(report('a')).start(CREATION).pass(3000);
     world.onList = () => {
       if (world.clock.nowMs() < 12_000) throw new Error('the API is down');
@@ -123,7 +123,7 @@ describe('lockd init in pods', () => {
   });
 });
 
-it('the watch outlasts failures of the API and a missing pod, and ends when the pod is being deleted', async () => {
+it('the pod watch survives API failures and a missing pod, and ends when the pod is being deleted', async () => {
   const world = new World();
   const states = [pod('a'), undefined, pod('a', { uid: 'other' }), pod('a'), pod('a', { isTerminating: true })];
   let failures = 3;
@@ -139,7 +139,7 @@ it('the watch outlasts failures of the API and a missing pod, and ends when the 
   expect(reasons).toEqual([undefined, gone, gone, undefined, 'its pod is being deleted']);
 });
 
-it('the watch reports a failure until another watch has stayed open', async () => {
+it('the pod watch reports a failure until a later watch has stayed open', async () => {
   const world = new World();
   const problems: (string | undefined)[] = [];
   const watch: PodApi['watch'] = async (_, onPod) => {

@@ -58,11 +58,11 @@ describe('the conditions for a new cluster', () => {
     ["a voter's pod has lost its data", [voter('a', 5000), voter('b', 5000, { name: null })], 0],
     ['no log is left', [voter('a', 5000, { name: null, members: [] }), report('b')], 0],
     ['no instance knows the voters', [voter('a', 5000, { members: [] }), report('b')], 25_000],
-  ])('leave time for an election if %s', (_, reports, waitMs) => {
+  ])('include the right wait for an election if %s', (_, reports, waitMs) => {
     expect(verdictOn([pod('b')], reports)).toMatchObject({ type: 'clear', waitMs, plan: { lost: OLD } });
   });
 
-  it('replace the latest cluster of a family, and name its missing voters', () => {
+  it('select the latest cluster of a family for replacement, and list its missing voters', () => {
     const later = { ...OLD, id: 'later', firstIndex: 300, replaces: OLD.id };
     expect(verdictOn([pod('b')], [voter('a', 5000), voter('b', 5000, { cluster: later })])).toMatchObject({
       type: 'clear',
@@ -70,7 +70,7 @@ describe('the conditions for a new cluster', () => {
     });
   });
 
-  it('leave the choice between unrelated clusters to an operator', () => {
+  it('are blocked if the pods belong to unrelated clusters', () => {
     const cluster = { ...OLD, id: 'other', family: 'other', firstIndex: 1 };
     expect(verdictOn([pod('b')], [voter('a', 60_000), voter('b', 60_000, { cluster })])).toMatchObject({
       obstacles: [{ name: 'b', reason: expect.stringContaining('unrelated') }],
@@ -84,17 +84,17 @@ describe('the conditions for a new cluster', () => {
     ['is in another namespace', report('x', { cluster: OLD }, { namespace: 'preview' }), false],
     ['creates a cluster for an earlier selector', report('x', {}, { selector: 'a=b', isInitializing: true }), true],
     ['creates a cluster for a later selector', report('x', {}, { selector: 'b=c', isInitializing: true }), false],
-  ])('judge an instance outside the selector that %s', (_, outsider, isBlocked) => {
+  ])('determine whether to block on an instance outside the selector that %s', (_, outsider, isBlocked) => {
     expect(objectionOfOutsider(outsider, SELF) !== undefined).toBe(isBlocked);
   });
 });
 
-it('derives the family from the namespace and the selector, and never changes it', () => {
+it('the family is a stable hash of the namespace and the selector', () => {
   expect(familyOf(SELF)).toBe('kubernetes-292215f8379dd96fb8d66912');
   expect(familyOf({ ...SELF, namespace: 'preview' })).not.toBe(familyOf(SELF));
 });
 
-it('ranks the running pods that stay by age', () => {
+it('running pods that are not terminating are ranked by age', () => {
   const pods = [
     pod('young', { createdMs: 2 }),
     pod('old', { createdMs: 1 }),
@@ -104,7 +104,7 @@ it('ranks the running pods that stay by age', () => {
   expect(pods.map(({ uid }) => rankOf(pods, uid))).toEqual([1, 0, undefined, undefined]);
 });
 
-it("takes the failure domain from the pod's node and zone label", () => {
+it('the failure domain comes from the pod’s node and zone label', () => {
   expect(failureDomainOf(pod('a'))).toBe('node');
   expect(failureDomainOf(pod('a', { labels: { 'topology.kubernetes.io/zone': 'north' } }))).toBe('north/node');
 });

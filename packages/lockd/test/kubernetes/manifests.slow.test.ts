@@ -123,19 +123,22 @@ describe.skipIf(isSkipped)('if kube-apiserver, etcd and kubectl are installed', 
     await createPod(namespace, current(name));
   });
 
-  test.each([STANDALONE, EMBEDDED])('%s applies over that of 0.3, and keeps what the old pods need', async (name) => {
-    const namespace = await restrictedNamespace();
-    const before = await kubectl(`apply -n ${namespace} -o name -f -`, released(name));
-    const after = await kubectl(`apply -n ${namespace} -o name -f -`, current(name));
-    // Tools that prune would delete an object that the new manifest lacks.
-    expect(after.split('\n')).toEqual(expect.arrayContaining(before.split('\n')));
+  test.each([STANDALONE, EMBEDDED])(
+    '%s can be applied over the manifest of 0.3, and keeps what the old pods need',
+    async (name) => {
+      const namespace = await restrictedNamespace();
+      const before = await kubectl(`apply -n ${namespace} -o name -f -`, released(name));
+      const after = await kubectl(`apply -n ${namespace} -o name -f -`, current(name));
+      // Tools that prune would delete an object that the new manifest lacks.
+      expect(after.split('\n')).toEqual(expect.arrayContaining(before.split('\n')));
 
-    const [old, objects] = [templateOf(await objectsIn(released(name))), await objectsIn(current(name))];
-    const service = objects.find(({ kind }) => kind === 'Service');
-    expect(old.metadata.labels).toMatchObject(service?.spec.selector as Labels);
-    const { LOCKD_PEERS: _, ...kept } = variablesOf(old);
-    expect(variablesOf(templateOf(objects))).toMatchObject(kept);
-  });
+      const [old, objects] = [templateOf(await objectsIn(released(name))), await objectsIn(current(name))];
+      const service = objects.find(({ kind }) => kind === 'Service');
+      expect(old.metadata.labels).toMatchObject(service?.spec.selector as Labels);
+      const { LOCKD_PEERS: _, ...kept } = variablesOf(old);
+      expect(variablesOf(templateOf(objects))).toMatchObject(kept);
+    },
+  );
 
   test.each(MANIFESTS)('the objects of %s select its pods, and one PodMonitor scrapes them', async (name) => {
     const objects = await objectsIn(current(name));

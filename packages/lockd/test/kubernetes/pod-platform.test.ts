@@ -34,7 +34,7 @@ async function startInstance(world: World) {
 }
 
 describe('an instance whose pod loses its label and gets it back', () => {
-  it('leaves and returns', async () => {
+  it('leaves the cluster, and then rejoins', async () => {
     const { controller, change } = await startInstance(new World(report('a')));
     change(undefined);
     expect(controller.report().isLeaving).toBe(true);
@@ -42,7 +42,7 @@ describe('an instance whose pod loses its label and gets it back', () => {
     expect(controller.report().isLeaving).toBe(false);
   });
 
-  it('does not return after leave()', async () => {
+  it('does not rejoin after leave()', async () => {
     const { controller, change } = await startInstance(new World(report('a')));
     change(undefined);
     controller.setLeaving(true);
@@ -54,7 +54,7 @@ describe('an instance whose pod loses its label and gets it back', () => {
 it.each([
   ['settles if that pod is terminating', true, 'uninitialized'],
   ['stalls the rollout if that pod stays', false, 'pending'],
-])('a newcomer that is blocked by a silent pod %s', async (_, isTerminating, state) => {
+])('a new instance that is blocked by an unresponsive pod %s', async (_, isTerminating, state) => {
   const world = new World(report('a'));
   world.pods.set('b', pod('b', { isTerminating }));
   world.silent.add(clientOf('b'));
@@ -66,7 +66,7 @@ it.each([
   expect(world.clientsOf('reserve')).toEqual([]);
 });
 
-it('a newcomer logs one warning if it finds a cluster outside its selector', async () => {
+it('a new instance logs one warning if it finds a cluster outside its selector', async () => {
   const world = new World(report('a'));
   world.add(voter('x', 0), { labels: {} });
   const { warnings } = await startInstance(world);
@@ -85,7 +85,7 @@ it('a younger pod that is blocked from outside its selector searches the namespa
   expect(searches).toBe(3);
 });
 
-it('the metrics have the time of an automatic replacement, and none after lockd init', () => {
+it('the metrics report the time of an automatic replacement, but none after lockd init', () => {
   const samples = (origin?: Origin): string[] => {
     const metrics = new MetricsRegistry();
     declareInstanceMetrics(metrics, () => report('a', { cluster: { ...OLD, origin } }));

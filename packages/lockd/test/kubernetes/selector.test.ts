@@ -13,7 +13,7 @@ describe("peers: 'kubernetes:SELECTOR'", () => {
       'app.kubernetes.io/name in (a,b),track notin (canary,x)',
     ],
     ['kubernetes:lockd,!job-name,env!=test', '!job-name,env!=test,lockd'],
-  ])('reads %s as %s', (given, selector) => {
+  ])('parses %s as %s', (given, selector) => {
     expect(parse(given)).toEqual({ type: 'kubernetes', selector });
     expect(parse(`kubernetes:${selector}`)).toEqual({ type: 'kubernetes', selector });
   });
@@ -37,7 +37,7 @@ describe("peers: 'kubernetes:SELECTOR'", () => {
     expect(() => parse(given)).toThrow(message);
   });
 
-  it('still reads a host that is named kubernetes', () => {
+  it('does not apply to a host that is named kubernetes', () => {
     expect(parse('kubernetes:8000,other')).toMatchObject({ addresses: [{ host: 'kubernetes', port: 8000 }, {}] });
   });
 });
