@@ -11,7 +11,9 @@ import { FakeClock } from '../support/fake-clock.ts';
 
 const DAY_MS = 24 * 3600 * 1000;
 
-/** Returns the level that is proposed so long after the start of n1, if any. `other` changes the version of a second member. */
+/**
+ * Returns the level that n1 proposes `ms` after its start, if any. `other` overrides the version of a second member.
+ */
 function raisedLevelAfter(
   ms: number,
   appliedIndex: number,
@@ -52,26 +54,26 @@ function raisedLevelAfter(
 
 const risesAfter = (...given: Parameters<typeof raisedLevelAfter>): boolean => raisedLevelAfter(...given) !== undefined;
 
-test('a cluster of the first release can go back for a day, also if nobody has used it yet', () => {
+test('the level of a cluster created by 0.1 is raised only after a day, even if it is unused', () => {
   expect(risesAfter(DAY_MS - 1, 11)).toBe(false);
   expect(risesAfter(DAY_MS, 11)).toBe(true);
 });
 
-test('a new cluster has the latest level when its last founder comes, also if it was used before', () => {
+test('a new cluster is raised to the latest level once all initial members are connected, even if it is in use', () => {
   const bench = new Bench(undefined, 1);
   bench.open('a');
   expect(bench.table.isUntouched).toBe(false);
   expect(risesAfter(0, FIRST_INDEX_MIN, bench.table)).toBe(true);
 });
 
-test('a cluster that is not new waits a day for the next level, whoever founded it', () => {
+test('a cluster that is no longer new waits a day before it raises its level', () => {
   const table = new LockTable();
   table.raiseLevel(LATEST_LEVEL, FIRST_INDEX_MIN, 1);
   expect(risesAfter(DAY_MS - 1, FIRST_INDEX_MIN, table, LATEST_LEVEL + 1)).toBe(false);
   expect(risesAfter(DAY_MS, FIRST_INDEX_MIN, table, LATEST_LEVEL + 1)).toBe(true);
 });
 
-test('the day counts from the member that was upgraded last', () => {
+test('the one-day wait starts when the last member was upgraded', () => {
   expect(risesAfter(DAY_MS + 999, 11, undefined, undefined, { laterMs: 1000 })).toBe(false);
   expect(risesAfter(DAY_MS + 1000, 11, undefined, undefined, { laterMs: 1000 })).toBe(true);
 });
@@ -81,7 +83,7 @@ test('the level rises only as far as every member supports it', () => {
   expect(raisedLevelAfter(DAY_MS, 11, undefined, 2, { level: 3 })).toBe(2);
 });
 
-test('one embedded member, or one that is not upgraded, keeps the level where it is', () => {
+test('the level is not raised while any member is embedded or not upgraded', () => {
   expect(risesAfter(2 * DAY_MS, 11, undefined, undefined, { isEmbedded: true })).toBe(false);
   expect(risesAfter(2 * DAY_MS, 11, undefined, undefined, { level: 1 })).toBe(false);
 });

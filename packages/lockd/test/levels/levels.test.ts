@@ -19,13 +19,13 @@ const levels = (nodes: TestNodes): (number | undefined)[] =>
   [...nodes.nodes.values()].map((node) => node.status().level);
 
 describe('the cluster level', () => {
-  test('of a new cluster is the latest that all founders know', async () => {
+  test('of a new cluster is the latest that all initial members support', async () => {
     cluster = await TestNodes.start(3);
     const nodes = cluster;
     await until('the latest level', () => levels(nodes).every((level) => level === LATEST_LEVEL) || undefined);
   });
 
-  test('stays while one member holds it, rises on request of an operator, and keeps out nodes that do not support it', async () => {
+  test('stays pinned by --cluster-level, rises with finish-upgrade, and then excludes nodes that do not support it', async () => {
     cluster = await TestNodes.start(3, { clusterLevel: FIRST_LEVEL });
     const nodes = cluster;
     const client = await RawClient.connect((await nodes.leader()).clientUrl);
@@ -58,16 +58,16 @@ describe('the cluster level', () => {
   }, 60_000);
 });
 
-describe('the record of an upgrade', () => {
-  test('begins anew after a start of an earlier version, and with a later level', async () => {
+describe('the recorded time of an upgrade', () => {
+  test('is reset by a start of an earlier version, by a later level, and by a clock that went back', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-upgraded-'));
     try {
       expect(await upgradedSince(directory, 2, 5, 1000)).toBe(1000);
       expect(await upgradedSince(directory, 2, 6, 2000)).toBe(1000);
-      // Start 7 was that of a version that writes no record.
+      // Start 7 was by a version that writes no record.
       expect(await upgradedSince(directory, 2, 8, 3000)).toBe(3000);
       expect(await upgradedSince(directory, 3, 9, 4000)).toBe(4000);
-      // A clock that was set back proves nothing about the time that has passed.
+      // If the clock was set back, the elapsed time is unknown.
       expect(await upgradedSince(directory, 3, 10, 500)).toBe(500);
       expect(JSON.parse(readFileSync(join(directory, 'upgraded.json'), 'utf8'))).toMatchObject({ level: 3 });
     } finally {

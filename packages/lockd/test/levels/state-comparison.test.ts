@@ -14,7 +14,7 @@ import { FakeClock } from '../support/fake-clock.ts';
 const NAMES = ['n1', 'n2', 'n3'] as NodeId[];
 const INTERVAL_MS = 1000;
 
-/** Three replicas that apply the same entries, n1 leads, and whatever each says to another arrives at once. */
+/** Three replicas that apply the same entries. n1 is the leader, and messages arrive immediately. */
 class Replicas {
   readonly clock = new FakeClock();
   readonly differs: string[] = [];
@@ -70,7 +70,7 @@ class Replicas {
     for (const name of names) this.tables.get(name)?.apply(command, this.#index, 1, SILENT_SINK);
   }
 
-  /** As long as it takes for a leader to ask, and for everybody to add up. */
+  /** Advances time until the leader has requested a comparison and all replicas have computed their hashes. */
   compare(): void {
     for (let round = 0; round < 20; round++) {
       for (const comparison of this.comparisons.values()) comparison.tick();
@@ -86,8 +86,8 @@ class Replicas {
 
 const open = (nonce: string): Command => [OP.open, nonce, 15_000, 0, 0, []];
 
-describe('replicas', () => {
-  test('that are equal go on, also where one has read its state from a snapshot', () => {
+describe('the comparison of state hashes', () => {
+  test('stops no replica if all are equal, including one that was restored from a snapshot', () => {
     const replicas = new Replicas();
     for (let session = 0; session < 50; session++) replicas.apply(open(`s${session}`));
     const restored = replicas.tables.get('n2' as NodeId) as LockTable;
@@ -100,7 +100,7 @@ describe('replicas', () => {
     expect(replicas.leaderMetrics.render()).toMatch(/^lockd_states_equal_total [1-9]/m);
   });
 
-  test('one that differs is notified, and the majority keeps serving', () => {
+  test('stops only the follower that differs from the majority', () => {
     const replicas = new Replicas();
     replicas.apply(open('everywhere'));
     replicas.apply(open('not at n3'), ['n1', 'n2'] as NodeId[]);
@@ -108,14 +108,14 @@ describe('replicas', () => {
     expect(new Set(replicas.differs)).toEqual(new Set(['n3']));
   });
 
-  test('a leader that differs itself hears it too', () => {
+  test('stops the leader if it differs from the majority', () => {
     const replicas = new Replicas();
     replicas.apply(open('only at n1'), ['n1'] as NodeId[]);
     replicas.compare();
     expect(new Set(replicas.differs)).toEqual(new Set(['n1']));
   });
 
-  test('nobody stops where no majority agrees', () => {
+  test('stops no replica if no majority agrees', () => {
     const replicas = new Replicas();
     for (const name of NAMES) replicas.apply(open(`only at ${name}`), [name]);
     replicas.compare();
@@ -124,8 +124,8 @@ describe('replicas', () => {
   });
 });
 
-describe('below its level', () => {
-  test('a command of a later one means nothing, as for the versions that do not know it', () => {
+describe('a command of a later cluster level', () => {
+  test('has no effect, as on versions that do not support it', () => {
     const [old, later] = [new LockTable(), new LockTable()];
     old.applyEntry(encodeCommand([OP.compareState]), 2, 1, SILENT_SINK);
     later.skip(2, 1);

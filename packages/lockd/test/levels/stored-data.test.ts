@@ -11,7 +11,7 @@ import { askAdmin } from '../support/ask-admin.ts';
 import { freePorts } from '../support/ports.ts';
 import { until } from '../support/until.ts';
 
-/** Data directories as released versions left them when they were killed; `scripts/keep-release.mjs` makes them. */
+/** Data directories of released versions after a kill, created by `scripts/keep-release.mjs`. */
 const KEPT = fileURLToPath(new URL('data', import.meta.url));
 
 let directory: string;
@@ -46,12 +46,12 @@ async function start(): Promise<LockNode> {
   return started;
 }
 
-/** What the first release does not show. */
+/** Fields that version 0.1 does not report. */
 const LATER = new Set(['reservations', 'reservationCount', 'since', 'isDisconnected', 'waitsFor', 'restMs']);
 const asFirst = (shown: object, later: ReadonlySet<string> = LATER): object =>
   Object.fromEntries(Object.entries(shown).filter(([key]) => !later.has(key)));
 
-/** Everything that stands on a name, in whatever state of the log, as far as the first release shows it. */
+/** Reduces a listing to the fields that version 0.1 reports, without the log index. */
 const namesIn = (list: readonly NameInfo[]): object[] =>
   list.map((row) => ({
     ...asFirst(row),
@@ -61,7 +61,7 @@ const namesIn = (list: readonly NameInfo[]): object[] =>
   }));
 
 describe.each(readdirSync(KEPT))('data of a released version: %s', (archive) => {
-  test('opens whole, from its snapshot and its log, and again after the level has risen', async () => {
+  test('opens with all its locks from snapshot and log, also after the level is raised', async () => {
     execFileSync('tar', ['-xzf', join(KEPT, archive), '-C', directory]);
     const kept = namesIn(JSON.parse(readFileSync(join(directory, 'names.json'), 'utf8')));
     expect(kept.length).toBeGreaterThan(100);
