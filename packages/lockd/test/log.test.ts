@@ -7,7 +7,7 @@ function logged(format: 'human' | 'json', name: string): string {
   return lines.join('');
 }
 
-test('an application that runs a node can have its log, with nothing but what the package gives it', () => {
+test('createLogger writes JSON lines at or above the configured level', () => {
   const lines: string[] = [];
   const log = createLogger({ level: 'info', format: 'json', write: (line) => lines.push(line) });
   log.debug('not this');
@@ -24,7 +24,7 @@ test.each([
   ['n1\nFORGED', String.raw`peer="n1\nFORGED" n=1`],
   ['n1 n=2', 'peer="n1 n=2" n=1'],
   ['', 'peer="" n=1'],
-])('what a stranger is called stays one value on one line: %j', (name, shown) => {
+])('an untrusted field value is escaped, and stays on one line: %j', (name, shown) => {
   expect(logged('human', name)).toMatch(/^[^\n]*\n$/);
   expect(logged('human', name)).toContain(`refused ${shown}\n`);
   const json = logged('json', name);
