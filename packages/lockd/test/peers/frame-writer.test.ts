@@ -3,7 +3,7 @@ import { Unpackr } from 'msgpackr';
 import { expect, test } from 'vitest';
 import { type FrameValue, writeFrame } from '../../src/peers/frame-writer.ts';
 
-/** Reads as the first release does. */
+/** Decodes as version 0.1 does. */
 const unpackr = new Unpackr({ useRecords: false });
 
 const { value } = fc.letrec<{ value: FrameValue }>((tie) => ({
@@ -21,7 +21,7 @@ const { value } = fc.letrec<{ value: FrameValue }>((tie) => ({
   ),
 }));
 
-test('other programs read what it writes', () => {
+test('msgpackr decodes any value that writeFrame encodes', () => {
   fc.assert(
     fc.property(value, (sent) => {
       expect(unpackr.unpack(writeFrame(sent))).toEqual(sent);
@@ -29,7 +29,15 @@ test('other programs read what it writes', () => {
   );
 });
 
-test.each([0, 15, 16, 31, 32, 255, 256, 65_535, 65_536, 100_000])('%d bytes, letters and items', (length) => {
-  const sent = [Buffer.alloc(length, 7), 'é'.repeat(length / 2), 'x'.repeat(length), new Array<number>(length).fill(1)];
-  expect(unpackr.unpack(writeFrame(sent))).toEqual(sent);
-});
+test.each([0, 15, 16, 31, 32, 255, 256, 65_535, 65_536, 100_000])(
+  'buffers, strings and arrays of length %d round-trip',
+  (length) => {
+    const sent = [
+      Buffer.alloc(length, 7),
+      'é'.repeat(length / 2),
+      'x'.repeat(length),
+      new Array<number>(length).fill(1),
+    ];
+    expect(unpackr.unpack(writeFrame(sent))).toEqual(sent);
+  },
+);

@@ -16,11 +16,11 @@ const hello: PeerHello = {
 const own = { ...hello, requiredLevel: 1 };
 
 describe('a hello', () => {
-  test('arrives as it was sent', () => {
+  test('round-trips through encoding', () => {
     expect(decodeText(encodeText({ type: 'hello', hello }))).toEqual({ type: 'hello', hello });
   });
 
-  test('of a node that reports no earlier starts is understood', () => {
+  test('without `earlierStarts` is accepted', () => {
     const { earlierStarts: _, ...fields } = JSON.parse(encodeText({ type: 'hello', hello })) as Record<string, unknown>;
     const decoded = decodeText(JSON.stringify(fields));
     const { earlierStarts: __, ...identity } = hello.identity;
@@ -30,7 +30,7 @@ describe('a hello', () => {
     });
   });
 
-  test('with anything but names of starts is one without', () => {
+  test('with an invalid `earlierStarts` is decoded without that field', () => {
     for (const earlierStarts of ['b', 7, {}, [7], ['b', null], ['x'.repeat(256)]]) {
       const fields = { ...(JSON.parse(encodeText({ type: 'hello', hello })) as object), earlierStarts };
       expect(decodeText(JSON.stringify(fields))).toMatchObject({ hello: { identity: { earlierStarts: undefined } } });
@@ -44,7 +44,7 @@ describe('the version in a hello', () => {
     return (decodeText(JSON.stringify(fields)) as { hello: PeerHello }).hello.software;
   };
 
-  test('is the first release if it is missing or unreadable', () => {
+  test('defaults to level 1 if it is missing or invalid', () => {
     for (const software of [
       undefined,
       null,
@@ -56,7 +56,7 @@ describe('the version in a hello', () => {
       expect(versionIn(software)).toMatchObject({ level: 1, sinceMs: 0 });
   });
 
-  test('has to understand the level of the cluster', () => {
+  test('is refused if it does not support the cluster level', () => {
     const refusal = (requiredLevel: number): string | undefined =>
       refusalOf(
         { ...hello, requiredLevel },
@@ -71,7 +71,7 @@ describe('the version in a hello', () => {
 });
 
 describe('a hello of an unknown node, or of an older node', () => {
-  test('with invalid addresses reports none', () => {
+  test('is decoded without its invalid addresses', () => {
     const odd = {
       ...hello,
       client: 'no url at all',
@@ -83,7 +83,7 @@ describe('a hello of an unknown node, or of an older node', () => {
     });
   });
 
-  test('is not proposed for copying under a name that no node can have', () => {
+  test('with an invalid node name is refused without a `member add` command to copy', () => {
     const reasonFor = (name: string): string | undefined =>
       refusalOf(
         own,
@@ -99,7 +99,7 @@ describe('a hello of an unknown node, or of an older node', () => {
   });
 });
 
-test('a node that was given its own address for another member gets that error, not the advice to change its name', () => {
+test('a node that dials itself is advised to check --initial-cluster, not to change its name', () => {
   const reasonFor = (theirs: PeerHello): string | undefined =>
     refusalOf(
       own,

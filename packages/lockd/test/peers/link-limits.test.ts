@@ -10,7 +10,7 @@ import { PeerTransport } from '../../src/peers/peer-transport.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { takeTurns } from '../support/turns.ts';
 
-/** A socket whose kernel takes everything at once; the other end is played by the test. */
+/** A socket that accepts all writes immediately. The test acts as the remote end. */
 class Wire extends EventEmitter {
   readyState = 1;
   bufferedAmount = 0;
@@ -29,7 +29,7 @@ class Wire extends EventEmitter {
   }
 }
 
-/** Says hello as the node with this name, in the start `start` of its data directory. */
+/** Delivers a hello from the node `name`. `start` identifies the run of its data directory. */
 function say(wire: Wire, name: string, start?: string): void {
   const hello = {
     version: PEER_PROTOCOL_VERSION,
@@ -43,7 +43,7 @@ function say(wire: Wire, name: string, start?: string): void {
   wire.emit('message', Buffer.from(encodeText({ type: 'hello', hello })), false);
 }
 
-/** A node that knows one peer. Of two nodes, the one with the earlier name dials. */
+/** Creates a transport with one peer. The node whose name sorts first dials. */
 function transportOf(own: string, peer: string) {
   const clock = new FakeClock();
   const wires: Wire[] = [];
@@ -96,7 +96,7 @@ function linked() {
   return { ...node, wire };
 }
 
-test('a link carries more than its queue may hold, as long as it takes what it is sent', () => {
+test('a link can carry more than its queue limit in total if the socket keeps accepting writes', () => {
   const { clock, wire, heard, transport } = linked();
   const bytes = new Uint8Array(256 * 1024);
   bytes[0] = ENTRY_KIND.command;
@@ -118,7 +118,7 @@ test('a link carries more than its queue may hold, as long as it takes what it i
   expect(wire.sentBytes).toBeGreaterThan(100 * bytes.length);
 });
 
-test('a link from which nothing comes any more, without an end, is cut and dialled again', () => {
+test('a link that receives nothing is terminated and dialled again', () => {
   const { clock, wires, wire, transport } = linked();
   const heartbeat = { type: 'heartbeat', from: 'a', to: 'b', term: 1, commitIndex: 0, round: 0 } as unknown as Message;
   for (let tenths = 0; tenths < 100; tenths++) {
@@ -130,7 +130,7 @@ test('a link from which nothing comes any more, without an end, is cut and diall
   expect(wires.length).toBeGreaterThan(1);
 });
 
-test('a node that restarts is let in, although a copy had asked before, and its former process had answered then', () => {
+test('a restarted node is admitted although its former process responded when a copy of it connected earlier', () => {
   const { clock, transport } = transportOf('b', 'a');
   const arrive = (start: string): Wire => {
     const wire = new Wire();
@@ -145,10 +145,10 @@ test('a node that restarts is let in, although a copy had asked before, and its 
   copy.emit('close');
   clock.advance(PEER_LIMITS.rivalProofMs + 100);
   first.emit('message', packFrame([PING]), true);
-  // Then it loses power, which ends no link.
+  // The first process then loses power, which leaves its link open.
   clock.advance(100);
   arrive('second');
-  // A link has less time for its handshake than the former process has to answer, so the node dials again.
+  // The handshake timeout is shorter than the former process's time to respond, so the node dials again.
   clock.advance(PEER_LIMITS.handshakeTimeoutMs);
   const again = arrive('second');
   clock.advance(PEER_LIMITS.rivalTimeoutMs - PEER_LIMITS.handshakeTimeoutMs + 100);

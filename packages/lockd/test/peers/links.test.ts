@@ -23,14 +23,14 @@ afterEach(async () => {
 let stalledMs = 0;
 const clock: Clock = { ...realClock, nowMs: () => realClock.nowMs() + stalledMs };
 
-/** Nothing runs in this process for so long; a second of it is real. */
+/** Simulates a stall of this process: blocks for one real second, and advances the clock by the rest. */
 function stall(lengthMs: number): void {
   const realMs = 1000;
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, realMs);
   stalledMs += lengthMs - realMs;
 }
 
-/** One end of links, and all it hears. */
+/** A peer transport that records all its events. */
 class End {
   readonly name: string;
   readonly transport: PeerTransport;
@@ -38,9 +38,9 @@ class End {
   readonly logged: string[] = [];
   readonly messages: Message[] = [];
   verdict: PeerVerdict = { accept: true };
-  /** It waits until somebody looks for it where it is. */
+  /** If set, the node makes no link until a peer dials it at its own address. */
   isApart = false;
-  /** Data directories of members that have left. */
+  /** Instance IDs of removed members. */
   readonly removed = new Set<string>();
   listener: Listener | undefined;
   readonly #identity: PeerIdentity;
@@ -74,7 +74,7 @@ class End {
     });
   }
 
-  /** `toldPort` is the port at which it says that it is. */
+  /** `toldPort` is the port that the node advertises. */
   async start(port: number, toldPort = port): Promise<void> {
     this.listener = await Listener.open({
       address: { host: '127.0.0.1', port },
@@ -145,7 +145,7 @@ async function pair(
   return { a, b, proxy, ports };
 }
 
-/** Passes bytes on until told otherwise. */
+/** A TCP proxy that the test can interrupt. */
 class Proxy {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -178,7 +178,7 @@ class Proxy {
     return new Promise((resolve) => this.#server.listen(port, '127.0.0.1', resolve));
   }
 
-  /** Ends what passes through. */
+  /** Destroys all current connections. */
   cut(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
@@ -216,7 +216,7 @@ describe('a link between two nodes', () => {
     expect(b.heard.filter((word) => word === 'up a')).toHaveLength(1);
   });
 
-  test('keeps the order of appends, also of those without entries: overtaking, they would be refused as if some were lost', async () => {
+  test('delivers appends in order, including empty ones', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     const appends = 12;
@@ -230,11 +230,11 @@ describe('a link between two nodes', () => {
       message.type === 'append-request' ? [message.previousIndex as number] : [],
     );
     expect(indexes).toEqual([...indexes].sort((left, right) => left - right));
-    // Heartbeats wait for none of them.
+    // Heartbeats overtake queued appends.
     expect(b.messages[0]?.type).toBe('heartbeat');
   });
 
-  test('that ends without a goodbye is made again at once, and is no evidence where somebody answers', async () => {
+  test('that is cut is re-established, and a peer that still responds is not reported as crashed', async () => {
     const { a, b, proxy } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     proxy.cut();
@@ -243,7 +243,7 @@ describe('a link between two nodes', () => {
     expect([...a.heard, ...b.heard].filter((word) => word.startsWith('closed'))).toEqual([]);
   });
 
-  test('that ends without a goodbye, and whose peer is gone, is evidence: for the end that dials …', async () => {
+  test('that is cut makes the dialling end report the peer as crashed if its port is closed', async () => {
     const { a, b, proxy } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     proxy.isOpen = false;
@@ -253,7 +253,7 @@ describe('a link between two nodes', () => {
     expect(a.heard).toContain('down b');
   });
 
-  test('… and for the end that is dialled', async () => {
+  test('that is cut makes the accepting end report the peer as crashed if its port is closed', async () => {
     const { a, b, proxy } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     proxy.isOpen = false;
@@ -262,7 +262,7 @@ describe('a link between two nodes', () => {
     await until('evidence', () => b.heard.includes('closed a'));
   });
 
-  test('that ends with a goodbye is no evidence', async () => {
+  test('that is closed gracefully does not report the peer as crashed', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     await b.stop();
@@ -271,7 +271,7 @@ describe('a link between two nodes', () => {
     expect(a.heard).not.toContain('closed b');
   });
 
-  test('is made at the peer’s new address where the end that dials knows only the old one', async () => {
+  test('is established at the peer’s new address although the dialling end has only the old one', async () => {
     const [portA, portB, oldPortB] = (await freePorts(3)) as [number, number, number];
     const [a, b] = [new End('a', { b: oldPortB }), new End('b', { a: portA })];
     await a.start(portA);
@@ -279,7 +279,7 @@ describe('a link between two nodes', () => {
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
   });
 
-  test('is missed by a node that advertises a wrong address, which logs that', async () => {
+  test('fails if a node advertises a wrong address, and that node logs a warning', async () => {
     const [portA, portB, oldPortB] = (await freePorts(3)) as [number, number, number];
     const [a, b] = [new End('a', { b: oldPortB }), new End('b', { a: portA })];
     await a.start(portA);
@@ -292,14 +292,14 @@ describe('a link between two nodes', () => {
     expect(a.transport.dialingWrongAddress()).toEqual([]);
   });
 
-  test('that ends because its peer is no member any more ends for Raft too: who comes under that name later may be another', async () => {
+  test('to a removed member is reported to Raft as unreachable', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     a.transport.setPeers(new Map());
     expect(a.heard).toContain('unreachable b');
   });
 
-  test('stays while the dialling end tries another member at the same address', async () => {
+  test('stays up while the dialling end tries another member at the same address', async () => {
     const [portA, portC] = (await freePorts(2)) as [number, number];
     const [a, c] = [new End('a', { b: portC, c: portC }), new End('c', { a: portA, b: portA })];
     await a.start(portA);
@@ -310,7 +310,7 @@ describe('a link between two nodes', () => {
     expect([...a.heard, ...c.heard].filter((word) => /^(down|refused)/.test(word))).toEqual([]);
   });
 
-  test('stays when this process has stood still for long: what the other end sent meanwhile is read first', async () => {
+  test('survives a long stall of the process, because pending messages are read first', async () => {
     const [portA, portB] = (await freePorts(2)) as [number, number];
     const [a, b] = [new End('a', { b: portB }), new End('b', { a: portA })];
     await a.start(portA);
@@ -328,18 +328,18 @@ describe('a link between two nodes', () => {
     expect([...a.heard, ...b.heard].filter((word) => word.startsWith('down'))).toEqual([]);
   });
 
-  test('that is not there takes no forwarded command, and Raft is not woken by that', async () => {
+  test('that is down refuses a forwarded command without notifying Raft', async () => {
     const [portA, portB] = (await freePorts(2)) as [number, number];
     const a = new End('a', { b: portB });
     await a.start(portA);
     const before = [...a.heard];
     const forward = { type: 'forward', batch: 1, start: 0, ends: Uint32Array.of(8), bytes: new Uint8Array(8) } as const;
     expect(a.transport.sendApp('b' as NodeId, forward)).toBe(false);
-    // A turn that is begun by it would end with the next try: a node without a link would turn without rest.
+    // A notification would start a turn that retries the command, which would be a busy loop.
     expect(a.heard).toEqual(before);
   });
 
-  test('is ended by a frame that cannot be read, with the reason logged, and made again', async () => {
+  test('is closed with the reason `malformed` after an invalid frame, and is re-established', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     a.transport.send({
@@ -359,12 +359,12 @@ describe('a link between two nodes', () => {
 describe('an unreachable peer is logged once, with the reason', () => {
   const complaints = ({ logged }: End): string[] => logged.filter((line) => line.startsWith('cannot reach a peer'));
 
-  test.each(['a', 'c'])('where nobody listens, for %s', async (name) => {
+  test.each(['a', 'c'])('if its port is closed (own name: %s)', async (name) => {
     const [own, nobody] = (await freePorts(2)) as [number, number];
     const end = new End(name, { b: nobody });
     await end.start(own);
     await realDelay(100);
-    // It may only be starting, too.
+    // No warning yet, because the peer may still be starting.
     expect(complaints(end)).toEqual([]);
     stalledMs += PEER_LIMITS.warnAfterMs;
     await until('the word', () => complaints(end).length > 0);
@@ -372,7 +372,7 @@ describe('an unreachable peer is logged once, with the reason', () => {
     expect(complaints(end)).toEqual([`cannot reach a peer: connect ECONNREFUSED 127.0.0.1:${nobody}`]);
   });
 
-  test('where somebody else listens, such as the port for clients', async () => {
+  test('if another service, such as the client port, is at its address', async () => {
     const [own, other] = (await freePorts(2)) as [number, number];
     const forClients = new WebSocketServer({ port: other, host: '127.0.0.1' });
     forClients.on('connection', (socket) => socket.close(1002));
@@ -385,7 +385,7 @@ describe('an unreachable peer is logged once, with the reason', () => {
   });
 });
 
-describe('another start of a member’s data directory', () => {
+describe('a second process with a member’s data directory', () => {
   const start = (name: string, peers: Record<string, number>, word: string): End =>
     new End(name, peers, 'same', { instanceId: `instance of ${name}`, start: word });
 
@@ -393,7 +393,7 @@ describe('another start of a member’s data directory', () => {
     ['dials', 'a', 'b'],
     ['is dialled', 'c', 'b'],
   ])(
-    'is refused while the first one answers, where the member %s, and the link that there is stays',
+    'is refused while the first one responds, and the existing link stays up (the member %s)',
     async (_how, name, peer) => {
       const [portMember, portPeer, portCopy] = (await freePorts(3)) as [number, number, number];
       const member = start(name, { [peer]: portPeer }, 'first');
@@ -411,7 +411,7 @@ describe('another start of a member’s data directory', () => {
     },
   );
 
-  test('takes the place of one that gives no sign of life', async () => {
+  test('replaces a first process that no longer responds', async () => {
     const [portPeer, portMember] = (await freePorts(2)) as [number, number];
     const other = start('b', { a: portMember }, 'only');
     await other.start(portPeer);
@@ -426,7 +426,7 @@ describe('another start of a member’s data directory', () => {
     expect(again.heard.filter((word) => word.startsWith('refused'))).toEqual([]);
   });
 
-  test('that waits apart makes no link before a peer dials the member at its address', async () => {
+  test('that starts isolated makes no link until a peer dials the member at its address', async () => {
     const [portPeer, portMember, portCopy] = (await freePorts(3)) as [number, number, number];
     const other = start('b', { a: portMember }, 'only');
     await other.start(portPeer);
@@ -443,19 +443,19 @@ describe('another start of a member’s data directory', () => {
   });
 });
 
-describe('who is not let in', () => {
+describe('refused peers', () => {
   const cases: readonly [string, (ports: Record<string, number>) => End, string][] = [
     ['another initial cluster', (ports) => new End('b', ports, 'other'), 'another-bootstrap'],
     ['another name at the address', (ports) => new End('c', ports), 'wrong-address'],
     ['this node’s own name', (ports) => new End('a', { b: ports['a'] as number }), 'same-name'],
   ];
-  test.each(cases)('%s', async (_what, makeB, code) => {
+  test.each(cases)('a peer is refused for %s', async (_what, makeB, code) => {
     const { a } = await pair({ b: makeB });
     await until('the refusal', () => a.logged.some((line) => line.endsWith(`: ${code}`)));
     expect(a.isUp('b')).toBe(false);
   });
 
-  test('what the driver refuses, such as another cluster: both sides log it, once', async () => {
+  test('a refusal by the driver, such as for another cluster, is logged once on each side', async () => {
     const { a, b } = await pair({
       b: (ports) => {
         const end = new End('b', ports);
@@ -475,7 +475,7 @@ describe('who is not let in', () => {
 
   const hello = { type: 'hello', version: 1, name: 'z', instanceId: 'i', incarnation: 1 };
 
-  test('a member that was removed while it was away hears so, also where the others are to dial', async () => {
+  test('a member that was removed while offline is refused as `removed`, even if it is not the dialling end', async () => {
     const [portA, portB] = (await freePorts(2)) as [number, number];
     const [a, b] = [new End('a', {}), new End('b', { a: portA })];
     a.removed.add('instance of b');
@@ -484,7 +484,7 @@ describe('who is not let in', () => {
     await until('the word', () => b.heard.includes('refused by a: removed'));
   });
 
-  test('embedded members log no error while one does not know the other yet', async () => {
+  test('embedded members log no error while one is not yet in the other’s configuration', async () => {
     const [portA, portB] = (await freePorts(2)) as [number, number];
     const [a, b] = [new End('a', { b: portB }, 'same', {}, true), new End('b', {}, 'same', {}, true)];
     await b.start(portB);
@@ -494,7 +494,7 @@ describe('who is not let in', () => {
     expect([a.logged, b.logged]).toEqual([['refused by a peer'], ['refused a peer']]);
   });
 
-  test('an unknown node whose name has more bytes than a WebSocket close reason allows', async () => {
+  test('an unknown node is refused cleanly although its name exceeds the size of a WebSocket close reason', async () => {
     const { b, ports } = await pair();
     const socket = new WebSocket(`ws://127.0.0.1:${ports[1]}/`);
     socket.on('open', () => socket.send(JSON.stringify({ ...hello, name: 'ö'.repeat(200) })));
@@ -502,7 +502,7 @@ describe('who is not let in', () => {
     expect([code, b.logged]).toEqual([4000, expect.arrayContaining(['refused a peer: unknown-node'])]);
   });
 
-  test('somebody who is not in the cluster, speaks another version, or nonsense', async () => {
+  test('an unknown node, another protocol version and a malformed hello are each refused with their own code', async () => {
     const { ports } = await pair();
     for (const [frame, code] of [
       [JSON.stringify(hello), 'unknown-node'],

@@ -62,7 +62,7 @@ function addressesFor(self: string, settings: Readonly<Record<string, string>>):
 
 const FOUNDING = { n1: 'own:1', n2: 'two:1', n3: 'three:1' };
 
-describe('where a member is reached', () => {
+describe('the address of a member', () => {
   test('an address set by an operator overrides the list of this node, which overrides the advertised address', () => {
     const addresses = addressesFor('n1', FOUNDING);
     inLog.set('n2', { peer: 'self-said:1', client: undefined, isGiven: false });
@@ -73,7 +73,7 @@ describe('where a member is reached', () => {
     expect(addresses.peerAddressOf(node('n4'))).toBe('four:1');
   });
 
-  test('a member that advertised its listed address and now another has moved; one that never did is behind a proxy', () => {
+  test('a newly advertised address is dialled only if the member once advertised its listed address', () => {
     const addresses = addressesFor('n1', FOUNDING);
     inLog.set('n2', { peer: 'two:1', client: undefined, isGiven: false });
     inLog.set('n3', { peer: 'behind:1', client: undefined, isGiven: false });
@@ -94,8 +94,8 @@ describe('where a member is reached', () => {
   });
 });
 
-describe('who is a peer', () => {
-  test('the members of the log, also those that the settings do not name', () => {
+describe('the set of peers', () => {
+  test('includes the members in the log, also those that the settings omit', () => {
     const addresses = addressesFor('n1', FOUNDING);
     learners = ['n4'];
     inLog.set('n4', { peer: 'four:1', client: undefined, isGiven: true });
@@ -107,7 +107,7 @@ describe('who is a peer', () => {
     ]);
   });
 
-  test('who was removed stays one until the change is confirmed', () => {
+  test('includes a removed member until the change is confirmed', () => {
     const addresses = addressesFor('n1', FOUNDING);
     addresses.refresh();
     voters = ['n1', 'n2'];
@@ -119,7 +119,7 @@ describe('who is a peer', () => {
     expect([...peers.keys()]).toEqual(['n2']);
   });
 
-  test('a node without a log asks the nodes in its settings, and those that they report', () => {
+  test('of a node without a log consists of the nodes in its settings and those that they report', () => {
     voters = [];
     leader = undefined;
     const addresses = addressesFor('a1', { n1: 'one:1' });
@@ -132,7 +132,7 @@ describe('who is a peer', () => {
     ]);
   });
 
-  test('after very many members in a long life, those that are reported now', () => {
+  test('keeps only the 64 most recently reported members', () => {
     voters = [];
     leader = undefined;
     const addresses = addressesFor('a1', {});
@@ -141,7 +141,7 @@ describe('who is a peer', () => {
     expect(peers.size).toBe(64);
   });
 
-  test('a node whose log does not know its leader keeps the link to it', () => {
+  test('includes a leader that is not in the node’s log yet', () => {
     leader = 'n9';
     const addresses = addressesFor('n1', FOUNDING);
     addresses.onReported({ n9: 'nine:1' });

@@ -23,7 +23,7 @@ function roundTrip(items: readonly Item[]): ReturnType<typeof unpackFrame> {
   return unpackFrame(packFrame(items), FROM, TO);
 }
 
-/** Plain values for comparison: a run may begin anywhere in its buffer. */
+/** Converts a message to plain values for comparison, because a run may start at any offset in its buffer. */
 function plain(message: Message): unknown {
   if (message.type !== 'append-request') return message;
   return {
@@ -45,7 +45,7 @@ const configuration = fc.record({
   autoLeave: fc.boolean(),
 });
 
-/** Runs that follow each other, some of them slices of a larger buffer. */
+/** Consecutive runs, some of them slices of a larger buffer. */
 const append = fc
   .record({
     previousIndex: fc.nat(1_000_000),
@@ -107,7 +107,7 @@ const message: fc.Arbitrary<Message> = fc.oneof(
 ) as fc.Arbitrary<Message>;
 
 describe('frames between nodes', () => {
-  test('every message of Raft arrives as it was sent', () => {
+  test('every Raft message round-trips', () => {
     fc.assert(
       fc.property(fc.array(message, { maxLength: 10 }), (messages) => {
         const arrived = roundTrip(messages.map(encodeMessage)).map((item) =>
@@ -118,7 +118,7 @@ describe('frames between nodes', () => {
     );
   });
 
-  test('everything else arrives as it was sent', () => {
+  test('application payloads, probes and snapshot transfers round-trip', () => {
     const payloads: AppPayload[] = [
       { type: 'forward', batch: 3, start: 0, ends: Uint32Array.of(2, 5), bytes: Uint8Array.of(1, 2, 1, 3, 4) },
       { type: 'forward-refused', batch: 3, reason: 'not-leader' },
@@ -153,7 +153,7 @@ describe('frames between nodes', () => {
     );
   });
 
-  test('the bytes of entries are the frame’s, not copies', () => {
+  test('decoded entries share the frame’s buffer instead of copying it', () => {
     const run = new EntryRun(1 as LogIndex, 1 as Term, Uint8Array.of(1, 2, 3), 0, Uint32Array.of(3));
     const sent: Message = {
       type: 'append-request',
@@ -172,7 +172,7 @@ describe('frames between nodes', () => {
   });
 });
 
-describe('what is no frame is refused, and nothing worse', () => {
+describe('malformed frames', () => {
   const pack = new Packr({ useRecords: false });
   const offsets = (...ends: number[]): Uint8Array => new Uint8Array(Uint32Array.from(ends).buffer);
   const run = (firstIndex: unknown, ends: unknown, bytes: unknown): unknown[] => [
@@ -188,33 +188,33 @@ describe('what is no frame is refused, and nothing worse', () => {
   ];
 
   test.each<[string, unknown]>([
-    ['no list', 7],
-    ['an item that is no list', [7]],
+    ['a frame that is not an array', 7],
+    ['an item that is not an array', [7]],
     ['an unknown item', [[99]]],
     ['a missing field', [[ITEM.heartbeat, 1]]],
     ['a negative term', [[ITEM.timeoutNow, -1]]],
     ['a term beyond 2^53', [[ITEM.timeoutNow, 2 ** 60]]],
     ['a fraction', [[ITEM.timeoutNow, 1.5]]],
-    ['a run that does not follow', [run(6, offsets(1), Uint8Array.of(1))]],
+    ['a run that is not consecutive', [run(6, offsets(1), Uint8Array.of(1))]],
     ['an empty run', [run(5, offsets(), Uint8Array.of())]],
     ['an entry without its kind byte', [run(5, offsets(1, 1), Uint8Array.of(1))]],
-    ['offsets that fall', [run(5, offsets(3, 2), Uint8Array.of(1, 1))]],
+    ['decreasing offsets', [run(5, offsets(3, 2), Uint8Array.of(1, 1))]],
     ['offsets beyond the bytes', [run(5, offsets(1, 9), Uint8Array.of(1, 1))]],
     ['bytes beyond the offsets', [run(5, offsets(1), Uint8Array.of(1, 1))]],
     ['offsets of a broken length', [run(5, Uint8Array.of(1, 0, 0), Uint8Array.of(1))]],
     ['bytes that are text', [run(5, offsets(1), 'x')]],
-    ['renewals that are no pairs', [[ITEM.renew, [1, 2, 3]]]],
-  ])('%s', (_what, frame) => {
+    ['renewals that are not pairs', [[ITEM.renew, [1, 2, 3]]]],
+  ])('MalformedFrame is thrown for %s', (_what, frame) => {
     expect(() => unpackFrame(pack.pack(frame), FROM, TO)).toThrow(MalformedFrame);
   });
 
-  test('a frame of nothing but empty lists is refused before it has taken many times its size', () => {
+  test('a frame of a million empty arrays is refused before it can use many times its size in memory', () => {
     const frame = new Uint8Array(1_000_005).fill(0x90);
     frame.set([0xdd, 0, 0x0f, 0x42, 0x40]);
     expect(() => unpackFrame(frame, FROM, TO)).toThrow(/lists/);
   });
 
-  test('any bytes at all are a frame or a MalformedFrame', () => {
+  test('arbitrary bytes either decode or throw MalformedFrame', () => {
     fc.assert(
       fc.property(
         fc.oneof(
@@ -236,7 +236,7 @@ describe('what is no frame is refused, and nothing worse', () => {
   });
 });
 
-/** The same with plain lists for bytes: a Buffer and a Uint8Array of the same bytes are equal then. */
+/** Converts typed arrays to plain arrays, so that a Buffer equals a Uint8Array with the same bytes. */
 function withLists(value: unknown): unknown {
   if (value instanceof Uint8Array || value instanceof Uint32Array) return [...value];
   if (typeof value !== 'object' || value === null) return value;

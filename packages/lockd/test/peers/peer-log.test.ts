@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { PeerLog } from '../../src/peers/peer-log.ts';
 import { silentLogger } from '../../src/support/log.ts';
 
-test('two nodes that refuse each other in turn are logged once each, until their link comes or goes', () => {
+test('repeated mutual refusals are logged once each, until the link’s state changes', () => {
   const lines: string[] = [];
   const log = new PeerLog({ ...silentLogger, error: (message) => lines.push(message) });
   const refuseEachOther = (): void => {

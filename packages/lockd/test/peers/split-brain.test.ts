@@ -45,7 +45,7 @@ test.each<[string, Side, Side, string | undefined]>([
   ['bootstrapped, dialled by a node without a leader', bootstrapped, side('n2', 3, false), undefined],
   ['bootstrapped, dialled by a cluster of its size', side('n1', 3, true), side('n2', 3, true), undefined],
   ['bootstrapped, and no member there', bootstrapped, { ...side('n2', 3, true), listsOther: false }, undefined],
-])('a node that is %s', (_, own, other, cause) => {
+])('the quarantine decision for a node that is %s', (_, own, other, cause) => {
   expect(quarantineAfter(own, other, true)?.cause).toBe(cause);
 });
 
