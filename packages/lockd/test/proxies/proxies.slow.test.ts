@@ -1,4 +1,4 @@
-/** Runs the configurations of docs/proxies.md in the real programs, in front of three real nodes. */
+/** Runs the configurations of docs/proxies.md in the real proxies, in front of three real nodes. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
