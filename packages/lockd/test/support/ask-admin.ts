@@ -1,7 +1,7 @@
 import type { AdminAnswer } from '@lockd/client/protocol';
 import { RawClient } from './raw-client.ts';
 
-/** What the node at `url` answers to an operator's command. */
+/** Sends an admin operation to the node at `url`, and resolves to the response. */
 export async function askAdmin(url: string, op: string): Promise<AdminAnswer> {
   const client = await RawClient.connect(url);
   client.send(['admin', 1, op, {}]);

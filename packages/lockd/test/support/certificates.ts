@@ -4,15 +4,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TlsFiles } from '../../src/config/config.ts';
 
-/** As `TestAuthority` makes them. */
+/** The files that `TestAuthority` creates. */
 type SignedFiles = TlsFiles & { readonly ca: string };
 
-/** Whether this machine has what signs them. */
+/** Whether `openssl` is installed. */
 export const canSign: boolean = spawnSync('openssl', ['version']).status === 0;
 
 const NEW_KEY = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes'];
 
-/** An authority in a temporary folder that signs certificates for this machine's loopback. Made with `openssl`. */
+/** A CA in a temporary directory that signs certificates for loopback, using `openssl`. */
 export class TestAuthority {
   readonly ca: string;
   readonly #directory = mkdtempSync(join(tmpdir(), 'lockd-tls-'));
@@ -36,7 +36,7 @@ export class TestAuthority {
     writeFileSync(this.#path('extensions'), 'subjectAltName=IP:127.0.0.1,DNS:localhost\n');
   }
 
-  /** A new certificate each time. */
+  /** Issues a new certificate on each call. */
   sign(name: string): SignedFiles {
     const base = this.#path(`${name}-${++this.#count}`);
     const [key, request, cert] = [`${base}.key`, `${base}.csr`, `${base}.pem`];
@@ -60,13 +60,13 @@ export class TestAuthority {
   }
 }
 
-/** The file now has what `other` has. */
+/** Overwrites the certificate and key in `files` with those of `other`. */
 export function replaceFiles(files: TlsFiles, other: TlsFiles): void {
   copyFileSync(other.cert, files.cert);
   copyFileSync(other.key, files.key);
 }
 
-/** As an application gives them to `connect`. */
+/** Reads the files into the form that the `tls` option of `connect` takes. */
 export function pemIn({ cert, key, ca }: SignedFiles): {
   readonly cert: Buffer;
   readonly key: Buffer;

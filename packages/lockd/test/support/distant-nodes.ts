@@ -23,9 +23,8 @@ interface RunningNode {
 }
 
 /**
- * Three nodes and their clients, each in a place of its own. To get from one place to another takes a message one hop.
- * Besides timers, nothing else takes time. So the time of an operation, in hops, is the number of messages that had to
- * wait for each other. Two hops are a round trip.
+ * Three nodes and their clients on a simulated network in which every message takes one hop. Apart from timers, nothing
+ * else takes time, so an operation's duration in hops is its number of sequential messages. Two hops are a round trip.
  */
 export class DistantNodes {
   readonly #hopMs: number;
@@ -50,7 +49,7 @@ export class DistantNodes {
     return nodes;
   }
 
-  /** The node that leads and serves, if there is one. */
+  /** The name of the serving leader, if there is one. */
   get leader(): string | undefined {
     return [...this.#nodes].find(([, { node }]) => node.isServing)?.[0];
   }

@@ -7,7 +7,7 @@ import type { createNode, embed, NodeConfiguration } from '../../src/index.ts';
 import { freePorts } from './ports.ts';
 import { LOCKD } from './processes.ts';
 
-/** The module of the package as users get it: a thread cannot run the sources. */
+/** The URL of the built package. A worker thread cannot run the TypeScript sources. */
 export const PACKAGE: string = new URL('../dist/esm/index.js', pathToFileURL(LOCKD)).href;
 
 export async function builtPackage(): Promise<{
@@ -17,7 +17,7 @@ export async function builtPackage(): Promise<{
   return (await import(PACKAGE)) as never;
 }
 
-/** Members of one cluster, in a folder of their own that is removed with `remove`. */
+/** Returns the configurations of one cluster's members, in a temporary directory that `remove` deletes. */
 export async function configurations(
   count: number,
   more: Partial<NodeConfiguration> = {},
@@ -37,7 +37,7 @@ export async function configurations(
   return { members, remove: () => rmSync(directory, { recursive: true, force: true }) };
 }
 
-/** A process of its own with one node and clients of it: see application.mjs. */
+/** A child process with one node and its clients: see application.mjs. */
 export class Application {
   readonly #process: ChildProcess;
   readonly exitCode: Promise<number | null>;
@@ -51,7 +51,7 @@ export class Application {
     });
   }
 
-  /** The next thing that it says; rejects when it ends instead. */
+  /** Resolves to the next message from the process. Rejects if the process exits first. */
   next(): Promise<unknown> {
     return new Promise((resolve, reject) => {
       this.#process.once('message', resolve);

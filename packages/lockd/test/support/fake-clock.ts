@@ -1,6 +1,6 @@
 import type { Clock } from '../../src/support/clock.ts';
 
-/** Time that passes when a test says so. */
+/** A clock that advances only when the test calls `advance`. */
 export class FakeClock implements Clock {
   #nowMs = 0;
   #timers: { readonly dueMs: number; readonly callback: () => void }[] = [];
@@ -26,12 +26,12 @@ export class FakeClock implements Clock {
     this.#endOfTurn.push(callback);
   }
 
-  /** Runs what waits for the end of this turn, and nothing that that leads to. */
+  /** Runs the current end-of-turn callbacks, but not those that they schedule. */
   endOneTurn(): void {
     for (const callback of this.#endOfTurn.splice(0)) callback();
   }
 
-  /** Runs what waits for the end of the turn, and what that leads to. */
+  /** Runs end-of-turn callbacks until none is left. */
   endTurn(): void {
     while (this.#endOfTurn.length > 0) for (const callback of this.#endOfTurn.splice(0)) callback();
   }
@@ -41,7 +41,7 @@ export class FakeClock implements Clock {
     return Math.max(0, Math.min(...this.#timers.map(({ dueMs }) => dueMs)) - this.#nowMs);
   }
 
-  /** Lets time pass, timer by timer. */
+  /** Advances time, and runs the due timers in order. */
   advance(ms: number): void {
     const endMs = this.#nowMs + ms;
     for (;;) {

@@ -27,10 +27,10 @@ import { createLogger } from '../../src/support/log.ts';
 import { tableAt } from '../lock-table/bench-client.ts';
 import { FakeClock } from './fake-clock.ts';
 
-/** One client's connection to a node of the bench, both ends in the test's hands. */
+/** A client connection to a node of the fixture. The test controls both ends. */
 export class BenchConnection {
   readonly received: ServerMessage[] = [];
-  /** The node has ended it. */
+  /** Whether the node has closed the connection. */
   isCut = false;
   readonly #listeners = new Map<string, (...args: never[]) => void>();
 
@@ -51,7 +51,7 @@ export class BenchConnection {
     node.gateway.accept(socket as unknown as FrameSocket, jsonCodec, arrival);
   }
 
-  /** One frame. */
+  /** Sends the messages in one frame. */
   say(...messages: (ClientMessage | readonly unknown[])[]): void {
     const frame = Buffer.from(jsonCodec.encode(messages as ClientMessage[]) as string);
     (this.#listeners.get('message') as ((data: Buffer, isBinary: boolean) => void) | undefined)?.(frame, false);
@@ -61,28 +61,28 @@ export class BenchConnection {
     this.#listeners.get('close')?.();
   }
 
-  /** The messages of this kind so far. */
+  /** Returns the received messages of this type. */
   all<Name extends ServerMessage[0]>(name: Name): Extract<ServerMessage, readonly [Name, ...unknown[]]>[] {
     return this.received.filter((message) => message[0] === name) as never;
   }
 }
 
-/** A node's gateway with a table and leases of its own; it applies the bench's log when told. */
+/** A gateway with its own table and lease manager. It applies the fixture's log in `turn`. */
 export class BenchNode {
   readonly clock = new FakeClock();
   readonly table: LockTable;
   readonly leases = new LeaseManager();
   readonly gateway: Gateway;
-  /** Its `reload` reads `accessText` of the bench. */
+  /** Its `reload` reads the fixture's `accessText`. */
   readonly accessFile: AccessFile | undefined;
   readonly #bench: GatewayBench;
   readonly #name: NodeId;
   readonly metrics = new MetricsRegistry();
   readonly #sink = new NodeSink(this.leases, this.clock, this.metrics);
   readonly #leaseDriver: LeaseDriver;
-  /** What happens to the node while it is stopped. */
+  /** Actions that are queued while the node is stopped. */
   #held: (() => void)[] | undefined;
-  /** Its log. */
+  /** The node's log output. */
   readonly lines: string[] = [];
 
   constructor(bench: GatewayBench, name: NodeId) {
@@ -96,7 +96,7 @@ export class BenchNode {
       this.accessFile = new AccessFile({ path: 'access.json', clock, log, hasClientCa: true, read });
     const turns = new TurnSchedule(clock);
     const driver = {
-      // Nobody else gets an entry committed, whatever it believes.
+      // Only the real leader's proposals commit, even if another node has a stale view.
       propose: (bytes: Uint8Array, start: number, ends: Uint32Array) =>
         bench.propose(bytes, start, bench.leader === name ? ends : new Uint32Array()),
       requestRead: () => ({ type: 'round', round: bench.round as ReadRound }) as const,
@@ -148,7 +148,7 @@ export class BenchNode {
       route: this.gateway.route,
       metrics: this.metrics,
     });
-    // Nobody was connected who could hear what the log says so far.
+    // Replays the existing log before the sink has any connection to notify.
     bench.applyTo(table, this.#sink);
     this.#sink.sessions = this.gateway.sessions;
     this.#sink.keyed = this.gateway.keyed;
@@ -176,7 +176,7 @@ export class BenchNode {
     } as unknown as RaftStatus;
   }
 
-  /** Tells the node what has become of the cluster. */
+  /** Passes the current Raft status to the node. */
   follow(change: Partial<RaftStatus> = {}): void {
     this.do(() => {
       const status = { ...this.status(), ...change };
@@ -185,7 +185,7 @@ export class BenchNode {
     });
   }
 
-  /** Lets something happen to the node; while it is stopped, that waits. */
+  /** Runs an action on the node, or queues it while the node is stopped. */
   do(action: () => void): void {
     if (this.#held === undefined) action();
     else this.#held.push(action);
@@ -203,21 +203,21 @@ export class BenchNode {
     for (const action of held) action();
   }
 
-  /** Lets time pass. A stopped node notices that before anything else. */
+  /** Advances the node's clock. A stopped node does that first when it resumes. */
   advance(ms: number): void {
     if (this.#held === undefined) this.clock.advance(ms);
     else this.#held.unshift(() => this.clock.advance(ms));
   }
 
-  /** Time until something is due here. */
+  /** Time until the node's next timer is due. */
   get waitMs(): number {
     return this.#held === undefined ? this.clock.waitMs : Number.POSITIVE_INFINITY;
   }
 
-  /** What this turn collected is handed on; then everything in the log is applied. */
+  /** Proposes the commands of this turn, and then applies the whole log. */
   turn(): void {
     this.clock.endTurn();
-    // Messages arrive at once here, also in the middle of a turn, which wakes no other one.
+    // Messages arrive synchronously here, possibly in the middle of a turn, where they schedule no further turn.
     this.gateway.propose();
     this.#sink.onApply(0, 0);
     this.#bench.applyTo(this.table, this.#sink);
@@ -227,13 +227,13 @@ export class BenchNode {
   }
 }
 
-/** What a node believes about the others. */
+/** A node's view of the cluster. */
 interface View {
   readonly leader: string | undefined;
   readonly members: readonly string[];
 }
 
-/** Gateways of several nodes around one log that is always committed. */
+/** The gateways of several nodes, sharing one log in which every entry commits immediately. */
 export class GatewayBench {
   /** The entries after `beforeFirst`. */
   log: { readonly bytes: Uint8Array; readonly term: number }[] = [];
@@ -241,28 +241,28 @@ export class GatewayBench {
   clusterId = 'bench';
   succession: Succession | undefined;
   nextFamily: string | undefined;
-  /** Before that, nodes do not know the id of their cluster. */
+  /** While this is false, nodes have no cluster ID. */
   isFounded = true;
   readonly names: readonly string[];
   readonly nodes = new Map<string, BenchNode>();
-  /** What single nodes believe, where that is not the truth. */
+  /** Stale views of individual nodes. */
   readonly views = new Map<string, Partial<View>>();
   /** Bytes that each connected node has for the table. Nodes read them in `follow`. */
   readonly budgets = new Map<string, number>();
   nextRandom = 1;
-  /** Of reads. */
+  /** The current read round. */
   round = 1;
   leader: NodeId | undefined;
   term = 1;
   condition: NodeCondition = 'serving';
-  /** To what operators ask for. */
+  /** The response to every admin operation. */
   answer: AdminAnswer = { ok: true };
-  /** Entries of others that are proposed and not committed. */
+  /** The number of uncommitted entries that the status reports. */
   uncommitted = 0;
-  /** Nothing passes between the nodes. */
+  /** Whether the nodes are partitioned from each other. */
   isCut = false;
   givesLeaseGrace = true;
-  /** Nodes do not know where clients reach the others. Otherwise a node's name is its address. */
+  /** If set, nodes have no client addresses of the others. Otherwise a node's name is its address. */
   hidesAddresses = false;
 
   /** The content of every node's access file. */
@@ -289,12 +289,12 @@ export class GatewayBench {
     for (const name of names) this.start(name);
   }
 
-  /** Starts a node, or starts it anew, with what the log has. */
+  /** Starts or restarts a node, which replays the log. */
   start(name: string): void {
     this.nodes.set(name, new BenchNode(this, name as NodeId));
   }
 
-  /** Ends a node like `kill -9`. Its connections are up to the caller. */
+  /** Stops a node like `kill -9`. The caller must close its connections. */
   kill(name: string): void {
     this.nodes.delete(name);
     for (const node of this.nodes.values()) node.do(() => node.gateway.onPeerDown(name as NodeId));
@@ -344,7 +344,7 @@ export class GatewayBench {
     this.log.push({ bytes, term: this.term });
   }
 
-  /** Applies what the table does not have yet. */
+  /** Applies the entries that the table has not applied yet. */
   applyTo(table: LockTable, sink: TableSink): void {
     if (table.index < this.beforeFirst) table.skip(this.beforeFirst, 0);
     while (table.index < this.lastIndex) {
@@ -353,12 +353,12 @@ export class GatewayBench {
     }
   }
 
-  /** Every node takes turns until nothing moves. */
+  /** Runs enough turns on every node for all messages to be processed. */
   turn(): void {
     for (let round = 0; round < 4; round++) for (const node of this.nodes.values()) node.do(() => node.turn());
   }
 
-  /** Time until something is due at a node. */
+  /** Time until the next timer of any node is due. */
   get waitMs(): number {
     return Math.min(...[...this.nodes.values()].map((node) => node.waitMs));
   }

@@ -73,12 +73,12 @@ export class TestNodes {
     await node?.stop();
   }
 
-  /** The node that leads and serves, once there is one. */
+  /** Waits for a serving leader, and returns it. */
   async leader(): Promise<LockNode> {
     return await until('a leader', () => [...this.nodes.values()].find((node) => node.isServing));
   }
 
-  /** One that knows who leads, and is not it. */
+  /** Waits for a follower that has the current leader, and returns it. */
   async follower(): Promise<LockNode> {
     const leader = await this.leader();
     return await until('a follower', () =>

@@ -10,8 +10,8 @@ export async function freePorts(count: number): Promise<number[]> {
 }
 
 /**
- * The first of so many neighbouring ports on loopback that were free a moment ago. Below those that systems give to outgoing
- * connections: other tests make such all the time.
+ * Returns the first of `count` consecutive loopback ports that were free a moment ago. They are below the ephemeral
+ * range, which the outgoing connections of other tests use.
  */
 export async function neighbouringPorts(count: number): Promise<number> {
   for (let tries = 0; tries < 1000; tries++) {

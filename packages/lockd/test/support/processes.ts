@@ -4,7 +4,7 @@ import { until } from './until.ts';
 /** The `lockd` command, bundled as users get it: see test/setup/command.ts. */
 export const LOCKD: string = process.env['TESTED_COMMAND'] ?? '';
 
-/** One `lockd …`, with what it said. */
+/** A `lockd` child process, with its captured output. */
 export class Process {
   stdout = '';
   stderr = '';
@@ -41,7 +41,7 @@ export class Process {
     return code;
   }
 
-  /** The first line on stdout that is JSON with this event. */
+  /** Waits for the first JSON line on stdout that has this event. */
   async event(name: string): Promise<Record<string, unknown>> {
     return await this.until(`the event ${name}`, () => {
       const lines = this.stdout.split('\n').filter((line) => line.startsWith('{'));
@@ -49,7 +49,7 @@ export class Process {
     });
   }
 
-  /** Waits for something that the process does. If that does not come, the error has what the process said. */
+  /** Polls `look` while the process runs. On a timeout or an exit, the error includes the process's stderr. */
   async until<T>(what: string, look: () => Promise<T | undefined> | T | undefined): Promise<T> {
     const lookWhileItRuns = () => {
       if (this.#ended !== undefined) throw new Error(`it ended with ${this.#ended.code ?? this.#ended.signal}`);
@@ -63,7 +63,7 @@ export class Process {
   }
 }
 
-/** Runs it to its end. */
+/** Runs `lockd`, and resolves to its exit code and output. */
 export async function lockd(...args: string[]): Promise<{ code: number | null; stdout: string; stderr: string }> {
   const run = new Process(args);
   const code = await run.ended();

@@ -4,7 +4,7 @@ import { until } from './until.ts';
 
 type Named<Name extends ServerMessage[0]> = Extract<ServerMessage, readonly [Name, ...unknown[]]>;
 
-/** A client that says exactly what it is told to, so that a test can say what no SDK would. */
+/** A protocol client that sends messages verbatim, including those that the SDK would never send. */
 export class RawClient {
   readonly received: ServerMessage[] = [];
   closeCode: number | undefined;
@@ -24,7 +24,7 @@ export class RawClient {
     });
   }
 
-  /** Connected, and nothing said yet. `origin`: as a browser does for a page from there. */
+  /** Connects without sending a hello. `origin` sets the Origin header, as a browser does. */
   static async dial(url: string, subprotocol = jsonCodec.subprotocol, origin?: string): Promise<RawClient> {
     const socket = new WebSocket(url, subprotocol, { perMessageDeflate: false, ...(origin && { origin }) });
     const client = new RawClient(socket, subprotocol);
@@ -35,7 +35,7 @@ export class RawClient {
     return client;
   }
 
-  /** Connected, and welcomed. */
+  /** Connects, sends a hello, and waits for the welcome. */
   static async connect(url: string, hello: Partial<Hello> = {}, subprotocol?: string): Promise<RawClient> {
     const client = await RawClient.dial(url, subprotocol);
     client.send(['hello', { version: 1, client: 'test', ...hello }]);
@@ -51,7 +51,7 @@ export class RawClient {
     this.#socket.send(frame);
   }
 
-  /** The oldest message with this name that was not taken yet. */
+  /** Waits for the oldest unread message of this type, and consumes it. */
   async next<Name extends ServerMessage[0]>(
     name: Name,
     matches: (message: Named<Name>) => boolean = () => true,
@@ -66,13 +66,13 @@ export class RawClient {
     return await until('the connection to close', () => this.closeCode);
   }
 
-  /** A session of its own; resolves to its id. */
+  /** Opens a session, and resolves to its ID. */
   async open(nonce: string, ttlMs = 15_000): Promise<number> {
     this.send(['open', 1, nonce, ttlMs, 0, null]);
     return (await this.next('opened', (message) => message[1] === 1))[2];
   }
 
-  /** Ends without a word. */
+  /** Terminates the connection without a close frame. */
   drop(): void {
     this.#socket.terminate();
   }

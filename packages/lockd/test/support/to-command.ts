@@ -2,7 +2,7 @@ import type { ClientMessage, RequestOf } from '@lockd/client/protocol';
 import { entryOf, type OperationMessage, toCommand as operationCommand } from '../../src/requests/request-table.ts';
 import { attachCommand, openCommand } from '../../src/requests/validation.ts';
 
-/** Validates a message as the dispatcher does, but without the parser before it: its fields may be anything. */
+/** Validates a message as the dispatcher does, but without parsing it first, so its fields may have any type. */
 export function toCommand(
   message: readonly unknown[],
   epoch: number,

@@ -1,4 +1,6 @@
-/** Resolves to the first value that is not undefined or false. Rejects after `timeoutMs`, saying what was awaited. */
+/**
+ * Polls until the value is neither undefined nor false. Rejects after `timeoutMs` with an error that includes `what`.
+ */
 export async function until<Value>(
   what: string,
   look: () => Value | undefined | false | Promise<Value | undefined | false>,
