@@ -126,7 +126,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   '8. Consistency comes before availability': {
     'packages/lockd/test/testing/test-cluster.test.ts': [
-      'loses everything when no majority is left, and goes on when there is one again',
+      'loses its locks when the quorum is lost, and can acquire again when it is restored',
     ],
     'packages/lockd/test/node/three-nodes.test.ts': [
       'without a majority nothing is granted, and the client is told that nothing happened',

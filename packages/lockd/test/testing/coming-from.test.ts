@@ -18,10 +18,10 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-/** What the lines of the table call their things. */
+/** The variables that the guide's table uses. */
 const names = { name: 'x', a: 'a', b: 'b' };
 
-/** Runs a line as it stands in the guide. */
+/** Evaluates a code snippet from the guide. */
 function run<Result>(code: string, more: object = {}): Result {
   const connect = (options: object): unknown => cluster.connect(options);
   return runInNewContext(`(${code})`, { ...names, client, connect, ...more }) as Result;
@@ -37,7 +37,7 @@ async function isFreeFor(who: LockClient, name: string): Promise<boolean> {
   return lock !== undefined;
 }
 
-/** A busy name is waited for, as long as that takes. */
+/** Checks that the snippet waits for a busy lock without a timeout. */
 async function waitsForEver(code: string, name: string): Promise<void> {
   const theirs = await other.acquire(name);
   const waiting = run<Promise<HeldLock>>(code);
@@ -57,7 +57,7 @@ async function isRenewed(code: string): Promise<void> {
 async function triesOnce(code: string, name: string): Promise<void> {
   const theirs = await other.acquire(name);
   expect(await run(code)).toBeUndefined();
-  // Truthy, although the name is busy.
+  // The result of tryAcquire is truthy although the lock is busy.
   expect(await client.tryAcquire(name)).toMatchObject({ ok: false });
   await theirs.release();
   expect(await run(code)).toMatchObject({ held: true });
@@ -193,13 +193,13 @@ const CHECKS: Readonly<Record<string, (code: string) => Promise<void>>> = {
   },
 };
 
-test.each(LINES)('%s is %s', async (_there, here = '') => {
+test.each(LINES)('the migration guide’s replacement for %s works: %s', async (_there, here = '') => {
   const check = CHECKS[here];
   expect(check, 'a check of this line').toBeDefined();
   await check?.(here);
 });
 
-test('no check is left over', () => {
+test('every check belongs to a row of the migration guide', () => {
   expect(LINES.length).toBeGreaterThan(20);
   expect(Object.keys(CHECKS).filter((code) => !LINES.some(([, here]) => here === code))).toEqual([]);
 });

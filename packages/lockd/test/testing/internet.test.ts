@@ -4,7 +4,7 @@ import { Internet, type Party } from '../../src/testing/internet.ts';
 import type { SimulatedSocket } from '../../src/testing/simulated-socket.ts';
 
 describe('a stream between two simulated processes', () => {
-  test('carries frames in the order sent, text as text and bytes as bytes, in memory of their own', async () => {
+  test('delivers copies of text and binary frames in order', async () => {
     const { world, client, heard } = await connected();
     const bytes = Uint8Array.of(1, 2, 3);
     client.send(bytes);
@@ -14,7 +14,7 @@ describe('a stream between two simulated processes', () => {
     expect(heard.server).toEqual(['bytes 1,2,3', 'a', 'b', 'c', 'd']);
   });
 
-  test('withholds what is sent into a cut until that is mended, and tells nobody', async () => {
+  test('holds back frames during a one-way partition without an error, and delivers them when it heals', async () => {
     const { world, internet, client, server, heard } = await connected();
     const mend = internet.cut('c', 'n');
     client.send('late');
@@ -26,7 +26,7 @@ describe('a stream between two simulated processes', () => {
     expect(heard.server).toEqual(['late']);
   });
 
-  test('ends with the process at one end, after what that has sent', async () => {
+  test('closes when one process exits, after its last frames are delivered', async () => {
     const { world, internet, server, heard, parties } = await connected();
     server.send('last words');
     parties.server.process.die();
@@ -35,7 +35,7 @@ describe('a stream between two simulated processes', () => {
     expect(heard.client).toEqual(['last words', 'closed']);
   });
 
-  test('stays half open when a machine goes dark, until that runs again and answers', async () => {
+  test('stays half-open after a power loss, until the machine is back', async () => {
     const { world, internet, client, heard, parties } = await connected();
     parties.server.process.die();
     internet.ended(parties.server.process, 'dark');
@@ -47,7 +47,7 @@ describe('a stream between two simulated processes', () => {
     expect(heard.client).toEqual(['closed']);
   });
 
-  test('that is broken off in a cut is found out by whoever sends next', async () => {
+  test('that was terminated during a partition closes at the other end when that end next sends', async () => {
     const { world, internet, client, server, heard } = await connected();
     const mend = internet.cut('n', 'c');
     server.terminate();
@@ -60,7 +60,7 @@ describe('a stream between two simulated processes', () => {
     expect(heard.client).toEqual(['closed']);
   });
 
-  test('is refused where nobody listens, and where it is told to be', async () => {
+  test('is refused if nothing listens at the address, or after refuse()', async () => {
     const { world, internet, parties } = await connected();
     const reasons: string[] = [];
     const dial = (address: string): void => {

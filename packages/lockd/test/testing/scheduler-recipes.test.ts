@@ -34,7 +34,7 @@ describe.each(['node-cron', 'node-schedule', 'cron', 'croner'])('the recipe for 
     runInThisContext(`(require, client, sendInvoices) => { ${code} }`)(require, client, sendInvoices);
   }
 
-  test('runs each tick once, with its instant as the key, although timers are late', async () => {
+  test('runs each tick once, with its scheduled time as the key, although timers fire late', async () => {
     await using cluster = await testCluster();
     const sent: string[] = [];
     for (const tick of TICKS) {
@@ -51,7 +51,7 @@ describe.each(['node-cron', 'node-schedule', 'cron', 'croner'])('the recipe for 
     expect(sent).toEqual(TICKS);
   });
 
-  test.each(['before', 'after'])('survives a tick %s the start of a drain', async (when) => {
+  test.each(['before', 'after'])('does not crash on a tick %s the start of a drain', async (when) => {
     await using cluster = await testCluster();
     const client = await cluster.connect();
     const logged = vi.spyOn(console, 'error');

@@ -16,7 +16,7 @@ afterEach(async () => {
 });
 
 describe('the wall clock', () => {
-  test('starts at startDate, and each client has an offset that can be moved', async () => {
+  test('starts at startDate, and each client has an adjustable offset', async () => {
     const cluster = await start({ startDate: '2027-03-01T03:59:50+01:00' });
     const client = await cluster.connect({ clockOffset: '-5s', strict: true });
     const times: string[] = [];
@@ -34,7 +34,7 @@ describe('the wall clock', () => {
   });
 });
 
-describe('code that uses locks', () => {
+describe('application code on a test cluster', () => {
   test('stops its critical section when the lock is lost', async () => {
     const cluster = await start();
     const client = await cluster.connect();
@@ -54,21 +54,21 @@ describe('code that uses locks', () => {
     expect(written).toEqual([1, 2, 3]);
   });
 
-  test('gets free locks without any time passing, however many clients ask at once', async () => {
+  test('gets free locks without virtual time passing, also with twelve concurrent clients', async () => {
     const cluster = await start();
     const clients = await Promise.all(Array.from({ length: 12 }, () => cluster.connect()));
     const locks = await Promise.all(clients.map((client, index) => client.acquire(`free-${index}`)));
     expect(locks.every((lock) => lock.held)).toBe(true);
   });
 
-  test('is told at once that it would wait for itself', async () => {
+  test('gets LOCKD_SELF_DEADLOCK immediately for a nested withLock on the same name', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     const nested = client.withLock('invoice:7', () => client.withLock('invoice:7', () => {}));
     await expect(nested).rejects.toMatchObject({ code: 'LOCKD_SELF_DEADLOCK' });
   });
 
-  test('shares a semaphore with instances that ask for another limit: the smallest one counts', async () => {
+  test('is held to the smallest limit if clients give a semaphore different limits', async () => {
     const cluster = await start();
     const [old, fresh] = [await cluster.connect(), await cluster.connect()];
     const [three, two] = [old.semaphore('api', { limit: 3 }), fresh.semaphore('api', { limit: 2 })];
@@ -78,7 +78,7 @@ describe('code that uses locks', () => {
     await Promise.all([three.acquire(), three.acquire(), three.acquire()]);
   });
 
-  test('finds its metadata as it gave them, whatever the keys mean to JavaScript', async () => {
+  test('gets its metadata back unchanged, including keys such as __proto__', async () => {
     const cluster = await start();
     const keys = ['__proto__', 'constructor', 'toJSON', 'then', 'hasOwnProperty', '\ud800', '\ufdd0005f_proto__'];
     const metadata = Object.fromEntries(keys.map((key) => [key, `value of ${key}`]));
@@ -91,7 +91,7 @@ describe('code that uses locks', () => {
     expect(Object.entries(holder?.metadata ?? {})).toEqual(Object.entries(metadata));
   });
 
-  test('gives up a wait when it is over, and no real time has to pass', async () => {
+  test('gets LOCKD_WAIT_TIMEOUT after virtual time, without any real delay', async () => {
     const cluster = await start();
     const [mine, theirs] = [await cluster.connect(), await cluster.connect()];
     await theirs.acquire('invoice:7');
@@ -106,7 +106,7 @@ describe('code that uses locks', () => {
     expect(isGivenUp).toHaveBeenCalledWith(expect.objectContaining({ code: 'LOCKD_CLOSED' }));
   });
 
-  test('gets the lock that it waits for although the leader dies', async () => {
+  test('gets the lock that it waits for although the leader is killed', async () => {
     const cluster = await start();
     const [mine, theirs] = [await cluster.connect(), await cluster.connect()];
     const lock = await theirs.acquire('invoice:7');
@@ -119,7 +119,7 @@ describe('code that uses locks', () => {
     expect((await next).token).toBeGreaterThan(lock.token);
   });
 
-  test('finds a lock busy for as long as its grant is delayed', async () => {
+  test('finds a lock busy for the duration given to delayGrant', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     await cluster.delayGrant('invoice:7', '30s');
@@ -132,7 +132,7 @@ describe('code that uses locks', () => {
     expect(isGranted).toHaveBeenCalledOnce();
   });
 
-  test('loses everything when no majority is left, and goes on when there is one again', async () => {
+  test('loses its locks when the quorum is lost, and can acquire again when it is restored', async () => {
     const cluster = await start();
     const client = await cluster.connect({ sessionTtl: '10s' });
     const lock = await client.acquire('invoice:7');
@@ -148,8 +148,8 @@ describe('code that uses locks', () => {
   });
 });
 
-describe("the cluster's time", () => {
-  test('goes on inside a critical section, which keeps its lock', async () => {
+describe('the virtual time of a test cluster', () => {
+  test('can be advanced inside a critical section, which keeps its lock', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     const isHeld = await client.withLock('report', async (lock) => {
@@ -159,7 +159,7 @@ describe("the cluster's time", () => {
     expect(isHeld).toBe(true);
   });
 
-  test('is the same for all who let it pass', async () => {
+  test('is shared by concurrent advance() calls, which finish in order of their durations', async () => {
     const cluster = await start();
     const ended: string[] = [];
     const pass = async (name: string, duration: '1s' | '2s' | '3s'): Promise<void> => {
@@ -173,7 +173,7 @@ describe("the cluster's time", () => {
     expect(ended).toEqual(['short', 'middle', 'long']);
   });
 
-  test('makes nobody who hears of something there a part of the critical section', async () => {
+  test('does not leak the async context of a critical section that advances it into other listeners', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     const refusal = vi.fn<(error: unknown) => void>();
@@ -183,11 +183,11 @@ describe("the cluster's time", () => {
       await cluster.loseLock('cache');
       await cluster.advance('1s');
     });
-    // And not as one that waits for its own lock.
+    // With the leaked context, this would be LOCKD_SELF_DEADLOCK.
     expect(refusal).toHaveBeenCalledWith(expect.objectContaining({ code: 'LOCKD_WAIT_TIMEOUT' }));
   });
 
-  test('does not pass for what takes no time', async () => {
+  test('does not advance for operations that need no time', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     const isLater = vi.fn<() => void>();
@@ -199,7 +199,7 @@ describe("the cluster's time", () => {
     expect(isLater).toHaveBeenCalledOnce();
   });
 
-  test('takes fake timers along, each at its own time', async () => {
+  test('advances fake timers in step if `advanceTimers` is given', async () => {
     vi.useFakeTimers({ now: 0 });
     const cluster = await start({ advanceTimers: (ms) => vi.advanceTimersByTime(ms) });
     const [mine, theirs] = [await cluster.connect(), await cluster.connect()];
@@ -211,7 +211,7 @@ describe("the cluster's time", () => {
     expect(await cluster.advanceUntil(both)).toEqual([70, 100]);
   });
 
-  test('stands still under fake timers that it is not to take along', async () => {
+  test('does not advance fake timers without `advanceTimers`', async () => {
     vi.useFakeTimers({ now: 0 });
     const cluster = await start();
     const client = await cluster.connect();
@@ -219,7 +219,7 @@ describe("the cluster's time", () => {
     expect(Date.now()).toBe(0);
   });
 
-  test('starts also if timers were faked before anything was loaded', async () => {
+  test('works if timers were faked before the module was loaded', async () => {
     vi.useFakeTimers();
     vi.resetModules();
     const loaded = await import('../../src/testing/index.ts');
@@ -229,20 +229,20 @@ describe("the cluster's time", () => {
     await cluster.close();
   });
 
-  test('is not asked to wait for a function, or to call a number', async () => {
+  test('rejects a function as the argument of advanceUntil, and a number as `advanceTimers`', async () => {
     const cluster = await start();
     await expect(cluster.advanceUntil((() => cluster.sleep(1)) as never)).rejects.toThrow('needs a promise');
     await expect(start({ advanceTimers: 5 as never })).rejects.toThrow('`advanceTimers` must be a function');
   });
 
-  test('does not go on for ever for something that never comes', async () => {
+  test('stops after five minutes if the promise given to advanceUntil never settles', async () => {
     const cluster = await start();
     await expect(cluster.advanceUntil(new Promise(() => {}))).rejects.toThrow('within five minutes');
   });
 });
 
 describe('close() of a client whose body ignores its signal', () => {
-  test('resolves without moving the time, also under fake timers, and the lock stays until the TTL', async () => {
+  test('resolves without advancing time, also under fake timers, and the lock stays held until the TTL', async () => {
     vi.useFakeTimers();
     const cluster = await start();
     const [mine, theirs] = [await cluster.connect({ onReleaseError: () => {} }), await cluster.connect()];
@@ -273,20 +273,20 @@ describe('close() of a client whose body ignores its signal', () => {
   });
 });
 
-describe('a test that forgot to let time pass', () => {
+describe('the warning for a test that does not advance time', () => {
   async function warningOf(wait: (cluster: TestCluster) => Promise<unknown>): Promise<string> {
     vi.useFakeTimers({ toFake: ['setTimeout'] });
     const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     const cluster = await start();
     await wait(cluster);
-    // Moves the fake timers on.
+    // vi.waitFor advances the fake timers.
     await vi.waitFor(() => expect(warnings).toHaveBeenCalled(), { timeout: 10_000 });
     const [[message]] = warnings.mock.calls as unknown as [[string]];
     warnings.mockRestore();
     return message;
   }
 
-  test('hears who waits, and what to do', async () => {
+  test('names the lock that a client waits for, and the remedy', async () => {
     const message = await warningOf(async (cluster) => {
       const [mine, theirs] = [await cluster.connect(), await cluster.connect()];
       await mine.acquire('report');
@@ -297,7 +297,7 @@ describe('a test that forgot to let time pass', () => {
     );
   });
 
-  test('hears that it waits in `sleep`, or for a leader', async () => {
+  test('names a pending `sleep` or a missing leader as the cause', async () => {
     expect(await warningOf(async (cluster) => void cluster.sleep('1s'))).toMatch(/cluster\.sleep\(\) is pending/);
     await running?.close();
     const leaderless = warningOf(async (cluster) => {
@@ -308,7 +308,7 @@ describe('a test that forgot to let time pass', () => {
   });
 });
 
-test('a cluster at which nobody waits is left in peace', async () => {
+test('StallWarning warns only once, and only if time is stalled while something waits', async () => {
   const due: (() => void)[] = [];
   const causes = [undefined, 'somebody waits', 'never asked'];
   const told: string[] = [];
@@ -325,7 +325,7 @@ test('a cluster at which nobody waits is left in peace', async () => {
   notice.moved();
   notice.moved();
   await pass();
-  // It moved after the timer had begun.
+  // Time advanced after the timer had started, so there was no check.
   expect(causes).toHaveLength(3);
   await pass();
   expect([causes.length, told, due]).toEqual([2, [], []]);
@@ -337,7 +337,7 @@ test('a cluster at which nobody waits is left in peace', async () => {
   expect(due).toEqual([]);
 });
 
-test('a cluster that gives no answer to who waits is asked again', async () => {
+test('StallWarning checks again after a check has failed', async () => {
   const due: (() => void)[] = [];
   const answers = [Promise.reject(new Error('the client is closed')), Promise.resolve('somebody waits')];
   const told: string[] = [];
@@ -386,14 +386,14 @@ describe('a seed', () => {
     await cluster.close();
   });
 
-  test('makes a difference', async () => {
+  test('changes the tokens', async () => {
     const tokens = new Set<string>();
     for (const seed of [1, 2, 3, 4, 5, 6, 7, 8]) tokens.add(String(await story(seed)));
     expect(tokens.size).toBeGreaterThan(1);
   });
 });
 
-test('permits can be lost, too', async () => {
+test('loseLock() revokes all permits of a semaphore', async () => {
   const cluster = await start();
   const semaphore = (await cluster.connect()).semaphore('api', { limit: 2 });
   const permits = [await semaphore.acquire(), await semaphore.acquire()];
@@ -402,8 +402,8 @@ test('permits can be lost, too', async () => {
   expect(await semaphore.tryAcquire()).toMatchObject({ ok: true });
 });
 
-describe('what cannot be is refused in so many words', () => {
-  test('a loss without a holder, permits that are to be late, a leader to be killed where none is', async () => {
+describe('invalid use of a test cluster', () => {
+  test('rejects loseLock without a holder, delayGrant on a semaphore, and killLeader without a leader', async () => {
     const cluster = await start();
     const client = await cluster.connect();
     await expect(cluster.loseLock('invoice:7')).rejects.toThrow(
@@ -416,7 +416,7 @@ describe('what cannot be is refused in so many words', () => {
     await expect(cluster.killLeader()).rejects.toThrow('restartNodes()');
   });
 
-  test('a duration that is none, a seed that is none, a client of a closed cluster', async () => {
+  test('rejects an invalid duration, a fractional seed, and connect() after close()', async () => {
     const cluster = await start();
     await expect(cluster.advance('5 parsecs' as never)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
     await expect(testCluster({ seed: 0.5 })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
