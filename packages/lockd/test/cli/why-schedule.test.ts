@@ -41,7 +41,7 @@ class Minutely {
   }
 
   get held(): NameInfo {
-    return inspection(this.bench.table, 'job', 0, 'all');
+    return inspection(this.bench.table, 'job', 0, 'all').info;
   }
 
   get free(): NameInfo {

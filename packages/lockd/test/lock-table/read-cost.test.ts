@@ -1,3 +1,4 @@
+import { REPLY, type WatchResult } from '@lockd/client/protocol';
 import { afterEach, expect, test, vi } from 'vitest';
 import { LockRequest } from '../../src/lock-table/state/lock-request.ts';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
@@ -89,7 +90,7 @@ test('a turn answers fewer watches if their small answers take much work', () =>
   const { table, gateway } = bench.node('n1');
   connection.say(['watch', 0, '0', null, 'holder']);
   bench.turn();
-  const { version } = (connection.all('result')[0] as unknown[])[2] as { version: string };
+  const { version } = connection.all('result')[0]![REPLY.result.value] as WatchResult;
   connection.say(...Array.from({ length: 100 }, (_, id) => ['watch', id + 1, '0', version, 'holder']));
   bench.turn();
   const writer = table.beginRestore();
