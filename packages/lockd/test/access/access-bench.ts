@@ -5,7 +5,7 @@ import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts'
 
 export type Entries = Readonly<Record<string, object>>;
 
-/** The auth token outside the access file. */
+/** The name of an auth token that is not in the access file, and has all rights. */
 export const ROOT = 'root';
 
 export const tokenOf = (name: string): string => `token of ${name}`;

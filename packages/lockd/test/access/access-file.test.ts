@@ -45,7 +45,7 @@ test.each([
     'rights that add nothing',
     withField('"see": ["billing/x"], "use": ["billing/", "billing/y"], "force": [], "admin": false'),
   ],
-])('a file with %s means the same', (_, text) => {
+])('an access file with %s is parsed like the plain one', (_, text) => {
   expect(open(text).file.status).toEqual(open(FILE).file.status);
   expect(open(text).file.byToken(TOKEN)?.credential.may('use', 'billing/1', 3)).toBe(true);
 });
@@ -100,14 +100,17 @@ test.each([
   [`${FILE}{}`, 7, /not JSON/],
   ['// nothing yet\n', 1, /empty: write \{\}/],
   [Buffer.from(FILE, 'utf16le').toString(), 1, /not UTF-8/],
-] as const)('mistake %# is reported with its line, and without the auth token', (text, line, problem) => {
-  const parse = (): unknown => parseAccessFile(text);
-  expect(parse).toThrow(expect.objectContaining({ line, problem: expect.stringMatching(problem) }));
-  expect(parse).toThrow(expect.objectContaining({ message: expect.not.stringContaining(TOKEN) }));
-  expect(() => open(text)).toThrow(`--access-file access.json: line ${line}: `);
-});
+] as const)(
+  'invalid access file %# is reported with its line number, and without the auth token',
+  (text, line, problem) => {
+    const parse = (): unknown => parseAccessFile(text);
+    expect(parse).toThrow(expect.objectContaining({ line, problem: expect.stringMatching(problem) }));
+    expect(parse).toThrow(expect.objectContaining({ message: expect.not.stringContaining(TOKEN) }));
+    expect(() => open(text)).toThrow(`--access-file access.json: line ${line}: `);
+  },
+);
 
-test('no beginning of a file is valid', () => {
+test('every truncation of an access file is rejected', () => {
   for (let length = 0; length < FILE.trimEnd().length; length++)
     expect(() => parseAccessFile(FILE.slice(0, length))).toThrow(AccessFileError);
   expect(() => parseAccessFile(FILE.slice(0, 50))).toThrow(/line 3: the file ends too early/);
@@ -120,12 +123,12 @@ test.each([
   ['😀', '😀1', '😁1'],
   ['\\ufdd0', '\ufdd0x', '\ud83dx'],
   ['https://a/', 'https://a/b', 'https:'],
-])('the prefix "%s" matches exactly', (prefix, match, other) => {
+])('the prefix "%s" is matched exactly, without patterns or normalization', (prefix, match, other) => {
   const credential = open(withField(`"use": ["${prefix}"]`)).file.byToken(TOKEN)?.credential;
   expect([match, other].map((name) => credential?.may('see', canonicalName(name), 3))).toEqual([true, false]);
 });
 
-test('a credential has a right exactly if one of its prefixes begins the name', () => {
+test('a credential has a right if and only if the name starts with one of its prefixes', () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', '/'), maxLength: 4 });
   fc.assert(
     fc.property(fc.array(text), text, (use, name) => {
@@ -151,13 +154,13 @@ test.each(['CN=Jörg, O=Acme\\, Inc', 'subject=O = "Acme, Inc", CN = J\\C3\\B6rg
   },
 );
 
-test('a certificate whose name has an additional Unicode space is not the listed one', () => {
+test('a certificate subject with an additional Unicode space does not match the listed one', () => {
   const { file } = open(JSON.stringify({ ops: { certificate: 'CN = ops , O=Acme\n' } }));
   const subjects = ['CN=ops, O=Acme', 'CN=ops\u00a0, O=Acme', 'CN=\u2003ops, O=Acme', 'CN=ops, O=Acme\ufeff'];
   expect(subjects.filter((subject) => file.bySubject(subject) !== undefined)).toEqual(['CN=ops, O=Acme']);
 });
 
-test('a hash that was made with echo matches', () => {
+test('a hash that includes the trailing newline of echo matches the auth token', () => {
   expect(open(FILE.replace(HASH, hashOf(`${TOKEN}\n`))).file.byToken(TOKEN)).toBeDefined();
 });
 
@@ -170,7 +173,7 @@ test('an auth token in place of its hash, and a certificate without a CA, are lo
   ]);
 });
 
-test('a half-written or missing file keeps the last valid version, and is logged once', () => {
+test('the last valid version stays in effect if the file is half-written or missing, and the error is logged once', () => {
   const { file, disk, clock, lines } = open(FILE);
   const stop = file.keepFresh();
   let changes = 0;
@@ -239,7 +242,7 @@ describe('lockd status', () => {
     ({ name, reachable: true, ready: true, reason: null, ...more }) as StatusRow;
   const accessFile = { hash: 'aaa', isStale: false };
 
-  test('is silent without access files, and with equal ones', () => {
+  test('prints no warning without access files, or with identical ones', () => {
     expect(accessWarnings([row('n1'), row('n2', { ready: null })])).toEqual([]);
     expect(
       accessWarnings([row('n1', { accessFile }), row('n2', { accessFile }), row('n3', { reachable: false })]),

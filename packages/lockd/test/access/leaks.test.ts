@@ -33,7 +33,7 @@ function expectNoSecret({ connection }: Client): void {
 }
 
 describe.each([3, 2])('at cluster level %i', (level) => {
-  test('list filters before its limit', () => {
+  test('list omits hidden locks before it applies its limit', () => {
     const { team } = setUp(level);
     const page = (prefix: string, after?: string): string[] =>
       team.result<NameInfo[]>('list', prefix, 1, after).map(({ name }) => name);
@@ -58,7 +58,7 @@ describe.each([3, 2])('at cluster level %i', (level) => {
     expectNoSecret(team);
   });
 
-  test('sessions lists and counts only what concerns visible locks', () => {
+  test('sessions lists and counts only the locks that the caller may see', () => {
     const { team, both } = setUp(level);
     expect(team.result<SessionList>('sessions', 10)).toMatchObject({
       total: 2,
@@ -93,7 +93,7 @@ test("below level 3, the queue of a latch needs the right for the latch's name",
   expect(kindOf(current.operate('acquire', 'latch:2:a-secret/latch', 0))).toBe('granted');
 });
 
-test('one change answers watchers with different rights differently', () => {
+test('watchers with different rights get differently filtered results for the same change', () => {
   const { bench, team, other } = setUp();
   const root = bench.client(ROOT, 'n2');
   for (const client of [team, root]) client.request('watch', 'm/2', client.result<WatchResult>('watch', 'm/2').version);
@@ -104,7 +104,7 @@ test('one change answers watchers with different rights differently', () => {
   expectNoSecret(team);
 });
 
-test('a refusal is the same whether the lock is in use or not', () => {
+test('the refusal for a forbidden lock does not reveal whether it is in use', () => {
   const { team } = setUp();
   const refusals = (name: string): string =>
     JSON.stringify(
@@ -119,7 +119,7 @@ test('a refusal is the same whether the lock is in use or not', () => {
   expect(refusals('a-secret/1')).toBe(refusals('a-secret/free'));
 });
 
-test('an administrator finds and ends every session, but sees no lock names without that right', () => {
+test('the admin right allows listing and ending every session, but does not reveal lock names', () => {
   const { bench, both } = setUp();
   const admin = bench.client('admin');
   expect(admin.result<SessionList>('sessions', 10).total).toBe(4);

@@ -74,7 +74,7 @@ test("a refusal has the lock's name with the client's prefix, as the access file
   await expect(billing.acquire('secret:1')).rejects.toThrow('"app:secret:1"');
 });
 
-test('LockLost names who took a lock, a re-entry, a permit or the session, and why', async () => {
+test('LockLost reports the credential and the reason for a stolen lock, a revoked permit and an ended session', async () => {
   const { client, query } = await setUp(1);
   const [victim, oncall] = [await client('billing'), await client('oncall')];
   const metadata = { by: 'ops@bastion', reason: 'it hangs' };
@@ -106,7 +106,7 @@ test('LockLost names who took a lock, a re-entry, a permit or the session, and w
   expect(await lossOf(lock)).toMatchObject({ reason: 'session-ended', forcedBy });
 });
 
-test("the dashboard's requests, /metrics and status show a viewer nothing of other prefixes", async () => {
+test('dashboard requests, /metrics and status reveal nothing about prefixes that a viewer may not see', async () => {
   const { cluster, client, query } = await setUp(1);
   const [billing, secret] = [await client('billing'), await client('secret')];
   await billing.acquire('app:billing:1');
@@ -131,7 +131,7 @@ test("the dashboard's requests, /metrics and status show a viewer nothing of oth
   expect(metrics).not.toMatch(/app:|billing/);
 });
 
-test('history --prefix lists the lost locks that a credential may see, and every filtered answer has a note', async () => {
+test('history --prefix lists only the lost locks that a credential may see, and filtered output has a note', async () => {
   const { cluster, client } = await setUp(1);
   const [billing, secret, oncall] = [await client('billing'), await client('secret'), await client('oncall')];
   const { clientUrl } = await cluster.leader();
@@ -161,7 +161,7 @@ test('history --prefix lists the lost locks that a credential may see, and every
   expect((await run('viewer', 'history', 'app:billing:')).stderr).toContain('use lockd history --prefix app:billing:');
 });
 
-test('rights and the quota hold after a failover', async () => {
+test('rights and quotas are still enforced after a failover', async () => {
   const { cluster, client } = await setUp(3);
   const billing = await client('billing');
   const lock = await billing.acquireAll(['app:billing:1', 'app:billing:2', 'app:billing:3']);
@@ -176,7 +176,7 @@ test('rights and the quota hold after a failover', async () => {
   await second.acquire('app:billing:5');
 });
 
-test('at level 2, rights hold, LockLost has the stated reason, and status warns that quotas do not', async () => {
+test('at level 2, rights are enforced, LockLost has the reason, and status warns that quotas are not enforced', async () => {
   const { cluster, client } = await setUp(1, { clusterLevel: 2 });
   const billing = await client('billing');
   await expect(billing.acquire('app:secret:1')).rejects.toMatchObject({ code: 'LOCKD_UNAUTHORIZED', retryable: false });
@@ -186,25 +186,28 @@ test('at level 2, rights hold, LockLost has the stated reason, and status warns 
   expect((await cluster.leader()).status().warnings).toEqual([expect.stringContaining('quotas')]);
 });
 
-test.skipIf(!canSign)('a listed certificate is a credential, except for pages of other sites', async () => {
-  const authority = new TestAuthority();
-  onTestFinished(() => authority.remove());
-  const { cluster, client } = await setUp(
-    1,
-    { clientTls: authority.sign('node') },
-    { ops: { certificate: 'CN = ops', use: 'a/' } },
-  );
-  const tls = pemIn(authority.sign('ops'));
-  const ops = await client('', { credentials: undefined, tls });
-  await ops.acquire('a/1');
-  await expect(ops.acquire('b/1')).rejects.toThrow('credential "ops" lacks');
-  await expect(client('', { credentials: undefined, tls: pemIn(authority.sign('other')) })).rejects.toThrow(
-    'does not list the certificate "CN=other"',
-  );
-  const http = new HttpClient((await cluster.leader()).clientUrl, tls);
-  expect((await http.inspect('a/1')).status).toBe(200);
-  expect((await http.with({ headers: { origin: 'https://elsewhere.example' } }).inspect('a/1')).status).toBe(401);
-});
+test.skipIf(!canSign)(
+  'a listed certificate authenticates a client, except for a request from another web origin',
+  async () => {
+    const authority = new TestAuthority();
+    onTestFinished(() => authority.remove());
+    const { cluster, client } = await setUp(
+      1,
+      { clientTls: authority.sign('node') },
+      { ops: { certificate: 'CN = ops', use: 'a/' } },
+    );
+    const tls = pemIn(authority.sign('ops'));
+    const ops = await client('', { credentials: undefined, tls });
+    await ops.acquire('a/1');
+    await expect(ops.acquire('b/1')).rejects.toThrow('credential "ops" lacks');
+    await expect(client('', { credentials: undefined, tls: pemIn(authority.sign('other')) })).rejects.toThrow(
+      'does not list the certificate "CN=other"',
+    );
+    const http = new HttpClient((await cluster.leader()).clientUrl, tls);
+    expect((await http.inspect('a/1')).status).toBe(200);
+    expect((await http.with({ headers: { origin: 'https://elsewhere.example' } }).inspect('a/1')).status).toBe(401);
+  },
+);
 
 test('a node does not start with a broken or missing file, or with the shared secret', async () => {
   await expect(TestNodes.start(1, { accessFile: fileWith('{\n"a": {') })).rejects.toThrow(/access.json: line 2: /);
@@ -214,7 +217,7 @@ test('a node does not start with a broken or missing file, or with the shared se
   ).rejects.toThrow(/secret/);
 });
 
-test('a running node takes a generated credential, survives a broken file, and drops a removed credential', async () => {
+test('a running node reloads a generated credential, survives an invalid file, and disconnects a removed credential', async () => {
   const generated = await lockd('credential', 'billing', '--use', 'billing/', '--use', 'mail/', '--quota', '10');
   const [credentials = '', entry = ''] = generated.stdout.match(/(?<=^ {2}).+/gm) ?? [];
   const file = fileWith('{}');

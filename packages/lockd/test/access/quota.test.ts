@@ -12,7 +12,7 @@ import { AccessBench, Client, kindOf, messageOf } from './access-bench.ts';
 
 const ENTRIES = { a: { use: '', quota: 5 }, b: { use: '', quota: 5 } };
 
-test('holds, waits, keyed locks and Redis locks of all sessions and nodes count, also after a failover and a restart', () => {
+test('the quota counts holds, waits, keyed locks and Redis locks on all nodes, also after a failover and a restart', () => {
   const bench = new AccessBench(ENTRIES);
   const [first, second, other] = [bench.client('a'), bench.client('a', 'n2'), bench.client('b')];
   other.operate('acquire', 'taken', 0);
@@ -44,7 +44,7 @@ test('holds, waits, keyed locks and Redis locks of all sessions and nodes count,
 
   const { table } = bench.node('n1');
   expect(restored(chunksOf(table.beginSnapshot())).namesUsedBy('a')).toBe(5);
-  // A recovered cluster has no holders, and reservations belong to nobody.
+  // A recovered cluster has no holders, and reservations do not count toward any quota.
   expect(rehearseRecovery(table).reservations).toBe(1);
   expect(recoveredState(table, table.index + 1, 1).namesUsedBy('a')).toBe(0);
 });
@@ -76,7 +76,7 @@ test('at the quota, a re-entry and a repeated acquire succeed, and a lock that o
   expect(kindOf(client.operate('acquire', 'y', 0))).toBe('granted');
 });
 
-test('at the quota, the lockd command can still take a lock from its holder, but gets no other lock', () => {
+test('at the quota, the CLI can still steal a held lock, but gets no other lock', () => {
   const bench = new AccessBench({ a: { force: '', quota: 1 } });
   const [application, command] = [bench.client('a'), new Client(bench, 'a', 'n1', 'nonce', undefined, 'lockd-cli')];
   application.operate('redis-acquire', ['leaked'], 'value', null);
@@ -90,7 +90,7 @@ test('at the quota, the lockd command can still take a lock from its holder, but
   expect(kindOf(command.operate('acquire', 'leaked', 0, null, { steal: true }))).toBe('granted');
 });
 
-test('re-entries of a hold that is released before them cannot exceed the quota without limit', () => {
+test('re-entries that are pipelined behind the release of their hold exceed the quota only by a bounded amount', () => {
   const bench = new AccessBench({ a: { use: '', quota: 1 } });
   const client = bench.client('a');
   client.operate('acquire', 'x', 0, null, { mode: 'shared' });
@@ -104,7 +104,7 @@ test('re-entries of a hold that is released before them cannot exceed the quota 
   expect(counts).toEqual([600, 1199, 1198, 1197]);
 });
 
-test('a reload changes the quota, and the locks of a session follow its credential', () => {
+test('a reload changes the quota, and a session’s locks count toward the credential that reattaches it', () => {
   const bench = new AccessBench(ENTRIES);
   const client = bench.client('a');
   const { table } = bench.node('n2');
@@ -141,7 +141,7 @@ test('the credential of a session is proposed again if a leader change has lost 
   expect(bench.node('n2').table.namesUsedBy('a')).toBe(1);
 });
 
-test('after each entry, the counts equal those of a restored table', () => {
+test('after each entry, the quota usage equals that of a restored table', () => {
   let counted = 0;
   fc.assert(
     fc.property(fc.oneof(script(60), keyedScript(60), story), (steps) => {

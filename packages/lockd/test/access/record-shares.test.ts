@@ -53,8 +53,8 @@ function fill(client: Client, name: string): string | undefined {
 const recordsIn = (bench: AccessBench, node = 'n1') =>
   Object.fromEntries((bench.node(node).gateway.records.usage() ?? []).map((each) => [each.credential, each.records]));
 
-describe.each(['memory', 'count'] as const)('near the %s limit of records', (limit) => {
-  test('the largest user is refused before its job starts, and a small one goes on', () => {
+describe.each(['memory', 'count'] as const)('near the %s limit for completions and latches', (limit) => {
+  test('the credential with the most records is refused before its job starts, and one with few is still served', () => {
     const bench = benchAt(limit);
     const [billing, search] = [bench.client('billing'), bench.client('search', 'n2')];
     expect(fill(billing, 'billing/webhook')).toMatch(/for these names.* fewer records/);
@@ -73,7 +73,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit of records', (lim
       expect(kindOf(operate(search, 'acquire', `search/${lock}`, 0))).toBe('granted');
   });
 
-  test('two large users leave room for a third', () => {
+  test('two credentials that store many records leave room for a third', () => {
     const bench = benchAt(limit);
     const [billing, mail, search] = [bench.client('billing'), bench.client('mail'), bench.client('search')];
     fill(billing, 'billing/webhook');
@@ -81,7 +81,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit of records', (lim
     expect(runJob(search, 'search/index')).toBeUndefined();
   });
 
-  test('a burst of jobs that have stored nothing yet leaves room for others', () => {
+  test('a burst of jobs that have not completed yet leaves room for other credentials', () => {
     const bench = benchAt(limit);
     const [mail, search] = [bench.client('mail'), bench.client('search')];
     for (let burst = 0; burst < 8; burst++)
@@ -94,7 +94,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit of records', (lim
     expect(runJob(search, 'search/index')).toBeUndefined();
   });
 
-  test('the largest user is still refused by a node that has loaded a snapshot', () => {
+  test('the credential with the most records is still refused after the node has loaded a snapshot', () => {
     const bench = benchAt(limit);
     const billing = bench.client('billing');
     fill(billing, 'billing/webhook');
@@ -111,7 +111,7 @@ describe.each(['memory', 'count'] as const)('near the %s limit of records', (lim
   });
 });
 
-test('a growing latch leaves room for the jobs of others, and still answers a key that it has counted', () => {
+test('a growing latch leaves room for the jobs of other credentials, and still accepts a key that it has counted', () => {
   const bench = benchAt('memory');
   const [billing, search] = [bench.client('billing'), bench.client('search')];
   const count = (key: number) => kindOf(operate(billing, 'count-down', 'billing/latch', `${key}`.padEnd(500), KEEP_MS));
@@ -121,7 +121,7 @@ test('a growing latch leaves room for the jobs of others, and still answers a ke
   expect(runJob(search, 'search/index')).toBeUndefined();
 });
 
-test('records belong to the longest prefix, whoever wrote them, and move when the access file changes', () => {
+test('records count toward the credential with the longest matching prefix, and are recounted after a reload', () => {
   const entries = {
     app: { use: ['app/', 'jobs/'] },
     pay: { use: 'app/pay/' },
@@ -139,7 +139,7 @@ test('records belong to the longest prefix, whoever wrote them, and move when th
   expect(recordsIn(bench, 'n2')).toEqual({ app: 0, all: 0 });
 });
 
-test('a count in steps is exact although records come and go, and no step visits more than a shard', () => {
+test('an incremental count is exact despite concurrent changes, and no step visits more than a shard', () => {
   const records = new ShardedMap<string, Completion>();
   const keyOf = (number: number): string => `1:${number % 2}${number}`;
   const add = (number: number): void => records.set(keyOf(number), { key: keyOf(number) } as Completion);
@@ -163,7 +163,7 @@ test('a count in steps is exact although records come and go, and no step visits
   expect([tally.recordsOf(0), tally.recordsOf(1)]).toEqual([10_000 - steps, 10_000 + steps]);
 });
 
-test('in generated runs, the usage is exact, and no user is refused for its share while a larger one is admitted', () => {
+test('in random runs, usage is exact, and no credential is refused for its share while a larger one is admitted', () => {
   const names = ['a/', 'a/b/', 'c/', ''];
   const file = fc
     .subarray(names)
@@ -217,7 +217,7 @@ test('in generated runs, the usage is exact, and no user is refused for its shar
   );
 });
 
-test('a refusal is a condition for a minute, which only its own team and operators see', () => {
+test('a refusal is reported as a condition for a minute, visible only to its credential and to administrators', () => {
   const bench = benchAt('count');
   operate(bench.client('billing'), 'acquire', 'search/secret', 0);
   const { refusals } = bench.node('n1').gateway;

@@ -98,7 +98,7 @@ const CASES: Readonly<Record<ClientMessage[0], readonly Case[]>> = {
   ],
 };
 
-test('every request has a case', () => {
+test('every request type has a test case', () => {
   expect(Object.keys(CASES).sort()).toEqual(Object.keys(REQUESTS).sort());
   expect(Object.values(CASES)).not.toContainEqual([]);
 });
@@ -145,7 +145,7 @@ describe.each(['n1', 'n2'])('at %s', (node) => {
     '/v1/lock': ['see', 200, (http) => http.inspect(NAME)],
   };
 
-  test.each([...CALLS.keys()])('HTTP: %s', async (path) => {
+  test.each([...CALLS.keys()])('HTTP: %s enforces its right', async (path) => {
     const [right, status, call] = HTTP_CASES[path] ?? expect.unreachable(`${path} has no case`);
     const http = await serve(new AccessBench(ENTRIES), node);
     expect((await call(http(undefined), 'anonymous')).status).toBe(401);
@@ -231,7 +231,7 @@ describe('after a reload', () => {
     expect(bench.node('n1').table.inspect(NAME)).toBeUndefined();
   });
 
-  test('an acquire that is sent again gets its grant, and its number gives no right to another lock', () => {
+  test('a resent acquire gets its original grant, and its sequence number cannot be reused for another lock', () => {
     const bench = new AccessBench(TEAMS);
     const client = bench.client('a');
     const [granted] = client.send(['acquire', client.session, 1, 0, NAME, 0]);
@@ -245,7 +245,7 @@ describe('after a reload', () => {
     expect(bench.node('n1').table.counters().held).toBe(0);
   });
 
-  test('an acquire whose first copy is in flight is not refused for good', () => {
+  test('a resent acquire whose original is still in flight gets a retryable refusal, and then the grant', () => {
     const bench = new AccessBench(TEAMS);
     const client = bench.client('a');
     const acquire = client.operation('acquire', NAME, 0);
@@ -316,7 +316,7 @@ describe('a lock of the Redis adapter', () => {
     expect(deletions(bench)).toEqual([expect.stringMatching(/of another credential lock=a\/lock .*address=10.0.0.9/)]);
   });
 
-  test('is extended and released by another credential that knows its value', () => {
+  test('can be extended and released by another credential that has its value', () => {
     const bench = new AccessBench(SHARING);
     const b = bench.client('b');
     bench.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
@@ -350,7 +350,7 @@ describe('authentication', () => {
     expect(connection.received.map(kindOf)).toEqual(['welcome', kind]);
   });
 
-  test('an auth token that is also a setting keeps all rights, with a warning', () => {
+  test('keeps all rights for an auth token that is both in the file and a setting, with a warning', () => {
     const both = new AccessBench({ [ROOT]: { see: 'a/' } });
     expect(kindOf(both.client(ROOT).operate('acquire', 'b', 0))).toBe('granted');
     expect(both.node('n1').lines).toEqual([
@@ -364,7 +364,7 @@ describe.each([
   ['force', true],
   ['admin', true],
   [ROOT, true],
-])('the credential %s with the client name of the command', (who, isOperator) => {
+])('the credential %s with the client name of the CLI', (who, isOperator) => {
   const entries = { app: { use: '' }, force: { force: 'a/' }, admin: { admin: true } };
   const hello = { credentials: tokenOf(who), client: 'lockd-cli', onlyLeader: true };
   const open = ['open', 1, 'nonce', 15_000, 0, null] as const;
@@ -389,7 +389,7 @@ describe.each([
 });
 
 describe('the audit log', () => {
-  test('names the credential and the reason of every forced and administrative act, while applications steal without end', () => {
+  test('records the credential and reason of every forced and admin operation, even while applications flood it with steals', () => {
     const bench = new AccessBench({ app: { force: 'a/' }, other: { force: 'b/' }, oncall: { force: '', admin: true } });
     const { lines } = bench.node('n1');
     const [app, other, oncall] = [bench.client('app'), bench.client('other'), bench.client('oncall')];

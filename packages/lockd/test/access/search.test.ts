@@ -25,7 +25,7 @@ function search(client: Client, contains: string, order: LockOrder, after: strin
   return result.locks.map(({ name }) => name);
 }
 
-test('a search finds text anywhere in all names, in any case, page by page', () => {
+test('a search matches a case-insensitive substring of the name, and is paginated', () => {
   expect(search(first, 'inVentory', 'name')).toEqual(['billing/Inventory', 'search/inventory']);
   expect(search(first, '999', 'name', 'a/3999')).toEqual(['a/4999', 'a/5999', 'a/999']);
 });
@@ -43,7 +43,7 @@ test.each(['name', 'waiting', 'age'] as const)(
   },
 );
 
-test('sessions are sorted before the list is cut', () => {
+test('sessions are sorted before the limit is applied', () => {
   const firstBy = (order: string | null) => first.result<SessionList>('sessions', 1, order).sessions[0]?.session;
   expect([null, 'held', 'waiting', 'age'].map(firstBy)).toEqual(
     [second, second, third, first].map(({ session }) => session),
