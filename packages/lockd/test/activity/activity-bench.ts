@@ -59,7 +59,7 @@ export function setUp(store?: HistoryStore, startMs = 0, level = LATEST_LEVEL) {
     history,
     table,
     apply,
-    /** Opens another session. `send` and `acquire` return the number of the operation. */
+    /** Opens another session. `send` and `acquire` return the operation's sequence number. */
     open: (credential?: string, flags = 0) => {
       const head = [OP.open, `nonce ${table.index}`, 15_000, table.index, flags, []] as const;
       const id = apply(credential === undefined ? head : [...head, ['credential', credential]]);
@@ -77,7 +77,7 @@ export function setUp(store?: HistoryStore, startMs = 0, level = LATEST_LEVEL) {
       return seq;
     },
     release: (handle: number) => apply([OP.release, session, 1, ++seq, seq - 1, handle]),
-    /** Also waits for the writes. */
+    /** Advances time, and waits for pending history writes. */
     pass: async (ms: number): Promise<void> => {
       nowMs += ms;
       activity.history.tick(nowMs, 0, false);

@@ -7,7 +7,7 @@ import { prefixOf } from '../../src/activity/hot-names.ts';
 import { EntryTimes } from '../../src/support/entry-times.ts';
 import { directory, START_MS, setUp } from './activity-bench.ts';
 
-test('the age of an entry stays within its stated error', () => {
+test('the estimated age of a log entry stays within its error bound', () => {
   const times = new EntryTimes();
   const applied: number[] = [];
   let nowMs = 0;
@@ -24,12 +24,12 @@ test('the age of an entry stays within its stated error', () => {
   expect(wrong).toEqual([]);
 });
 
-test('prefixes end before the part that varies', () => {
+test('prefixOf cuts a name before its variable part', () => {
   const names = ['order:17', 'app:order:17:line', 's3/bucket/key', 'job-17', 'nightly'];
   expect(names.map(prefixOf)).toEqual(['order:', 'app:order:', 's3/bucket/', 'job-', undefined]);
 });
 
-test('top finds one hot name among very many different ones, and forgets it after a minute', async () => {
+test('top finds one hot name among many distinct ones, and drops it after a minute', async () => {
   const { activity, acquire, release, pass } = setUp();
   for (let count = 0; count < 64_000; count++) release(acquire(count % 8 === 0 ? 'hot' : `order:${count}`));
   const { names, prefixes } = activity.hotNames.report('', 'grants', Number.POSITIVE_INFINITY);
@@ -42,7 +42,7 @@ test('top finds one hot name among very many different ones, and forgets it afte
   expect(activity.hotNames.report('', 'grants', 10).names).toEqual([]);
 });
 
-test('top lists standbys apart, and counts only the other waiters of a lock', async () => {
+test('top lists standbys separately, and does not count them as waiters', async () => {
   const { activity, acquire, release, pass } = setUp();
   const leaders = Array.from({ length: 30 }, (_, at) => acquire(`election:${at}`));
   for (let at = 0; at < 30; at++) acquire(`election:${at}`, LIMITS.maxDurationMs);
@@ -70,11 +70,11 @@ test('top keeps a name that recurs rarely among names that occur once, and marks
   }
   const [first] = activity.hotNames.report('', 'grants', 3).names;
   expect(first).toMatchObject({ name: 'payout', estimates: ['waitMs', 'grants', 'busy'] });
-  // Of 17 grants.
+  // The exact count is 17.
   expect(first?.grants).toBeGreaterThanOrEqual(14);
 });
 
-test('top finds a long queue, and a prefix, behind very many older queues', async () => {
+test('top finds a long queue and a prefix among 12,000 older queues', async () => {
   const { activity, acquire, pass } = setUp();
   for (let count = 0; count < 24_000; count++) acquire(`order:${count >> 1}`);
   for (let count = 0; count <= 200; count++) acquire('stuck');
@@ -85,7 +85,7 @@ test('top finds a long queue, and a prefix, behind very many older queues', asyn
   expect(activity.hotNames.report('la', 'wait', 1).names).toMatchObject([{ name: 'late', waiting: 1 }]);
 });
 
-test('history has long holds and those that end after a long wait, but no other short ones', async () => {
+test('history records long holds, and short ones only if a waiter has waited long', async () => {
   const { acquire, release, pass, history } = setUp(new HistoryFiles(directory()));
   release(acquire('a'));
   const handles = [acquire('a'), acquire('a'), acquire('a')];
@@ -103,7 +103,7 @@ test('history has long holds and those that end after a long wait, but no other 
   expect(await history('a', 1)).toMatchObject({ holds: [{ waiters: 1 }], isMore: true, gaps: [] });
 });
 
-test('holds beyond the rate limit are a gap for their own name only', async () => {
+test('holds that the rate limit drops cause a history gap only for their own name', async () => {
   const { acquire, release, pass, history } = setUp(new HistoryFiles(directory()));
   const handles = Array.from({ length: 2500 }, () => acquire('hot'));
   await pass(2000);
@@ -126,7 +126,7 @@ test('if the rate limit drops holds of many names, only names with their prefix 
   expect([await gapsOf('other'), await gapsOf('2001x')]).toMatchObject([{ length: 0 }, { length: 1 }]);
 });
 
-test('a failed write, and holds that end while the node catches up, are gaps', async () => {
+test('history reports gaps for a failed write, and for holds that end while the node catches up', async () => {
   const files = new HistoryFiles(directory());
   let isBroken = false;
   const { activity, acquire, release, pass, history } = setUp({
@@ -157,7 +157,7 @@ test('a failed write, and holds that end while the node catches up, are gaps', a
   expect((await history('b'))?.holds).toMatchObject([{ handle: late, isApproximate: true }]);
 });
 
-test('the files stay within their limit and survive a torn line, and deleted holds are a gap', async () => {
+test('history files stay within their size limit and survive a torn line, and deleted holds are reported as a gap', async () => {
   const path = directory();
   const limits = { fileBytes: 1000, totalBytes: 5000 };
   const before = setUp(new HistoryFiles(path, limits));

@@ -81,7 +81,7 @@ test('a hold that arrives in a snapshot does not start at the last entry before 
   expect((await history('a'))?.current).toMatchObject([{ since: START_MS + 50_000, isApproximate: true }]);
 });
 
-describe('the cause of an end', () => {
+describe('the recorded cause of a hold’s end', () => {
   test('a DEL is a release by the owner, and a loss if another credential sends it', async () => {
     const { open, pass, holds } = node();
     const [owner, oncall] = [open('billing'), open('oncall')];
@@ -96,7 +96,7 @@ describe('the cause of an end', () => {
     ]);
   });
 
-  test('a revoked permit has its count, and who revoked it and why', async () => {
+  test('a revoked permit is recorded with its count, and with who revoked it and why', async () => {
     const { open, holds } = node();
     const holder = open();
     const handle = holder.acquire('a', { permits: 5, count: 3 });
@@ -105,7 +105,7 @@ describe('the cause of an end', () => {
     expect(await holds()).toMatchObject([{ cause: 'forced', permits: 3, forcedBy }]);
   });
 
-  test('a steal of one name of a request is not shown as a steal of the others', async () => {
+  test('a steal of one name of an acquire-all is not recorded as a steal of the other names', async () => {
     const { open, holds } = node();
     open().send(OP.acquireAll, ['a', 'b'], 0, 0, options({}));
     open('oncall').acquire('b', { steal: true, metadata: ['reason', 'b hangs'] });
@@ -118,7 +118,7 @@ describe('the cause of an end', () => {
     ]);
   });
 
-  test('a session that is bound to its connection is expired or disconnected, whichever happened', async () => {
+  test('a session with releaseOnDisconnect is recorded as expired or as disconnected, whichever happened', async () => {
     const { open, apply, holds } = node();
     const [silent, gone] = [open('x', OPEN_FLAG.releaseOnDisconnect), open('x', OPEN_FLAG.releaseOnDisconnect)];
     silent.acquire('a');
@@ -137,7 +137,7 @@ describe('the cause of an end', () => {
     expect(await holds()).toMatchObject([{ cause: 'session-ended', ending: { by: 'ann' } }]);
   });
 
-  test('a job has its key and whether it completed, and a cancelled grant is no release', async () => {
+  test('a job is recorded with its key and whether it completed, and a cancel is not recorded as a release', async () => {
     const { open, pass, holds } = node();
     const client = open();
     for (const end of ['cancel', 'fail', 'complete']) {
@@ -154,7 +154,7 @@ describe('the cause of an end', () => {
   });
 });
 
-test('a cut list of holders has their number, and an unknown one is not empty', async () => {
+test('`currentCount` is the total for a truncated list of holders, and null if the holders are unknown', async () => {
   const { open, history, activity } = node();
   const client = open();
   for (let count = 0; count < 30; count++) client.acquire('a', { permits: 30 });
@@ -164,7 +164,7 @@ test('a cut list of holders has their number, and an unknown one is not empty', 
   expect(await history('a')).toMatchObject({ current: [], currentCount: null });
 });
 
-describe('the answers of two nodes', () => {
+describe('the merged history of two nodes', () => {
   const hold = (token: number, since: number, until = 0): PastHold =>
     ({ session: token, handle: 1, token, mode: 'exclusive', since, until, cause: 'released' }) as PastHold;
   const current = (token: number) => [{ ...hold(token, 0), until: undefined }];
@@ -186,17 +186,17 @@ describe('the answers of two nodes', () => {
     return histories.collect(['n2'], { name: 'a', since: 0, until: 9999, limit: 9, ...more });
   };
 
-  test('have no holder that only a lagging node lists', async () => {
+  test('omits a holder that only a lagging node lists', async () => {
     const found = await merge({ index: 5, current: current(5) }, { index: 9, current: current(9) });
     expect(found).toMatchObject({ current: [{ token: 9 }], currentCount: 1 });
   });
 
-  test('have no exclusive holds that overlap because the clocks differ', async () => {
+  test('has no overlapping exclusive holds although the clocks differ', async () => {
     const found = await merge({ holds: [hold(5, 0, 2000)] }, { holds: [hold(9, 1900, 4000)] });
     expect(found?.holds).toMatchObject([{ since: 2000 }, { until: 2000 }]);
   });
 
-  test('to a search count a node of version 0.3 as missing', async () => {
+  test('lists a node of version 0.3 as missing in a search', async () => {
     const found = await merge({ index: 5 }, { holds: [hold(9, 0, 1)] }, { search: { isLostOnly: true } });
     expect(found).toMatchObject({ holds: [], missingNodes: ['n2'] });
   });
@@ -224,7 +224,7 @@ describe('a busy credential', () => {
   const gapsOf = async ({ history }: ReturnType<typeof node>, name: string) =>
     (await history(name))?.gaps.filter(({ until }) => until > START_MS);
 
-  test('beyond its rate limit causes no loss and no gap for another one', async () => {
+  test('that exceeds its rate limit causes no dropped holds and no gap for another credential', async () => {
     const path = directory();
     const bench = node(undefined, new HistoryFiles(path));
     const [search, billing] = [bench.open('search'), bench.open('billing')];
@@ -237,11 +237,11 @@ describe('a busy credential', () => {
     expect(await bench.holds('billing/payout')).toHaveLength(1);
     expect(await gapsOf(bench, 'billing/payout')).toEqual([]);
     expect(await gapsOf(bench, 'search/2050')).toHaveLength(1);
-    // Version 0.3 would take such a span for complete.
+    // Version 0.3 would treat such a span as complete.
     expect(readFileSync(join(path, 'history', '0000000001.jsonl'), 'utf8')).not.toMatch(/^{"span".*exceptPrefixes/m);
   });
 
-  test('pushes only its own holds out of the files, also after a restart', async () => {
+  test('evicts only its own holds from the history files, also after a restart', async () => {
     const path = directory();
     const open = () => new HistoryFiles(path, { fileBytes: 4000, totalBytes: 24_000 });
     let store = open();
@@ -272,7 +272,7 @@ describe('a busy credential', () => {
   });
 });
 
-test('a file of version 0.3 is read, by name and by prefix', async () => {
+test('a history file of version 0.3 can be queried by name and by prefix', async () => {
   const path = directory();
   mkdirSync(join(path, 'history'));
   writeFileSync(
