@@ -10,7 +10,7 @@ afterEach(() => {
   for (const server of servers.splice(0)) server.close();
 });
 
-/** Welcomes, names one other member, and then does this with a request. */
+/** Starts a fake node whose welcome lists one other member, and that calls `onRequest` for admin requests. */
 async function fakeNode(
   port: number,
   other: string,
@@ -47,7 +47,7 @@ test.each([
   });
 });
 
-test('asks for an upgrade if a node does not support the request', async () => {
+test('the error advises an upgrade if a node does not support the admin request', async () => {
   const [port] = (await freePorts(1)) as [number];
   const refusal = { ok: false, reason: 'unknown-operation', message: 'this node knows no operation "finish-upgrade"' };
   await fakeNode(port, `ws://127.0.0.1:${port}`, (socket) => socket.send(JSON.stringify([['result', 1, refusal]])));

@@ -18,7 +18,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Says that it has a backup, and calls `onRead` when it is to send it. */
+/** Starts a fake node that offers a backup, and calls `onRead` instead of sending it. */
 async function endpoint(onRead: () => void): Promise<string> {
   const answers: Readonly<Record<string, unknown>> = {
     'member-list': { ok: true, lastIndex: 7 },
@@ -52,7 +52,7 @@ test('an interrupted backup leaves no file, and exits with the code of the signa
   expect(process.listenerCount('SIGHUP')).toBe(0);
 });
 
-test('writes a backup with a suspicious file name, and warns about it', async () => {
+test('backup accepts a suspicious file name, but prints a warning', async () => {
   const written = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   const endpoints = await endpoint(() => process.emit('SIGHUP', 'SIGHUP'));
   for (const name of ['locks.bak', '$(date).bak', 'locks.bak\r'])

@@ -15,7 +15,7 @@ test('lockd cluster exits if its nodes cannot be spawned', async () => {
   });
   const port = await neighbouringPorts(6);
   const flags = { 'data-dir': directory, 'client-port': port, 'peer-port': port + 3, output: 'json' };
-  // It would listen for signals to this process.
+  // Keeps the command from installing signal handlers in the test's process.
   vi.spyOn(process, 'on').mockReturnThis();
   vi.spyOn(process.stdout, 'write').mockReturnValue(true);
   process.execPath = join(directory, 'gone');

@@ -52,7 +52,7 @@ describe('the server of lockd dashboard', () => {
     ['history', 7, 'a', null, null, 10],
   ];
 
-  test.each(READS)('forwards %s under an ID of its own', async (type, id, ...rest) => {
+  test.each(READS)('forwards %s with its own request ID', async (type, id, ...rest) => {
     const { port } = await serve();
     const { first } = await openSocket(port, [hello(` ${KEY}\n`), [type, id, ...rest]]);
     expect(await first()).toEqual(['result', id, [type, 99, ...rest]]);
@@ -76,7 +76,7 @@ describe('the server of lockd dashboard', () => {
   });
 
   test.each([[[hello(null)]], [[hello('')]], [[hello(`${KEY}x`)]], [[hello('x'), hello(KEY)]], [[]]])(
-    'forwards nothing after %j',
+    'forwards nothing without a valid key in the first hello: %j',
     async (before) => {
       const { port, forwarded } = await serve();
       const { closed, replies } = await openSocket(port, [...before, ['status', 1]]);
@@ -94,7 +94,7 @@ describe('the server of lockd dashboard', () => {
     { host: '127.0.0.1:9000', origin: 'http://127.0.0.1:3000', isServed: false },
     { host: '127.0.0.1:9000', origin: 'https://shop.example', isServed: false },
     { host: '127.0.0.1:9000', origin: 'null', isServed: false },
-  ])('with the host $host and the origin $origin, serves: $isServed', async ({ isServed, ...headers }) => {
+  ])('checks the host $host and the origin $origin (served: $isServed)', async ({ isServed, ...headers }) => {
     const { port, forwarded } = await serve();
     const { first } = await openSocket(port, [hello(KEY), ['status', 1]], headers);
     expect([(await first())[0], forwarded()]).toEqual(isServed ? ['result', 1] : ['error', 0]);
@@ -130,7 +130,7 @@ describe('the server of lockd dashboard', () => {
     expect([(await first()).slice(2, 4), forwarded()]).toEqual([[max + 1, 'LOCKD_OVERLOADED'], max]);
   });
 
-  test('bounds silent connections in number and time, and serves the user meanwhile', async () => {
+  test('limits the number and lifetime of idle connections, and still serves the user', async () => {
     const clock = new FakeClock();
     const { port } = await serve(Object.assign(clock, { endOfTurn: setImmediate }));
     const { maxConnections, maxOverflow, helloTimeoutMs } = DASHBOARD_LIMITS;
@@ -211,7 +211,7 @@ describe('lockd dashboard', () => {
     expect([await command.ended(), command.stderr]).toEqual([0, '']);
   });
 
-  test('names the cause if it cannot start', async () => {
+  test('reports the cause if it cannot start', async () => {
     const { clientUrl } = await (await startNodes(1)).leader();
     const [free] = await freePorts(1);
     for (const [code, text, ...flags] of [

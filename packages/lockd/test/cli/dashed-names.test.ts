@@ -4,10 +4,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { TestNodes } from '../support/nodes.ts';
 import { LOCKD, lockd } from '../support/processes.ts';
 
-describe('a name that begins with -, after --', { timeout: 90_000 }, () => {
+describe('a name that begins with a dash, after --', { timeout: 90_000 }, () => {
   let cluster: TestNodes;
   let endpoints: readonly string[];
-  /** Takes the place of the node -x. */
+  /** Listens at the peer address of the node -x. */
   let peer: Server;
   beforeAll(async () => {
     peer = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
@@ -20,7 +20,7 @@ describe('a name that begins with -, after --', { timeout: 90_000 }, () => {
     peer.close();
   });
 
-  test('is a lock for run, inspect, ls and release', async () => {
+  test('is accepted as a lock name by run, inspect, ls and release', async () => {
     const commands = ['inspect "$2" "$3" -- -x', 'ls "$2" "$3" -- -', 'release --force "$2" "$3" -- -y'];
     const script = commands.map((command) => `"$0" "$1" ${command}`).join(' && ');
     const words = ['sh', '-c', script, process.execPath, LOCKD, ...endpoints];
@@ -35,7 +35,7 @@ describe('a name that begins with -, after --', { timeout: 90_000 }, () => {
     ]);
   });
 
-  test('is a node for member and transfer-leader', async () => {
+  test('is accepted as a node name by member and transfer-leader', async () => {
     const address = `127.0.0.1:${(peer.address() as AddressInfo).port}`;
     const commands = [['member', 'add', '--peer', address], ['member', 'promote'], ['transfer-leader']];
     for (const command of [...commands, ['member', 'remove'], ['member', 'replace']]) {
@@ -46,7 +46,7 @@ describe('a name that begins with -, after --', { timeout: 90_000 }, () => {
   });
 
   test.each([[['--', 'true']], [['--']], [['-n', '--', 'true', 'x']]])(
-    'is asked for where it is missing: run %j',
+    'is reported as missing by run %j',
     async (words) => {
       const { code, stderr } = await lockd('run', ...endpoints, ...words);
       expect([code, stderr]).toEqual([64, expect.stringContaining('the name of the lock is missing')]);
@@ -63,7 +63,7 @@ describe('a name that begins with -, after --', { timeout: 90_000 }, () => {
 test.each([
   ['release', 'x', '—force'],
   ['run', 'x', '–', 'true'],
-])('reports a typographic dash in place of a hyphen: %s %s %s', async (...words) => {
+])('a typographic dash in place of a hyphen is reported: %s %s %s', async (...words) => {
   const { code, stderr } = await lockd(...words);
   expect([code, stderr]).toEqual([
     64,

@@ -18,13 +18,16 @@ test.each([
   ['1m30s', 90_000],
   ['1.5h', 5_400_000],
   ['1d 12h', 129_600_000],
-])('%s is %i ms', (text, ms) => {
+])('the duration %s is parsed as %i ms', (text, ms) => {
   expect(read(text)).toBe(ms);
 });
 
-test.each(['soon', '-1', '1m30', '10 parsecs', '1,5', '1.2.3', 's', '1e3', '10s!'])('%s is refused', (text) => {
-  expect(() => read(text)).toThrow(/^--wait .*: expected seconds, or a duration with units \(ms, s, m, h, d,/);
-});
+test.each(['soon', '-1', '1m30', '10 parsecs', '1,5', '1.2.3', 's', '1e3', '10s!'])(
+  'the duration %s is refused',
+  (text) => {
+    expect(() => read(text)).toThrow(/^--wait .*: expected seconds, or a duration with units \(ms, s, m, h, d,/);
+  },
+);
 
 test('a plain number means milliseconds for settings in milliseconds', () => {
   const settings = (heartbeat: string): Settings => new Settings({ heartbeat }, {});

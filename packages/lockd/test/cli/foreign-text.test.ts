@@ -79,7 +79,7 @@ test('every command escapes names and metadata in text output, and keeps them un
   await client.close();
 });
 
-test('hints at the real name if an escaped name was copied from the output', async () => {
+test('commands suggest the real name if they are given an escaped name that was copied from the output', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl: endpoints } = await cluster.leader();
   let notes = '';
@@ -150,7 +150,7 @@ describe('a server that is not a node', () => {
 
 describe('the password of an endpoint', () => {
   test.each(['ws://user:SECRET@', 'user:SECRET@', 'ws://user:SECRET%40@'])(
-    'in %s is shown by no command',
+    'in %s does not appear in the output of any command',
     async (login) => {
       const address = await stranger(['error', 0, 0, 'LOCKD_UNAUTHORIZED', 'no', 'not-applied', false, null]);
       const settings = new Settings({ endpoints: `${login}${address}` }, {});

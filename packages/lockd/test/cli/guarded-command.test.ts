@@ -29,11 +29,11 @@ afterEach(async () => {
   await rm(directory, { recursive: true });
 });
 
-test('warns that a process of another user cannot be stopped, on a signal and on loss of the lock', async () => {
+test('run warns that it cannot stop a process of another user, on a signal and on loss of the lock', async () => {
   const loss = new AbortController();
   const lock = { name: 'x', token: 7, held: true, remaining: 60_000, signal: loss.signal } as HeldLock;
   const client = { on: () => () => undefined } as unknown as LockClient;
-  // What the system answers for a process that `sudo` has started.
+  // kill fails like this for a process that `sudo` has started.
   const kill = vi.spyOn(process, 'kill').mockImplementation(() => {
     throw Object.assign(new Error('kill EPERM'), { code: 'EPERM' });
   });

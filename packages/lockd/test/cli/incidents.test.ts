@@ -83,7 +83,7 @@ test('sessions shows who leaks locks, and sessions end frees them', async () => 
   );
 });
 
-test('top shows the hottest locks and prefixes, including a queue that does not move', async () => {
+test('top shows the hottest locks and prefixes, including a stuck queue', async () => {
   const [holder, crowd] = [await client('holder'), await client('crowd')];
   await holder.acquire('stuck');
   for (let count = 0; count < 200; count++) crowd.acquire('stuck').catch(() => {});

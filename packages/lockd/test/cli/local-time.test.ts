@@ -16,13 +16,13 @@ test.each([
   ['1769829005', '2026-01-31T03:10:05Z', 999],
   ['1769829005250', '2026-01-31T03:10:05.250Z', 0],
   ['1h30m ago', '2026-03-29T04:30:00Z', 0],
-])('reads %s in Berlin', (text, start, lengthMs) => {
+])('the time %s is parsed in the time zone of Berlin', (text, start, lengthMs) => {
   vi.stubEnv('TZ', 'Europe/Berlin');
   expect(periodOf(text, NOW)).toEqual({ since: Date.parse(start), until: Date.parse(start) + lengthMs });
   expect(`${localTime(NOW)} ${zoneText(NOW)}`).toBe('2026-03-29 08:00:00 UTC+02:00');
 });
 
 test.each(['', '3', '24:00', '03:60', '3:10pm', '2026-02-30 03:10', '2026-01-31', '31/01/2026 03:10', '5 ago'])(
-  'rejects "%s"',
+  'the time "%s" is rejected',
   (text) => expect(periodOf(text, NOW)).toBeUndefined(),
 );

@@ -13,7 +13,7 @@ afterEach(() => {
   for (const server of servers.splice(0)) server.close();
 });
 
-/** The only node of a cluster, which does whatever an operator asks, and refuses those who mean another one. */
+/** Starts a fake single-node cluster that accepts every admin request, and refuses a hello for another cluster ID. */
 async function cluster(clusterId: string): Promise<{ readonly client: string; readonly done: unknown[] }> {
   const [port] = (await freePorts(1)) as [number];
   const client = `ws://127.0.0.1:${port}`;

@@ -41,7 +41,7 @@ async function lockd(...args: string[]): Promise<[number, string]> {
   }
 }
 
-/** Starts the client port of an embedded instance that runs no node, and knows the members of `cluster`. */
+/** Starts the client port of an embedded instance that runs no node, and reports the members of `cluster`. */
 async function seatlessInstance(more: Partial<NodeStatus> = {}): Promise<string> {
   const leader = await cluster.leader();
   const control = new ControlServer({

@@ -44,14 +44,14 @@ async function clusterFlags(
   dataDir: string,
   ...more: string[]
 ): Promise<{ readonly args: readonly string[]; readonly clientPort: number }> {
-  // Of up to three nodes.
+  // Client and peer ports for up to three nodes.
   const clientPort = await neighbouringPorts(6);
   const peerPort = clientPort + 3;
   const ports = ['--client-port', `${clientPort}`, '--peer-port', `${peerPort}`];
   return { args: ['cluster', '--data-dir', join(directory, dataDir), ...ports, '-o', 'json', ...more], clientPort };
 }
 
-describe('lockd start, as built', { timeout: TIMEOUT_MS }, () => {
+describe('lockd start (built package)', { timeout: TIMEOUT_MS }, () => {
   const flags = (name: string, dataDir: string, clientPort: number, peerPort: number, cluster: string): string[] => [
     ...['start', '--name', name, '--data-dir', dataDir],
     ...['--listen-client', `127.0.0.1:${clientPort}`, '--listen-peer', `127.0.0.1:${peerPort}`],
@@ -82,7 +82,7 @@ describe('lockd start, as built', { timeout: TIMEOUT_MS }, () => {
     expect(await node.ended()).toBe(0);
   });
 
-  test('takes its name from its file, and not from the lock under which it is started', async () => {
+  test('takes its name from the config file, not from the LOCKD_NAME that an enclosing lockd run sets', async () => {
     const [clientPort, peerPort] = (await freePorts(2)) as [number, number];
     const config = join(directory, 'node.json');
     writeFileSync(config, JSON.stringify({ name: 'n1', 'initial-cluster': `n1=127.0.0.1:${peerPort}` }));
@@ -101,7 +101,7 @@ describe('lockd start, as built', { timeout: TIMEOUT_MS }, () => {
     await node.event('ready');
     node.child.stderr?.destroy();
     node.child.stdout?.destroy();
-    // It logs that it leads, and that it stops.
+    // The node writes to the closed pipe when it becomes leader, and when it stops.
     expect((await lockd('run', '--endpoints', `127.0.0.1:${clientPort}`, 'x', '--', 'true')).code).toBe(0);
     node.child.kill('SIGTERM');
     expect(await node.ended()).toBe(0);
@@ -161,7 +161,7 @@ describe('lockd start, as built', { timeout: TIMEOUT_MS }, () => {
       73,
       expect.stringMatching(/^lockd: .*unmounted cannot be created/),
     ]);
-    // As from a variable that was never filled: whoever connects would be let in.
+    // An unset shell variable gives an empty token, which must not disable authentication.
     const tokenless = await lockd(...flags('n1', directory, 1, 2, 'n1=127.0.0.1:2'), '--client-token', '');
     expect([tokenless.code, tokenless.stderr]).toEqual([64, expect.stringMatching(/--client-token.*is empty/)]);
     const unknown = await lockd('start', '--frobnicate');
@@ -169,7 +169,7 @@ describe('lockd start, as built', { timeout: TIMEOUT_MS }, () => {
   });
 });
 
-describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () => {
+describe('lockd cluster, status and run (built package)', { timeout: TIMEOUT_MS }, () => {
   test('a cluster starts, survives the crash of its leader, and restarts', async () => {
     const { args, clientPort } = await clusterFlags('three');
     const cluster = new Process(args);
@@ -186,7 +186,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
         JSON.parse((await lockd('status', '--endpoints', of, '-o', 'json')).stdout) as Status;
       const run = (...more: string[]): ReturnType<typeof lockd> => lockd('run', '--endpoints', endpoints, ...more);
 
-      // One endpoint is enough to learn of all.
+      // One endpoint is enough to discover all nodes.
       expect((await status(nodes[0]?.client)).nodes.map((node) => [node.name, node.reachable, node.pid])).toEqual(
         nodes.map((node) => [node.name, true, node.pid]),
       );
@@ -222,7 +222,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
         holders: [{ token: held }],
       });
 
-      // The leader dies; the lock does not.
+      // The lock survives a crash of the leader.
       const before = await until('a leader', async () => {
         const now = await status();
         return now.leader !== null && now;
@@ -259,7 +259,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     }
   });
 
-  test("the nodes run the preloads of the command line but not of NODE_OPTIONS, which run's command keeps", async () => {
+  test('nodes run the preloads of the command line but not those of NODE_OPTIONS, and run passes NODE_OPTIONS on', async () => {
     const { args, clientPort } = await clusterFlags('preloads', '--nodes', '1');
     const preload = join(directory, 'preload.cjs');
     writeFileSync(preload, "console.error('preloaded', process.argv[2])");
@@ -278,7 +278,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     expect([await cluster.ended(), cluster.stderr]).toEqual([0, 'preloaded cluster\nprobed cluster\nprobed start\n']);
   });
 
-  test('reports data that belongs to a cluster with more or fewer nodes', async () => {
+  test('cluster reports a data directory that belongs to a cluster with more or fewer nodes', async () => {
     const { args } = await clusterFlags('resized', '--nodes', '1');
     const ended = async (cluster: Process): Promise<string> => {
       await cluster.event('ready');
@@ -336,7 +336,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
       expect((await run('x', '-w', 'soon', '--', 'true')).code).toBe(64);
       expect((await run('x', '-w', '.5', '--', 'true')).code).toBe(0);
       expect((await run('x', '-w', '1', '-n', '--', 'true')).code).toBe(64);
-      // A flag overrules a variable also where the two have different names.
+      // A flag overrides a conflicting environment variable, even one with another name.
       const usually = { LOCKD_ENDPOINTS: `ws://127.0.0.1:${clientPort}`, LOCKD_WAIT: '9', LOCKD_SHARED: 'true' };
       expect(await new Process(['run', '-n', '-x', 'x', '--', 'true'], usually).ended()).toBe(0);
       const shared = new Process([
@@ -364,7 +364,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     const { args, clientPort } = await clusterFlags('stopped', '--nodes', '1');
     const cluster = new Process(args);
     const [pidFile, go] = [join(directory, 'stopped-pid'), join(directory, 'stopped-go')];
-    // No shell: one that is stopped while it starts a command does not show as stopped.
+    // The command is not a shell, because a shell that is stopped while it forks does not show as stopped.
     const script = `const fs = require('node:fs'); fs.writeFileSync(${JSON.stringify(pidFile)}, String(process.pid));
       setInterval(() => fs.existsSync(${JSON.stringify(go)}) && process.exit(5), 50)`;
     const endpoints = `ws://127.0.0.1:${clientPort}`;
@@ -430,7 +430,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     }
   });
 
-  test('secrets come from files, where a container or a service manager puts them', async () => {
+  test('auth tokens can be read from files', async () => {
     const file = join(directory, 'token');
     writeFileSync(file, 'new\nold\n');
     const { args, clientPort } = await clusterFlags('files', '--nodes', '1');
@@ -490,7 +490,7 @@ describe('lockd cluster, status and run, as built', { timeout: TIMEOUT_MS }, () 
     }
   });
 
-  test('a lost lock kills the command, and all it started', async () => {
+  test('run kills the command and its descendants when the lock is lost', async () => {
     const { args, clientPort } = await clusterFlags('lost', '--nodes', '1');
     const cluster = new Process(args);
     const pidFile = join(directory, 'pid');

@@ -22,7 +22,7 @@ import { LOCKD, lockd } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 
 const VOLUME_KB = 64;
-/** `nobody` in most systems. */
+/** The user `nobody` on most systems. */
 const SERVICE_USER = 65_534;
 
 let directory: string;
@@ -59,7 +59,7 @@ async function start(dataDir: string): Promise<LockNode> {
   return started;
 }
 
-/** `--force`: no old member is asked, so the ports of nodes that have stopped are left alone. */
+/** Passes `--force` by default, so that recover does not probe the ports of stopped nodes. */
 const recover = (source: string, dataDir: string, ...more: string[]) =>
   lockd(
     ...['recover', source, '--name', 'n1', '--data-dir', dataDir, '--initial-cluster', `n1=${peer}`],
@@ -67,7 +67,7 @@ const recover = (source: string, dataDir: string, ...more: string[]) =>
     ...more.filter((flag) => flag !== '--asking'),
   );
 
-describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
+describe('lockd backup and recover (built package)', { timeout: 90_000 }, () => {
   test('backup --inspect summarizes a backup', async () => {
     const { code, stdout } = await lockd('backup', '--inspect', at('backup'), '-o', 'json');
     expect(code).toBe(0);
@@ -87,7 +87,7 @@ describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
     expect(cut).toEqual({ stdout: '1\n', stderr: expect.stringContaining('not a complete backup') as string });
   });
 
-  test('bad input is refused in one clear line, and changes nothing', async () => {
+  test('recover refuses invalid input with a one-line error, and changes nothing', async () => {
     const whole = readFileSync(at('backup'));
     writeFileSync(at('cut'), whole.subarray(0, -5));
     writeFileSync(at('foreign'), 'PK\x03\x04');
@@ -115,7 +115,7 @@ describe('lockd backup and recover, as built', { timeout: 90_000 }, () => {
     expect(readdirSync(directory).sort()).toEqual(before);
   });
 
-  test('reports a full disk, and leaves no files behind', async ({ skip }) => {
+  test('backup and recover report a full disk, and leave no files behind', async ({ skip }) => {
     const volume = at('volume');
     mkdirSync(volume);
     const isMounted =

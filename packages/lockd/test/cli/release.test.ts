@@ -31,7 +31,7 @@ test('a forced release notifies the holders, and grants the lock to the next wai
   expect((await next).token).toBeGreaterThan(lock.token);
   expect(performance.now() - takenMs).toBeGreaterThan(300);
 
-  // All who share it.
+  // All shared holders lose the lock.
   const shared = [
     await holder.acquire('report', { mode: 'shared' }),
     await waiter.acquire('report', { mode: 'shared' }),
@@ -39,7 +39,7 @@ test('a forced release notifies the holders, and grants the lock to the next wai
   expect(await release('report', settings)).toBe(0);
   expect(shared.map(({ held }) => held)).toEqual([false, false]);
 
-  // The longest break there may be.
+  // The maximum break.
   const kept = await holder.acquire('archive');
   expect(await release('archive', new Settings({ endpoints: clientUrl, force: true, break: '168h' }, {}))).toBe(0);
   expect(kept.held).toBe(false);
@@ -61,7 +61,7 @@ test('why reports the break of a forced release and its author, and does not sug
   expect(sentence).not.toMatch(/minHold|--force/);
 });
 
-test('removes the reservation of a lock without holders', async () => {
+test('release --force removes the reservation of a lock without holders', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl } = await cluster.leader();
   const client = await connect({ endpoints: [clientUrl] });
@@ -71,7 +71,7 @@ test('removes the reservation of a lock without holders', async () => {
   expect(await client.tryAcquire('report')).toMatchObject({ ok: true });
 });
 
-test('requires --force, and --holder for a semaphore', async () => {
+test('release requires --force, and --holder for a semaphore', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl } = await cluster.leader();
   const client = await connect({ endpoints: [clientUrl] });
@@ -87,7 +87,7 @@ test('requires --force, and --holder for a semaphore', async () => {
   expect([lock.held, permit.held]).toEqual([true, true]);
 });
 
-test('JSON output lists the former holders', async () => {
+test('the JSON output of release lists the former holders', async () => {
   cluster = await TestNodes.start(1);
   const { clientUrl } = await cluster.leader();
   const client = await connect({ endpoints: [clientUrl] });
@@ -122,7 +122,7 @@ async function setUp(): Promise<{ client: LockClient; lockd: (...args: string[])
   };
 }
 
-test('--holder takes the permit of exactly one holder, and why reports the break', async () => {
+test('release --holder revokes the permit of exactly one holder, and why reports the break', async () => {
   const { client, lockd } = await setUp();
   const semaphore = client.semaphore('api', { limit: 2 });
   const [stuck, other] = [await semaphore.acquire(), await semaphore.acquire()];
@@ -137,7 +137,7 @@ test('--holder takes the permit of exactly one holder, and why reports the break
   expect((await lockd('why', 'api'))[1]).toMatch(/A permit is in the break after a forced release .*reason=hangs/);
 });
 
-test('--holder does not report a holder as absent if inspect lists only some holders', async () => {
+test('release --holder does not report a holder as absent if inspect lists only some holders', async () => {
   const { client, lockd } = await setUp();
   const semaphore = client.semaphore('api', { limit: 2000 });
   await Promise.all(Array.from({ length: 1000 }, () => semaphore.acquire()));

@@ -17,7 +17,7 @@ function setUp() {
   return { socket, sent, clock, onLost, connection, reply };
 }
 
-test('sends early requests after the hello, and matches results that arrive in another order', async () => {
+test('a control connection sends early requests after the hello, and matches results that arrive out of order', async () => {
   const { socket, sent, connection, reply } = setUp();
   const answers = Promise.all([connection.request('report'), connection.request('reserve')]);
   expect([sent, connection.hasOpened]).toEqual([[], false]);
@@ -47,7 +47,7 @@ test('an error for one request rejects only that request, and an error for the c
   await expect(connection.request('report')).rejects.toMatchObject(failure);
 });
 
-test('a timeout on the given clock ends the connection, and is not reported as a loss', async () => {
+test('a request timeout closes the connection without calling onLost', async () => {
   const { socket, clock, onLost, connection } = setUp();
   socket.emit('open');
   const answers = Promise.allSettled([connection.request('report', {}, 100), connection.request('report', {}, 900)]);
@@ -57,7 +57,7 @@ test('a timeout on the given clock ends the connection, and is not reported as a
   expect([connection.isClosed, onLost.mock.calls]).toEqual([true, []]);
 });
 
-test.each([true, false])('reports a loss only if the connection was open (open: %s)', (isOpen) => {
+test.each([true, false])('onLost is called only if the connection was open (open: %s)', (isOpen) => {
   const { socket, onLost } = setUp();
   if (isOpen) socket.emit('open');
   socket.emit('error', new Error('reset'));

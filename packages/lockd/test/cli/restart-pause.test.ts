@@ -13,7 +13,7 @@ test('restarts back off for a crash-looping node, and reset after a long run', (
   expect(starts).toBeLessThan(6 * 60 + 10);
   pause.started(nowMs);
   expect(pause.afterExit(nowMs + 60_000)).toBe(200);
-  // Killed by hand, say: that is no reason to wait long the next time.
+  // A single early exit, such as a manual kill, causes only a short pause.
   pause.started(nowMs + 60_200);
   expect(pause.afterExit(nowMs + 61_000)).toBe(400);
 });

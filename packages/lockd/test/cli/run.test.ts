@@ -10,7 +10,7 @@ import { neighbouringPorts } from '../support/ports.ts';
 import { Process } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 
-describe('lockd run, as built', { timeout: 240_000 }, () => {
+describe('lockd run (built package)', { timeout: 240_000 }, () => {
   let directory: string;
   let cluster: Process;
   let endpoints: string;
@@ -39,11 +39,11 @@ describe('lockd run, as built', { timeout: 240_000 }, () => {
     return { code: await process.ended(), stdout: process.stdout, stderr: process.stderr };
   }
 
-  /** A shell text that runs `sleep` in the background, and the sleeper's process id once it runs. */
+  /** Returns a shell snippet that runs `sleep` in the background, and a function that waits for its process ID. */
   function sleeper(name: string): { readonly text: string; readonly pid: () => Promise<number> } {
     const file = join(directory, name);
     return {
-      // It holds none of the pipes on which the test waits.
+      // The redirection keeps `sleep` from holding the pipes that the test waits on.
       text: `sleep 600 >/dev/null 2>&1 & echo $! > ${file}.new; mv ${file}.new ${file}`,
       pid: async () => {
         const pid = Number(await until('the sleeper to run', () => readIfThere(file)));
@@ -103,7 +103,7 @@ describe('lockd run, as built', { timeout: 240_000 }, () => {
     expect(isAlive(left)).toBe(false);
   });
 
-  test('lets the end of a pipeline finish its work', async () => {
+  test('waits for a short-lived background process to finish', async () => {
     const file = join(directory, 'late');
     expect(await run('job', '--', 'sh', '-c', `(sleep 0.3; echo done > ${file}) &`)).toMatchObject({
       code: 0,
@@ -136,7 +136,7 @@ describe('lockd run, as built', { timeout: 240_000 }, () => {
     await untilGuarded(holder);
     holder.child.kill('SIGSTOP');
     const next = await run('frozen', '--', 'sh', '-c', `ps -o stat= -p ${command}`);
-    // Gone, or dead and still in the list.
+    // The process is gone, or a zombie.
     expect(next.stdout).toMatch(/^(Z.*)?$/m);
     expect(next.stdout).not.toMatch(/^[^Z\s]/);
     holder.child.kill('SIGCONT');
@@ -190,7 +190,7 @@ function isAlive(pid: number): boolean {
   } catch {
     return false;
   }
-  // One that has ended may wait for its parent to ask how.
+  // A zombie still accepts signal 0, so check its state.
   return process.platform !== 'linux' || !/\) Z /.test(readIfThere(`/proc/${pid}/stat`) ?? ') Z ');
 }
 

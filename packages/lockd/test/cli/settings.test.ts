@@ -9,7 +9,7 @@ import { dataDirectory, parseHostPort, parseInitialCluster, siteOf } from '../..
 import { flag } from '../../src/config/flag.ts';
 import { checkConfiguration, type NodeConfiguration } from '../../src/config/settings.ts';
 
-describe('where a setting comes from', () => {
+describe('settings', () => {
   test('the flag takes precedence, then the environment variable, then the file', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
     const config = join(directory, 'lockd.json');
@@ -23,7 +23,7 @@ describe('where a setting comes from', () => {
     rmSync(directory, { recursive: true });
   });
 
-  test('a setting is not read from a source that it does not list', () => {
+  test('a setting is read only from the sources that it declares', () => {
     const environment = { LOCKD_FORCE: 'true', LOCKD_LEARNER: 'true' };
     const declared = [flag('--force', '', { sources: ['flag'] }), flag('--learner', '')];
     const settings = new Settings({}, environment, undefined, declared);
@@ -31,7 +31,7 @@ describe('where a setting comes from', () => {
     expect(new Settings({ force: true }, {}, undefined, declared).flag('force')).toBe(true);
   });
 
-  test('a file may contain arrays, but no unknown keys', () => {
+  test('a config file may contain arrays, but no unknown keys', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
     const config = join(directory, 'lockd.json');
     writeFileSync(config, JSON.stringify({ endpoints: ['ws://a', 'ws://b'], electionTimeout: 1000 }));
@@ -40,7 +40,7 @@ describe('where a setting comes from', () => {
     rmSync(directory, { recursive: true });
   });
 
-  test('a file may start with a byte order mark, and an empty LOCKD_CONFIG is ignored', () => {
+  test('a config file may start with a byte order mark, and an empty LOCKD_CONFIG is ignored', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
     const config = join(directory, 'lockd.json');
     writeFileSync(config, '\uFEFF{\r\n  "name": "n1"\r\n}\r\n');
@@ -49,7 +49,7 @@ describe('where a setting comes from', () => {
     rmSync(directory, { recursive: true });
   });
 
-  test('a file may have comments, trailing commas, spaces and capitals', () => {
+  test('a config file may have comments, trailing commas, extra spaces and keys in any case', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-settings-'));
     const config = join(directory, 'lockd.json');
     const read = (text: string): Settings => {
@@ -70,7 +70,7 @@ describe('where a setting comes from', () => {
     expect(() => read('{ // a comment\n  "name": "n1", "heartbeat" }')).toThrow(/line 2, column 29/);
     expect(() => read('{ "name": "n1", "NAME": "n2" }')).toThrow(/"NAME" is set twice/);
     expect(read('{ "name": "n1", "NAME": "n1" }').text('name')).toBe('n1');
-    // Released nodes start with such a file.
+    // Released versions accept a duplicate key, and use the last value.
     expect(read('{ "name": "n1", "name": "n2" }').text('name')).toBe('n2');
     expect(read('{\u00a0"name":\u2003"a\u00a0b"\u200b}').text('name')).toBe('a\u00a0b');
     rmSync(directory, { recursive: true });
@@ -131,7 +131,7 @@ describe('where a setting comes from', () => {
     const settings = new Settings({}, { ...variables, LOCKD_COMMAND: '"a b"', LOCKD_CREDENTIALS: '"secret"' });
     expect([settings.text('name'), settings.integer('heartbeat'), settings.flag('found')]).toEqual(['n1', 50, true]);
     expect(() => settings.secret('client-token')).toThrow(/is empty/);
-    // Such a text may have quotes of its own, and older nodes know the token with them.
+    // A command may contain real quotes, and older nodes treat the quotes as part of the auth token.
     expect([settings.text('command'), settings.text('credentials')]).toEqual(['"a b"', '"secret"']);
   });
 
@@ -204,39 +204,39 @@ describe('node configuration', () => {
   test.each<[string, Partial<NodeConfiguration>, RegExp]>([
     ['a name that is not in the cluster', { name: 'n9' }, /n9 is not one of n1.*--join/],
     ['a name with spaces', { name: 'n 1' }, /letters, digits/],
-    ['heartbeats too slow for the time-out', { heartbeatMs: 200 }, /fifth/],
-    ['an election time-out of nothing', { electionTimeoutMs: 1 }, /--election-timeout/],
+    ['a heartbeat interval too long for the election timeout', { heartbeatMs: 200 }, /fifth/],
+    ['an election timeout of 1 ms', { electionTimeoutMs: 1 }, /--election-timeout/],
     [
-      'clients from anywhere',
+      'a public client port without authentication',
       { listenClient: { host: '0.0.0.0', port: 1 } },
       /--client-token or --client-tls-ca, or --insecure-listen/,
     ],
-    ['a client address of another kind', { advertiseClient: 'http://lockd.example' }, /--advertise-client.*ws:/],
+    [
+      'a client address that is not a WebSocket URL',
+      { advertiseClient: 'http://lockd.example' },
+      /--advertise-client.*ws:/,
+    ],
     ['a peer address without a port', { advertisePeer: 'lockd.example' }, /--advertise-peer.*HOST:PORT/],
     [
       'one port for clients and nodes',
       { listenPeer: { host: '127.0.0.1', port: 1 } },
       /--listen-client and --listen-peer are both 127\.0\.0\.1:1: /,
     ],
-    ['peers from anywhere', { listenPeer: { host: '::', port: 1 } }, /--insecure-peer-listen/],
+    ['a public peer port without authentication', { listenPeer: { host: '::', port: 1 } }, /--insecure-peer-listen/],
     [
-      'an address without TLS for a port that speaks it',
+      'a ws:// address for a TLS port',
       { clientTls: { cert: 'n1.pem', key: 'n1.key' }, advertiseClient: 'ws://lockd.example' },
       /--advertise-client.*use wss:/,
     ],
-    [
-      'TLS between nodes that let anybody in',
-      { peerTls: { cert: 'n1.pem', key: 'n1.key' } },
-      /--peer-tls-ca is missing/,
-    ],
-    ['a web site with a path', { allowOrigins: ['https://admin.example/a'] }, /--allow-origin .*without a path/],
+    ['peer TLS without a CA', { peerTls: { cert: 'n1.pem', key: 'n1.key' } }, /--peer-tls-ca is missing/],
+    ['an allowed origin with a path', { allowOrigins: ['https://admin.example/a'] }, /--allow-origin .*without a path/],
     ['an empty token', { listenClient: { host: '0.0.0.0', port: 1 }, clientToken: '' }, /--client-token is empty/],
     ['a token that is a line end', { clientToken: '\r\n' }, /--client-token is empty/],
-    ['no token at all in their list', { clientTokens: [] }, /--second-client-token is empty/],
+    ['an empty list of tokens', { clientTokens: [] }, /--second-client-token is empty/],
     ['an empty second token', { clientToken: 'first', clientTokens: [''] }, /--second-client-token.*empty/],
     ['a token of spaces', { clientToken: '  ' }, /--client-token is empty/],
     ['a second token that is a line end', { clientTokens: ['\n'] }, /--second-client-token.*empty/],
-    ['no file with tokens', { clientTokenFiles: [] }, /--client-token-file lists no file/],
+    ['an empty list of token files', { clientTokenFiles: [] }, /--client-token-file lists no file/],
     [
       'a member without a port',
       { initialCluster: new Map([...good.initialCluster, ['n2', '10.0.0.2']]) },
@@ -269,7 +269,7 @@ describe('node configuration', () => {
       expect(siteOf(wrong)).toBeUndefined();
   });
 
-  test('addresses', () => {
+  test('addresses and --initial-cluster are parsed, and invalid ones are refused with the name of the flag', () => {
     expect(parseHostPort('[::1]:7101', 'x')).toEqual({ host: '::1', port: 7101 });
     for (const wrong of ['7101', 'host', 'host:', ':1', 'host:70000', 'ws://host:1', '::1:7101', 'host:1:2']) {
       expect(() => parseHostPort(wrong, '--listen-client')).toThrow(/--listen-client/);

@@ -65,7 +65,7 @@ beforeAll(async () => {
 afterEach(stopAll);
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-describe('split-brain protection, as built', { timeout: 90_000 }, () => {
+describe('split-brain protection (built package)', { timeout: 90_000 }, () => {
   test('recover finds a live node at the peer address in its source, and at a given endpoint', async () => {
     await startOld();
     const stderr = expect.stringContaining(`n1 at 127.0.0.1:${ports.n1} responds`) as string;
@@ -96,7 +96,7 @@ describe('split-brain protection, as built', { timeout: 90_000 }, () => {
     ]);
   });
 
-  test('recover ignores an empty node; after a recovery on two machines one serves, and the other names the remedy', async () => {
+  test('recover ignores an empty node, and of two recoveries on different machines one serves and one is quarantined', async () => {
     const members: Name[] = ['n1', 'n2', 'n3'];
     const initialCluster = listOf(...members);
     const empty = await start('n3', 'empty', { initialCluster });

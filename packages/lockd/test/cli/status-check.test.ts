@@ -19,7 +19,7 @@ test.each<[string, Given[], RegExp]>([
   ['one voter', [{}], /^Do not stop/],
   ['two voters', [{}, {}], /^Do not stop/],
   ['four voters, one down', [{}, {}, {}, { reachable: false }], /^Do not stop/],
-  ['a hung disk that no node has noticed', [{}, { hasStored: false }, {}], /^Do not stop.*n2 has not stored/],
+  ['a hung disk that no node has detected', [{}, { hasStored: false }, {}], /^Do not stop.*n2 has not stored/],
   ['a voter that may be a copy', [{}, {}, { role: 'joining' }], /^Do not stop.*n3 is joining/],
   ['a voter that still applies its log', [{}, {}, { ready: false }], /^Do not stop.*n3 is not ready/],
   [
@@ -33,14 +33,14 @@ test.each<[string, Given[], RegExp]>([
     /^One node may stop/,
   ],
   ['followers that reach only the leader', [{}, { peers: ['n1'] }, { peers: ['n1'] }], /^Do not stop.*without n1/],
-])('status --check with %s', (_what, nodes, expected) => {
+])('status --check decides whether a node may stop, given %s', (_what, nodes, expected) => {
   const rows = rowsOf(nodes);
   const { ok, message } = judge(rows, rows as unknown as StatusRow[]);
   expect(message).toMatch(expected);
   expect(ok).toBe(message.startsWith('One node may stop'));
 });
 
-test('status names lockd recover only if an existing cluster has lost its quorum', () => {
+test('status suggests lockd recover only if an existing cluster has lost its quorum', () => {
   const nodes = rowsOf([{}, { role: 'joining' }, { role: 'joining' }]) as unknown as StatusRow[];
   const namesRecover = (leader: string | null, clusterId: string | null): boolean =>
     describeStatus({ leader, term: 1, clusterId, nodes }).includes('lockd recover');

@@ -16,7 +16,7 @@ afterEach(() => {
   for (const server of servers.splice(0)) server.close();
 });
 
-/** Answers as the node of this name would, on a port of its own. */
+/** Starts a fake node that responds with this status. */
 async function fakeNode(
   name: string,
   port: number,
@@ -40,7 +40,7 @@ const nodesOf = async (...endpoints: string[]): Promise<[string, boolean][]> =>
 test('a member queried at a second address has one row, reachable or not', async () => {
   const [here, gone, inside] = (await freePorts(3)) as [number, number, number];
   const members = [
-    // Behind a translation of addresses: nobody out here reaches what it says of itself.
+    // As behind a NAT, the advertised addresses are unreachable from here.
     { name: 'n1', client: `ws://127.0.0.1:${inside}`, role: 'voter' },
     { name: 'n2', client: `ws://127.0.0.1:${gone}`, role: 'voter' },
   ] as const;
@@ -51,7 +51,7 @@ test('a member queried at a second address has one row, reachable or not', async
   ];
   expect(await nodesOf(`ws://127.0.0.1:${here}`)).toEqual(both);
   expect(await nodesOf(`ws://127.0.0.1:${here}`, `ws://localhost:${gone}`)).toEqual(both);
-  // This one can be nobody else's.
+  // Every member is accounted for, so this unreachable endpoint gets its own row.
   const stranger = `ws://localhost:${inside}`;
   expect(await nodesOf(`ws://127.0.0.1:${here}`, `ws://127.0.0.1:${gone}`, stranger)).toEqual([
     ...both,
@@ -83,7 +83,7 @@ test('unreachable default endpoints are omitted if another one responds', async 
   expect(await seen()).toEqual(['n1']);
 });
 
-test('queries discovered members without waiting for an unresponsive endpoint', async () => {
+test('status queries discovered members without waiting for an unresponsive endpoint', async () => {
   const silent = createServer().listen(0, '127.0.0.1');
   const alsoSilent = createServer().listen(0, '127.0.0.1');
   await Promise.all([once(silent, 'listening'), once(alsoSilent, 'listening')]);
@@ -110,9 +110,9 @@ test('queries discovered members without waiting for an unresponsive endpoint', 
   alsoSilent.close();
 });
 
-test('distinguishes a member whose address another node uses from one whose address is unknown', async () => {
+test('status reports a member whose address is used by another node, and suggests --advertise-client', async () => {
   const [port] = (await freePorts(1)) as [number];
-  // Three machines whose nodes listen on 0.0.0.0, and nothing says where clients reach them.
+  // As if the nodes listened on 0.0.0.0 without --advertise-client, so that all report the same address.
   const client = `ws://127.0.0.1:${port}`;
   const members = ['n1', 'n2'].map((name) => ({ name, client, role: 'voter' as const }));
   await fakeNode('n1', port, members);
@@ -124,7 +124,7 @@ test('distinguishes a member whose address another node uses from one whose addr
   });
 });
 
-test('does not claim that there is no leader if only a minority is reachable', async () => {
+test('status does not report a missing leader if only a minority is reachable', async () => {
   const [here, gone] = (await freePorts(2)) as [number, number];
   const verdict = async (port: number): Promise<string> =>
     describeStatus(await clusterStatus([`ws://127.0.0.1:${port}`], ANYBODY, realClock));

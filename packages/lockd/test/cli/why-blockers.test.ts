@@ -23,7 +23,7 @@ async function setUp(options: TestConnectOptions = {}) {
     one,
     two,
     operator,
-    /** Starts calls that need not end. */
+    /** Starts calls without waiting for them to finish. */
     start: async (...calls: readonly (() => Promise<unknown>)[]): Promise<void> => {
       for (const call of calls) {
         call().catch(() => {});
@@ -43,7 +43,7 @@ async function setUp(options: TestConnectOptions = {}) {
   };
 }
 
-test('a free lock that is not granted: why names the other lock of the acquireAll, and its holder', async () => {
+test('why reports the acquireAll that blocks a free lock, the other lock that it needs, and that lock’s holder', async () => {
   const { one, two, operator, start, whyOf, timeoutOf } = await setUp();
   await one.acquire('account:9');
   await start(
@@ -68,7 +68,7 @@ test('a free lock that is not granted: why names the other lock of the acquireAl
   expect(explain([hidden], 0).join(' ')).toContain('another of them, which your credential may not see');
 });
 
-test('a semaphore that has shrunk: why names the holder, reservation or call that imposes the limit', async () => {
+test('why reports the holder, reservation or setLimit call that imposes a lower limit on a semaphore', async () => {
   const { one, two, operator, whyOf, timeoutOf } = await setUp();
   const pool = one.semaphore('pool', { limit: 10 });
   await pool.acquire();
@@ -85,7 +85,7 @@ test('a semaphore that has shrunk: why names the holder, reservation or call tha
   expect(await whyOf('pool')).toContain('The limit of 3 comes from a call of setLimit.');
 });
 
-test('why names the waiter that keeps later requests from free permits, or from a shared lock', async () => {
+test('why reports the waiter that blocks later requests for free permits or a shared lock', async () => {
   const { one, two, start, whyOf } = await setUp();
   const [pool, same] = [one.semaphore('pool', { limit: 3 }), two.semaphore('pool', { limit: 3 })];
   await start(
@@ -112,7 +112,7 @@ test('why reports the waiters of a latch, and the latch that a holder waits for'
   expect(await whyOf('report')).toContain('is itself waiting for the latch import to count 3');
 });
 
-test('why does not follow a candidacy', async () => {
+test('why does not treat a standby in an election as a blocking wait', async () => {
   const { one, two, start, whyOf } = await setUp();
   await start(
     () => one.election('scheduler').run(forever),
@@ -152,7 +152,7 @@ test.each<[string, boolean, { holds?: Take; third?: Take; waits?: Take; options?
   ['a keyed wait', false, { waits: (client) => client.keyed.acquire('a', { lease: '1m', wait: '1m' }) }],
   ['trackHolding: false', false, { options: { trackHolding: false } }],
 ])(
-  'a cycle with %s is a deadlock: %s',
+  'why classifies a cycle with %s (deadlock: %s)',
   async (_case, isDeadlock, { holds = lock('a'), third, waits = lock('a'), options }) => {
     const { cluster, one, two, operator, start, whyOf } = await setUp(options);
     await start(
@@ -172,7 +172,7 @@ test.each([
   [7, true],
   [8, false],
 ])(
-  'a cycle that was read at different times is a deadlock only if its waits last (handle %i: %s)',
+  'a cycle is reported as a deadlock only if a second read finds the same waits (handle %i: %s)',
   async (handle, isDeadlock) => {
     let index = 0;
     const inspect = async (name: string): Promise<NameInfo> => {
