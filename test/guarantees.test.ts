@@ -23,7 +23,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a read at a follower sees what was acknowledged at the leader before',
     ],
     'packages/lockd/test/gateway/reads.test.ts': [
-      'a follower answers once it has applied what the leader had by then, and not before',
+      'a follower answers a read only after it has applied the leader’s read index',
     ],
     'jepsen-style-tests/test/acceptance/failover.test.ts': [
       'when the leader is killed five times under load, tokens increase, holders never overlap, and grants resume',
@@ -43,8 +43,8 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a release by another session, of an old handle or of a waiting request fails with LOCKD_NOT_HELD',
     ],
     'packages/lockd/test/gateway/attachments.test.ts': [
-      'releases nothing of it behind an attach that will be refused',
-      'nor at a node that has not heard of the session yet',
+      'cannot release its locks with an operation that is pipelined behind a refused attach',
+      'cannot release its locks through a node that has not applied the session’s open yet',
     ],
   },
   '4. Operations take effect at most once': {

@@ -8,26 +8,26 @@ import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts'
 
 const TTL_MS = 15_000;
 
-/** Opens with this secret and returns the session. */
+/** Opens a session with this nonce, and returns its ID. */
 function open(bench: GatewayBench, connection: BenchConnection, nonce: string, options: object | null = null): number {
   connection.say(['open', 1, nonce, TTL_MS, 0, options]);
   bench.turn();
   return (connection.all('opened').at(-1) as readonly ['opened', number, number, number])[2];
 }
 
-/** The record's ninth field. */
+/** Reads the detached flag, which is the ninth field of the session's record. */
 function isDetached(bench: GatewayBench, nonce: string): boolean {
   const lines = bench.node('n1').table.describe();
   const line = lines.find((text) => text.includes(`"${nonce}"`)) as string;
   return (JSON.parse(line) as unknown[])[8] === 1;
 }
 
-describe('which connection speaks for a session', () => {
-  test('one that opened it again, and is then reported as closed by the node that had it first, is asked to attach', () => {
+describe('attaching and detaching sessions', () => {
+  test('a connection that reopened a session is asked to reattach when the first connection is detached', () => {
     const bench = new GatewayBench();
     const first = bench.connect('n1');
     const session = open(bench, first, 'secret');
-    // The answer is lost on the way; the client opens again at another node, and waits there.
+    // The response is lost. The client repeats the open at another node, and waits for a lock there.
     const other = bench.connect('n2');
     const blocker = bench.connect('n2');
     expect(open(bench, other, 'secret')).toBe(session);
@@ -37,7 +37,7 @@ describe('which connection speaks for a session', () => {
     other.say(['acquire', session, 1, 0, 'x', 5000, null, null]);
     bench.turn();
     expect(other.all('waiting')).toHaveLength(1);
-    // Now the first node notices that its connection is gone.
+    // The first node now detects that its connection has closed.
     first.break();
     bench.turn();
     expect(other.all('reattach')).toEqual([['reattach', session]]);
@@ -48,7 +48,7 @@ describe('which connection speaks for a session', () => {
     expect(other.all('granted')).toHaveLength(1);
   });
 
-  test('one that opens again before a leader is found gets an answer, though its first attempt was given up meanwhile', () => {
+  test('an open that is repeated while there is no leader is answered, although the first attempt timed out', () => {
     const bench = new GatewayBench();
     const [first, second] = [bench.connect('n2'), bench.connect('n2')];
     const { clock } = bench.node('n2');
@@ -59,18 +59,18 @@ describe('which connection speaks for a session', () => {
     first.break();
     second.say(['open', 7, 'secret', TTL_MS, 0, null]);
     bench.turn();
-    // The first one has waited long enough for a leader.
+    // The first attempt's wait for a leader times out.
     clock.advance(300);
     bench.elect('n1');
     bench.turn();
     expect(second.all('opened')).toEqual([['opened', 7, expect.any(Number), TTL_MS]]);
   });
 
-  test('one that closes after an attach that came to nothing is detached as what it was', () => {
+  test('a connection that closes after its attach timed out is detached under its earlier epoch', () => {
     const bench = new GatewayBench();
     const connection = bench.connect('n2');
     const session = open(bench, connection, 'secret');
-    // The leader cannot be reached for longer than the attach is kept.
+    // The leader is unreachable for longer than the attach waits for it.
     bench.isCut = true;
     connection.say(['attach', 2, session, 'secret', 2]);
     bench.turn();
@@ -82,7 +82,7 @@ describe('which connection speaks for a session', () => {
     expect(isDetached(bench, 'secret')).toBe(true);
   });
 
-  test('one that closes during a failed attach is reported as closed under its earlier epoch, also to the next leader', () => {
+  test('a connection that closes during a failed attach is detached under its earlier epoch, also by the next leader', () => {
     const bench = new GatewayBench();
     const client = bench.connect('n2');
     const session = open(bench, client, 'secret');
@@ -90,7 +90,7 @@ describe('which connection speaks for a session', () => {
     client.say(['attach', 2, session, 'secret', 2]);
     client.break();
     bench.turn();
-    // Longer than anything waits for a leader.
+    // Longer than any command waits for a leader.
     bench.node('n2').clock.advance(1000);
     bench.isCut = false;
     bench.elect('n1');
@@ -98,12 +98,13 @@ describe('which connection speaks for a session', () => {
     expect(isDetached(bench, 'secret')).toBe(true);
   });
 
-  test('one that was asked to reattach and closes is detached from the attachment that was applied after all', () => {
+  test('a connection that closes after it was asked to reattach is detached under the epoch that was applied', () => {
     const bench = new GatewayBench();
     const session = open(bench, bench.connect('n1'), 'secret');
     const client = bench.connect('n2');
     client.say(['attach', 2, session, 'secret', 2]);
-    // In the log, and not applied at the node of the client when the leader is elected again; the next attach gets nowhere.
+    // The attach is in the log, but not applied at the client's node when the leader is re-elected. The next attach
+    // never reaches the leader.
     bench.node('n2').clock.endTurn();
     bench.node('n1').turn();
     bench.elect('n1');
@@ -118,7 +119,7 @@ describe('which connection speaks for a session', () => {
     expect(isDetached(bench, 'secret')).toBe(true);
   });
 
-  test('one that closes before its open is sent takes that with it: it would come behind the end of the next one', () => {
+  test('an unsent open is dropped when its connection closes, so that it cannot reattach the session later', () => {
     const bench = new GatewayBench();
     const follower = bench.node('n2');
     const first = bench.connect('n2');
@@ -135,7 +136,7 @@ describe('which connection speaks for a session', () => {
     expect(isDetached(bench, 'secret')).toBe(true);
   });
 
-  /** A client of a follower, and a session that ends with its connection. */
+  /** Returns a client of a follower, with a session that has releaseOnDisconnect. */
   function bound() {
     const bench = new GatewayBench();
     const client = bench.connect('n2');
@@ -145,7 +146,7 @@ describe('which connection speaks for a session', () => {
     return { bench, client, leader: bench.node('n1'), follower: bench.node('n2'), session };
   }
 
-  test('its close is reported again if the link to the leader closes meanwhile', () => {
+  test('a detach is sent again if the link to the leader closes meanwhile', () => {
     const { bench, client, leader, follower, session } = bound();
     const lost = vi.spyOn(leader.gateway, 'onPayload').mockImplementation(() => {});
     client.break();
@@ -157,7 +158,7 @@ describe('which connection speaks for a session', () => {
     expect(leader.table.isAlive(session)).toBe(false);
   });
 
-  test('and if the leader refuses the report during a transfer, and keeps leading after all', () => {
+  test('a detach is sent again if the leader refuses it during a transfer that is then aborted', () => {
     const { bench, client, leader, follower, session } = bound();
     const propose = bench.propose.bind(bench);
     bench.propose = () => ({ type: 'refused', reason: 'transferring', leader: undefined });
@@ -169,12 +170,12 @@ describe('which connection speaks for a session', () => {
     expect(leader.table.isAlive(session)).toBe(false);
   });
 
-  test('a refused operation that is resent under its number may be lost like any other: its session is notified', () => {
+  test('a session is asked to reattach if an operation that it resent after a refusal may be lost', () => {
     const bench = new GatewayBench();
     const connection = bench.connect('n2');
     const session = open(bench, connection, 'secret');
     const acquire = ['acquire', session, 1, 0, 'x', 0, null, null] as const;
-    // The leader cannot be reached for longer than an operation is kept.
+    // The leader is unreachable for longer than an operation waits for it.
     bench.isCut = true;
     connection.say(acquire);
     bench.turn();
@@ -189,11 +190,11 @@ describe('which connection speaks for a session', () => {
     expect(connection.all('reattach')).toEqual([['reattach', session]]);
   });
 
-  test('one at a follower does not attach again and again while its leader leads no more, and nobody has missed it', () => {
+  test('reattach requests are rate-limited while a follower still forwards to a leader that has stepped down', () => {
     const bench = new GatewayBench();
     const client = bench.connect('n2');
     const session = open(bench, client, 'secret');
-    // Its disk has stalled, and it has abdicated. The others hear of that when an election time-out has passed.
+    // The leader steps down because its disk has stalled. The others detect that only after an election timeout.
     const leader = bench.node('n1');
     leader.gateway.onStatus({ ...leader.status(), role: 'follower', leader: undefined });
     client.say(['acquire', session, 1, 0, 'x', 5000, null, null]);
@@ -207,13 +208,13 @@ describe('which connection speaks for a session', () => {
     expect(epoch).toBeLessThan(12);
   });
 
-  test('an open is answered whatever its nonce is made of', () => {
+  test('an open whose nonce contains a lone surrogate is answered', () => {
     const bench = new GatewayBench();
     const client = bench.connect('n2');
     expect(open(bench, client, 'half a pair: \ud800')).toBeGreaterThan(0);
   });
 
-  test('a TTL that is too short is raised, one that is too long refused', () => {
+  test('a TTL that is too short is raised, and one that is too long is refused', () => {
     const bench = new GatewayBench();
     const client = bench.connect('n1');
     client.say(['open', 1, 'short', 1, 0, null], ['open', 2, 'long', 24 * 3600 * 1000 + 1, 0, null]);
@@ -222,7 +223,7 @@ describe('which connection speaks for a session', () => {
     expect(client.all('error').map((error) => error.slice(1, 4))).toEqual([[0, 2, 'LOCKD_INVALID']]);
   });
 
-  test('attaches of one connection without an answer are bounded', () => {
+  test('the number of unanswered attaches per connection is bounded', () => {
     const bench = new GatewayBench();
     const connection = bench.connect('n1');
     const { maxRequestsPerConnection } = GATEWAY_LIMITS;
@@ -232,14 +233,14 @@ describe('which connection speaks for a session', () => {
     const refused = connection.all('error').map((message) => message[3]);
     expect(refused.filter((code) => code === 'LOCKD_LIMIT')).toHaveLength(10);
     expect(refused.filter((code) => code === 'LOCKD_SESSION_EXPIRED')).toHaveLength(maxRequestsPerConnection);
-    // Answered ones make room.
+    // Answered attaches no longer count toward the limit.
     connection.say(['attach', 5000, 77, 'guess', 5000]);
     bench.turn();
     expect(connection.all('error').at(-1)?.[3]).toBe('LOCKD_SESSION_EXPIRED');
   });
 });
 
-test('a node whose disk is almost full refuses what asks for locks, and takes what gives them back', () => {
+test('a node whose disk is almost full refuses acquires, and accepts releases', () => {
   const bench = new GatewayBench();
   const connection = bench.connect('n1');
   const session = open(bench, connection, 'secret');
@@ -253,7 +254,7 @@ test('a node whose disk is almost full refuses what asks for locks, and takes wh
   expect(connection.all('error').map((message) => message.slice(2, 4))).toEqual([[3, 'LOCKD_OVERLOADED']]);
 });
 
-test('what was applied before is answered, not refused, by a node that refuses what asks for locks', () => {
+test('a node with a full disk repeats the response to an applied acquire, and refuses a new one', () => {
   const bench = new GatewayBench();
   const before = bench.connect('n1');
   const session = open(bench, before, 'secret');
@@ -289,24 +290,24 @@ test('a leader that has stopped writing for lack of space reports that to a clie
   expect(client.all('opened')).toHaveLength(1);
 });
 
-describe('a connection that is not let in', () => {
-  test('ends nothing but itself with the nonsense it sends meanwhile', () => {
+describe('a refused connection', () => {
+  test('does not crash the node if it emits an error while it is closing', () => {
     const { gateway } = new GatewayBench().node('n1');
     gateway.stop('stopping');
     const closed: (number | undefined)[] = [];
     const socket = Object.assign(new EventEmitter(), { close: (code?: number) => closed.push(code) });
     gateway.accept(socket as unknown as FrameSocket, jsonCodec);
     expect(closed).toEqual([1013]);
-    // As `ws` does for bytes that are no frame; without a listener it throws.
+    // `ws` emits this for an invalid frame. Without a listener, the emit throws.
     expect(() => socket.emit('error', new Error('Invalid WebSocket frame'))).not.toThrow();
   });
 });
 
-test('a frame that takes long is gone through in several turns, and what comes after it waits', () => {
+test('a large frame is processed over several turns, and later frames wait for it', () => {
   const bench = new GatewayBench();
   const client = bench.connect('n1');
   const { clock } = bench.node('n1');
-  // Every look at the clock finds it a millisecond later.
+  // Each clock reading advances time by a millisecond.
   let nowMs = clock.nowMs();
   clock.nowMs = () => nowMs++;
   const ids = Array.from({ length: 1000 }, (_, position) => position + 1);
@@ -318,7 +319,7 @@ test('a frame that takes long is gone through in several turns, and what comes a
   expect(client.all('result').map(([, id]) => id)).toEqual([...ids, 1001]);
 });
 
-test('a client whose connection closes before its node has heard of its session is detached once it is attached', () => {
+test('a session is detached if its connection closes during an attach at a node that has not applied its open yet', () => {
   const bench = new GatewayBench();
   const [first, second] = [bench.connect('n1'), bench.connect('n2')];
   first.say(['open', 1, 'secret', TTL_MS, 0, null]);
@@ -330,12 +331,12 @@ test('a client whose connection closes before its node has heard of its session 
   const { table } = bench.node('n1');
   expect(table.epochOf(session)).toBe(2);
   const line = table.describe().find((text) => text.includes('"secret"'));
-  // The record's ninth field: detached.
+  // The ninth field of the record is the detached flag.
   expect((JSON.parse(line as string) as unknown[])[8]).toBe(1);
 });
 
 test.each(['before', 'after'])(
-  'and so it is where the leader changes %s its connection closes: nobody waits for that attach any more',
+  'a session is detached if the leader changes %s its connection closes with an attach pending',
   (when) => {
     const bench = new GatewayBench();
     const [first, second] = [bench.connect('n1'), bench.connect('n2')];
@@ -374,7 +375,7 @@ test('a detach that a leader accepted and lost is proposed to the next, and the 
   expect(table.inspect('x')).toBeUndefined();
 });
 
-describe('who does not know the nonce of a session', () => {
+describe('a client without the nonce of a session', () => {
   /** The owner holds 'x' by its first operation. */
   function held(options: object | null = null) {
     const bench = new GatewayBench();
@@ -392,7 +393,7 @@ describe('who does not know the nonce of a session', () => {
     };
   }
 
-  test('releases nothing of it behind an attach that will be refused', () => {
+  test('cannot release its locks with an operation that is pipelined behind a refused attach', () => {
     const { bench, session, thief, holders } = held();
     thief.say(['attach', 2, session, 'guessed', 1], ['release', session, 2, 0, 1]);
     bench.turn();
@@ -400,7 +401,7 @@ describe('who does not know the nonce of a session', () => {
     expect(holders()).toBe(1);
   });
 
-  test('nor does it by leaving: a session that ends with its connection stays alive', () => {
+  test('cannot end a releaseOnDisconnect session by disconnecting', () => {
     const { bench, session, thief, holders } = held({ releaseOnDisconnect: true });
     thief.say(['attach', 2, session, 'guessed', 1]);
     thief.break();
@@ -408,7 +409,7 @@ describe('who does not know the nonce of a session', () => {
     expect(holders()).toBe(1);
   });
 
-  test('nor at a node that has not heard of the session yet', () => {
+  test('cannot release its locks through a node that has not applied the session’s open yet', () => {
     const bench = new GatewayBench();
     const [owner, thief] = [bench.connect('n1'), bench.connect('n2')];
     owner.say(['open', 1, 'secret', TTL_MS, 0, { releaseOnDisconnect: true }]);
@@ -424,7 +425,7 @@ describe('who does not know the nonce of a session', () => {
     expect(table.inspect('x')?.holders).toHaveLength(1);
   });
 
-  test('cannot keep it alive', () => {
+  test('cannot renew the session', () => {
     const { bench, session, thief } = held();
     const { table, clock } = bench.node('n1');
     clock.advance(withGrace(TTL_MS) - 1);
@@ -437,7 +438,7 @@ describe('who does not know the nonce of a session', () => {
   });
 });
 
-test('a connection that closes after its session leaves nothing behind, though it missed the answer to its attach', () => {
+test('a connection that closes after its session leaves no pending state, although its attach was never answered', () => {
   const bench = new GatewayBench();
   const { gateway } = bench.node('n2');
   const first = bench.connect('n2');

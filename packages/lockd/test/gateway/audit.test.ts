@@ -72,8 +72,8 @@ test.each([
   expect(lines).toHaveLength(count);
 });
 
-describe('who takes a lock from its holder', () => {
-  test('is in the log, with the reason; who finds the name free is not', () => {
+describe('a steal', () => {
+  test('is logged once with its reason, unless the lock was free', () => {
     const bench = new GatewayBench();
     const { lines } = bench.node('n1');
     const holder = bench.connect('n1');
@@ -89,7 +89,7 @@ describe('who takes a lock from its holder', () => {
     expect(lines).toEqual([]);
     operator.say(take(2, 'payroll'));
     bench.turn();
-    // Sent again, as after a lost connection.
+    // The client resends the steal, as after a lost connection.
     operator.say(take(2, 'payroll'));
     bench.turn();
     expect(lines).toEqual([expect.stringContaining('a client steals a lock from its holder lock=payroll')]);
@@ -101,7 +101,7 @@ describe('who takes a lock from its holder', () => {
       expect(lines[0]).toContain(part);
   });
 
-  test('is in the log if its own session is the first of several readers, but not if it is the only one', () => {
+  test('is logged if another session shares the lock, but not if the stealing session is the only holder', () => {
     const bench = new GatewayBench();
     const { lines } = bench.node('n1');
     const [thief, reader] = [bench.connect('n1'), bench.connect('n1')];
@@ -118,7 +118,7 @@ describe('who takes a lock from its holder', () => {
     expect(lines).toEqual([expect.stringMatching(`steals a lock from its holder lock=shared .*fromSession=${victim}`)]);
   });
 
-  test('is in the log under the whole name, as commands show it, and a long reason is cut between two characters', () => {
+  test('is logged with the full, escaped lock name, and a long reason is truncated at a character boundary', () => {
     const bench = new GatewayBench();
     const { lines } = bench.node('n1');
     const [holder, rival] = [bench.connect('n1'), bench.connect('n1')];
@@ -144,7 +144,7 @@ describe('who takes a lock from its holder', () => {
     expect(lines[1]).toMatch(/ reason=(?:😀){99}… fromSession=/u);
   });
 
-  test('cannot fill the disk with lines', () => {
+  test('is logged subject to a rate limit, which does not affect operators', () => {
     const bench = new GatewayBench();
     const { lines, clock } = bench.node('n1');
     const rivals = [1, 2].map((number) => {
@@ -160,7 +160,7 @@ describe('who takes a lock from its holder', () => {
     };
     takeInTurn(1, 100);
     expect(lines.splice(100)).toEqual([expect.stringContaining('further forced operations are only counted')]);
-    // Operators have budgets of their own.
+    // Operators have a separate rate limit.
     const operator = bench.connect('n1', OPERATOR, { client: 'lockd-cli' });
     operator.say(['acquire', opened(bench, operator, 'operator'), 1, 0, 'x', 0, null, { steal: true }]);
     bench.answer = { ok: true };
@@ -180,14 +180,14 @@ describe('who takes a lock from its holder', () => {
   });
 });
 
-describe('what operators change', () => {
+describe('the audit log of admin operations', () => {
   test.each([
     ['member-remove', { ok: true }, /an operator removed a member member=n3 by=ann@ops1 address=10.0.0.9 client=test/],
     ['member-remove', { ok: false, reason: 'unknown', message: '' }, /removed a member member=n3 outcome="not known"/],
     ['transfer-leader', { ok: true, leader: 'n3' }, /transferred leadership member=n3/],
     ['member-promote', { ok: false, reason: 'not-caught-up', message: '' }, undefined],
     ['member-list', { ok: true }, undefined],
-  ] as const)('%s, answered with %o', (op, answer, line) => {
+  ] as const)('records %s only if the response %o means a possible change', (op, answer, line) => {
     const bench = new GatewayBench();
     bench.answer = answer;
     const operator = bench.connect('n1', OPERATOR);

@@ -12,7 +12,7 @@ function connected() {
   client.say(['open', 1, 'secret', 15_000, 0, null]);
   bench.turn();
   const session = client.all('opened')[0]?.[2] as number;
-  /** Number, code, outcome and whether to try again, of each refusal. */
+  /** Returns the number, code, outcome and retryable flag of each refusal. */
   const refusals = () => client.all('error').map((error) => [error[2], error[3], error[5], error[6]]);
   return { bench, client, session, refusals };
 }
@@ -34,8 +34,8 @@ test('sessions of connections that close together are detached over several turn
   expect(bench.lastIndex - before).toBe(10 * perConnection);
 });
 
-describe('what one client may have under way', () => {
-  test('256 sessions on one connection, opened or attached', () => {
+describe('limits per client', () => {
+  test('a connection can open or attach at most 256 sessions', () => {
     const { bench, client, session, refusals } = connected();
     client.say(...upTo(LIMITS.maxSessionsPerConnection).map((id) => ['open', id + 1, `n${id}`, 15_000, 0, null]));
     bench.turn();
@@ -48,7 +48,7 @@ describe('what one client may have under way', () => {
     ]);
   });
 
-  test('4,096 operations of a session without an answer', () => {
+  test('a session can have at most 4,096 unanswered operations', () => {
     const { bench, client, session, refusals } = connected();
     const { maxUnansweredPerSession } = GATEWAY_LIMITS;
     client.say(...upTo(maxUnansweredPerSession + 1).map((seq) => ['acquire', session, seq, 0, `x${seq}`, 0]));
@@ -57,7 +57,7 @@ describe('what one client may have under way', () => {
     expect(refusals()).toEqual([[maxUnansweredPerSession + 1, 'LOCKD_OVERLOADED', 'not-applied', true]]);
   });
 
-  test('of a session that comes from another node, counted from where it is', () => {
+  test('the limit of unanswered operations accounts for those answered before the session moved from another node', () => {
     const { bench, client, session } = connected();
     const last = GATEWAY_LIMITS.maxUnansweredPerSession + 100;
     for (let seq = 1; seq <= last; seq += 500) {
@@ -69,14 +69,14 @@ describe('what one client may have under way', () => {
     const other = bench.connect('n2');
     other.say(['attach', 1, session, 'secret', 2]);
     bench.turn();
-    // The answers to the last ones were lost: they are sent again.
+    // The responses to the last operations were lost, so the client resends them.
     other.say(...[sent - 1, sent, sent + 1].map((seq) => ['acquire', session, seq, sent - 2, `x${seq + 1}`, 0]));
     bench.turn();
     expect(other.all('error')).toEqual([]);
     expect(other.all('granted').map((granted) => granted[2])).toEqual([sent - 1, sent, sent + 1]);
   });
 
-  test('1,024 reads without an answer', () => {
+  test('a connection can have at most 1,024 unanswered reads', () => {
     const { bench, client, refusals } = connected();
     const { maxRequestsPerConnection } = GATEWAY_LIMITS;
     client.say(...upTo(maxRequestsPerConnection + 1).map((id) => ['inspect', id, 'x']));
@@ -84,7 +84,7 @@ describe('what one client may have under way', () => {
     expect(refusals()).toEqual([[maxRequestsPerConnection + 1, 'LOCKD_OVERLOADED', 'not-applied', true]]);
   });
 
-  test('1,000 handles in one question: more is no message of the protocol', () => {
+  test('an `ask` with more than 1,000 handles is a protocol error', () => {
     const { bench, client, session, refusals } = connected();
     client.say(['ask', session, upTo(LIMITS.maxHandlesPerAsk)]);
     bench.turn();
@@ -94,7 +94,7 @@ describe('what one client may have under way', () => {
   });
 });
 
-test('100,000 shared grants may leave a name reserved; who leaves nothing behind still shares it', () => {
+test('at 100,000 shared grants on a name, only shared requests without minHold and lockDelay are accepted', () => {
   const { bench, client, session, refusals } = connected();
   vi.spyOn(bench.node('n1').table, 'holderCount').mockReturnValue(GATEWAY_LIMITS.maxReservedShares);
   const acquire = (seq: number, options: object) => ['acquire', session, seq, 0, 'x', 0, null, options];
@@ -108,7 +108,7 @@ test('100,000 shared grants may leave a name reserved; who leaves nothing behind
   expect(client.all('granted').map((granted) => granted[2])).toEqual([3]);
 });
 
-test('a node with too much on its way refuses who asks for locks, and takes renewals and what gives them back', () => {
+test('a node with too many uncommitted entries refuses acquires, and accepts renewals and releases', () => {
   const { bench, client, session, refusals } = connected();
   client.say(['acquire', session, 1, 0, 'x', 0]);
   bench.turn();
@@ -129,7 +129,7 @@ test('a node with too much on its way refuses who asks for locks, and takes rene
 test.each([
   ['a full disk', { condition: 'disk-full' }, /^n1 has too little space on its disk/],
   ['too many requests', { uncommitted: GATEWAY_LIMITS.maxUncommittedEntries + 1 }, /^n1 has too many requests/],
-] as const)('a client that is refused for %s hears that, and nothing else', (_what, state, message) => {
+] as const)('every kind of acquire that is refused for %s gets an error with that cause', (_what, state, message) => {
   const { bench, client, session } = connected();
   Object.assign(bench, state);
   bench.turn();

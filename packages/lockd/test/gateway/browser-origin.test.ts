@@ -8,7 +8,7 @@ import { RawClient } from '../support/raw-client.ts';
 import { until } from '../support/until.ts';
 
 const members = [
-  // Told by a node or an operator of an earlier version.
+  // Invalid addresses that an earlier version may have stored.
   { client: 'ws://node.1:7101' },
   { client: 'no url at all' },
   { client: '' },
@@ -22,37 +22,37 @@ function mayUse(origin: string, host = 'n1.internal:7101'): boolean {
   return originProblem(origin, { host, members, allowed: ['https://admin.example'] }) === undefined;
 }
 
-describe('where no token is asked for', () => {
+describe('the origin check of a node without auth tokens', () => {
   test.each([
     ['the page of a node', 'http://n1.internal:7101'],
     ['the page of another node', 'https://[fd00::2]:7101'],
     ['the page of a node whose name ends in a dot', 'http://n3.internal:7101'],
     ['a page of this machine', 'http://localhost:3000'],
     ['a page that the operator allows', 'https://admin.example'],
-  ])('%s may take locks', (_, origin) => {
+  ])('admits %s', (_, origin) => {
     expect(mayUse(origin)).toBe(true);
   });
 
   test.each([
     ['a web site', 'https://evil.example'],
-    ['one whose name begins like that of a node', 'https://n1.internal.evil.example'],
-    ['one that the operator allows by another scheme', 'http://admin.example'],
-    ['a page without an origin, in a sandbox say', 'null'],
-    ['an empty one', ''],
-    ['one of a host that no URL can have', 'http://node.1:7101'],
-    ['what is no URL', 'no url at all'],
+    ['a site whose name starts with that of a node', 'https://n1.internal.evil.example'],
+    ['an allowed site with another scheme', 'http://admin.example'],
+    ['the null origin of a sandboxed page', 'null'],
+    ['an empty origin', ''],
+    ['an origin with an invalid host', 'http://node.1:7101'],
+    ['an origin that is not a URL', 'no url at all'],
     ['a file', 'file://'],
-  ])('%s may not', (_, origin) => {
+  ])('refuses %s', (_, origin) => {
     expect(mayUse(origin)).toBe(false);
   });
 
-  test('a page may use the node that it came from by its number, but not by a name that somebody else may have made', () => {
+  test('admits a same-origin page at an IP address, but not at an unknown host name, which may be DNS rebinding', () => {
     expect(mayUse('http://10.0.0.5:7101', '10.0.0.5:7101')).toBe(true);
     expect(mayUse('http://10.0.0.6:7101', '10.0.0.5:7101')).toBe(false);
     expect(mayUse('http://rebound.example:7101', 'rebound.example:7101')).toBe(false);
   });
 
-  test('only the status page of the node gets the hint to use the IP address', () => {
+  test('suggests the IP address only to a same-origin page', () => {
     const problem = (origin: string): string | undefined =>
       originProblem(origin, { host: 'lockd.example:7101', members, allowed: [] });
     expect(problem('http://lockd.example:7101')).toContain("open the page by the node's IP address");
@@ -75,17 +75,17 @@ describe('a node', () => {
     return await until('an answer', () => page.received[0]);
   }
 
-  test('gives a page of another web site the reason for its refusal, and the remedy', async () => {
+  test('refuses a page of another origin, with the reason and the remedy', async () => {
     const [kind, , , code, message] = await answerTo('https://evil.example', {});
     expect([kind, code]).toEqual(['error', 'LOCKD_UNAUTHORIZED']);
     expect(message).toContain('--allow-origin https://evil.example');
   });
 
-  test('serves one that shows the token, wherever it is from', async () => {
+  test('serves a page of any origin that sends the auth token', async () => {
     expect((await answerTo('https://any.example', { clientToken: 'secret' }))[0]).toBe('welcome');
   });
 
-  test('takes no page for another node', async () => {
+  test('refuses a browser page on its peer port', async () => {
     cluster = await TestNodes.start(1);
     const { peerAddress } = await cluster.leader();
     const page = new WebSocket(`ws://${peerAddress}`, { origin: 'http://localhost:3000' });
@@ -93,7 +93,7 @@ describe('a node', () => {
     expect(code).toBe(1002);
   });
 
-  test('serves one that the operator allows', async () => {
+  test('serves a page of an origin in `allowOrigins`', async () => {
     expect((await answerTo('https://admin.example', { allowOrigins: ['https://Admin.Example/'] }))[0]).toBe('welcome');
   });
 });

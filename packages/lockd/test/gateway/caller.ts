@@ -22,7 +22,7 @@ export class Caller {
     this.connection.say([type, this.session, ++this.seq, this.acked, ...args]);
   }
 
-  /** Returns the type of the answer, or the code of an error. */
+  /** Sends an operation, and returns the type of the response, or the code of an error. */
   call(type: string, ...args: unknown[]): unknown {
     this.send(type, ...args);
     this.#bench.turn();

@@ -8,7 +8,7 @@ function statusOf(...voters: string[]): RaftStatus {
   return { role: 'follower', configuration } as unknown as RaftStatus;
 }
 
-test('clients learn that leases have grace while every member is known to give it', () => {
+test('clients are notified that leases have grace only while every member is known to support it', () => {
   const giving = new Set(['n1', 'n2']);
   const broadcasts: boolean[] = [];
   const view = new ClusterView(statusOf(), {
@@ -19,7 +19,7 @@ test('clients learn that leases have grace while every member is known to give i
     },
   });
   expect(view.hasLeaseGrace()).toBe(false);
-  // The third may be of another version, and may lead next.
+  // The third member may run another version, and may become the next leader.
   view.update(statusOf('n1', 'n2', 'n3'), nodeId('n1'));
   expect([view.hasLeaseGrace(), broadcasts]).toEqual([false, []]);
   giving.add('n3');

@@ -12,11 +12,11 @@ import { takeTurns } from '../support/turns.ts';
 const SELF = 'n1' as NodeId;
 const OTHER = 'n2' as NodeId;
 
-/** A route with everything around it in the test's hands. */
+/** A CommandRoute with a fake driver, peers and clock. */
 class Bench {
   readonly clock = new FakeClock();
   readonly proposed: number[] = [];
-  /** Of each proposal, on whose behalf it was made. */
+  /** For each proposal, the node that forwarded it. */
   readonly awaitedBy: (NodeId | undefined)[] = [];
   readonly sent: { to: NodeId; payload: AppPayload }[] = [];
   answer: 'accepted' | 'overloaded' | 'transferring' | 'invalid' = 'accepted';
@@ -24,7 +24,7 @@ class Bench {
   uncommitted = 0;
   turns = 0;
   lossesTold = 0;
-  /** Bytes of the largest batch handed on. */
+  /** Size in bytes of the largest batch that was proposed or forwarded. */
   largest = 0;
   readonly refused: string[] = [];
   readonly #turns = takeTurns(this.clock, () => {
@@ -74,12 +74,12 @@ class Bench {
   }
 }
 
-/** A command that says nothing but a number, in a log of as many bytes as wanted. */
+/** Returns a command that carries `value`, padded to about `bytes`. */
 function command(value: number, bytes = 0): Command {
   return bytes === 0 ? [OP.detach, value, 1] : [OP.open, 'n'.repeat(bytes), value, 0, 0, []];
 }
 
-/** The numbers of a run's commands. */
+/** Returns the values that the commands of a run carry. */
 function commands(bytes: Uint8Array, start: number, ends: Uint32Array): number[] {
   let from = start;
   return [...ends].map((end) => {
@@ -95,23 +95,20 @@ function forwardOf(value: number): Extract<AppPayload, { type: 'forward' }> {
   return { type: 'forward', batch: 1, start: 0, ends: Uint32Array.of(bytes.length), bytes };
 }
 
-describe('the way of commands into the log', () => {
-  test.each(['leader', 'follower'] as const)(
-    'a turn with very many of them hands them on in parts, in order, at a %s',
-    (role) => {
-      const bench = new Bench();
-      bench.status(role, role === 'leader' ? SELF : OTHER);
-      for (let value = 0; value < 300; value++) bench.route.add(command(value, 64 * 1024), bench.owner(), value);
-      bench.clock.endTurn();
-      const handedOn = role === 'leader' ? bench.proposed : bench.forwarded();
-      expect(handedOn).toEqual(Array.from({ length: 300 }, (_, value) => value));
-      // More at once is no valid proposal, and no frame of a link.
-      expect(bench.largest).toBeLessThanOrEqual(2 * 1024 * 1024);
-      expect(bench.refused).toEqual([]);
-    },
-  );
+describe('CommandRoute', () => {
+  test.each(['leader', 'follower'] as const)('splits a large batch of commands into ordered parts on a %s', (role) => {
+    const bench = new Bench();
+    bench.status(role, role === 'leader' ? SELF : OTHER);
+    for (let value = 0; value < 300; value++) bench.route.add(command(value, 64 * 1024), bench.owner(), value);
+    bench.clock.endTurn();
+    const handedOn = role === 'leader' ? bench.proposed : bench.forwarded();
+    expect(handedOn).toEqual(Array.from({ length: 300 }, (_, value) => value));
+    // A larger part would exceed the limits of a proposal and of a peer frame.
+    expect(bench.largest).toBeLessThanOrEqual(2 * 1024 * 1024);
+    expect(bench.refused).toEqual([]);
+  });
 
-  test('a turn’s commands are one proposal, in order', () => {
+  test('proposes the commands of a turn in order, at its end', () => {
     const bench = new Bench();
     bench.status('leader', SELF);
     for (const value of [1, 2, 3]) bench.route.add(command(value), undefined, value);
@@ -120,7 +117,7 @@ describe('the way of commands into the log', () => {
     expect(bench.proposed).toEqual([1, 2, 3]);
   });
 
-  test('what another node has forwarded is proposed on its behalf, so that it hears of the commit at once', () => {
+  test('proposes a forwarded command on behalf of its sender, which is then notified of the commit immediately', () => {
     const bench = new Bench();
     bench.status('leader', SELF);
     bench.route.onForward(OTHER, forwardOf(1));
@@ -130,7 +127,7 @@ describe('the way of commands into the log', () => {
     expect(bench.awaitedBy).toEqual([OTHER, undefined]);
   });
 
-  test('a follower sends them to the leader in one frame', () => {
+  test('forwards the commands of a turn to the leader in one frame', () => {
     const bench = new Bench();
     bench.status('follower', OTHER);
     for (const value of [1, 2, 3]) bench.route.add(command(value), undefined, value);
@@ -139,7 +136,7 @@ describe('the way of commands into the log', () => {
     expect(bench.forwarded()).toEqual([1, 2, 3]);
   });
 
-  test('without a leader they wait for one, in order, ahead of what comes later', () => {
+  test('queues commands while there is no leader, and proposes them before later ones', () => {
     const bench = new Bench();
     bench.status('follower', undefined);
     bench.route.add(command(1), bench.owner(), 1);
@@ -153,7 +150,7 @@ describe('the way of commands into the log', () => {
     expect(bench.refused).toEqual([]);
   });
 
-  test('after one election time-out without a leader each is refused, without effect', () => {
+  test('refuses each command that has waited an election timeout for a leader', () => {
     const bench = new Bench();
     bench.status('follower', undefined);
     bench.route.add(command(1), bench.owner(), 1);
@@ -170,7 +167,7 @@ describe('the way of commands into the log', () => {
     expect(bench.proposed).toEqual([]);
   });
 
-  test('if more of them wait than may, the senders of the rest are notified of the possible loss', () => {
+  test('reports a possible loss if the queued commands exceed their byte limit', () => {
     const bench = new Bench();
     bench.status('follower', undefined);
     const bytes = 1024 * 1024;
@@ -182,7 +179,7 @@ describe('the way of commands into the log', () => {
     expect(bench.refused).toEqual([]);
   });
 
-  test('nothing is sent to a second leader: what went to the first may be lost, and that is reported', () => {
+  test('reports a possible loss after a leader change, and does not resend to the new leader', () => {
     const bench = new Bench();
     bench.status('follower', OTHER);
     bench.route.add(command(1), bench.owner(), 1);
@@ -196,14 +193,14 @@ describe('the way of commands into the log', () => {
     expect(bench.forwarded()).toEqual([1]);
   });
 
-  test('a deposed leader reports that what it proposed may be lost', () => {
+  test('reports a possible loss when this node stops being the leader', () => {
     const bench = new Bench();
     bench.status('leader', SELF);
     bench.status('follower', OTHER, 2);
     expect(bench.lossesTold).toBe(1);
   });
 
-  test('the end of the link to the leader reports it too, and only that link', () => {
+  test('reports a possible loss when the link to the leader closes, but not for another link', () => {
     const bench = new Bench();
     bench.status('follower', OTHER);
     bench.route.onPeerDown('n3' as NodeId);
@@ -212,7 +209,7 @@ describe('the way of commands into the log', () => {
     expect(bench.lossesTold).toBe(1);
   });
 
-  test('nothing that still waits is sent for a session that was asked to reattach', () => {
+  test('drops the queued commands of a session that was asked to reattach', () => {
     const bench = new Bench();
     bench.status('follower', undefined);
     const [told, other] = [bench.owner(), bench.owner()];
@@ -225,7 +222,7 @@ describe('the way of commands into the log', () => {
     expect(bench.proposed).toEqual([2]);
   });
 
-  test('a leader without room keeps what it was given for as long as it takes', () => {
+  test('keeps commands without a timeout while the leader’s log is overloaded', () => {
     const bench = new Bench();
     bench.status('leader', SELF);
     bench.answer = 'overloaded';
@@ -238,7 +235,7 @@ describe('the way of commands into the log', () => {
     expect(bench.proposed).toEqual([1]);
   });
 
-  test('a leader that hands over keeps commands for its successor', () => {
+  test('keeps commands during a leadership transfer, and forwards them to the new leader', () => {
     const bench = new Bench();
     bench.status('leader', SELF);
     bench.answer = 'transferring';
@@ -248,7 +245,7 @@ describe('the way of commands into the log', () => {
     expect(bench.forwarded()).toEqual([1]);
   });
 
-  test('a leader that refuses what it is sent is sent nothing more for a moment, unless another one is known before', () => {
+  test('pauses forwarding after a refusal, unless a new leader is elected first', () => {
     const bench = new Bench();
     const add = (value: number): void => {
       bench.route.add(command(value), bench.owner(), value);
@@ -267,13 +264,13 @@ describe('the way of commands into the log', () => {
     expect(bench.forwarded()).toEqual([1, 2]);
     bench.status('follower', 'n3' as NodeId, 2);
     expect(bench.forwarded()).toEqual([1, 2, 3]);
-    // The former leader's word comes late, and was told already.
+    // A late refusal from the former leader reports no further loss.
     const { lossesTold } = bench;
     bench.route.onForwardRefused(OTHER);
     expect(bench.lossesTold).toBe(lossesTold);
   });
 
-  test('commands forwarded to a node that does not lead go back, and nowhere else', () => {
+  test('refuses commands that were forwarded to a follower, and does not forward them further', () => {
     const bench = new Bench();
     bench.status('follower', 'n3' as NodeId);
     bench.route.onForward(OTHER, { ...forwardOf(9), batch: 7 });
@@ -281,10 +278,10 @@ describe('the way of commands into the log', () => {
   });
 });
 
-describe('commands on a leader that wait for others', () => {
+describe('commands that a leader holds back for a group commit', () => {
   const numbers = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, at) => from + at);
 
-  /** A leader with twenty commands under way; twenty more have come, and wait. */
+  /** Returns a leader with twenty uncommitted commands, and twenty more that are held back. */
   function groupCommit(): Bench {
     const bench = new Bench();
     bench.status('leader', SELF);
@@ -298,7 +295,7 @@ describe('commands on a leader that wait for others', () => {
     return bench;
   }
 
-  test('go with them in one proposal, in order, and ask for no turn before there are enough', () => {
+  test('are proposed together and in order once enough have arrived, without earlier turns', () => {
     const bench = groupCommit();
     bench.uncommitted = 0;
     const turns = bench.turns;
@@ -313,14 +310,14 @@ describe('commands on a leader that wait for others', () => {
     expect(bench.awaitedBy).toHaveLength(2);
   });
 
-  test('go by themselves when nobody comes', () => {
+  test('are proposed at the deadline if no more arrive', () => {
     const bench = groupCommit();
     bench.clock.advance(GATEWAY_LIMITS.gatherMs);
     bench.clock.endTurn();
     expect(bench.proposed).toEqual(numbers(0, 40));
   });
 
-  test('go to the next leader, in order, where this one loses its office meanwhile', () => {
+  test('are forwarded in order to the next leader if this one is deposed', () => {
     const bench = groupCommit();
     bench.status('follower', OTHER, 2);
     bench.route.add(command(40), bench.owner(), 40);
@@ -330,7 +327,7 @@ describe('commands on a leader that wait for others', () => {
     expect(bench.proposed).toEqual(numbers(0, 20));
   });
 
-  test('do not keep later ones of a leader elected again from going', () => {
+  test('do not delay later commands after the leader is re-elected', () => {
     const bench = groupCommit();
     bench.status('follower', OTHER, 2);
     bench.clock.advance(GATEWAY_LIMITS.gatherMs);

@@ -18,7 +18,7 @@ afterAll(async () => {
   await cluster.stop();
 }, 30_000);
 
-/** The node is as well as ever: somebody else acquires and releases. */
+/** Checks that the node still serves: another client can acquire a lock and close its session. */
 async function expectServing(): Promise<void> {
   const client = await RawClient.connect(url);
   const session = await client.open(`serving ${Math.random()}`);
@@ -34,7 +34,7 @@ async function connections(): Promise<number> {
   return Number(/^lockd_connections (\d+)$/m.exec(await response.text())?.[1]);
 }
 
-describe.each([SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK])('a client that speaks %s', (subprotocol) => {
+describe.each([SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK])('a client with the subprotocol %s', (subprotocol) => {
   test('opens a session, acquires, waits, is granted and releases', async () => {
     const holder = await RawClient.connect(url, {}, subprotocol);
     const other = await RawClient.connect(url, {}, subprotocol);
@@ -66,13 +66,13 @@ describe('invalid messages of a client', () => {
     ['another cluster', [['hello', { version: 1, client: 'test', clusterId: 'somebody else’s' }]]],
     ['wrong types', [hello, ['acquire', 'one', 1, 0, 'name', 0, null, null]]],
     ['a negative number', [hello, ['acquire', -1, 1, 0, 'name', 0, null, null]]],
-    ['a name that is no text', [hello, ['acquire', 1, 1, 0, { name: 'x' }, 0, null, null]]],
+    ['a name that is not a string', [hello, ['acquire', 1, 1, 0, { name: 'x' }, 0, null, null]]],
     ['an operation without its fields', [hello, ['release']]],
-    ['a frame that is no list', 'null'],
-    ['a message that is no list', '[1]'],
-    ['no JSON at all', '}{'],
-    ['bytes where text was agreed', Uint8Array.of(0xc1, 0xff, 0x00)],
-  ])('%s: LOCKD_PROTOCOL, and the connection ends', async (_what, frame) => {
+    ['a frame that is not an array', 'null'],
+    ['a message that is not an array', '[1]'],
+    ['invalid JSON', '}{'],
+    ['a binary frame in the JSON subprotocol', Uint8Array.of(0xc1, 0xff, 0x00)],
+  ])('%s gets LOCKD_PROTOCOL, and closes the connection', async (_what, frame) => {
     const client = await RawClient.dial(url);
     client.sendFrame(typeof frame === 'string' || frame instanceof Uint8Array ? frame : JSON.stringify(frame));
     const error = await client.next('error');
@@ -82,7 +82,7 @@ describe('invalid messages of a client', () => {
     await expectServing();
   });
 
-  test('a name of 10 MiB: LOCKD_PROTOCOL that names the bound', async () => {
+  test('a name of 10 MiB gets a LOCKD_PROTOCOL error that states the size limit', async () => {
     const client = await RawClient.connect(url);
     client.send(['acquire', 1, 1, 0, 'x'.repeat(10 * 1024 * 1024), 0, null, null]);
     const error = await client.next('error');
@@ -92,14 +92,14 @@ describe('invalid messages of a client', () => {
     await expectServing();
   });
 
-  test('a frame beyond anything: the connection ends', async () => {
+  test('a frame of 20 MiB closes the connection', async () => {
     const client = await RawClient.connect(url);
     client.sendFrame('x'.repeat(20 * 1024 * 1024));
     await client.closed();
     await expectServing();
   });
 
-  test('a name of 600 bytes: LOCKD_INVALID for that operation, and the connection stays open', async () => {
+  test('a name of 600 bytes gets LOCKD_INVALID, and the connection stays open', async () => {
     const client = await RawClient.connect(url);
     const session = await client.open('long names');
     client.send(
@@ -111,7 +111,7 @@ describe('invalid messages of a client', () => {
     client.close();
   });
 
-  test('no subprotocol, or one we do not speak', async () => {
+  test('a connection with a missing or unknown subprotocol is refused', async () => {
     for (const offered of [[], ['graphql-ws']]) {
       const socket = new WebSocket(url, offered);
       const code = await new Promise((resolve) => {
@@ -123,7 +123,7 @@ describe('invalid messages of a client', () => {
     await expectServing();
   });
 
-  test('frames of anything at all end at most their own connection', async () => {
+  test('arbitrary frames affect only their own connection', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.oneof(
@@ -175,20 +175,20 @@ describe('sessions and their connections', () => {
     expect((await next.next('attached')).slice(1, 4)).toEqual([0, session, 2]);
     old.send(['release', session, 2, 1, 1]);
     expect((await old.next('error')).slice(1, 4)).toEqual([session, 2, 'LOCKD_SESSION_EXPIRED']);
-    // An answer that was lost: the same number again gets the same grant.
+    // As after a lost response: the same sequence number gets the same grant.
     next.send(['acquire', session, 1, 0, 'kept', 0, null, null]);
     expect((await next.next('granted')).slice(1, 4)).toEqual([session, 1, token]);
     old.close();
     next.close();
   });
 
-  test('a refused resumption by hello is reported under the session', async () => {
+  test('a refused session in a hello gets an error with that session’s ID', async () => {
     const client = await RawClient.connect(url, { sessions: [[999_999_999, 'never', 2]] });
     expect((await client.next('error')).slice(1, 4)).toEqual([999_999_999, 0, 'LOCKD_SESSION_EXPIRED']);
     client.close();
   });
 
-  test('a waiter whose connection has closed is passed over', async () => {
+  test('a waiter whose connection has closed is skipped', async () => {
     const [holder, gone, patient] = [
       await RawClient.connect(url),
       await RawClient.connect(url),
@@ -210,7 +210,7 @@ describe('sessions and their connections', () => {
     patient.close();
   });
 
-  test('with releaseOnDisconnect everything is free when the connection is gone', async () => {
+  test('a session with releaseOnDisconnect releases its locks when its connection closes', async () => {
     const client = await RawClient.connect(url);
     client.send(['open', 1, 'bound', 15_000, 0, { releaseOnDisconnect: true }]);
     const [, , session] = await client.next('opened');
@@ -225,9 +225,9 @@ describe('sessions and their connections', () => {
     other.close();
   });
 
-  test('a session that is not renewed ends, and what it held passes on', async () => {
+  test('a session that is not renewed expires, and its lock goes to the next waiter', async () => {
     const silent = await RawClient.connect(url);
-    // Raised to four election time-outs.
+    // The node raises this TTL to four election timeouts.
     silent.send(['open', 1, 'silent', 1000, 0, null]);
     const [, , session, ttlMs] = await silent.next('opened');
     expect(ttlMs).toBe(1200);
@@ -244,8 +244,8 @@ describe('sessions and their connections', () => {
   });
 });
 
-describe('who may connect', () => {
-  test('with a client token, only a hello that shows it is welcome', async () => {
+describe('authentication', () => {
+  test('a node with an auth token accepts only a hello that contains it', async () => {
     const guarded = await TestNodes.start(1, { clientToken: 'correct horse' });
     try {
       const { clientUrl } = await guarded.leader();
@@ -262,7 +262,7 @@ describe('who may connect', () => {
     }
   });
 
-  test('nothing listens beyond loopback without authentication, unless that is explicitly allowed', async () => {
+  test('a node refuses to listen beyond loopback without authentication, unless that is explicitly allowed', async () => {
     const attempt = createNode({
       name: 'n1',
       dataDir: '/nonexistent',
@@ -275,13 +275,13 @@ describe('who may connect', () => {
   });
 });
 
-describe('HTTP beside the WebSocket', () => {
+describe('HTTP on the client port', () => {
   const get = async (path: string): Promise<{ status: number; body: string }> => {
     const response = await fetch(url.replace('ws://', 'http://') + path);
     return { status: response.status, body: await response.text() };
   };
 
-  test('health, metrics and a hint', async () => {
+  test('serves the probes, the metrics and a hint, and 404 for other paths', async () => {
     expect(await get('/livez')).toEqual({ status: 200, body: 'ok\n' });
     expect(await get('/readyz')).toEqual({ status: 200, body: 'ok\n' });
     expect((await get('/metrics')).body).toMatch(/^lockd_raft_is_leader 1$/m);

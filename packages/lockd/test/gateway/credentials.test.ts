@@ -38,8 +38,8 @@ function accepts(tokens: ClientTokens, given: string): boolean {
   return tokens.nameOf(given) !== undefined;
 }
 
-describe('the tokens of a node', () => {
-  test('have names, which may be logged', () => {
+describe('the auth tokens of a node', () => {
+  test('have names that are safe to log', () => {
     const file = write('tokens', 'fourth\n\nfifth\n');
     const { tokens } = tokensOf({
       clientToken: 'first',
@@ -56,7 +56,7 @@ describe('the tokens of a node', () => {
     ]);
   });
 
-  test('any one will do, wherever it was given; one with a comma is one token', () => {
+  test('are accepted from every setting and file, and may contain a comma', () => {
     const clientTokenFiles = [write('a', 'from a file\n'), write('b', '\uFEFFold\r\n\r\nnew, with a comma\r\n')];
     const { tokens } = tokensOf({ clientToken: 'one,two', clientTokens: ['three'], clientTokenFiles });
     for (const right of ['one,two', 'three', 'from a file', 'old', 'new, with a comma'])
@@ -107,7 +107,7 @@ describe('the tokens of a node', () => {
     '#***PAYMENTS***[eu]***',
     '#支付团队生产环境令牌请勿删除',
     '# 9f86d081884c7d659a2feaa0c55ad015',
-  ])('the comment %s lets nobody in', (comment) => {
+  ])('do not include the comment line %s', (comment) => {
     const { tokens } = tokensOf({ clientTokenFiles: [write('tokens', `${comment}\nright\n`)] });
     const shown = [comment, comment.slice(1), 'right'];
     expect(shown.map((token) => accepts(tokens, token))).toEqual([false, false, true]);
@@ -122,7 +122,7 @@ describe('the tokens of a node', () => {
     '#9f86d081884c7d65',
     '#t7GmQ2xRbN8cLw4ZsYh0PdK5uVe3JaF6',
     '#0b9c1f52-7d1e-4c8a-9a55-3e2f6b7c8d90',
-  ])('the random secret %s stays a token, with a warning that names its line', (secret) => {
+  ])('include the random-looking line %s despite its #, with a warning that gives the line number', (secret) => {
     const { tokens, lines } = tokensOf({ clientTokenFiles: [write('tokens', `# team\n\n${secret}\n`)] });
     expect([accepts(tokens, secret), accepts(tokens, secret.slice(1))]).toEqual([true, false]);
     expect(lines).toEqual([expect.stringMatching(/WARN .*line 3: begins with # and is accepted/)]);
@@ -130,7 +130,7 @@ describe('the tokens of a node', () => {
     expect(tokensIn(`# team\n${secret}\nother`)[0]).toBe(secret);
   });
 
-  test('a comment after a token is not part of it, unless too little would remain', () => {
+  test('exclude a trailing comment, unless the remaining token would be too short', () => {
     const file = write('tokens', '# bare CR\rlong-enough # until March\rmy # passphrase\r');
     const { tokens, lines } = tokensOf({ clientTokenFiles: [file] });
     const shown = ['long-enough', 'long-enough # until March', 'my # passphrase', 'my', '# until March'];
@@ -138,7 +138,7 @@ describe('the tokens of a node', () => {
     expect(lines).toEqual([expect.stringMatching(/line 3: the # and the text after it are part of the auth token/)]);
   });
 
-  test('an emptied file keeps its tokens, and the other files are still reloaded', () => {
+  test('are kept if their file is emptied, while other files are still reloaded', () => {
     const clientTokenFiles = [write('a', 'kept'), write('b', 'revoked'), write('c', 'commented')];
     const { tokens, clock, lines } = tokensOf({ clientTokenFiles });
     tokens.keepFresh();
@@ -157,7 +157,7 @@ describe('the tokens of a node', () => {
     expect(tokensOf({ clientToken: `${clientToken}x` }).lines).toEqual([]);
   });
 
-  test('a file that changes is read again, at the latest after a minute, and at once for who shows a new token', () => {
+  test('are reloaded from a changed file within a minute, or immediately if a client sends an unknown token', () => {
     const file = write('token', 'old\n');
     const { tokens, clock, lines } = tokensOf({ clientTokenFiles: [file] });
     const end = tokens.keepFresh();
@@ -185,7 +185,7 @@ describe('the tokens of a node', () => {
     ['holds random bytes', Uint8Array.of(0x41, 0x0a, 0xff, 0x80), /binary data/],
     ['holds more than a token', 'x'.repeat(8193), /8192 characters/],
     ['holds too many', Array.from({ length: 101 }, (_, i) => `token ${i}`).join('\n'), /at most 100/],
-  ])('a file that %s is refused at the start, and changes nothing later', (_what, content, problem) => {
+  ])('a token file that %s is refused at startup, and ignored at a reload', (_what, content, problem) => {
     const file = join(directory, 'token');
     const spoil = (): void => (content === undefined ? rmSync(file, { force: true }) : writeFileSync(file, content));
     spoil();
@@ -202,8 +202,8 @@ describe('the tokens of a node', () => {
   });
 });
 
-describe('a new token for a cluster', () => {
-  test('goes round without a restart and without the loss of a lock', async () => {
+describe('the auth token of a cluster', () => {
+  test('can be rotated without a restart and without losing a lock', async () => {
     const nodes = write('nodes', 'old\n');
     const clients = write('clients', 'old\n');
     const cluster = await TestNodes.start(3, { clientTokenFiles: [nodes] });
@@ -213,7 +213,7 @@ describe('a new token for a cluster', () => {
       const lock = await client.acquire('payroll');
       write('nodes', 'new\nold\n');
       write('clients', 'new\n');
-      // Each node looks at its file for the first client that comes with the new one.
+      // Each node reloads its file when the first client sends the new token.
       for (const url of endpoints) {
         await until('the new token to be accepted', async () => {
           const other = await RawClient.dial(url);
@@ -234,7 +234,7 @@ describe('a new token for a cluster', () => {
     }
   });
 
-  test('is shown by clients in the process of a node, too', async () => {
+  test('is read from the token file by localTransport too', async () => {
     const { members, remove } = await configurations(1, { clientTokenFiles: [write('token', 'in a file\n')] });
     const node = await createNode(members[0] as NodeConfiguration, { thread: 'caller' });
     try {
@@ -247,7 +247,7 @@ describe('a new token for a cluster', () => {
   });
 });
 
-test('who is refused hears whether a token is missing or wrong', async () => {
+test('the error distinguishes a missing auth token from a wrong one', async () => {
   const cluster = await TestNodes.start(1, { clientToken: 'right' });
   try {
     const endpoints = [(await cluster.leader()).clientUrl];

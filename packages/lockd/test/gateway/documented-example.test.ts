@@ -6,7 +6,7 @@ import { RawClient } from '../support/raw-client.ts';
 type Message = readonly [name: string, ...fields: unknown[]];
 
 const page = readFileSync(new URL('../../../../docs/protocol.md', import.meta.url), 'utf8');
-/** Frames of the example. A welcome is left out: parts of it are. */
+/** The frames of the example, without the welcome, which the page abbreviates. */
 const frames = [...page.matchAll(/^([→←]) (\[\[.*\]\])/gm)].map(([, arrow, frame = '']) => ({
   isClient: arrow === '→',
   messages: JSON.parse(frame.replace(/\["welcome",.*\}\],?/, '')) as readonly Message[],
@@ -44,7 +44,7 @@ test('a node answers the example in docs/protocol.md as documented', async () =>
     for (const message of messages) {
       const answer = await client?.next(message[0] as 'ok');
       if (message[0] === 'opened') session = answer?.[2] as number;
-      // Indexes of the log and the session depend on the run.
+      // Log indexes and session IDs differ between runs.
       const shape = (value: unknown): string => JSON.stringify(value).replaceAll(/\b9\d\b|\b\d{16}\b/g, 'index');
       expect(shape(answer)).toBe(shape(message));
     }

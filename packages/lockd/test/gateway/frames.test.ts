@@ -11,7 +11,7 @@ describe.each([msgpackCodec, jsonCodec])('frames to a client in $subprotocol', (
     const socket: FrameSocket = {
       readyState: 1,
       bufferedAmount,
-      // As the client does, which accepts nothing larger.
+      // Decoding enforces the client's limit on the frame size.
       send: (frame) => void sent.push(codec.decode(frame)),
       close: () => {},
       terminate: () => {
@@ -27,7 +27,7 @@ describe.each([msgpackCodec, jsonCodec])('frames to a client in $subprotocol', (
   const answer = (id: number, length: number): ServerMessage =>
     ['result', id, 'x'.repeat(length)] as unknown as ServerMessage;
 
-  test('answers that do not fit one frame go in several, in order', () => {
+  test('responses that do not fit in one frame are sent in several, in order', () => {
     const { connection, sent } = connected();
     const ids = [1, 2, 3, 4, 5, 6, 7];
     for (const id of ids) connection.send(answer(id, LIMITS.maxFrameBytes / 3));
@@ -36,7 +36,7 @@ describe.each([msgpackCodec, jsonCodec])('frames to a client in $subprotocol', (
     expect(sent.flat().map((message) => message[1])).toEqual(ids);
   });
 
-  test('an answer that is too large by itself becomes an error, and the others arrive', () => {
+  test('a response that exceeds a frame is replaced by an error, and the others are delivered', () => {
     const { connection, sent } = connected();
     for (const [id, length] of [
       [1, 10],
@@ -53,7 +53,7 @@ describe.each([msgpackCodec, jsonCodec])('frames to a client in $subprotocol', (
     expect(sent.flat()[1]?.[3]).toBe('LOCKD_LIMIT');
   });
 
-  test('a client that does not read its answers is cut off when too many wait for it', () => {
+  test('a client that does not read is disconnected when its buffered responses exceed the limit', () => {
     const { maxBufferedBytes } = GATEWAY_LIMITS;
     const [slow, stuck] = [connected(maxBufferedBytes), connected(maxBufferedBytes + 1)];
     for (const { connection } of [slow, stuck]) {
@@ -63,7 +63,7 @@ describe.each([msgpackCodec, jsonCodec])('frames to a client in $subprotocol', (
     expect([slow.wasCut(), stuck.wasCut()]).toEqual([false, true]);
   });
 
-  test('a message of another kind that is too large, which nothing makes, ends its connection and not the node', () => {
+  test('an oversized message that is not a response closes its connection without crashing the node', () => {
     const { connection, wasCut } = connected();
     connection.send(['goodbye', 'x'.repeat(LIMITS.maxFrameBytes)]);
     connection.flush();

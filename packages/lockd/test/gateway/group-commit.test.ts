@@ -5,15 +5,15 @@ import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
 
 const { gatherMs } = GATEWAY_LIMITS;
 
-/** A batch of `count` behind `uncommitted`, looked at until it goes. How long it waited. */
+/** Polls a batch of `count` commands behind `uncommitted` entries until it is flushed. Returns how long it waited. */
 function waitedMs(groupCommit: GroupCommit, count: number, uncommitted: number, fromMs: number): number {
   let nowMs = fromMs;
   while (!groupCommit.shouldFlush(count, uncommitted, nowMs)) nowMs++;
   return nowMs - fromMs;
 }
 
-describe('commands that wait for others', () => {
-  test('one alone goes at once, and so do a few with a few under way', () => {
+describe('GroupCommit', () => {
+  test('flushes a single command immediately, and a few commands if few are uncommitted', () => {
     const groupCommit = new GroupCommit();
     for (let nowMs = 0; nowMs < 1000; nowMs++) {
       expect(groupCommit.shouldFlush(1, 0, nowMs)).toBe(true);
@@ -21,22 +21,22 @@ describe('commands that wait for others', () => {
     }
   });
 
-  test('half of the clients’ commands wait for the other half, and from then on all go together', () => {
+  test('holds half of the clients’ commands for the other half, and then flushes them all together', () => {
     const groupCommit = new GroupCommit();
     expect(groupCommit.shouldFlush(50, 0, 0)).toBe(true);
-    // The others have come, while those fifty are being written.
+    // The other fifty commands arrive while the first fifty are being written.
     expect(groupCommit.shouldFlush(50, 50, 1)).toBe(false);
-    // Those are committed, answered, and most of them back.
+    // The first fifty are committed, and most of their clients have sent the next command.
     expect(groupCommit.fullCount).toBe(85);
     expect(groupCommit.shouldFlush(70, 0, 2)).toBe(false);
     expect(groupCommit.shouldFlush(90, 0, 3)).toBe(true);
-    // The next round: the first that come know how many went with them last time.
+    // In the next round, the size of the previous batch is the target.
     expect(groupCommit.shouldFlush(20, 0, 5)).toBe(false);
     expect(groupCommit.shouldFlush(100, 0, 6)).toBe(true);
     expect(groupCommit.fullCount).toBe(0);
   });
 
-  test('a batch goes at its deadline, whoever has come', () => {
+  test('flushes a batch at its deadline, whatever its size', () => {
     const groupCommit = new GroupCommit();
     expect(groupCommit.shouldFlush(20, 80, 10)).toBe(false);
     expect(groupCommit.deadlineMs).toBe(10 + gatherMs);
@@ -45,32 +45,32 @@ describe('commands that wait for others', () => {
     expect(groupCommit.deadlineMs).toBeUndefined();
   });
 
-  test('where waiting brings nobody, it is tried less and less often', () => {
+  test('backs off exponentially while waiting gathers no further commands', () => {
     const groupCommit = new GroupCommit();
     const held: number[] = [];
     for (let batch = 0; batch < 250; batch++) if (waitedMs(groupCommit, 20, 80, batch * 10) > 0) held.push(batch);
     expect(held).toEqual([0, 2, 6, 14, 30, 62, 126, 190]);
   });
 
-  test('one trial that brings them ends that', () => {
+  test('resets the backoff after one wait that gathers enough commands', () => {
     const groupCommit = new GroupCommit();
     for (let batch = 0; batch < 3; batch++) waitedMs(groupCommit, 20, 80, batch * 10);
     let nowMs = 100;
     while (groupCommit.shouldFlush(20, 80, nowMs)) nowMs += 10;
     expect(groupCommit.shouldFlush(95, 0, nowMs + 1)).toBe(true);
-    // The next one that waits in vain is followed by one that does not wait, as if it were the first.
+    // After the reset, an unsuccessful wait is again followed by only one batch that does not wait.
     expect(waitedMs(groupCommit, 20, 80, nowMs + 10)).toBe(gatherMs);
     expect(waitedMs(groupCommit, 20, 80, nowMs + 20)).toBe(0);
     expect(waitedMs(groupCommit, 20, 80, nowMs + 30)).toBe(gatherMs);
   });
 
-  test('a large batch of some time ago is not waited for', () => {
+  test('does not wait to match the size of a large batch from long ago', () => {
     const groupCommit = new GroupCommit();
     expect(groupCommit.shouldFlush(200, 0, 0)).toBe(true);
     expect(groupCommit.shouldFlush(10, 0, 100)).toBe(true);
   });
 
-  test('whatever comes, nothing waits longer than the limit', () => {
+  test('never holds a command beyond `gatherMs`, for any arrival pattern', () => {
     const steps = fc.array(fc.record({ come: fc.nat(300), uncommitted: fc.nat(300), afterMs: fc.nat(3) }), {
       maxLength: 200,
     });

@@ -57,7 +57,7 @@ function setUp() {
 }
 
 describe('keyed requests', () => {
-  test('each costs one entry, at any node, and can be repeated', () => {
+  test('each request costs one log entry, works at any node, and can be repeated', () => {
     const { bench, leader, follower, info } = setUp();
     const grant = follower.acquire('k', 0, 6000, { metadata: { job: '7' } })();
     expect(grant).toEqual({ token: 1, validMs: 5780 });
@@ -107,7 +107,7 @@ describe('keyed requests', () => {
     expect(info()).toBeUndefined();
   });
 
-  test('the next leader keeps the longer lease, less its age', () => {
+  test('a new leader keeps the longer lease, minus its age', () => {
     const { bench, leader, pass, info } = setUp();
     leader.acquire('k', 0, 60_000);
     for (let second = 0; second < 30; second++) {
@@ -136,7 +136,7 @@ describe('keyed requests', () => {
     expect(info()).toBeUndefined();
   });
 
-  test('a wait that times out names the holder, and its key may try again', () => {
+  test('a wait that times out reports the holder, and its key can be used again', () => {
     const { leader, follower, pass } = setUp();
     leader.acquire('first');
     const waiter = follower.acquire('second', 1000);
@@ -155,7 +155,7 @@ describe('keyed requests', () => {
     expect(info()?.waiterCount).toBe(0);
   });
 
-  test('a disconnected waiter is skipped, and keeps its place', () => {
+  test('a disconnected waiter is skipped, and keeps its position in the queue', () => {
     const { bench, leader, follower } = setUp();
     leader.acquire('first');
     follower.acquire('away', 5000);
@@ -225,7 +225,7 @@ describe('keyed requests', () => {
     expect(fresh()).toMatchObject({ code: 'LOCKD_NO_QUORUM', retryable: true });
   });
 
-  test('shared locks, permits and several names', () => {
+  test('shared locks, permits and several names are supported', () => {
     const { leader } = setUp();
     const shared = ['1', '2'].map((key) => leader.acquire(key, 0, 6000, { mode: 'shared' }, ['s'])());
     expect(shared).toMatchObject([{ token: 1 }, { token: 1 }]);
@@ -257,7 +257,7 @@ describe('keyed requests', () => {
     expect(bench.log).toEqual([]);
   });
 
-  test('a full table refuses new locks, but no repeat, extend or release', () => {
+  test('a full table refuses new locks, but not a repeat, extend or release', () => {
     const { bench, leader } = setUp();
     leader.acquire('k');
     bench.budgets.set('n1', 1);

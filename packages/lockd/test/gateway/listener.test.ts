@@ -31,14 +31,14 @@ async function listen(options: Partial<ListenerOptions>): Promise<void> {
   });
 }
 
-/** A connection that says nothing. */
+/** Opens a TCP connection that sends nothing. */
 async function dial(): Promise<Socket> {
   const { host, port } = (listener as Listener).address;
   const socket = connect(port, host);
   socket.on('error', () => {});
   sockets.push(socket);
   await new Promise((resolve) => socket.once('connect', resolve));
-  // Who does not read does not hear of the end.
+  // A socket emits `close` only if it is being read.
   return socket.resume();
 }
 
@@ -49,14 +49,14 @@ test('workers of node:cluster do not share a port', async () => {
   expect(stdout.trim().split('\n')).toEqual(['listening', expect.stringContaining('the port is in use')]);
 });
 
-describe('connections that are not even HTTP', () => {
-  test('are closed when they have asked for nothing in time', async () => {
+describe('TCP connections that send no request', () => {
+  test('are closed after the request timeout', async () => {
     await listen({ requestTimeoutMs: 100 });
     const socket = await dial();
     await until('the connection to end', () => socket.closed);
   });
 
-  test('are closed at once beyond the limit, which is logged, and those within it stay', async () => {
+  test('are closed immediately beyond the connection limit, with one log line, and earlier ones stay open', async () => {
     const lines: string[] = [];
     const log = createLogger({ level: 'warn', format: 'human', write: (line) => lines.push(line) });
     await listen({ maxConnections: 2, onTurnedAway: rejectionLog(log, realClock, 2) });
@@ -69,14 +69,14 @@ describe('connections that are not even HTTP', () => {
   });
 });
 
-describe('where there are as many connections as there may be', () => {
+describe('at the connection limit', () => {
   const ask = async (): Promise<unknown> => {
     const { host, port } = (listener as Listener).address;
     const response = await fetch(`http://${host}:${port}/livez`);
     return [response.status, response.headers.get('connection')];
   };
 
-  test('a probe is answered, and gives its place back', async () => {
+  test('a probe is answered on an overflow connection, which is then closed', async () => {
     await listen({ maxConnections: 1, maxOverflow: 2 });
     const client = await dial();
     for (let probe = 0; probe < 5; probe++) expect(await ask()).toEqual([200, 'close']);
@@ -85,7 +85,7 @@ describe('where there are as many connections as there may be', () => {
     await until('the place of the client', async () => ((await ask()) as unknown[])[1] !== 'close');
   });
 
-  test('whoever stays too long makes room for a probe', async () => {
+  test('the oldest overflow connection is closed to make room for a probe', async () => {
     await listen({ maxConnections: 1, maxOverflow: 2 });
     const [client, first, second] = [await dial(), await dial(), await dial()];
     expect(await ask()).toEqual([200, 'close']);
@@ -107,7 +107,7 @@ describe('where there are as many connections as there may be', () => {
   });
 
   test.skipIf(process.platform === 'win32')(
-    'also where the process has few file handles left, whoever has the others',
+    'a probe is also treated as overflow if the process has few file descriptors left',
     async () => {
       await listen({ maxOverflow: 2, scarceFromHandle: 0 });
       expect(await ask()).toEqual([200, 'close']);
@@ -115,32 +115,30 @@ describe('where there are as many connections as there may be', () => {
   );
 });
 
-test.skipIf(process.platform !== 'linux')(
-  'a client that is gone without a word is looked for by the system',
-  async () => {
-    await listen({});
-    const socket = await dial();
-    const port = (of: number): string => `:${of.toString(16).toUpperCase().padStart(4, '0')}`;
-    const { address } = listener as Listener;
-    // The listener's end of the connection; of its fifth field the first part tells which timer runs: 02 is this one.
-    const timer = await until('the connection', () =>
-      readFileSync('/proc/net/tcp', 'utf8')
-        .split('\n')
-        .map((line) => line.trim().split(/\s+/))
-        .find(
-          ([, local, remote]) => local?.endsWith(port(address.port)) && remote?.endsWith(port(socket.localPort ?? 0)),
-        )
-        ?.at(5),
-    );
-    expect(timer).toMatch(/^02:/);
+test.skipIf(process.platform !== 'linux')('TCP keepalive is enabled on client connections', async () => {
+  await listen({});
+  const socket = await dial();
+  const port = (of: number): string => `:${of.toString(16).toUpperCase().padStart(4, '0')}`;
+  const { address } = listener as Listener;
+  // Finds the listener's end of the connection. Field 5 starts with the active timer, and 02 is keepalive.
+  const timer = await until('the connection', () =>
+    readFileSync('/proc/net/tcp', 'utf8')
+      .split('\n')
+      .map((line) => line.trim().split(/\s+/))
+      .find(([, local, remote]) => local?.endsWith(port(address.port)) && remote?.endsWith(port(socket.localPort ?? 0)))
+      ?.at(5),
+  );
+  expect(timer).toMatch(/^02:/);
+});
+
+test.each([120, 1024, 20_000])(
+  'with a limit of %d open files, connections leave some for the Raft log',
+  (openFiles) => {
+    const { clients, peers, overflow, scarceFromHandle } = connectionShares(openFiles);
+    expect(clients).toBeGreaterThanOrEqual(openFiles / 2);
+    expect(peers).toBeGreaterThan(0);
+    expect(overflow).toBeGreaterThanOrEqual(8);
+    expect(scarceFromHandle + overflow).toBe(openFiles);
+    expect(openFiles - clients - peers - overflow).toBeGreaterThanOrEqual(Math.min(256, openFiles / 4));
   },
 );
-
-test.each([120, 1024, 20_000])('of %d open files connections leave some for the log', (openFiles) => {
-  const { clients, peers, overflow, scarceFromHandle } = connectionShares(openFiles);
-  expect(clients).toBeGreaterThanOrEqual(openFiles / 2);
-  expect(peers).toBeGreaterThan(0);
-  expect(overflow).toBeGreaterThanOrEqual(8);
-  expect(scarceFromHandle + overflow).toBe(openFiles);
-  expect(openFiles - clients - peers - overflow).toBeGreaterThanOrEqual(Math.min(256, openFiles / 4));
-});

@@ -42,7 +42,7 @@ describe('when the table is at the budget of the smallest member', () => {
     expect(lines.filter((line) => line.includes('refusing new locks'))).toHaveLength(1);
   });
 
-  test('holders go on, and releases make room again', () => {
+  test('holders can still extend, complete and release, and releases make room again', () => {
     const { bench, bystander, greedy } = full();
     expect(bystander.call('extend', 1, 60_000)).toBe('ok');
     expect(bystander.call('confirm', 1)).toBe('ok');
@@ -75,7 +75,7 @@ describe('when the table is at the budget of the smallest member', () => {
     expect(bench.node('n1').table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
   });
 
-  test('its budget counts while it is down, until it is removed', () => {
+  test('that member’s budget applies while it is down, until it is removed', () => {
     const { bench, greedy } = full();
     bench.budgets.delete('n2');
     bench.node('n1').follow();
@@ -86,7 +86,7 @@ describe('when the table is at the budget of the smallest member', () => {
   });
 });
 
-describe('a client of the raw protocol stays near the budget', () => {
+describe('a raw protocol client cannot push the table far beyond the budget', () => {
   function full() {
     const bench = benchWith({ n1: BUDGET });
     const [bystander, greedy] = [new Caller(bench, 'bystander'), new Caller(bench, 'greedy')];
@@ -101,7 +101,7 @@ describe('a client of the raw protocol stays near the budget', () => {
     ['confirm', 1],
     ['extend', 1, 1000],
     ['set-limit', 'x'.repeat(500), 1],
-  ])('with answers to %s that it never acknowledges', (type, ...args) => {
+  ])('with responses to %s that it never acknowledges', (type, ...args) => {
     const { bench, bystander, others, table } = full();
     table.raiseLevel(2, bench.lastIndex, bench.term);
     for (const other of others) for (let count = 0; count < 200; count++) other.send(type, ...args);
@@ -110,7 +110,7 @@ describe('a client of the raw protocol stays near the budget', () => {
     expect(bystander.call('release', 1)).toBe('ok');
   });
 
-  test('with acquires in descending order', () => {
+  test('with acquires in descending order of sequence number', () => {
     const { bench, greedy, table } = full();
     greedy.seq = 999;
     greedy.call('confirm', 1);
@@ -142,7 +142,7 @@ describe('a client of the raw protocol stays near the budget', () => {
     expect(table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
   });
 
-  test('and a resent acquire is refused for good once it blocks the window', () => {
+  test('with a resent acquire, which gets a final refusal once it blocks the sequence window', () => {
     const { bench, bystander } = full();
     const isRetryable = (seq: number): unknown => {
       bystander.connection.say(['acquire', bystander.session, seq, 1, 'more', 0, null, OPTIONS]);
@@ -154,7 +154,7 @@ describe('a client of the raw protocol stays near the budget', () => {
 });
 
 describe('requests in flight', () => {
-  test('count before they are applied, so bursts at all nodes stay within the budget', () => {
+  test('count toward the memory budget before they are applied, so bursts at all nodes stay within it', () => {
     const bench = benchWith({ n1: BUDGET, n2: BUDGET });
     const callers = [new Caller(bench, 'a', 'n1'), new Caller(bench, 'b', 'n2')];
     for (const caller of callers)
@@ -193,7 +193,7 @@ describe('requests in flight', () => {
     expect(bench.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
   });
 
-  test('stop counting when they are answered, also if their session always has another one', () => {
+  test('stop counting when they are answered, even if their session is never idle', () => {
     const bench = benchWith({ n1: BUDGET });
     const caller = new Caller(bench, 'busy');
     for (let round = 0; round < 200; round++) {
@@ -225,11 +225,11 @@ test.each([
   ['the last of two flags', 560, '--max-old-space-size=128 --max_old_space_size=512', undefined, 160],
   ['the limit of a worker', 4144, '', 128, 32],
   ['a tiny heap', 80, '--max-old-space-size=32', undefined, 4],
-])('the budget follows from %s', (_, totalMib, flags, workerOldMib, budgetMib) => {
+])('the memory budget is derived from %s', (_, totalMib, flags, workerOldMib, budgetMib) => {
   expect(Math.floor(tableBudgetBytes({ totalBytes: totalMib * MIB, flags, workerOldMib }) / MIB)).toBe(budgetMib);
 });
 
-test('without arguments, the budget follows from NODE_OPTIONS', () => {
+test('without arguments, the memory budget is derived from NODE_OPTIONS', () => {
   vi.stubEnv('NODE_OPTIONS', '--max-old-space-size=128');
   expect(tableBudgetBytes()).toBe(32 * MIB);
 });

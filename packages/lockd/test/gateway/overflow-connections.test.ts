@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { GatewayBench } from '../support/gateway-bench.ts';
 
-/** How the SDK says hello: it looks for a node to have its sessions at. */
+/** The hello of the SDK, which needs a node for its sessions. */
 const SDK = { client: 'lockd-client-js/0.2.0', onlyLeader: true };
 const OVERFLOW = { isVisitor: true };
 const open = ['open', 1, 'secret', 15_000, 0, null] as const;
 
-test('a full node sends clients elsewhere, with the reason', () => {
+test('a node at its connection limit refuses SDK clients with a retryable error', () => {
   const client = new GatewayBench().connect('n1', OVERFLOW, SDK);
   expect(client.received).toEqual([
     ['error', 0, 0, 'LOCKD_OVERLOADED', expect.stringMatching(/connection limit/), 'not-applied', true, null],
@@ -14,7 +14,7 @@ test('a full node sends clients elsewhere, with the reason', () => {
   expect(client.isCut).toBe(true);
 });
 
-test('a full node answers status queries on overflow connections, and opens no session for them', () => {
+test('a node at its connection limit answers status queries on overflow connections, but opens no session', () => {
   const bench = new GatewayBench();
   const page = bench.connect('n1', OVERFLOW);
   page.say(['status', 1]);
@@ -24,7 +24,7 @@ test('a full node answers status queries on overflow connections, and opens no s
   expect(page.isCut).toBe(true);
 });
 
-test('a full node does what operators ask for', () => {
+test('a node at its connection limit serves the CLI on an overflow connection', () => {
   const bench = new GatewayBench();
   const operator = bench.connect('n1', OVERFLOW, { ...SDK, client: 'lockd-cli' });
   operator.say(open, ['admin', 2, 'member-list', {}]);

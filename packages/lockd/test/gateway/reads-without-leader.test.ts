@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { GatewayBench } from '../support/gateway-bench.ts';
 
-test('reads that found no leader take no room from later ones', () => {
+test('reads that failed without a leader no longer count toward the limit of pending reads', () => {
   const bench = new GatewayBench();
   const connection = bench.connect('n2');
   bench.elect(undefined);

@@ -6,7 +6,7 @@ import { type ReadDependencies, Reads } from '../../src/requests/reads.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { GatewayBench } from '../support/gateway-bench.ts';
 
-/** Reads of a node to which nobody answers; `given` says what is otherwise. */
+/** Creates `Reads` for a node whose requests get no response. `given` overrides dependencies. */
 function readsOf(given: Partial<ReadDependencies>): Reads {
   return new Reads({
     self: 'n2' as NodeId,
@@ -30,7 +30,7 @@ describe('reads', () => {
     expect(bench.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
   });
 
-  test('a leader does not answer what a node asked before its link closed: its numbers may mean other reads by then', () => {
+  test('a leader drops the read-index requests of a peer whose link closed, because their IDs may be reused', () => {
     const sent: AppPayload[] = [];
     let round = 0;
     const reads = readsOf({
@@ -42,7 +42,7 @@ describe('reads', () => {
     reads.onStatus({ role: 'leader', term: 1, leader: 'n1' } as RaftStatus);
     reads.onAsked('n2' as NodeId, 1);
     reads.onPeerDown('n2' as NodeId);
-    // Started anew, it counts from 1 again; the first round is confirmed only now.
+    // After its restart, the peer reuses ID 1. The first round is confirmed only now.
     reads.onAsked('n2' as NodeId, 1);
     reads.onReadsConfirmed(1 as ReadRound);
     expect(sent).toEqual([]);
@@ -50,7 +50,7 @@ describe('reads', () => {
     expect(sent).toEqual([{ type: 'read-answer', id: 1, index: 7 }]);
   });
 
-  test('a follower answers once it has applied what the leader had by then, and not before', () => {
+  test('a follower answers a read only after it has applied the leader’s read index', () => {
     const sent: AppPayload[] = [];
     const table = { index: 5 };
     const reads = readsOf({ peers: { sendApp: (_to, payload) => sent.push(payload) > 0 }, table });
@@ -64,7 +64,7 @@ describe('reads', () => {
     expect(answeredAt).toEqual([7]);
   });
 
-  test('a follower waits for what the leader had, and gives up once it is cut off', () => {
+  test('a follower keeps waiting to apply the read index, and fails the read once it has no leader', () => {
     const clock = new FakeClock();
     const reads = readsOf({ clock });
     reads.onStatus({ role: 'follower', term: 1, leader: 'n1' } as RaftStatus);
@@ -80,7 +80,7 @@ describe('reads', () => {
     expect(reads.underWay).toBe(0);
   });
 
-  test('beyond those that may wait for a leader, one is refused at once', () => {
+  test('a read beyond `maxWaitingReads` is refused immediately', () => {
     const reads = readsOf({ peers: { sendApp: () => false } });
     const failed: string[] = [];
     const read = { answer: () => {}, fail: (reason: string) => void failed.push(reason) };
@@ -90,7 +90,7 @@ describe('reads', () => {
     expect(failed).toEqual(['overloaded']);
   });
 
-  test('an unused name has a complete row too', () => {
+  test('inspect returns a complete row for an unused name', () => {
     const bench = new GatewayBench();
     const client = bench.connect('n1');
     client.say(['inspect', 1, 'free']);
@@ -99,7 +99,7 @@ describe('reads', () => {
     expect(client.all('result')).toEqual([['result', 1, { ...row, index: 0 }]]);
   });
 
-  test('lists are answered one a turn, in order, and to nobody who is gone', () => {
+  test('list requests are answered one per turn and in order, except those of closed connections', () => {
     const bench = new GatewayBench();
     const client = bench.connect('n1');
     const gone = bench.connect('n1');
@@ -122,7 +122,7 @@ describe('reads', () => {
     expect(gone.all('result')).toEqual([]);
   });
 
-  test('a list that takes several steps takes as many turns, also where its client leaves meanwhile', () => {
+  test('a list request takes one turn per step, also if another client disconnects meanwhile', () => {
     const bench = new GatewayBench();
     const [client, gone] = [bench.connect('n1'), bench.connect('n1')];
     const { clock, gateway, table } = bench.node('n1');

@@ -29,7 +29,7 @@ function runJobs(caller: Caller, count = 1000): void {
   }
 }
 
-describe('when records have filled the memory', () => {
+describe('when completions have filled the memory budget', () => {
   function full() {
     const bench = new GatewayBench();
     bench.budgets.set('n2', BUDGET);
@@ -49,7 +49,7 @@ describe('when records have filled the memory', () => {
     for (let lock = 0; lock < 50; lock++) expect(other.call('acquire', `order ${lock}`, 0)).toBe('granted');
   });
 
-  test('the refusal of a job and the status name the records, and both remedies', () => {
+  test('the refusal of a job and the status give completions as the cause, and both remedies', () => {
     const { webhooks, node } = full();
     const cause = expect.stringMatching(/last tenth .* Completions .* take 0.2 MiB .* shorter `keep`.* of n2$/);
     expect(lastError(webhooks)).toEqual(['LOCKD_OVERLOADED', cause, 'not-applied', true]);
@@ -69,7 +69,7 @@ describe('when records have filled the memory', () => {
     expect(early.call('count-down', 'shards', 'b', KEEP_MS)).toBe('ok');
   });
 
-  test('an existing latch leaves half of the last tenth to sessions and locks', () => {
+  test('an existing latch leaves 5 % of the budget for sessions and locks', () => {
     const { early, node } = full();
     for (let key = 0; key < 100; key++) early.call('count-down', 'shards', `${key}`.padEnd(500), KEEP_MS);
     expect(lastError(early)?.slice(2)).toEqual(['not-applied', false]);
@@ -85,14 +85,14 @@ describe('when records have filled the memory', () => {
     expect(bench.node('n1').table.isTaken('again')).toBe(false);
   });
 
-  test('a recorded job is answered with done, also after locks have taken the rest', () => {
+  test('a completed job gets `done`, even after locks have used the rest of the budget', () => {
     const { bench, webhooks } = full();
     new Caller(bench, 'greedy').fill();
     expect(start(webhooks, 'job 0')).toBe('ok');
     expect(webhooks.connection.all('ok').at(-1)?.[3]).toEqual({ done: true });
   });
 
-  test('a run of a schedule stores its four records far beyond the budget, but no fifth', () => {
+  test('a running tick of a schedule can store its four records beyond the budget, but not a fifth', () => {
     const { bench, early } = full();
     bench.budgets.set('n2', BUDGET / 10);
     bench.node('n1').follow();
@@ -108,7 +108,7 @@ describe('when records have filled the memory', () => {
   });
 });
 
-test('when locks have filled the memory, the refusal of a job does not blame records', () => {
+test('when locks have filled the memory, the refusal of a job does not give completions as the cause', () => {
   const bench = new GatewayBench();
   bench.budgets.set('n1', BUDGET);
   bench.elect('n1');
@@ -139,13 +139,16 @@ describe('near the limit of completions', () => {
     );
   }
 
-  test.each([0, 1, 2, 3, 10])('with room for %i, so many jobs of a burst at all nodes run and are recorded', (room) => {
-    const { bench, callers } = withRoomFor(room);
-    for (const caller of callers) burst(caller, 50);
-    bench.turn();
-    expect(completeAll(callers)).toEqual(Array(room).fill('ok'));
-    expect(lastError(callers[0])?.[1]).toMatch(/limit of 20 completions .* shorter `keep`$/);
-  });
+  test.each([0, 1, 2, 3, 10])(
+    'with room for %i completions, exactly that many jobs of a burst at all nodes run and are recorded',
+    (room) => {
+      const { bench, callers } = withRoomFor(room);
+      for (const caller of callers) burst(caller, 50);
+      bench.turn();
+      expect(completeAll(callers)).toEqual(Array(room).fill('ok'));
+      expect(lastError(callers[0])?.[1]).toMatch(/limit of 20 completions .* shorter `keep`$/);
+    },
+  );
 
   test('jobs that a follower admits while it is behind the log are recorded', () => {
     const { bench, callers } = withRoomFor(11, 400);
@@ -157,7 +160,7 @@ describe('near the limit of completions', () => {
     expect(completeAll(callers)).toEqual(Array(11).fill('ok'));
   });
 
-  test('running and waiting jobs count on a restarted node that leads, until they end', () => {
+  test('running and waiting jobs reserve completions until they end, also on a restarted leader', () => {
     const { bench, callers } = withRoomFor(2);
     start(callers[0], 'shared');
     expect(callers[0].call('acquire', 'shared', 60_000, null, { onceKey: 'other' })).toBe('waiting');
@@ -170,7 +173,7 @@ describe('near the limit of completions', () => {
     expect(start(next, 'third')).toBe('granted');
   });
 
-  test('a job that has re-entered its lock counts', () => {
+  test('a job that has re-entered its lock reserves a completion', () => {
     const [caller] = withRoomFor(1).callers;
     caller.call('acquire', 'outer', 0);
     expect(caller.call('acquire', 'outer', 0, null, { onceKey: 'key', reenter: [1] })).toBe('granted');
@@ -178,7 +181,7 @@ describe('near the limit of completions', () => {
     expect(caller.call('complete', 2, 'key', KEEP_MS)).toBe('ok');
   });
 
-  test('a new latch cannot take the room of a running job', () => {
+  test('a new latch cannot use the completion that a running job has reserved', () => {
     const [caller] = withRoomFor(1).callers;
     start(caller, 'last');
     expect(caller.call('count-down', 'new', 'a', KEEP_MS)).toBe('LOCKD_LIMIT');

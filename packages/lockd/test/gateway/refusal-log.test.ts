@@ -8,7 +8,7 @@ import { RawClient } from '../support/raw-client.ts';
 let cluster: TestNodes | undefined;
 afterEach(() => cluster?.stop());
 
-test('a wrong token is logged with the address that it came from, counted, and shown nowhere', async () => {
+test('a wrong auth token is counted and logged with the client’s address, but without the token', async () => {
   const lines: string[] = [];
   const log = createLogger({ level: 'debug', format: 'json', write: (line) => lines.push(line) });
   cluster = await TestNodes.start(1, { clientToken: 'planted-secret' }, { log });
@@ -31,7 +31,7 @@ test('a wrong token is logged with the address that it came from, counted, and s
   expect(lines.join('') + metrics).not.toContain('planted');
 });
 
-test('a page of an unknown web site is logged and counted, too', async () => {
+test('a page of an unknown origin is logged and counted as refused', async () => {
   const lines: string[] = [];
   const log = createLogger({ level: 'warn', format: 'human', write: (line) => lines.push(line) });
   cluster = await TestNodes.start(1, {}, { log });
@@ -43,7 +43,7 @@ test('a page of an unknown web site is logged and counted, too', async () => {
   expect(metrics).toContain('\nlockd_refused_unauthorized_total 1\n');
 });
 
-test('however many guess, the log gets ten lines a minute', () => {
+test('refusals are logged at most ten times a minute, however many clients are refused', () => {
   const lines: string[] = [];
   const clock = new FakeClock();
   const log = new RefusalLog(

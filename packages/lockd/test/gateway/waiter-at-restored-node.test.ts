@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { GatewayBench } from '../support/gateway-bench.ts';
 
-test('whoever waits at a node whose state jumps to a snapshot is asked to attach, and so hears of its grant', () => {
+test('a waiter is asked to reattach when its node installs a snapshot, so that it does not miss its grant', () => {
   const bench = new GatewayBench();
   const [holder, waiter] = [bench.connect('n1'), bench.connect('n2')];
   const sessions = [holder, waiter].map((connection, place) => {
@@ -15,7 +15,7 @@ test('whoever waits at a node whose state jumps to a snapshot is asked to attach
   bench.turn();
   bench.turn();
   expect(waiter.all('waiting')).toHaveLength(1);
-  // n2 is cut off, falls behind, and gets the state in a snapshot: the grant itself is never told there.
+  // n2 falls behind and installs a snapshot, so it never applies the entry with the grant.
   holder.say(['release', sessions[0], 2, 1, 1]);
   const [leader, follower] = [bench.node('n1'), bench.node('n2')];
   leader.turn();

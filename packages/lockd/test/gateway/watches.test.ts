@@ -28,7 +28,7 @@ function installSnapshot(bench: GatewayBench): void {
   writer.finish();
 }
 
-test('an installed snapshot answers the watches whose names it changes', () => {
+test('an installed snapshot triggers only the watches of the names that it changes', () => {
   const bench = new GatewayBench();
   const [connection, free] = connect(bench);
   connection.say(['watch', 1, 'job', free], ['watch', 2, 'other', free]);
@@ -39,7 +39,7 @@ test('an installed snapshot answers the watches whose names it changes', () => {
   expect(results(connection)).toMatchObject([{ state: { name: 'job', holderCount: 1 } }]);
 });
 
-test('a table that applies its log again does not answer with an older state', () => {
+test('a table that is reset to replay its log does not trigger a watch with an older state', () => {
   const bench = new GatewayBench();
   installSnapshot(bench);
   const [connection, held] = connect(bench);
@@ -81,7 +81,7 @@ test('the watches of all connections of a node are bounded', () => {
   expect(bench.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
 });
 
-test('a downgrade answers a watch', () => {
+test('a downgrade triggers a watch', () => {
   const bench = new GatewayBench();
   const holder = bench.connect('n1');
   holder.say(['open', 1, 'nonce', 15_000, 0, null]);

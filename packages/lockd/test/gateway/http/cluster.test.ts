@@ -143,7 +143,7 @@ test('a node with a shared secret refuses a client without its certificate', asy
   });
 });
 
-test.skipIf(!canSign)('a node with TLS ignores an offer to upgrade, and responds after a half-close', async () => {
+test.skipIf(!canSign)('a node with TLS ignores an Upgrade header, and responds after a half-close', async () => {
   const authority = new TestAuthority();
   onTestFinished(() => authority.remove());
   const files = authority.sign('node');
@@ -208,7 +208,7 @@ describe('a node without auth tokens', () => {
   });
 
   test.each(['//%s', '/%s/', 'http://127.0.0.1:1/%s', 'HTTP://localhost//%s'])(
-    'accepts a request target of the form %s, and leaves its query string alone',
+    'accepts a request target of the form %s, and does not normalize its query string',
     async (form) => {
       const target = (path: string): string => form.replace('%s', path);
       const name = `//${form.replace('%s', 'a')}/`;

@@ -105,7 +105,7 @@ test.skipIf(!isInstalled('nginx', '-v'))(
     const leaving = new AbortController();
     const gone = proxy.with({ signal: leaving.signal }).acquire('a', 'gone', { waitMs: 25_000 });
     await waiters('a', 1);
-    // nginx takes the nodes in turn, so one of these waits at the leader.
+    // nginx uses round robin, so one of these waits at the leader.
     const waits = new Map<string, Promise<{ readonly status: number }>>();
     for (const key of ['first', 'second', 'third']) {
       waits.set(key, proxy.acquire('a', key, { waitMs: 25_000 }));

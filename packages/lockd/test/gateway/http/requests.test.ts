@@ -139,8 +139,8 @@ describe('a lock', () => {
   });
 });
 
-describe('a wait', () => {
-  test('that is longer than the lease ends with a full lease', async () => {
+describe('an HTTP wait', () => {
+  test('that is longer than the lease is granted with a full lease', async () => {
     const { pass, waiters, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const waiting = follower.acquire('a', 'k', { leaseMs: 1000, waitMs: 30_000 });
@@ -161,7 +161,7 @@ describe('a wait', () => {
     expect((await long)?.status).toBe(410);
   });
 
-  test('is skipped after a disconnect, and a repeat at another node keeps its place', async () => {
+  test('is skipped after a disconnect, and a repeat at another node keeps its position in the queue', async () => {
     const { bench, waiters, open, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const { socket } = rawConnection(follower);
@@ -216,7 +216,7 @@ describe('a wait', () => {
 });
 
 describe('status 503', () => {
-  test('reports a missing quorum', async () => {
+  test('is returned if there is no quorum', async () => {
     const { bench, pass, open, follower } = await setUp();
     bench.kill('n1');
     const replies = Promise.all([follower.acquire('a', 'k'), follower.inspect('a')]);
@@ -227,7 +227,7 @@ describe('status 503', () => {
     expect(await replies).toMatchObject([refusal, refusal]);
   });
 
-  test('ends the waits of a stopping node, and refuses new requests', async () => {
+  test('is returned by a stopping node, for open waits and for new requests', async () => {
     const { bench, waiters, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const waiting = follower.acquire('a', 'k', { waitMs: 9000 });
@@ -239,14 +239,14 @@ describe('status 503', () => {
     expect((await leader.inspect('a')).body).toMatchObject({ holderCount: 0, waiterCount: 1 });
   });
 
-  test('comes at once from a quarantined node', async () => {
+  test('is returned immediately by a quarantined node', async () => {
     const { bench, leader } = await setUp();
     bench.condition = 'quarantined';
     expect((await leader.acquire('a', 'k')).body['message']).toContain('quarantined');
     expect(bench.log).toEqual([]);
   });
 
-  test('refuses new locks at the memory limit, but no repeat, extend or release', async () => {
+  test('is returned for new locks at the memory limit, but not for a repeat, extend or release', async () => {
     const { bench, leader } = await setUp();
     bench.budgets.set('n1', 100_000);
     bench.elect('n1');
@@ -263,7 +263,7 @@ describe('status 503', () => {
     expect((await leader.acquire('new', 'k', { metadata })).status).toBe(200);
   });
 
-  test('refuses only acquires beyond the connection limit', async () => {
+  test('is returned only for acquires on a connection beyond the connection limit', async () => {
     const { listen, leader } = await setUp();
     const overflow = await listen('n1', { isVisitor: true });
     await leader.acquire('a', 'k');
@@ -273,7 +273,7 @@ describe('status 503', () => {
     expect((await overflow.release('a', 'k')).body).toEqual({ released: true });
   });
 
-  test('refuses pipelined requests beyond the limit', async () => {
+  test('is returned for pipelined requests beyond the limit', async () => {
     lower('maxPipelinedRequests', 2);
     const { socket, received } = rawConnection((await setUp()).leader);
     socket.write(['x', 'y', 'z'].map((key) => rawAcquire(key)).join(''));
@@ -284,11 +284,11 @@ describe('status 503', () => {
   });
 });
 
-describe('input', () => {
+describe('a request', () => {
   const valid = { name: 'a', key: keyOf('k'), leaseMs: 1000 };
   const manyKeys = Object.fromEntries(Array.from({ length: 33 }, (_, at) => [`k${at}`, '']));
 
-  test('gets 400 with the name of the wrong field, if the OpenAPI file forbids it', async () => {
+  test('gets 400 with the name of each field that the OpenAPI file forbids', async () => {
     const { bench, leader } = await setUp();
     const wrong = {
       name: [undefined, null, '', 7, ['a'], 'x'.repeat(513)],
@@ -340,14 +340,14 @@ describe('input', () => {
     expect((await leader.send('POST', '/v1/acquire', largest)).status).toBe(200);
   });
 
-  test('may have null fields, a byte order mark, a charset and chunks', async () => {
+  test('may have null fields, a byte order mark, a charset and chunked encoding', async () => {
     const headers = { 'content-type': 'Application/JSON; charset=UTF-8', 'transfer-encoding': 'chunked' };
     const body = JSON.stringify({ ...valid, waitMs: null, mode: null, permits: null, metadata: null });
     const client = (await setUp()).leader.with({ headers });
     expect((await client.send('POST', '/v1/acquire', `\ufeff${body}`)).status).toBe(200);
   });
 
-  test('gets 400 if it is no JSON object in UTF-8, and the error does not quote the key', async () => {
+  test('gets 400 if it is not a JSON object in UTF-8, and the error does not quote the key', async () => {
     const { leader } = await setUp();
     const latin1 = Buffer.from(JSON.stringify({ ...valid, name: 'ü' }), 'latin1');
     for (const body of ['', 'null', '[]', '['.repeat(30_000), `{"key": '${valid.key}'}`, latin1]) {
@@ -380,7 +380,7 @@ describe('input', () => {
     expect(bench.log).toEqual([]);
   });
 
-  test('that arrives too slowly loses its connection, but a long wait does not', async () => {
+  test('that arrives too slowly gets 408, but a long wait does not', async () => {
     const { bench, waiters, open, leader } = await setUp(400);
     await leader.acquire('a', 'holder');
     const waiting = leader.acquire('a', 'k', { waitMs: 9000 });
@@ -427,7 +427,7 @@ describe('a client that half-closes its connection', () => {
   });
 });
 
-test('the OpenAPI file has no defaults, which generators turn into required fields, and no remaining time in 32 bits', () => {
+test('the OpenAPI file has no defaults, which generators turn into required fields, and uses int64 for remaining times', () => {
   const text = JSON.stringify(paths);
   expect(text).not.toContain('"default":');
   const times = text.match(/"(restMs|retryAfterMs)":{[^}]*}/g);
