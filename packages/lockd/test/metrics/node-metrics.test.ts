@@ -34,7 +34,7 @@ test('every node measures the round trip to each peer, also between idle followe
   expect(below(0.025)).toBeGreaterThan(3);
 });
 
-test('a commit takes one round trip, and is counted for each entry on the leader only', async () => {
+test('lockd_commit_seconds records one round trip per entry, on the leader only', async () => {
   const { nodes, client, follower, valueOf, observed } = await started();
   await nodes.result(client.acquire('first'));
   await nodes.pass(100);
@@ -43,7 +43,7 @@ test('a commit takes one round trip, and is counted for each entry on the leader
   expect(valueOf('lockd_commit_seconds_count', follower)).toBe(0);
 });
 
-test('a hung disk shows in the status at once, in the histogram when it ends, and not in the round trip', async () => {
+test('a hung disk shows in the status immediately, in the sync histogram when it ends, and not in the round-trip time', async () => {
   const { nodes, client, follower, valueOf, observed } = await started();
   const { disk, service } = nodes.node(follower);
   const { seconds } = await observed(
@@ -81,7 +81,7 @@ test('a failover counts as one leader change, and leaves no failure tolerance', 
   );
 });
 
-test('a new leader knows how long a lock was held and awaited, and exports no lock name', async () => {
+test('a new leader reports hold and wait times from before its election, and exports no lock name', async () => {
   const { nodes, client, valueOf } = await started();
   const other = await nodes.connect();
   const lock = await nodes.result(client.acquire('payroll'));

@@ -36,7 +36,7 @@ test('histogram buckets are cumulative and include their upper bound', () => {
   ]);
 });
 
-test('declarations that would break a scrape throw', () => {
+test('duplicate, conflicting and unsorted metric declarations throw', () => {
   const metrics = new MetricsRegistry();
   metrics.counter('a', 'A.');
   expect(() => metrics.counter('a', 'A.')).toThrow(/declared once/);
