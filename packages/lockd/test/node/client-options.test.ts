@@ -83,7 +83,7 @@ test('a schedule keeps the process alive after its cluster has stopped', async (
   expect((await running).stdout).toBe('connected\nalive\n');
 });
 
-test('a background client with a wrong auth token warns, and its calls name the cause', async () => {
+test('a background client with a wrong auth token emits a warning, and its calls fail with LOCKD_UNAUTHORIZED', async () => {
   const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   await using client = await connect({
     endpoints: [url],
@@ -98,10 +98,10 @@ test('a background client with a wrong auth token warns, and its calls name the 
   expect(warnings).toHaveBeenCalledWith(expect.stringContaining('keeps trying'), expect.anything());
 });
 
-test('`agent` opens the connections', async () => {
+test('the SDK opens its connections through the `agent` option', async () => {
   const agent = new Agent();
   agent.createConnection = () => createConnection(Number(new URL(url).port), '127.0.0.1');
-  // Only the agent leads to the node.
+  // The endpoint is not the node, so only the agent can reach it.
   const { endpoint, seen } = await webServer(500);
   await using client = await connect({ endpoints: [endpoint], credentials, agent });
   expect(await client.withLock('a', () => 'ran')).toBe('ran');
@@ -119,7 +119,7 @@ describe('headers', () => {
     expect(seen).toContainEqual(expect.objectContaining({ 'x-key': 'a:b, c', 'x-other': '2' }));
   });
 
-  test('are sent by commands, which explain the response', async () => {
+  test('are sent by CLI commands, which report an HTTP redirect', async () => {
     const { endpoint, seen } = await webServer(302, { location: 'https://login.example/?secret=1' });
     const { stdout, stderr } = await lockd('status', '--endpoints', endpoint, '--header', 'A: 1', '--header', 'B: 2');
     expect(seen).toMatchObject([{ a: '1', b: '2' }]);

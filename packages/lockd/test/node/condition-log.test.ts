@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { ConditionLog } from '../../src/node/condition-log.ts';
 import { silentLogger } from '../../src/support/log.ts';
 
-test('logs each reason once until the condition changes', () => {
+test('ConditionLog logs each reason once until the condition changes', () => {
   const lines: unknown[] = [];
   const log = new ConditionLog({ ...silentLogger, error: (_message, fields) => lines.push(fields?.['reason']) });
   for (let round = 0; round < 3; round++) for (const peer of ['n1', 'n2']) log.log('removed', `${peer} says so`);

@@ -1,4 +1,4 @@
-/** Stages every cause of a refusal on real nodes, and looks for it wherever an operator would. */
+/** Provokes every cause of a refusal on real nodes, and checks that each place where an operator looks reports it. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -94,7 +94,7 @@ const budget = (bytes: number) => vi.spyOn(MemoryGuard.prototype, 'budgetBytes',
 const REQUESTS = ['Refusing requests', 'LockdRefusesRequests'] as const;
 const JOBS = ['Refusing jobs', 'LockdRefusesJobs'] as const;
 
-/** The cause that the dispatcher notes, the text that names it, the dashboard's headline, the alert, and how to stage it. */
+/** The cause that the dispatcher records, its message, the dashboard's headline, the alert, and how to provoke it. */
 const CAUSES: readonly (readonly [
   keyof typeof REFUSAL_CAUSES,
   string,
@@ -208,7 +208,7 @@ const CAUSES: readonly (readonly [
   ],
 ];
 
-test('the table of causes is complete', () => {
+test('every refusal cause has a test case', () => {
   expect(new Set(CAUSES.map(([cause]) => cause))).toEqual(new Set(Object.keys(REFUSAL_CAUSES)));
 });
 
