@@ -92,7 +92,7 @@ test.each(['unsent', 'sent'])(
   'a keyed acquire that is %s when the cleanup of its key begins does not return the released lock',
   async (when) => {
     const { world, cluster, client } = await connected();
-    const options = { lease: '1m', key: 'a key that the caller chose' };
+    const options = { lease: '1m', key: 'a key that the caller chose' } as const;
     const controller = new AbortController();
     cluster.intercept = (_connection, message) => message[0] === 'keyed-acquire';
     outcome(client.keyed.acquire('a', { ...options, signal: controller.signal }));

@@ -314,7 +314,7 @@ export class Hold implements Deadline {
   discard(): void {
     if (this.#isDiscarded || this.isReleased || this.session.isOver) return;
     this.#isDiscarded = true;
-    this.session.submitUrgent(new Discard('release', this.handle));
+    this.session.submitUrgent(new Discard(this.handle, true));
     this.host.flushSoon();
   }
 

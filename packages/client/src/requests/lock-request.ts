@@ -398,7 +398,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       this.#discard();
       this.#finish();
     } else {
-      this.#session.submitUrgent(new Discard('cancel', this.seq, (value) => this.#cancelled(value)));
+      this.#session.submitUrgent(new Discard(this.seq, false, (value) => this.#cancelled(value)));
     }
     this.host.flushSoon();
   }
@@ -423,7 +423,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   #discard(): void {
     if (this.#isDiscarded || this.#session.isOver) return;
     this.#isDiscarded = true;
-    this.#session.submitUrgent(new Discard('cancel', this.seq));
+    this.#session.submitUrgent(new Discard(this.seq, false));
     this.host.flushSoon();
   }
 

@@ -9,23 +9,23 @@ import type { Deadline } from '../time/deadline-heap.ts';
 import type { RequestHost } from './request-host.ts';
 
 /**
- * Ends an unwanted wait or grant. A `cancel` is for a request whose caller never received the lock, and leaves no
- * reservation. `onDone` receives the response to it, which is 'granted' if the lock was granted before.
+ * Ends an unwanted wait or grant. If `wasHeld` is false, its caller never received the lock, and it leaves no
+ * reservation. `onDone` receives the response, which is 'granted' if the lock was granted before.
  */
 export class Discard extends Operation {
-  readonly #type: 'cancel' | 'release';
   readonly #handle: number;
+  readonly #wasHeld: boolean;
   readonly #onDone: ((value: unknown) => void) | undefined;
 
-  constructor(type: 'cancel' | 'release', handle: number, onDone?: (value: unknown) => void) {
+  constructor(handle: number, wasHeld: boolean, onDone?: (value: unknown) => void) {
     super();
-    this.#type = type;
     this.#handle = handle;
+    this.#wasHeld = wasHeld;
     this.#onDone = onDone;
   }
 
   message(session: number, seq: number, acked: number): ClientMessage {
-    return [this.#type, session, seq, acked, this.#handle];
+    return [this.#wasHeld ? 'release' : 'cancel', session, seq, acked, this.#handle];
   }
 
   succeeded(value: unknown): void {
