@@ -20,7 +20,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'short scripts in which three clients contend for two names give the same results',
     ],
     'packages/lockd/test/node/three-nodes.test.ts': [
-      'a read at a follower sees what was acknowledged at the leader before',
+      'a read at a follower reflects every write that the leader acknowledged before it',
     ],
     'packages/lockd/test/gateway/reads.test.ts': [
       'a follower answers a read only after it has applied the leader’s read index',
@@ -54,7 +54,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a delayed open of a closed session does not revive it',
     ],
     'packages/lockd/test/node/three-nodes.test.ts': [
-      'what was applied before is never refused as if it had not been, majority or not',
+      'a repeat of an applied operation is never refused as not applied, even without a quorum',
     ],
     'packages/client/test/window.test.ts': [
       'whatever breaks, every operation takes effect exactly once and every lock is given back',
@@ -129,7 +129,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'loses its locks when the quorum is lost, and can acquire again when it is restored',
     ],
     'packages/lockd/test/node/three-nodes.test.ts': [
-      'without a majority nothing is granted, and the client is told that nothing happened',
+      'without a quorum no lock is granted, and requests fail with LOCKD_NO_QUORUM as not applied',
     ],
     'jepsen-style-tests/test/acceptance/failover.test.ts': [
       'when the leader is killed five times under load, tokens increase, holders never overlap, and grants resume',

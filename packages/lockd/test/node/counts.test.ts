@@ -7,8 +7,8 @@ import { StoppableClock } from '../support/stoppable-clock.ts';
 import { until } from '../support/until.ts';
 
 /*
- * What an operation costs, in things that can be counted: a guard against slowness that no clock of a busy machine can
- * give. Time stands still meanwhile: no heartbeats, no late notices of a commit, no markers.
+ * Guards against performance regressions by counting frames and writes, which does not depend on the machine's load.
+ * The clock is stopped meanwhile, so timers cause no heartbeats, commit notices or marker writes.
  */
 
 const COUNTED = [
@@ -32,7 +32,7 @@ async function countsOf(node: LockNode): Promise<Counts> {
   return Object.fromEntries(COUNTED.map((name) => [name, read(name)])) as Counts;
 }
 
-describe('counts per operation, with time standing still', () => {
+describe('frames and writes per operation, with the clock stopped', () => {
   const clock = new StoppableClock();
   let cluster: TestNodes;
   let leader: LockNode;
@@ -51,7 +51,7 @@ describe('counts per operation, with time standing still', () => {
     await cluster.stop();
   }, 240_000);
 
-  /** Connected to one node, each with a session, before time stands still. */
+  /** Connects `count` clients to a node, opens a session for each, and then stops the clock. */
   async function sessions(
     count: number,
     name: string,
@@ -62,7 +62,7 @@ describe('counts per operation, with time standing still', () => {
       const client = await RawClient.connect(node.clientUrl, {}, msgpackCodec.subprotocol);
       connected.push({ client, session: await client.open(`${name} ${number}`) });
     }
-    // A follower that lags is told the rest by the clock.
+    // A lagging follower gets the commit index from a timer, so wait for that before stopping the clock.
     await until('quiet', () => followers.every((node) => node.status().appliedIndex === leader.status().lastIndex));
     // A follower can apply an entry before it has written and acknowledged it.
     await until('the acknowledgements', () => leader.status().memberViews?.every(({ lag }) => lag === 0) === true);
@@ -70,7 +70,7 @@ describe('counts per operation, with time standing still', () => {
     return connected;
   }
 
-  /** What `action` adds to the counters of the leader and of each follower, and to the ends of turns asked for. */
+  /** Returns what `action` adds to the counters of the leader and each follower, and to the number of turns. */
   async function counted(
     action: () => Promise<void>,
   ): Promise<{ leader: Counts; followers: Counts[]; endsOfTurns: number }> {
@@ -78,7 +78,7 @@ describe('counts per operation, with time standing still', () => {
     const before = await Promise.all(nodes.map(countsOf));
     const endsBefore = clock.endOfTurnCount;
     await action();
-    // Followers answer after the operation is committed, too: until they are quiet, they are not done.
+    // A follower may write and acknowledge an entry after it is committed, so wait for that too.
     await until('the last writes', () => nodes.every((node) => node.status().lastIndex === leader.status().lastIndex));
     await new Promise((resolve) => setTimeout(resolve, 100));
     const endsOfTurns = clock.endOfTurnCount - endsBefore;
@@ -90,7 +90,7 @@ describe('counts per operation, with time standing still', () => {
     return { leader: ofLeader as Counts, followers: ofFollowers, endsOfTurns };
   }
 
-  test('one client, one operation at a time: one frame and one write each, everywhere', async () => {
+  test('each sequential operation costs one client frame, one append per follower and one write per node', async () => {
     const operations = 100;
     const [{ client, session }] = (await sessions(1, 'alone')) as [{ client: RawClient; session: number }];
     const counts = await counted(async () => {
@@ -104,26 +104,26 @@ describe('counts per operation, with time standing still', () => {
 
     expect(counts.leader.frames_received).toBe(operations);
     expect(counts.leader.frames_sent).toBe(operations);
-    // Entries, one frame to each follower. That a follower was slow may join two of them. With them may go the
-    // entry with which the leader counts a step of time (steps.ts).
+    // One append to each follower, or fewer if a slow follower gets two entries at once. The leader may also add one
+    // `countStep` entry (steps.ts).
     expect(counts.leader.peer_frames_sent).toBeLessThanOrEqual(2 * (operations + 1));
     expect(counts.leader.log_writes).toBeLessThanOrEqual(operations + 1);
     expect([operations, operations + 1]).toContain(counts.leader.log_entries);
-    // Kind and version included.
+    // This includes the kind and version bytes.
     expect(counts.leader.log_entry_bytes / operations).toBeLessThanOrEqual(28);
-    // Around the entries: their offsets, the point before them, the commit index.
+    // This includes the overhead of an append: offsets, previous index and term, and commit index.
     expect(counts.leader.peer_bytes_sent / counts.leader.peer_frames_sent).toBeLessThanOrEqual(80);
     for (const follower of counts.followers) {
       expect(follower.peer_frames_sent).toBeLessThanOrEqual(operations + 1);
       expect(follower.log_writes).toBeLessThanOrEqual(operations + 1);
       expect(follower.frames_sent).toBe(0);
     }
-    // The leader takes a turn for the request, and one when a quorum has written it; a follower for the entries and for
-    // their write. Now and then two acknowledgements come together.
+    // The leader takes one turn for the request and one for the commit. A follower takes one for the append and one for
+    // its write. Occasionally two acknowledgements arrive together.
     expect(counts.endsOfTurns / operations).toBeLessThanOrEqual(6.5);
   }, 240_000);
 
-  test('a client of a follower waits for no clock either: its node is told of the commit at once', async () => {
+  test('an operation through a follower completes without a timer, because the leader sends the commit index immediately', async () => {
     const operations = 40;
     const follower = followers[0] as LockNode;
     const [{ client, session }] = (await sessions(1, 'afar', follower)) as [{ client: RawClient; session: number }];
@@ -140,12 +140,12 @@ describe('counts per operation, with time standing still', () => {
     expect([operations, operations + 1]).toContain(counts.leader.log_entries);
     // The entry to each of two followers, and the commit to one of them. A few may be left over from before.
     expect(counts.leader.peer_frames_sent).toBeLessThanOrEqual(3 * operations + 4);
-    // The operation, and an acknowledgement of each of the two.
+    // The forwarded operation, and one acknowledgement each for the append and the commit.
     expect(counts.followers[0]?.peer_frames_sent).toBeLessThanOrEqual(3 * operations + 4);
     expect(counts.followers[1]?.peer_frames_sent).toBeLessThanOrEqual(operations + 4);
   }, 240_000);
 
-  test('256 operations of eight connections at once: a few writes and frames for all of them', async () => {
+  test('256 concurrent operations on eight connections are batched into a few writes and frames', async () => {
     const rounds = 10;
     const perClient = 32;
     const clients = await sessions(8, 'together');
@@ -169,7 +169,7 @@ describe('counts per operation, with time standing still', () => {
 
     const operations = rounds * clients.length * perClient;
     expect(counts.leader.frames_received).toBe(rounds * clients.length);
-    // Answers of one turn are one frame. A round is a few turns where the frames are not all read in one.
+    // The responses of one turn share a frame. A round takes several turns if its frames are not all read at once.
     expect(counts.leader.frames_sent).toBeLessThanOrEqual(2 * rounds * clients.length);
     // The leader may add one timestamp.
     expect([operations, operations + 1]).toContain(counts.leader.log_entries);

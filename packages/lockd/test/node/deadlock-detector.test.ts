@@ -4,7 +4,7 @@ import { DeadlockDetector } from '../../src/node/deadlock-detector.ts';
 import { silentLogger } from '../../src/support/log.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 
-test('a search that throws is logged once, and later searches still run', () => {
+test('a deadlock search that throws is logged once, and later searches still run', () => {
   const clock = new FakeClock();
   const log = { ...silentLogger, error: vi.fn<() => void>() };
   const propose = vi.fn<() => never>();

@@ -8,7 +8,7 @@ import { FakeClock } from '../support/fake-clock.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 
-/** The node on whose device almost nothing is left. */
+/** The name of the node whose disk is almost full. */
 let fullNode: string | undefined;
 vi.mock('@lockd/raft/node', async (original) => {
   const raft = await original<typeof RaftNode>();
@@ -74,7 +74,7 @@ describe('a leader whose disk is almost full', () => {
     nodes = new Map(voters.map((name) => [name, make(name)]));
   });
 
-  /** Everybody looks until nobody does anything any more. */
+  /** Runs the check on all nodes until no more transfers happen. */
   function settle(): void {
     for (let before = -1; before !== moves; ) {
       before = moves;

@@ -3,7 +3,7 @@ import { Health } from '../../src/node/health.ts';
 
 const configuration = { voters: [], outgoing: [], learners: [], learnersNext: [] };
 
-/** The dependencies of a node that has refused nothing. */
+/** Stub dependencies for a node that has refused no request. */
 const quiet = (full?: unknown) => ({
   gateway: () => ({
     memory: { whyFull: () => full },
@@ -14,14 +14,14 @@ const quiet = (full?: unknown) => ({
   guard: { alarms: () => [], bootstrapWarning: () => undefined },
 });
 
-/** The health of a follower that hears a leader and has applied its log up to `appliedIndex`. */
+/** Returns the health of a follower that has a leader, and has applied its log up to `appliedIndex`. */
 function follower(commitIndex: number, appliedIndex: number): Health {
   const status = { role: 'follower', leader: 'n1', isReady: false, commitIndex, appliedIndex };
   const driver = { condition: () => 'serving', conditionReason: () => undefined, status: () => status };
   return new Health({ driver } as unknown as ConstructorParameters<typeof Health>[0]);
 }
 
-test('a node that was restarted under load is ready when it has applied its log, so the next one can follow', () => {
+test('a restarted follower is ready only when it has nearly caught up with the commit index', () => {
   expect(follower(1_000_000, 1_000_000).whyNotReady()).toBeUndefined();
   // Under load a follower is always a little behind.
   expect(follower(1_000_000, 990_000).whyNotReady()).toBeUndefined();

@@ -33,7 +33,7 @@ test('a damaged node is live but not ready, so it is neither restarted nor sent 
   }
 });
 
-test('metrics of time are in seconds, and in milliseconds under their old names', async () => {
+test('time metrics are exported in seconds, and in milliseconds under their old names', async () => {
   const cluster = await TestNodes.start(1);
   try {
     const [, page] = await probe(await cluster.leader(), '/metrics');
@@ -45,7 +45,7 @@ test('metrics of time are in seconds, and in milliseconds under their old names'
   }
 });
 
-test('the size of the log is a metric', async () => {
+test('the size of the log is exported as a metric', async () => {
   const cluster = await TestNodes.start(1);
   try {
     const [, page] = await probe(await cluster.leader(), '/metrics');

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { publicFiles } from '../../src/storage/data-directory.ts';
 
 test.skipIf(process.platform === 'win32')(
-  'files that every user can read: by their own rights and those of their folders',
+  'publicFiles lists the files that every user can read, given the modes of the files and their directories',
   () => {
     const top = mkdtempSync(join(tmpdir(), 'lockd-public-'));
     const folder = (name: string, mode: number): string => {
@@ -23,7 +23,7 @@ test.skipIf(process.platform === 'win32')(
       chmodSync(top, 0o755);
       const [open, closed] = [folder('open', 0o755), folder('closed', 0o750)];
       const readable = file(join(open, 'readable'), 0o644);
-      // As Kubernetes shows the files of a Secret.
+      // Kubernetes mounts the files of a Secret as symbolic links.
       const link = join(closed, 'link');
       symlinkSync(readable, link);
       const others = [file(join(open, 'own'), 0o640), file(join(closed, 'hidden'), 0o644), join(open, 'gone')];

@@ -10,20 +10,20 @@ const leading = { role: 'leader', term: first, leader: n1, isReady: true, transf
 
 test.each([
   [
-    'the leader is silent',
+    'the leader sends no heartbeat',
     following,
     { role: 'pre-candidate', leader: undefined },
     'no heartbeat from n1 within the election timeout',
   ],
   [
-    'the leader hands over',
+    'the leader transfers leadership to this node',
     following,
     { role: 'candidate', term: second, leader: undefined },
     'n1 is transferring leadership',
   ],
-  ['another leader is heard', following, { term: second, leader: n2 }, undefined],
+  ['another node becomes the leader', following, { term: second, leader: n2 }, undefined],
   [
-    'nobody answers the leader',
+    'the leader loses its quorum',
     leading,
     { role: 'follower', leader: undefined },
     'no quorum acknowledges the entries of this node',
@@ -31,12 +31,12 @@ test.each([
   ['the leader loses its vote', leading, { role: 'learner', leader: undefined }, 'this node is no longer a voter'],
   ['a new term begins', leading, { role: 'follower', term: second, leader: n2 }, 'another node started an election'],
   [
-    'the leader is told to hand over',
+    'this node transfers leadership',
     { ...leading, transferringTo: n2 },
     { role: 'follower', term: second, leader: n2, transferringTo: undefined },
     'this node is transferring leadership to n2',
   ],
-] as const)('%s: the log says why', (_what, before, change, reason) => {
+] as const)('the reason for a role change is logged when %s', (_what, before, change, reason) => {
   const reasons: unknown[] = [];
   const log = new RoleLog({ ...silentLogger, info: (_message, fields) => reasons.push(fields?.['reason']) });
   log.log(before);

@@ -16,7 +16,7 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** `members`: what stands in this node's own list. */
+/** Starts a node with `members` as its initial cluster. */
 async function start(name: string, members: ReadonlyMap<string, string>): Promise<LockNode> {
   const port = Number(members.get(name)?.split(':')[1]);
   const node = await LockNode.start(
@@ -35,7 +35,7 @@ async function start(name: string, members: ReadonlyMap<string, string>): Promis
   return node;
 }
 
-/** As `lockd member …` does. */
+/** Sends an admin request, as `lockd member …` does. */
 async function operate(node: LockNode, op: string, args: Readonly<Record<string, unknown>>): Promise<AdminAnswer> {
   const operator = await RawClient.connect(node.clientUrl);
   operator.send(['admin', 1, op, args]);
@@ -77,12 +77,12 @@ test('nodes that have all moved reconnect by their configured addresses, despite
   await until('a leader', () => nodes.some((node) => node.isServing));
 });
 
-test('machines that have moved one after the other find each other without the third one', async () => {
+test('two nodes that changed their addresses one after the other elect a leader without the third node', async () => {
   const ports = await freePorts(5);
   const list = new Map(ports.slice(0, 3).map((port, position) => [`n${position + 1}`, `127.0.0.1:${port}`]));
   for (const name of list.keys()) await start(name, list);
   const [first, second, third] = [...nodes] as [LockNode, LockNode, LockNode];
-  /** What the leader has heard of the others is in every log. */
+  /** Waits until every node has applied the addresses that the leader has recorded. */
   const settled = async (): Promise<void> => {
     const indexes = (): readonly number[] =>
       nodes.map((node) => (node.status().leader === null ? 0 : node.status().appliedIndex));
@@ -92,12 +92,12 @@ test('machines that have moved one after the other find each other without the t
     }
   };
   await settled();
-  // In each list only the machine's own entry is brought up to date.
+  // Each node that moves updates only its own entry in its member list.
   for (const [node, port] of [
     [third, ports[3]],
     [first, ports[4]],
   ] as const) {
-    // The one that stays where it is: who has moved would not be found as the leader.
+    // n2 must lead because it does not move: the others would not find a leader that has moved.
     await until('the second to lead', async () => (await operate(second, 'transfer-leader', { name: 'n2' })).ok);
     await node.stop();
     nodes.splice(nodes.indexOf(node), 1);

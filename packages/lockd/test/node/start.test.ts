@@ -8,7 +8,7 @@ import { LockNode } from '../../src/node/lock-node.ts';
 import { createLogger } from '../../src/support/log.ts';
 import { until } from '../support/until.ts';
 
-test('a node does not start with the directory of another member, and leaves it free for that one', async () => {
+test('a node refuses the data directory of another member, and leaves it usable for that member', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   const configurationOf = (name: string): NodeConfiguration => ({
     name,
@@ -20,7 +20,7 @@ test('a node does not start with the directory of another member, and leaves it 
   const start = async (name: string): Promise<void> => {
     const node = await LockNode.start(configurationOf(name));
     await until(`${name} to serve`, () => node.isServing);
-    // Its directory stands in the log from now on. The log begins at a whole millisecond, in microseconds.
+    // Waits until the directory is registered in the log. The first index is a multiple of 1,000.
     await until(`${name} to be registered`, () => node.status().appliedIndex % 1000 >= 3);
     await node.stop();
   };
@@ -36,7 +36,7 @@ test('a node does not start with the directory of another member, and leaves it 
   }
 });
 
-test('warns when advertising port 80 to clients', async () => {
+test('a node warns when it advertises port 80 to clients', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const lines: string[] = [];
@@ -55,7 +55,7 @@ test('warns when advertising port 80 to clients', async () => {
   expect(lines.filter((line) => line.includes('advertise'))).toEqual([warning, warning]);
 });
 
-test('a host name that leads to loopback, as that of the machine itself in Debian, causes a warning', async () => {
+test('a node warns if its host name resolves to loopback, as a machine’s own name does on Debian', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const lookUp = vi
@@ -76,7 +76,7 @@ test('a host name that leads to loopback, as that of the machine itself in Debia
   expect(lines).toEqual([expect.stringMatching(/the peer port.*address=127\.0\.0\.1/)]);
 });
 
-test('warns when root uses the data directory of another user', async ({ skip }) => {
+test('a node warns when root uses the data directory of another user', async ({ skip }) => {
   skip(process.getuid?.() !== 0, 'only root can work with the data of others');
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
@@ -96,10 +96,10 @@ test('warns when root uses the data directory of another user', async ({ skip })
   expect(lines).toEqual([expect.stringContaining(`chown -R 65534:65534 ${dataDir}`)]);
 });
 
-test('explains the error if a bundle lacks the worker file', async () => {
+test('createNode advises marking lockd as external if the worker file is missing', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
-  // As here: a thread cannot run the sources.
+  // The sources have no worker file, just like a bundle.
   const configuration = {
     name: 'n1',
     dataDir,
@@ -113,7 +113,7 @@ test('explains the error if a bundle lacks the worker file', async () => {
   });
 });
 
-test('rejects options of the wrong type with a clear error', async () => {
+test('createNode rejects options of the wrong type with an error that names the option', async () => {
   const good = {
     name: 'n1',
     dataDir: '/nonexistent/lockd',
@@ -127,7 +127,7 @@ test('rejects options of the wrong type with a clear error', async () => {
     [{ ...good, listenClient: '127.0.0.1:7101' }, /`listenClient` must be an address like \{ host/],
     [{ ...good, listenPeer: { host: '127.0.0.1', port: '7201' } }, /`listenPeer` must be an address like/],
     [{ ...good, initialCluster: { n1: '127.0.0.1:1' } }, /`initialCluster` must be a Map/],
-    // Each hello of a client would throw.
+    // Without the check, every client hello would throw.
     [{ ...good, clientToken: 42 }, /`clientToken` must be a string/],
   ];
   for (const [configuration, message] of wrong) {
@@ -138,7 +138,7 @@ test('rejects options of the wrong type with a clear error', async () => {
   }
 });
 
-test('a bootstrap logs its assumption, and a restart does not', async () => {
+test('a bootstrap logs the assumption that no client holds a lock, and a restart does not', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
   const counts: number[] = [];

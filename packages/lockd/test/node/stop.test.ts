@@ -16,7 +16,7 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0)) await cleanup();
 });
 
-/** Makes a storage close, and say that it could not write something. */
+/** Makes `close` of the storage throw a write error after it has closed. */
 function failAtClose(storage: LogStorage): LogStorage {
   const close = storage.close.bind(storage);
   storage.close = async () => {
@@ -27,7 +27,7 @@ function failAtClose(storage: LogStorage): LogStorage {
 }
 
 test.each([1, 3])(
-  'of %i nodes the leader is stopped: what is to end with its connections is free at once',
+  'when the leader of %i nodes stops, the locks of its releaseOnDisconnect sessions are released immediately',
   async (count) => {
     const cluster = await TestNodes.start(count);
     cleanups.push(() => cluster.stop());

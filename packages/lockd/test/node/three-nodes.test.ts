@@ -12,7 +12,7 @@ describe('three nodes with real sockets and storage', () => {
     await cluster.stop();
   }, 30_000);
 
-  test('a follower forwards: open, acquire, renew, read and release through it', async () => {
+  test('a client can open a session, acquire, renew, read and release through a follower', async () => {
     const follower = await cluster.follower();
     const client = await RawClient.connect(follower.clientUrl);
     const session = await client.open('through-a-follower');
@@ -34,7 +34,7 @@ describe('three nodes with real sockets and storage', () => {
     client.close();
   });
 
-  test('a waiter connected to one node is told when a holder connected to another releases', async () => {
+  test('a waiter at one node is granted the lock when a holder at another node releases it', async () => {
     const [first, second] = [await cluster.leader(), await cluster.follower()];
     const holder = await RawClient.connect(first.clientUrl);
     const waiter = await RawClient.connect(second.clientUrl);
@@ -50,7 +50,7 @@ describe('three nodes with real sockets and storage', () => {
     waiter.close();
   });
 
-  test('a read at a follower sees what was acknowledged at the leader before', async () => {
+  test('a read at a follower reflects every write that the leader acknowledged before it', async () => {
     const writer = await RawClient.connect((await cluster.leader()).clientUrl);
     const reader = await RawClient.connect((await cluster.follower()).clientUrl);
     const session = await writer.open('writer');
@@ -67,7 +67,7 @@ describe('three nodes with real sockets and storage', () => {
     reader.close();
   });
 
-  test('when the leader stops, a client of a follower is told, attaches again, and gets larger tokens', async () => {
+  test('when the leader stops, a client of a follower is notified, reattaches, and gets larger fencing tokens', async () => {
     const leader = await cluster.leader();
     const client = await RawClient.connect((await cluster.follower()).clientUrl);
     const session = await client.open('survivor');
@@ -79,7 +79,7 @@ describe('three nodes with real sockets and storage', () => {
 
     client.send(['attach', 5, session, 'survivor', 2]);
     await client.next('attached', (message) => message[2] === session && message[3] === 2);
-    // What was granted before is still held.
+    // The earlier grant is still held.
     client.send(['ask', session, [1]]);
     expect((await client.next('requests'))[2]).toEqual([[1, 'granted', token, null]]);
     client.send(['release', session, 2, 1, 1], ['acquire', session, 3, 2, 'across', 0, null, null]);
@@ -88,7 +88,7 @@ describe('three nodes with real sockets and storage', () => {
     await cluster.startNode(leader.name);
   });
 
-  test('a client of a stopping node is told to go elsewhere, and resumes its session there', async () => {
+  test('a client of a stopping node gets a goodbye, and resumes its session at another node', async () => {
     const leader = await cluster.leader();
     const client = await RawClient.connect(leader.clientUrl);
     const session = await client.open('moved');
@@ -109,7 +109,7 @@ describe('three nodes with real sockets and storage', () => {
     await cluster.startNode(leader.name);
   });
 
-  test('what was applied before is never refused as if it had not been, majority or not', async () => {
+  test('a repeat of an applied operation is never refused as not applied, even without a quorum', async () => {
     const leader = await cluster.leader();
     const others = [...cluster.nodes.keys()].filter((name) => name !== leader.name);
     const client = await RawClient.connect(leader.clientUrl);
@@ -118,7 +118,7 @@ describe('three nodes with real sockets and storage', () => {
     await client.next('granted');
     await Promise.all(others.map((name) => cluster.stopNode(name)));
     await client.next('leader', (message) => message[1] === null);
-    // As if the answer had been lost: the same operation, and one that nobody has seen.
+    // Resends the applied operation, as after a lost response, together with a new one.
     client.send(
       ['acquire', session, 1, 0, 'once only', 0, null, null],
       ['acquire', session, 2, 0, 'never', 0, null, null],
@@ -130,13 +130,13 @@ describe('three nodes with real sockets and storage', () => {
     await cluster.leader();
   });
 
-  test('without a majority nothing is granted, and the client is told that nothing happened', async () => {
+  test('without a quorum no lock is granted, and requests fail with LOCKD_NO_QUORUM as not applied', async () => {
     const leader = await cluster.leader();
     const others = [...cluster.nodes.keys()].filter((name) => name !== leader.name);
     const client = await RawClient.connect(leader.clientUrl);
     const session = await client.open('alone');
     await Promise.all(others.map((name) => cluster.stopNode(name)));
-    // It leads until it notices that nobody follows it any more.
+    // The node remains the leader until its quorum check fails.
     client.send(['acquire', session, 1, 0, 'alone', 0, null, null], ['renew', session, 1]);
     await client.next('leader', (message) => message[1] === null);
     client.send(['attach', 3, session, 'alone', 2]);

@@ -9,7 +9,7 @@ import { FakeClock } from '../support/fake-clock.ts';
 
 const MINUTE_MS = 60_000;
 
-/** A leader that applies its proposals at once. `idle` lets a minute pass, and returns the number of new entries. */
+/** A leader that applies its proposals immediately. `idle` advances a minute, and returns the number of new entries. */
 function leader() {
   const [bench, clock] = [new Bench(), new FakeClock()];
   const driver: Proposer = {
@@ -28,25 +28,28 @@ function leader() {
     }
     return bench.index - before;
   };
-  // The table hides the age of anything before its first note.
+  // The table reports no age for anything before its first time note.
   bench.apply([OP.noteTime, clock.wallMs()]);
   return { bench, clock, idle };
 }
 
-test.each(['session', 'keyed lock'])('in an idle cluster, the grant of a %s after an expiry ages', (kind) => {
-  const { bench, clock, idle } = leader();
-  const [dead, next] = [bench.open('dead'), bench.open('next')];
-  dead.acquire('job');
-  if (kind === 'session') next.acquire('job');
-  else bench.apply([OP.keyedAcquire, 'key', 1, ['job'], MINUTE_MS, MINUTE_MS, MODE.exclusive, 0, []]);
-  idle();
-  dead.expire();
-  const grantedAt = clock.wallMs();
-  expect([idle(), idle()]).toEqual([1, 0]);
-  expect(bench.table.firstHolder('job', clock.wallMs())?.since).toBe(grantedAt + 5000);
-});
+test.each(['session', 'keyed lock'])(
+  'an idle leader adds one time note after an expiry grants a lock to a %s, so that the grant has an age',
+  (kind) => {
+    const { bench, clock, idle } = leader();
+    const [dead, next] = [bench.open('dead'), bench.open('next')];
+    dead.acquire('job');
+    if (kind === 'session') next.acquire('job');
+    else bench.apply([OP.keyedAcquire, 'key', 1, ['job'], MINUTE_MS, MINUTE_MS, MODE.exclusive, 0, []]);
+    idle();
+    dead.expire();
+    const grantedAt = clock.wallMs();
+    expect([idle(), idle()]).toEqual([1, 0]);
+    expect(bench.table.firstHolder('job', clock.wallMs())?.since).toBe(grantedAt + 5000);
+  },
+);
 
-test('in an idle cluster, a session without operations ages', () => {
+test('an idle leader adds one time note after a session opens, so that the session has an age', () => {
   const { bench, clock, idle } = leader();
   const { id } = bench.open('idle');
   const openedAt = clock.wallMs();

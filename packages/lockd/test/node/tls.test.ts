@@ -51,7 +51,7 @@ describe.skipIf(!canSign)('a cluster with mTLS on both ports', () => {
     expect(endpoints).toEqual(endpoints.map(() => expect.stringMatching(/^wss:\/\/127\.0\.0\.1:/)));
     const { ca, ...shown } = pemIn(authority.sign('client'));
 
-    // Joined by `cat` without a line end between them.
+    // Two certificates, concatenated without a newline between them.
     const joined = Buffer.from(readFileSync(stranger.ca, 'utf8').trimEnd() + String(ca));
     const client = await connect({ endpoints, tls: { ca: joined, ...shown } });
     const lock = await client.acquire('invoice:7');
@@ -62,7 +62,7 @@ describe.skipIf(!canSign)('a cluster with mTLS on both ports', () => {
       code: 'LOCKD_UNAUTHORIZED',
       message: expect.stringContaining('certificate') as string,
     });
-    // Signed by somebody, but not by this authority.
+    // A certificate from another CA.
     const { cert, key } = pemIn(stranger.sign('client'));
     await expect(connect({ endpoints, tls: { ca, cert, key } })).rejects.toMatchObject({ code: 'LOCKD_UNAUTHORIZED' });
 
@@ -88,7 +88,7 @@ describe.skipIf(!canSign)('a cluster with mTLS on both ports', () => {
           resolve(response.statusCode);
         }).on('error', reject);
       });
-    // The second one resumes the session of the first.
+    // The second request resumes the TLS session of the first.
     for (const path of ['/livez', '/livez', '/readyz', '/metrics', '/'])
       expect([path, await codeOf(path)]).toEqual([path, 200]);
   });
@@ -115,7 +115,7 @@ describe.skipIf(!canSign)('a client port that requires certificates', () => {
   const clients = ['none', 'right', "a stranger's"] as const;
 
   test.each(versions.flatMap((version) => clients.map((client) => [version, client] as const)))(
-    'lets in with %s only who shows the right one, on resumed connections too: %s',
+    'accepts only a certificate of its CA with %s, also on resumed connections (client certificate: %s)',
     async (version, client) => {
       const certified: boolean[] = [];
       const listener = await Listener.open({
@@ -141,7 +141,7 @@ describe.skipIf(!canSign)('a client port that requires certificates', () => {
       };
       try {
         await open();
-        // As a browser does: the page takes the ticket, its WebSocket resumes with it.
+        // Like a browser, fetches the page first, and resumes that TLS session for the WebSocket.
         await open(await ticketOf({ ...tls, ...listener.address }));
         expect(isResumed).toEqual([false, true]);
         expect(certified).toEqual([client === 'right', client === 'right']);
@@ -152,7 +152,7 @@ describe.skipIf(!canSign)('a client port that requires certificates', () => {
   );
 });
 
-/** What a client that asks for a page can resume its TLS session with. */
+/** Requests a page, and resolves to the TLS session ticket. */
 function ticketOf(options: ConnectionOptions): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const socket = connectTls(options, () => socket.write('GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n'));
@@ -267,7 +267,7 @@ describe.skipIf(!canSign)('a certificate that expires soon or has expired', () =
     const clock = new FakeClock();
     const certificates = new Certificates(authority.sign('n1'), '--peer-tls');
     const { expiresMs } = certificates;
-    // Of two days.
+    // The certificate is valid for two days in total.
     let leftMs = 24 * 3_600_000;
     clock.wallMs = () => expiresMs - leftMs;
     const end = certificates.keepFresh(clock, logInto(lines), () => {});
@@ -284,12 +284,12 @@ describe.skipIf(!canSign)('a certificate that expires soon or has expired', () =
     expect(certificates.problem(expiresMs)).toMatch(/n1.*\.pem has expired .*replace the file/);
   });
 
-  test("is the CA's if that expires first, unless a later one is trusted", () => {
+  test('is the CA certificate if that expires first, unless the issuing CA is valid for longer', () => {
     const short = new TestAuthority(1);
     try {
       const files = short.sign('n1');
       expect(firstToExpire(files)).toBe(files.ca);
-      // Others whom the new authority has signed are let in. They do not accept this certificate any more.
+      // Trusting a newer CA does not help, because peers reject this certificate once its own CA has expired.
       writeFileSync(files.ca, Buffer.concat([readFileSync(files.ca), readFileSync(authority.ca)]));
       expect(firstToExpire(files)).toBe(files.ca);
       const { cert, key } = authority.sign('n1');
@@ -300,8 +300,8 @@ describe.skipIf(!canSign)('a certificate that expires soon or has expired', () =
   });
 });
 
-describe.skipIf(!canSign)('a certificate that is renewed while the node runs', () => {
-  test('is used for new connections; mismatched files are ignored', async () => {
+describe.skipIf(!canSign)('TLS files', () => {
+  test('are reloaded for new connections, unless the certificate and the key do not match', async () => {
     const files = authority.sign('n1');
     const [first, second] = [authority.sign('first'), authority.sign('second')];
     replaceFiles(files, first);
@@ -349,7 +349,7 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
     }
   });
 
-  test('drops a CA that is removed from its file, and no longer reports its expiry', () => {
+  test('no longer include a CA that is removed from its file, and its expiry is no longer reported', () => {
     const old = new TestAuthority(1);
     onTestFinished(() => old.remove());
     const files = authority.sign('n1');
@@ -367,7 +367,7 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
     expect(certificates.problem(oldExpiryMs)).toBeUndefined();
   });
 
-  test('stays valid while the CA file is briefly empty during a write', () => {
+  test('keep the previous CA while the CA file is briefly empty during a write', () => {
     const files = authority.sign('n1');
     const ca = `${files.cert}.ca`;
     copyFileSync(files.ca, ca);
@@ -386,7 +386,7 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
     expect(certificates.current.ca).toEqual(readFileSync(files.ca));
   });
 
-  test('must exist at startup, and match its key', () => {
+  test('are refused at startup if they are missing or invalid, or if the key does not match', () => {
     const files = authority.sign('n1');
     const other = authority.sign('n2');
     const at = (name: string, content: string | Buffer): string => {
@@ -425,7 +425,7 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
     expect(() => new Certificates({ cert: bundle, key: bundle, ca: bundle }, '--client-tls')).not.toThrow();
   });
 
-  test('is read with its CAs from concatenated, indented or re-encoded files', async () => {
+  test('may contain concatenated, indented or re-encoded CA certificates', async () => {
     const [files, strange] = [authority.sign('n1'), stranger.sign('n2')];
     const { cert, key, ca } = pemIn(files);
     const [first, second] = [readFileSync(strange.ca, 'utf8'), String(ca)];
@@ -456,7 +456,7 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
       expect([await isTrusted(bundle), bundle]).toEqual([true, bundle]);
   });
 
-  test('is ignored if it is corrupt or truncated, and the log names the file', () => {
+  test('may contain a corrupt or truncated CA certificate, which is ignored with a log line that names the file', () => {
     const files = authority.sign('n1');
     const ca = `${files.cert}.ca`;
     const whole = readFileSync(files.ca, 'utf8');
@@ -467,7 +467,7 @@ describe.skipIf(!canSign)('a certificate that is renewed while the node runs', (
     expect(lines[0]).toMatch(/ignoring a corrupt or truncated certificate.*n1.*\.ca/);
   });
 
-  test('must match its key in commands too', () => {
+  test('are validated by CLI commands too', () => {
     const { cert, key, ca } = authority.sign('admin');
     const accessFor = (flags: Readonly<Record<string, string>>) => (): unknown => accessOf(new Settings(flags, {}));
     expect(accessFor({ 'tls-ca': ca, 'tls-cert': cert, 'tls-key': key })).not.toThrow();

@@ -16,7 +16,7 @@ afterAll(async () => {
   await cluster.stop();
 });
 
-test('web locks: one queue for readers and writers, and a thief goes first and takes it from all who hold it', async () => {
+test('Web Locks: readers and writers share one queue, and a steal overtakes it and aborts all holders', async () => {
   const [mine, theirs] = clients as [LockClient, LockClient];
   const order: string[] = [];
   const tokens: number[] = [];
