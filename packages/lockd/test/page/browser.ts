@@ -24,9 +24,9 @@ export interface Tab {
   readonly page: Page;
   /** URLs of the WebSockets that the page has opened. */
   readonly sockets: readonly string[];
-  /** Cuts or restores the way to the node. */
+  /** Cuts or restores the page's connection to the node. */
   readonly setReachable: (isReachable: boolean) => void;
-  /** Pixels by which the page, or the content of a card, is wider than its room. */
+  /** Pixels by which the page or any card overflows horizontally. */
   readonly overflow: () => Promise<number>;
   /** With SCREENSHOTS, writes the page at desktop and phone width, and in dark mode. */
   readonly screenshot: (name: string) => Promise<void>;

@@ -10,7 +10,7 @@ import { until } from '../support/until.ts';
 import { LACKS_CHROMIUM, SCREENSHOTS, type Tab, useBrowser } from './browser.ts';
 
 const TOKEN = 'planted-secret';
-/** The last of all names, so that no list by name begins with it. */
+/** This name sorts last, so it is first in a list only if that is sorted by something else. */
 const HOT = 'stock:warehouse-7';
 
 describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks', { timeout: 120_000 }, () => {
@@ -70,7 +70,8 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
       await connectAs('server.js', 'web-2'),
       await connectAs('worker.js', 'jobs-1'),
     ];
-    // The history of the hot lock: a long hold, a stolen one, and the present one, whose holder waits for another lock.
+    // Gives the hot lock a history: a long hold, a stolen one, and the current one, whose holder waits for another
+    // lock.
     await web1.withLock(HOT, () => sleep(2500));
     await web2.acquire(HOT);
     await sleep(1500);
@@ -91,7 +92,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await cluster.stop();
   });
 
-  test('opens on the health and the most contended lock, over one connection', async () => {
+  test('shows the health and the most contended lock on its first view, over one connection', async () => {
     const { page, sockets, screenshot } = await signIn('');
     await page.getByRole('heading', { name: 'Healthy' }).waitFor();
     expect(await page.locator('.members .badge').allTextContents()).toEqual(
@@ -103,7 +104,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     expect(await first.textContent()).toContain('worker.js on jobs-1');
     expect(await page.locator('.chart strong').first().textContent()).toMatch(/^10,00\d$/);
     await page.locator('.chart .line[d^=M]').first().waitFor({ state: 'attached' });
-    // The first one found that the node needs an auth token.
+    // The first connection was refused for lack of an auth token.
     expect(sockets).toHaveLength(2);
     expect(await page.title()).toBe('Healthy · lockd');
     // The 10,000 locks without waiters are not contended.
@@ -112,7 +113,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await screenshot('dashboard');
   });
 
-  test('a lock shows why it is blocked, its queue and its history', async () => {
+  test('shows the blocker, the queue and the history of a lock', async () => {
     const { page, screenshot, overflow } = await signIn('', 390);
     await page.getByRole('link', { name: HOT }).click();
     const why = await page.getByLabel('Why').textContent();
@@ -131,7 +132,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await page.getByText('No holds are recorded.').waitFor();
   });
 
-  test('searches by substring, page by page', async () => {
+  test('searches by substring, with pagination', async () => {
     const { page, screenshot, overflow } = await signIn('', 390);
     await page.getByRole('searchbox').pressSequentially('DER:199');
     await page.getByRole('link', { name: 'order:19900' }).waitFor();
@@ -211,7 +212,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard of three nodes with 10,000 locks'
     await page.getByRole('link', { name: 'order:10049' }).scrollIntoViewIfNeeded();
     await cluster.stopNode(leader.name);
     const notice = page.getByRole('alert').getByText(/^No leader: .* The data below is from \d\d:/);
-    // In sight, although the page is scrolled to its end.
+    // The notice is in the viewport although the page is scrolled to its end.
     expect((await notice.boundingBox())?.y).toBeGreaterThan(0);
     expect((await notice.boundingBox())?.y).toBeLessThan(100);
     expect(await page.locator('.stale .data tbody tr').count()).toBe(50);

@@ -40,12 +40,12 @@ test.each<[string, Partial<DashboardStatus>, string, string]>([
     'No reachable node is serving',
     'n1: no cluster.',
   ],
-])('the verdict for %s', (_, change, headline, text) => {
+])('the dashboard shows the right health verdict for %s', (_, change, headline, text) => {
   const verdict = verdictOf({ ...HEALTHY, ...change } as NodeStatus);
   expect([verdict.headline, verdict.sentences.join(' ')]).toEqual([headline, expect.stringContaining(text)]);
 });
 
-test('the chart counts the refusals of all members, and neither earlier ones nor those of a restart', () => {
+test('the chart counts the new refusals of all members, and ignores counter resets after a restart', () => {
   const sample = (pid: number, lostCount: number, ...counts: (number | undefined)[]) => ({
     atMs: 0,
     status: {

@@ -35,7 +35,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }
     expect(await page.getByRole('alert').textContent()).toBe('This node does not accept that token.');
     await signIn(' planted-secret ');
     await page.getByRole('heading', { name: 'Healthy' }).waitFor();
-    // One without a token, and one for each attempt.
+    // One connection without a token, and one for each attempt.
     expect(sockets).toHaveLength(3);
 
     await page.reload();
@@ -44,7 +44,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }
     await page.getByLabel('Auth token').waitFor();
   });
 
-  test('shows permits that overlap in rows of their own', async () => {
+  test('shows overlapping permits in separate timeline rows', async () => {
     cluster = await TestNodes.start(1);
     const node = await cluster.leader();
     await using client = await connect({ endpoints: [node.clientUrl] });
@@ -60,7 +60,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }
     ]);
   });
 
-  test('shows names and metadata as text, so that different ones look different, and links to each lock', async () => {
+  test('escapes markup and invisible characters in names and metadata, and links to each lock', async () => {
     cluster = await TestNodes.start(1);
     const node = await cluster.leader();
     await using client = await connect({ endpoints: [node.clientUrl], identity: false });
@@ -88,7 +88,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }
 });
 
 describe('the page at the client port', () => {
-  test('is for browsers, and nothing runs in it but its own script', async () => {
+  test('is served only for text/html, with a content security policy that allows only its own script', async () => {
     cluster = await TestNodes.start(1);
     const { clientUrl } = await cluster.leader();
     const response = await get(clientUrl, 'text/html,*/*;q=0.8');
@@ -105,7 +105,7 @@ describe('the page at the client port', () => {
   });
 
   test.each(['/', '/livez', '/metrics', '/nothing'])(
-    '%s is nothing that another site could load or frame',
+    'sends headers for %s that keep other sites from loading or framing it',
     async (path) => {
       cluster = await TestNodes.start(1);
       const { headers } = await get(`${(await cluster.leader()).clientUrl}${path}`, '*/*');

@@ -14,7 +14,7 @@ import { LACKS_CHROMIUM, useBrowser } from './browser.ts';
 const NAME = 'billing/invoices';
 const PLACE = `${hostname()} (pid ${process.pid})`;
 
-describe('a schedule whose first run failed, seen with a credential for one prefix', { timeout: 120_000 }, () => {
+describe('a schedule whose first run failed, viewed with a credential for one prefix', { timeout: 120_000 }, () => {
   let directory: string;
   let cluster: TestNodes;
   let node: LockNode;
