@@ -1,4 +1,6 @@
-/** What the adapter refuses, and where it has no counterpart in Redis. differential.slow.test.ts has its replies. */
+/**
+ * Tests what the adapter refuses, and behavior that Redis does not have. differential.slow.test.ts compares replies.
+ */
 import type { LockClient, LockdError } from '@lockd/client';
 import { redisForLocks } from 'lockd/redis';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -23,7 +25,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-test('a script with another meaning is refused with the cause and the fix, and changes nothing', async () => {
+test('a script that is not a plain release or extend is refused with the cause and the remedy, and changes nothing', async () => {
   await redis.setnx('job', 'v');
   for (const [lua, cause] of [
     [`return ${DELETE}`, `calls "DEL" although the key lacks the caller's value`],
@@ -70,7 +72,7 @@ test('options that would change the meaning of a command are refused', async () 
   expect(await client.list()).toEqual([]);
 });
 
-test('only real commands are properties, so a program can test for its own', async () => {
+test('only real Redis commands are properties of the adapter, so a program can detect and define its own', async () => {
   expect([redis.unlock, redis.then, redis.options, typeof redis.zadd]).toEqual([
     undefined,
     undefined,
@@ -81,7 +83,7 @@ test('only real commands are properties, so a program can test for its own', asy
   expect([await redis.setnx('job', 'v'), await redis.unlock('job', 'v')]).toEqual([1, 1]);
 });
 
-test('each script cache keeps 256 scripts, and EVAL displaces none that were loaded', async () => {
+test('each script cache keeps 256 scripts, and EVAL does not evict those from SCRIPT LOAD', async () => {
   const [loaded, first] = [await redis.scriptLoad(RELEASE), await adapterOf(client).scriptLoad(releaseThatReturns(1))];
   const others = Array.from({ length: 256 }, (_, at) => releaseThatReturns(at + 2));
   await redis.eval(releaseThatReturns(1), 1, 'job', 'v');

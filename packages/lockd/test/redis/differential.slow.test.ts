@@ -22,8 +22,8 @@ let client: LockClient;
 const newAdapter = () => redisForLocks<Redis>(client, { onError: () => {} });
 
 /**
- * The adapter runs in virtual time. Redis gets durations that are this many times as long, so that its own clock does
- * not count, and the test shortens them when time passes.
+ * The adapter runs in virtual time. Redis gets durations multiplied by this factor, so that real time is negligible,
+ * and the test shortens them whenever virtual time passes.
  */
 const SCALE = 10_000;
 /** No duration is near a multiple of this. */
@@ -55,7 +55,7 @@ function withScale(value: unknown, scale: number, isText = false): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, withScale(item, scale)]));
 }
 
-/** The client whose conventions it follows, the method and the arguments. */
+/** The client library whose conventions the call follows, the method, and the arguments. */
 type Call = readonly ['ioredis' | 'node-redis', string, ...unknown[]];
 
 function calls(): fc.Arbitrary<Call> {
@@ -146,7 +146,7 @@ async function compareScript(lua: string): Promise<boolean> {
   if ((await adapter.script('LOAD', lua).catch((error: LockdError) => error.code)) === 'LOCKD_UNSUPPORTED')
     return false;
   for (const stored of ['mine', 'theirs', undefined]) {
-    // A mutant may take any of its inputs for the key.
+    // A mutant may use any of its inputs as the key.
     const names = [...new Set([...KEYS, ...ARGV])];
     const transaction = redis.multi().flushall();
     if (stored !== undefined) for (const name of names) transaction.set(name, stored);

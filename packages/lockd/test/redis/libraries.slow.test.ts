@@ -30,7 +30,7 @@ function adapters(): (also?: Redis) => Promise<Redis> {
   };
 }
 
-describe.skipIf(LACKS_REDIS)('beside a real Redis', () => {
+describe.skipIf(LACKS_REDIS)('lock libraries, compared with a real Redis', () => {
   let server: RedisServer;
   beforeAll(async () => {
     server = await startRedis();
@@ -97,7 +97,7 @@ describe.skipIf(LACKS_REDIS)('beside a real Redis', () => {
     expect(await deploy([redis, both, connect, both, redis])).toBe(0);
   });
 
-  test('a migration in one deploy does have two holders', { timeout: 600_000 }, async () => {
+  test('a migration in a single deploy, without `also`, can have two holders', { timeout: 600_000 }, async () => {
     expect(await deploy([() => server.connect(), adapters()])).toBeGreaterThan(0);
   });
 
@@ -145,7 +145,7 @@ describe('the conformance suite of Verrou', () => {
       connection = await (TIMED.test(title) ? inVirtualTime() : adapters()());
       const error = await body({ assert: japaAssert }).catch((thrown: Error) => thrown);
       expect(error?.message).toBe(expectedError);
-      // Some cases leave a release behind.
+      // Waits for a release that some cases do not await.
       await connection.exists('foo');
     });
     return {

@@ -12,7 +12,7 @@ import { LACKS_REDIS, LockdProcesses, type RedisServer, startRedis } from './ser
 const RELEASE = "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
 const EXTEND =
   "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('pexpire',KEYS[1],ARGV[2]) else return 0 end";
-/** All holders have the same value, so a late command matches the lock of the next one. */
+/** All holders use the same value, so a delayed command would match the next holder's lock. */
 const VALUE = '1';
 const LEASE_MS = 3000;
 /** Outlasts the locks, and a session of 3 s. */
@@ -20,7 +20,10 @@ const FAULT_MS = 5000;
 const SHORT_MS = 300;
 const LONG_MS = 300_000;
 
-/** What a holder sends just as the fault begins. Each would end the next holder's lock if it were applied to that. */
+/**
+ * Commands that a holder sends just as the fault begins. Each would end the next holder's lock if it were applied to
+ * it.
+ */
 const LAST_COMMANDS: Readonly<Record<string, (redis: Redis, name: string) => Promise<unknown>>> = {
   del: (redis, name) => redis.del(name),
   release: (redis, name) => redis.eval(RELEASE, 1, name, VALUE),

@@ -15,7 +15,7 @@ const RELEASE = "if redis.call('get', KEYS[1]) ~= ARGV[1] then return 0 end retu
 
 const newerNode = Number.parseInt(process.versions.node, 10) >= 22 ? process.execPath : process.env['LOCKD_OTHER_NODE'];
 
-describe.skipIf(LACKS_REDIS)('beside a real Redis', () => {
+describe.skipIf(LACKS_REDIS)('node-redis clients and libraries, with a real Redis', () => {
   let server: RedisServer;
   let nodes: TestNodes;
   let client: LockClient;
@@ -49,7 +49,7 @@ describe.skipIf(LACKS_REDIS)('beside a real Redis', () => {
     ['node-redis 4 in legacy mode', () => version4(true)],
     ['the latest node-redis', latest],
     ['the legacy client of the latest node-redis', async () => (await latest()).legacy()],
-  ])('`also` takes %s', async (key, open) => {
+  ])('`also` accepts %s', async (key, open) => {
     const [redis, both] = [server.connect(), redisForLocks(client, { also: await open() })];
     await redis.set(key, 'old');
     expect([await both.setNX(key, 'new'), await both.get(key)]).toEqual([0, 'old']);

@@ -1,4 +1,4 @@
-/** When the signal of Redlock's `using` aborts in an outage, as docs/guides/migrating.md states it. */
+/** Tests when the signal of Redlock's `using` aborts in an outage, as stated in docs/guides/migrating.md. */
 import type { Redis } from 'ioredis';
 import { redisForLocks } from 'lockd/redis';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
