@@ -70,7 +70,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'shared requests behind an exclusive one wait for it',
     ],
     'packages/lockd/test/with-clients/reservations.test.ts': [
-      'a wait that was cancelled leaves nothing behind on the name',
+      'a cancelled wait leaves no reservation, even if it races with its grant',
     ],
     'jepsen-style-tests/test/sim/service.test.ts': [
       'a simulated minute of the mixed workload passes all checks, with at least 200 operations',
@@ -94,7 +94,7 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'after a partition, a follower forwards only recent renewals (%s: %i ms old, forwarded %i times)',
     ],
     'packages/lockd/test/with-clients/steal.test.ts': [
-      'who steals one name gives nobody the others while their holder, who cannot be told, believes in them',
+      'stealing one name of an acquireAll keeps the others reserved until the partitioned holder’s lease ends',
     ],
     'jepsen-style-tests/test/sim/service.test.ts': [
       'a simulated minute of the mixed workload passes all checks, with at least 200 operations',

@@ -1,7 +1,7 @@
 /** Every public call of the SDK, with what `call-rules.test.ts` expects of it. */
 import type { HeldLock, LockClient } from '@lockd/client';
 
-/** What a call works on. Each call has a name of its own. */
+/** The target of a call. Each call has its own lock name. */
 export interface Subject {
   readonly client: LockClient;
   readonly name: string;
@@ -14,14 +14,14 @@ export interface Row {
   prepare?(client: LockClient, name: string): Promise<unknown>;
   readonly hasTimeout: boolean;
   readonly hasSignal: boolean;
-  /** How the call ends without `timeout` while the cluster is away and the session lasts. */
+  /** How the call ends without `timeout` while the cluster is unreachable and the session is still valid. */
   readonly outage: 'fails within requestTimeout' | 'fails at the end of its wait' | 'outlasts it' | 'resolves';
   readonly level: number;
-  /** The result of a call that no running body makes, during the drain. */
+  /** The result of the call during a drain, if it is made outside a running body. */
   readonly draining: 'ok' | 'LOCKD_CLOSED';
   /** The result after `close()` has resolved. */
   readonly closed: 'ok' | 'LOCKD_CLOSED' | 'LOCKD_LOST';
-  /** Whether the call is held until a background release of its name is acknowledged. */
+  /** Whether the call is delayed until a background release of its name is acknowledged. */
   readonly awaitsRelease: boolean;
   /** The documented defaults of its options. */
   readonly defaults: Readonly<Record<string, unknown>>;
@@ -43,7 +43,7 @@ const OPERATION = {
 const READ = { ...OPERATION, awaitsRelease: true } as const;
 const PERMIT = { minHold: 0, lockDelay: 0, background: false, steal: false };
 const LOCK = { ...PERMIT, mode: 'exclusive', reentrant: false };
-// A wait queues behind a release that it overtakes, so it is not held.
+// A wait that overtakes a release just queues until that arrives, so it need not be delayed.
 const WAIT = { ...OPERATION, outage: 'fails at the end of its wait', defaults: { ...LOCK, wait: '30s' } } as const;
 const TRY = { ...READ, defaults: { ...LOCK, wait: 0 } } as const;
 const ENDLESS = { ...OPERATION, hasTimeout: false, outage: 'outlasts it' } as const;
@@ -197,7 +197,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'redis.get': { ...REDIS, call: ({ client, name }) => portOf(client).get(name) },
 };
 
-/** The methods that have no row, by the reason. */
+/** The methods that have no row, grouped by the reason. */
 export const WITHOUT_ROW: Readonly<Record<string, readonly string[]>> = {
   'sends nothing': [
     'client.semaphore',

@@ -19,7 +19,7 @@ interface Result {
 
 type Scene = Awaited<ReturnType<typeof open>>;
 
-/** A cluster and a client. All calls of a test run at the same time, so that it needs only one cluster. */
+/** Opens a cluster and a client. All calls of a test run concurrently, so that it needs only one cluster. */
 async function open(options: ConnectOptions = {}, level?: number) {
   const opened = await TestCluster.open(level);
   const { cluster, nowMs } = opened;
@@ -94,7 +94,7 @@ async function unhandledIn(calls: readonly Call[], options: object, cause: () =>
   return unhandled;
 }
 
-test('every public method has a row, or a reason to have none', async () => {
+test('every public SDK method has a row in call-rows.ts, or a listed reason to have none', async () => {
   const { client } = await open();
   const objects = {
     client,
@@ -104,7 +104,7 @@ test('every public method has a row, or a reason to have none', async () => {
     election: client.election('a'),
     watch: client.watch('a'),
     redis: portOf(client),
-    // `keyed`, `locks`, and whatever is added beside them.
+    // `keyed`, `locks`, and any later sub-API.
     ...Object.fromEntries(Object.entries(client)),
   };
   const methods = Object.entries(objects).flatMap(([kind, object]) => {
@@ -129,7 +129,7 @@ describe.each(OUTAGES)('while %s', (_outage, begin) => {
     await scene.cluster.advance('22s');
     await end();
     await scene.cluster.advance('10s');
-    // A keyed wait cannot tell whether it was queued.
+    // A keyed wait cannot determine whether it was queued.
     expect(results['keyed.acquire']).toEqual({ state: 'LOCKD_NO_QUORUM', ms: 31_000 });
     expectStates(
       calls.filter(({ title }) => title !== 'keyed.acquire'),
@@ -154,7 +154,7 @@ describe.each(OUTAGES)('while %s', (_outage, begin) => {
 });
 
 describe('`timeout`', () => {
-  test('outlasts the end of the session, if the call is safe to send again', async () => {
+  test('lets a call outlast the expiry of its session if the call is safe to resend', async () => {
     const scene = await open({ sessionTtl: '15s' });
     const isOfClient = (row: Row, title: string): boolean => row.hasTimeout && !title.startsWith('lock.');
     const [sent, unsent] = [await scene.prepare(isOfClient), await scene.prepare(isOfClient)];
@@ -192,7 +192,7 @@ describe('`timeout`', () => {
     expect(ended).toEqual(byTitle(unanswered, () => ({ state: 'LOCKD_NO_QUORUM', ms: 2000 })));
   });
 
-  test('does not end an endless wait that has had its first response', async () => {
+  test('does not end an unlimited wait that has had its first response', async () => {
     const scene = await open({ sessionTtl: '5s' });
     const blocker = await (await scene.cluster.connect()).acquire('a');
     const result = scene.track(scene.client.acquire('a', { wait: Number.POSITIVE_INFINITY, timeout: '1s' }));
@@ -268,7 +268,7 @@ describe('close()', () => {
     },
   );
 
-  test('with `drain` admits every call of a running body, and only some calls of others', async () => {
+  test('with `drain` allows every call from a running body, and only some calls from elsewhere', async () => {
     const scene = await open();
     const { client, cluster } = scene;
     // A candidate is not elected in a closing client.
@@ -290,21 +290,24 @@ describe('close()', () => {
   });
 });
 
-test.each([1, 2])('at cluster level %i, exactly the calls that need a higher one are rejected', async (level) => {
-  const scene = await open({}, level);
-  const calls = await scene.prepare();
-  const results = scene.start(calls);
-  await scene.cluster.advance(1);
-  expectStates(calls, results, (row) => (row.level <= level ? 'ok' : 'LOCKD_UNSUPPORTED'));
-});
+test.each([1, 2])(
+  'at cluster level %i, exactly the calls that need a higher level fail with LOCKD_UNSUPPORTED',
+  async (level) => {
+    const scene = await open({}, level);
+    const calls = await scene.prepare();
+    const results = scene.start(calls);
+    await scene.cluster.advance(1);
+    expectStates(calls, results, (row) => (row.level <= level ? 'ok' : 'LOCKD_UNSUPPORTED'));
+  },
+);
 
-test('a call that could miss a background release is held until the release is acknowledged', async () => {
+test('a call that could overtake a background release is delayed until the release is acknowledged', async () => {
   const scene = await open({ awaitRelease: false });
   const { client, cluster } = scene;
   const roundTripMs = 100;
   const [alone, afterRelease] = [await scene.prepare(), await scene.prepare()];
   scene.internet.lag(scene.hostOf(client), 'in', 1000 * roundTripMs);
-  // One by one, because a held request also holds the requests that are queued behind it.
+  // Runs the calls one by one, because a delayed request also delays those queued behind it.
   const run = async ({ row, subject }: Call, releases: boolean): Promise<number> => {
     const isHeld = row.closed === 'LOCKD_LOST' && subject.lock !== undefined;
     const options = isHeld ? ({ reentrant: subject.lock, mode: 'shared' } as const) : {};
@@ -327,7 +330,7 @@ test('a call that could miss a background release is held until the release is a
 
 describe("passing an option's default equals omitting it", () => {
   const optionNames = [...new Set(Object.values(ROWS).flatMap((row) => Object.keys(row.defaults)))];
-  /** Each surrounds a call, and gives it other options. */
+  /** Each sets up a situation around a call, and may pass it further options. */
   const SITUATIONS: [string, (client: LockClient, name: string, call: (others: object) => void) => unknown][] = [
     ['the name is free', (_client, _name, call) => call({})],
     ['the name is busy', (client, name, call) => client.acquire(name).then(() => call({}))],

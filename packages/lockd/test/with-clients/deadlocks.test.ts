@@ -13,7 +13,7 @@ afterEach(() => cluster.close());
 
 const codeOf = (error: { code: string }): string => error.code;
 
-test('two clients that wait for each other: the later call is told so, and the other goes on', async () => {
+test('of two clients that wait for each other, one gets LOCKD_DEADLOCK and the other proceeds', async () => {
   const nested = (client: LockClient, first: string, second: string): Promise<string> =>
     client
       .withLock(first, async () => {
@@ -26,7 +26,7 @@ test('two clients that wait for each other: the later call is told so, and the o
   expect((await both).sort()).toEqual(['LOCKD_DEADLOCK', 'done']);
 });
 
-test("nobody waits behind an acquireAll that waits for the caller's own lock", async () => {
+test('a nested lock overtakes an acquireAll that is waiting for the caller’s outer lock', async () => {
   const code = one
     .withLock('a', async () => {
       void other.acquireAll(['a', 'b'], { wait: '5m' }).catch(() => {});
@@ -47,7 +47,7 @@ test('sixty independent deadlocks are all broken within ten seconds', async () =
   expect(codes.sort()).toEqual([...Array(60).fill('LOCKD_DEADLOCK'), ...Array(60).fill('done')]);
 });
 
-test('two callers that each hold one of two permits and want another are told so', async () => {
+test('of two callers that each hold one of two permits and wait for another, one gets LOCKD_DEADLOCK', async () => {
   const both = [0, 1].map(async () => {
     const semaphore = (await cluster.connect({ deadlockAfter: '3s' })).semaphore('pool', { limit: 2 });
     const inner = () => semaphore.withPermit(() => 'done', { wait: '10m' });
@@ -67,7 +67,7 @@ test('a shared lock inside a shared lock is granted although a writer waits', as
   expect([read, await cluster.advanceUntil(written)]).toEqual(['read', 'written']);
 });
 
-test('the other names of a stolen acquireAll are free as soon as its client has heard, re-entries included', async () => {
+test('the other names of a stolen acquireAll, including re-entered ones, are free as soon as its client is notified', async () => {
   const all = await one.acquireAll(['x', 'y']);
   const inner = await one.acquire('y', { reentrant: all });
   await other.acquire('x', { steal: true });

@@ -30,7 +30,7 @@ async function setUp(count: number, clusterLevel = 3) {
 }
 
 test.each<ConnectOptions>([{}, { onDisconnect: 'release' }, { awaitRelease: false }])(
-  'with %j, re-entered locks and permits are free only when the last body has returned',
+  'with %j, the locks of a session that an operator ends are released only when its last body has returned',
   async (options) => {
     const { client, end, other } = await setUp(1);
     const victim = await client(options);
@@ -71,7 +71,7 @@ test.each<ConnectOptions>([{}, { onDisconnect: 'release' }, { awaitRelease: fals
   },
 );
 
-test('the mark survives a failover, close() frees leaked locks, and lockDelay applies', async () => {
+test('an ended session stays marked across a failover, close() frees its leaked locks, and lockDelay applies', async () => {
   const { cluster, client, end, other } = await setUp(3);
   const victim = await client();
   const { session } = victim;
@@ -87,7 +87,7 @@ test('the mark survives a failover, close() frees leaked locks, and lockDelay ap
   expect(await other.tryAcquire('delayed')).toMatchObject({ ok: false, because: 'delay' });
 });
 
-test('the command is proposed again if a leader has lost it', () => {
+test('an end-session command is proposed again if the leader has lost it', () => {
   const bench = new GatewayBench();
   const [victim, operator] = [bench.connect('n2'), bench.connect('n2')];
   victim.say(['open', 1, 'nonce', 15_000, 0, null]);
@@ -102,7 +102,7 @@ test('the command is proposed again if a leader has lost it', () => {
   expect(bench.node('n1').table.isRenewable(session)).toBe(false);
 });
 
-test('a cluster at level 2 refuses, and names the remedy', async () => {
+test('a cluster at level 2 refuses end-session, and the error gives the remedy', async () => {
   const { end, other } = await setUp(1, 2);
   const lock = await other.acquire('job');
   await expect(end(other.session)).rejects.toMatchObject({

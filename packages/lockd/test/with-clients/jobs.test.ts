@@ -11,7 +11,7 @@ async function setUp(level?: number): Promise<{ cluster: TestCluster; a: LockCli
 const keysOf = async (client: LockClient, name: string): Promise<string[] | undefined> =>
   (await client.inspect(name)).completions?.map(({ key }) => key);
 
-describe('duplicates', () => {
+describe('duplicate jobs', () => {
   test('a waiting duplicate resolves at the completion, while other keys are ahead of it', async () => {
     const { cluster, a, b } = await setUp();
     const first = a.once('payments', { key: '1' }, () => cluster.sleep('1s'));
@@ -32,7 +32,7 @@ describe('duplicates', () => {
 });
 
 describe('skipIfRunning', () => {
-  test('skips another key, also after a failover, and keeps a standby for the running key', async () => {
+  test('skips a job with another key, also after a failover, and lets one with the running key wait as a standby', async () => {
     const { cluster, a, b } = await setUp();
     const tick = (client: LockClient, key: string, body: () => unknown = () => key) =>
       client.cronJob('sync', { key, skipIfRunning: true }, body);
@@ -79,7 +79,7 @@ describe('inspecting and resetting', () => {
     expect((await keysOf(a, 'report'))?.slice(0, 3)).toEqual(['day 20', 'day 21', 'day 19']);
   });
 
-  test('a client with a prefix gets back the key that it wrote', async () => {
+  test('inspect and resetCompletion use the client’s prefix, and keep the key unchanged', async () => {
     const { cluster, a } = await setUp();
     const prefixed = await cluster.connect({ prefix: 'shop:' });
     await prefixed.once('report', { key: '\ud800' }, () => {});
@@ -116,7 +116,7 @@ test('revokePermit ends one holder, and reserves its slot across a failover', as
   expect((await cluster.advanceUntil(semaphore.acquire())).slot).toBe(stuck.slot);
 });
 
-test('below level 3 the new calls reject with LOCKD_UNSUPPORTED, and inspect still shows completions', async () => {
+test('below level 3, resets, revokePermit and skipIfRunning reject with LOCKD_UNSUPPORTED, and inspect shows completions', async () => {
   const { a } = await setUp(2);
   await a.once('report', { key: 'monday' }, () => {});
   for (const call of [

@@ -31,7 +31,7 @@ test('a keyed lock outlives its client, and another client extends and releases 
   expect((await other.acquire('doc')).token).toBeGreaterThan(lock.token);
 });
 
-test('a long wait keeps its place and its connection, also through a failover', async () => {
+test('a long keyed wait keeps its connection, and its position in the queue across a failover', async () => {
   const first = await other.acquire('doc');
   const waiting = client.keyed.acquire('doc', { lease: '5s', wait: Number.POSITIVE_INFINITY });
   let disconnects = 0;
@@ -49,7 +49,7 @@ test('a long wait keeps its place and its connection, also through a failover', 
   expect((await cluster.advanceUntil(later)).token).toBeGreaterThan(lock.token);
 });
 
-test('a busy lock fails as in acquire, and the key may try again', async () => {
+test('a keyed acquire of a busy lock fails like acquire(), and its key can be used again', async () => {
   const first = await other.acquire('doc');
   const holder = { token: first.token };
   const acquire = (wait: number) => client.keyed.acquire('doc', { lease: '5s', key: KEY, wait });
@@ -59,7 +59,7 @@ test('a busy lock fails as in acquire, and the key may try again', async () => {
   expect((await acquire(0)).token).toBe((await acquire(0)).token);
 });
 
-test('without `wait`, an acquire times out after 30 seconds', async () => {
+test('without `wait`, a keyed acquire times out after 30 seconds', async () => {
   await other.acquire('doc');
   const failure = client.keyed.acquire('doc', { lease: '5s' }).catch((error) => error);
   expect(await cluster.advanceUntil(Promise.race([failure, cluster.sleep('31s')]))).toMatchObject({
@@ -68,7 +68,7 @@ test('without `wait`, an acquire times out after 30 seconds', async () => {
   });
 });
 
-test('while the client drains, only a running body can acquire', async () => {
+test('while the client drains, only a running body can acquire a keyed lock', async () => {
   const acquire = (name: string) => client.keyed.acquire(name, { lease: '1m' });
   const body = client.withLock('work', () => cluster.sleep('1s').then(() => acquire('inside')));
   await cluster.advance(100);
@@ -78,7 +78,7 @@ test('while the client drains, only a running body can acquire', async () => {
   await cluster.advanceUntil(closed);
 });
 
-test.each(['abort', 'close'])('%s ends a wait, which then leaves the queue', async (how) => {
+test.each(['abort', 'close'])('%s ends a keyed wait, and removes it from the queue', async (how) => {
   await other.acquire('doc');
   const controller = new AbortController();
   const failure = client.keyed.acquire('doc', { lease: '5s', signal: controller.signal }).catch((error) => error);
@@ -91,14 +91,14 @@ test.each(['abort', 'close'])('%s ends a wait, which then leaves the queue', asy
   expect((await other.inspect('doc')).waiterCount).toBe(0);
 });
 
-test('close() lets a release finish that nobody awaits', async () => {
+test('close() lets a keyed release finish that is not awaited', async () => {
   const { key } = await client.keyed.acquire('doc', { lease: '1h' });
   const released = client.keyed.release('doc', key);
   await client.close();
   expect(await released).toBe(true);
 });
 
-test('without a quorum a call fails as retryable, and its repeat succeeds', async () => {
+test('without a quorum a keyed acquire fails as retryable, and a later retry succeeds', async () => {
   await cluster.killLeader();
   await cluster.killLeader();
   const acquire = () => client.keyed.acquire('doc', { lease: '5s', key: KEY, wait: 0 });
@@ -107,7 +107,7 @@ test('without a quorum a call fails as retryable, and its repeat succeeds', asyn
   expect(await cluster.advanceUntil(acquire())).toHaveProperty('token');
 });
 
-test('a steal ends the key', async () => {
+test('a key cannot be used again after its lock is stolen', async () => {
   const { key } = await client.keyed.acquire('doc', { lease: '1h' });
   await (await other.acquire('doc', { steal: true })).release();
   expect(await failureOf(client.keyed.acquire('doc', { lease: '1h', key }))).toMatchObject({ code: 'LOCKD_NOT_HELD' });
@@ -126,7 +126,7 @@ test('a deadlock that passes through a keyed waiter is broken without refusing i
   expect(await cluster.advanceUntil(Promise.race([all, cluster.sleep('20s')]))).toBe('done');
 });
 
-test('the result has the prefix and the slot that a fence needs', async () => {
+test('a keyed grant includes the prefix and the slot, which fencing needs', async () => {
   const prefixed = await cluster.connect({ prefix: 'app:' });
   expect(await prefixed.keyed.acquire('doc', { lease: '5s', permits: 2 })).toMatchObject({ prefix: 'app:', slot: 1 });
   expect(await other.inspect('app:doc')).toMatchObject({ kind: 'semaphore', limit: 2 });
@@ -144,7 +144,7 @@ test.each([
   });
 });
 
-test('revokePermit ends the key of a permit', async () => {
+test('a key cannot be used again after its permit is revoked', async () => {
   const { key } = await client.keyed.acquire('api', { lease: '1h', permits: 1 });
   const { holders } = await other.inspect('api');
   expect(await other.revokePermit('api', holders[0]!, { lockDelay: '20s' })).toBe(true);
@@ -160,19 +160,19 @@ test.each([
   [{ lease: 100 }, /250/],
   [{ lease: '1s', key: 'secret' }, /^(?!.*secret).*16/],
   [{ lease: '1s', minHold: '1s' }, /minHold/],
-])('invalid options are refused: %j', async (options, message) => {
+])('keyed.acquire refuses the invalid options %j', async (options, message) => {
   const refusal = { code: 'LOCKD_INVALID', message: expect.stringMatching(message) };
   await expect(client.keyed.acquire('doc', options as never)).rejects.toMatchObject(refusal);
 });
 
-test('a cluster below level 3 is refused', async () => {
+test('keyed.acquire rejects with LOCKD_UNSUPPORTED below cluster level 3', async () => {
   const old = (await TestCluster.open(2)).cluster;
   const refusal = { code: 'LOCKD_UNSUPPORTED', message: expect.stringContaining('0.3') };
   await expect((await old.connect()).keyed.acquire('doc', { lease: '1s' })).rejects.toMatchObject(refusal);
   await old.close();
 });
 
-test('an acquire that is committed after a long outage does not keep the lock for a key that nobody knows', async () => {
+test('a failed keyed acquire that commits after a long outage does not leave the lock held under its generated key', async () => {
   await cluster.close();
   const opened = await TestCluster.open();
   ({ cluster } = opened);

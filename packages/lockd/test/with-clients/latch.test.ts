@@ -25,7 +25,7 @@ test('a latch opens when all parts are counted, also through a change of leader'
   await expect(main.latch('import:8', { count: 1 }).wait({ wait: 0 })).rejects.toMatchObject({ code: 'LOCKD_BUSY' });
 });
 
-test('a wait that was too short says for what', async () => {
+test('the timeout error of a latch or an acquireAll states what it waited for', async () => {
   const client = await cluster.connect();
   await client.acquire('b');
   const latch = client.latch('import:9', { count: 1 });
@@ -73,7 +73,7 @@ test('acquireAll takes a thousand names', async () => {
   expect(await other.tryAcquire('row:999')).toMatchObject({ ok: true });
 });
 
-test('a call that does not wait ends although no majority is left, and a key can be counted again', async () => {
+test('countDown and unreserve fail as retryable without a quorum, and the key can be counted afterwards', async () => {
   const client = await cluster.connect();
   const latch = client.latch('import:7', { count: 2 });
   await cluster.killLeader();

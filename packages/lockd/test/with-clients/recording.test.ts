@@ -1,4 +1,4 @@
-/** When `once` and `cronJob` record a job. */
+/** Tests when `once` and `cronJob` record a job as completed. */
 import type { HeldLock, LockClient } from '@lockd/client';
 import { type TestCluster, testCluster } from 'lockd/testing';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
@@ -75,7 +75,9 @@ describe.each([
     }
   }
 
-  /** Calls `event` while the program runs. Resolves with the outcomes, after it has compared them with the cluster. */
+  /**
+   * Calls `event` while the program runs. Checks the outcomes against the cluster's completions, and resolves to them.
+   */
   async function run(program: Promise<unknown>, event: () => Promise<unknown>): Promise<Record<string, string>> {
     await cluster.advanceUntil(Promise.all([program.catch(ignore), cluster.sleep(700).then(event)]));
     const recorded = await Promise.all(Object.keys(outcomes).map((name) => other.inspect(name)));
@@ -94,37 +96,62 @@ describe.each([
     const around = () => job(() => under(({ signal }) => work(signal)).catch(ignore));
 
     test.each<[string, () => Promise<unknown>, () => Promise<unknown>, string]>([
-      ['enclosing, read, within the drain', inside, drain, 'recorded'],
-      ['enclosing, unread, within the drain', () => under(() => job(() => work())), drain, 'recorded'],
-      // A term waits only for the jobs in it, so its signal aborts at once.
-      ['nested, read, within the drain', around, drain, kind === 'term' && trackHolding ? 'client-closed' : 'recorded'],
-      ['enclosing, unread, closed', () => under(() => job(() => work())), close, 'recorded'],
-      ['nested, unread, closed', () => job(() => under(() => work())), close, 'recorded'],
-      ['enclosing, read, closed', inside, close, 'client-closed'],
+      ['enclosing, its signal is read, and the job ends within the drain', inside, drain, 'recorded'],
       [
-        'enclosing, read after the abort',
+        'enclosing, its signal is not read, and the job ends within the drain',
+        () => under(() => job(() => work())),
+        drain,
+        'recorded',
+      ],
+      // A leadership term waits only for the jobs inside it, so its signal aborts immediately.
+      [
+        'nested, its signal is read, and the job ends within the drain',
+        around,
+        drain,
+        kind === 'term' && trackHolding ? 'client-closed' : 'recorded',
+      ],
+      [
+        'enclosing, its signal is not read, and the client closes',
+        () => under(() => job(() => work())),
+        close,
+        'recorded',
+      ],
+      [
+        'nested, its signal is not read, and the client closes',
+        () => job(() => under(() => work())),
+        close,
+        'recorded',
+      ],
+      ['enclosing, its signal is read, and the client closes', inside, close, 'client-closed'],
+      [
+        'enclosing, and its signal is first read after close() has aborted it',
         () => under((lock) => job(() => work().then(() => lock.signal))),
         close,
         'client-closed',
       ],
-      ['enclosing, read, after the drain', inside, () => client.close({ drain: 500 }), 'client-closed'],
-      ['nested, read, closed', around, close, 'client-closed'],
-      ['enclosing, read, lost', inside, lose, trackHolding ? loss : 'recorded'],
-      ['enclosing, unread, lost', () => under(() => job(() => work())), lose, 'recorded'],
       [
-        'enclosing, read, lost before a lock between it and the job is taken',
+        'enclosing, its signal is read, and the drain times out',
+        inside,
+        () => client.close({ drain: 500 }),
+        'client-closed',
+      ],
+      ['nested, its signal is read, and the client closes', around, close, 'client-closed'],
+      ['enclosing and lost, and its signal is read', inside, lose, trackHolding ? loss : 'recorded'],
+      ['enclosing and lost, and its signal is not read', () => under(() => job(() => work())), lose, 'recorded'],
+      [
+        'enclosing and lost before an intermediate lock is acquired, and its signal is read',
         () => under(({ signal }) => work(signal).then(() => client.withLock('z', () => job(() => work(signal))))),
         lose,
         trackHolding ? loss : 'recorded',
       ],
-      ['nested, read, lost', around, lose, 'recorded'],
+      ['nested and lost, and its signal is read', around, lose, 'recorded'],
       [
-        'unrelated, read, lost',
+        'unrelated and lost, and its signal is read',
         () => Promise.all([under(({ signal }) => work(signal)).catch(ignore), job(() => work())]),
         lose,
         'recorded',
       ],
-    ])('%s', async (_what, program, event, outcome) => {
+    ])('is recorded or rejected as expected if the other lock is %s', async (_what, program, event, outcome) => {
       expect(await run(program(), event)).toEqual({ job: outcome });
     });
   });
@@ -135,8 +162,8 @@ describe.each([
   const lead = (body: Body): Promise<unknown> => client.election('x').run(body);
 
   test.each<[string, () => Promise<unknown>, () => Promise<unknown>, string]>([
-    ['its own signal, within the drain', () => job(({ signal }) => work(signal)), drain, 'recorded'],
-    ['its own signal, closed', () => job(({ signal }) => work(signal)), close, 'client-closed'],
+    ['it reads its own signal, and ends within the drain', () => job(({ signal }) => work(signal)), drain, 'recorded'],
+    ['it reads its own signal, and the client closes', () => job(({ signal }) => work(signal)), close, 'client-closed'],
     ['its own lock is lost', () => job(() => work()), () => takeAway('job'), 'stolen'],
     [
       '`wanted` aborts',
@@ -151,7 +178,7 @@ describe.each([
       trackHolding ? 'recorded' : 'client-closed',
     ],
     [
-      'an unrelated leader, within the drain',
+      'it ends within the drain while an unrelated election leader runs',
       () => Promise.all([lead(({ signal }) => work(signal)), job(() => work())]),
       drain,
       'recorded',
@@ -189,7 +216,7 @@ describe.each([
       close,
       'recorded',
     ],
-  ])('%s', async (_what, program, event, outcome) => {
+  ])('is recorded or rejected as expected if %s', async (_what, program, event, outcome) => {
     await other.acquire('taken');
     expect(await run(program(), event)).toEqual({ job: outcome });
   });
@@ -199,7 +226,7 @@ describe.each([
     expect([await run(program, close), started]).toEqual([{ job: 'client-closed' }, []]);
   });
 
-  describe('in a term whose signal was read, a drain', () => {
+  describe('in a leadership term whose signal was read, a drain', () => {
     test('aborts the signal as soon as the running jobs and their nested jobs have ended', async () => {
       let atAbort: unknown;
       const finished: string[] = [];
@@ -301,7 +328,7 @@ describe.each([
     });
   });
 
-  test('in a term whose signal was not read, a drain lets new jobs run', async () => {
+  test('in a leadership term whose signal was not read, a drain lets new jobs run', async () => {
     const program = lead(() => job(() => work(), 'first').then(() => job(() => work(), 'second')));
     expect(await run(program, drain)).toEqual({ first: 'recorded', second: 'recorded' });
   });

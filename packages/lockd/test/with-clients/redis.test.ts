@@ -3,7 +3,7 @@ import { redisForLocks } from 'lockd/redis';
 import { TestCluster } from 'lockd/service';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 
-// As people write them by hand.
+// Typical hand-written Lua scripts.
 const RELEASE = "if redis.call('GET',KEYS[1]) == ARGV[1] then return redis.call('DEL',KEYS[1]) else return 0 end";
 const EXTEND =
   "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('pexpire',KEYS[1],ARGV[2]) else return 0 end";
@@ -35,7 +35,7 @@ async function loseQuorum(): Promise<void> {
   await cluster.killLeader();
 }
 
-test('an equal value is no repeat, and any client with the value can release', async () => {
+test('a second SET NX with the same value fails, and any client with the value can release the lock', async () => {
   const set = () => redis.set('job', '1', 'EX', 60, 'NX');
   expect([await set(), await set()]).toEqual(['OK', null]);
   const { holders } = await other.inspect('job');
@@ -56,7 +56,7 @@ test('every command uses the prefix of its client', async () => {
   expect((await other.list()).map(({ name }) => name)).toEqual(['job']);
 });
 
-test('the value is in no read and no error', async () => {
+test('the value of a Redis lock appears in no listing and no error', async () => {
   await redis.setnx('job', 'the secret');
   expect(JSON.stringify([await other.list(), await other.tryAcquire('job')])).not.toContain('secret');
 });
@@ -93,12 +93,12 @@ test.each<[string, () => Promise<unknown>]>([
   ['LOCKD_INVALID', () => redis.set('job', 'v', 'EX', 8 * 86_400, 'NX')],
   ['LOCKD_INVALID', () => redis.set('job', 'v', 'PX', 0, 'NX')],
   ['LOCKD_INVALID', () => redis.setnx('job', 'v'.repeat(1025))],
-])('%s rejects and reaches onError: %s', async (code, command) => {
+])('a command that fails with %s rejects and calls onError: %s', async (code, command) => {
   await expect(command()).rejects.toMatchObject({ code });
   expect(errors).toMatchObject([{ code }]);
 });
 
-test('an unknown hash is no failure, and the default onError warns once a minute', async () => {
+test('an unknown script hash is not reported to onError, and the default onError warns once a minute', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const plain = redisForLocks(client);
   await expect(plain.evalsha('0'.repeat(40), 1, 'job', 'v')).rejects.toThrow(/^NOSCRIPT/);
@@ -176,7 +176,7 @@ test('in an outage, a read times out although an extend keeps trying', async () 
   expect(failure).toMatchObject({ code: 'LOCKD_NO_QUORUM' });
 });
 
-test('quit() lets a release finish that nobody awaits', async () => {
+test('quit() lets a release finish that is not awaited', async () => {
   await redis.setnx('job', 'v');
   void redis.eval(RELEASE, 1, 'job', 'v');
   await redis.quit();
@@ -191,7 +191,7 @@ test.each<[string, () => Promise<unknown>]>([
     'EVAL after an unknown hash',
     () => redis.evalsha('0'.repeat(40), 1, 'job', 'v').catch(() => redis.eval(RELEASE, 1, 'job', 'v')),
   ],
-])('close() lets a release by %s finish that nobody awaits', async (_name, release) => {
+])('close() lets a release by %s finish that is not awaited', async (_name, release) => {
   await redis.setnx('job', 'v');
   expect(await Promise.all([release(), client.close()])).toEqual([1, undefined]);
   expect([await other.list(), errors]).toEqual([[], []]);
@@ -233,7 +233,7 @@ test('the result of a callback is ignored, so that a promise from it causes no u
   expect([results, then.mock.calls]).toEqual([['LOCKD_UNSUPPORTED', 1], []]);
 });
 
-test('while the client drains, only a running body can acquire, and everybody can release', async () => {
+test('while the client drains, only a running body can acquire, and any caller can release', async () => {
   await redis.setnx('held', 'v');
   const body = client.withLock('work', () => cluster.sleep('1s').then(() => redis.setnx('inside', 'v')));
   await cluster.advance(100);

@@ -13,7 +13,7 @@ afterEach(() => cluster.close());
 test.each([
   [{ maxHold: '1s' }, 'max-hold'],
   [{ lease: '1s' }, 'lease-expired'],
-] as const)('%o of a re-entry ends that alone', async (options, reason) => {
+] as const)('%o on a re-entry ends only the re-entry, not the outer lock', async (options, reason) => {
   const outer = await client.acquire('x');
   const inner = await client.acquire('x', { reentrant: outer, ...options });
   await cluster.advance('1m');
@@ -23,7 +23,7 @@ test.each([
   expect(await client.tryAcquire('x')).toMatchObject({ ok: true });
 });
 
-test('the lease of a re-entry is extended by itself', async () => {
+test('the lease of a re-entry is extended independently of the outer lock', async () => {
   const outer = await client.acquire('x');
   const inner = await client.acquire('x', { reentrant: outer, lease: '2s' });
   await cluster.advance('1s');
@@ -34,7 +34,7 @@ test('the lease of a re-entry is extended by itself', async () => {
   expect([inner.held, outer.held]).toEqual([false, true]);
 });
 
-test('a re-entry does not let others into the section around it', async () => {
+test('a re-entry cannot downgrade the exclusive lock around it', async () => {
   const other = await cluster.connect();
   const outer = await client.acquire('x');
   const inner = await client.acquire('x', { reentrant: outer });

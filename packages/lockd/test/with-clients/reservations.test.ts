@@ -7,14 +7,14 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-test('a wait that was cancelled leaves nothing behind on the name', async () => {
+test('a cancelled wait leaves no reservation, even if it races with its grant', async () => {
   const [first, second, third] = [await cluster.connect(), await cluster.connect(), await cluster.connect()];
   const lock = await first.acquire('report');
   const patience = new AbortController();
   const waits = second.acquire('report', { wait: '10s', minHold: '1h', signal: patience.signal });
   waits.catch(() => {});
   await cluster.advance('1s');
-  // The lock comes free at the moment in which the second one gives up.
+  // The release races with the abort of the wait.
   const released = lock.release();
   patience.abort(new Error('gave up'));
   await released;
@@ -23,7 +23,7 @@ test('a wait that was cancelled leaves nothing behind on the name', async () => 
   expect(await third.tryAcquire('report')).toMatchObject({ ok: true });
 });
 
-test('a job that runs once per period runs in the next one, though the leader died in this one', async () => {
+test('a minHold reservation ends on time although the leader is killed during it', async () => {
   const [one, other] = [await cluster.connect(), await cluster.connect()];
   const period = { minHold: '110s' } as const;
   await cluster.advanceUntil(one.withLock('report', period, () => cluster.sleep('1s')));
@@ -36,9 +36,9 @@ test('a job that runs once per period runs in the next one, though the leader di
   expect(await other.tryAcquire('report', period)).toMatchObject({ ok: true });
 });
 
-test('a dead client keeps a lock for its lease, also while nodes are restarted one after the other', async () => {
+test('the lease of a crashed client expires on time although the leader is restarted repeatedly', async () => {
   const [dead, waiter] = [await cluster.connect(), await cluster.connect()];
-  // With a lock-delay the SDK leaves the end of the lease to the service, as a dead process does.
+  // With a lock delay, the SDK does not release the lock at the end of the lease. This simulates a crashed process.
   await dead.acquire('x', { lease: '60s', lockDelay: 1 });
   let at = 0;
   let grantedAt: number | undefined;
@@ -54,7 +54,7 @@ test('a dead client keeps a lock for its lease, also while nodes are restarted o
   expect(grantedAt).toBeLessThan(90);
 });
 
-test('what is reserved is shown, and unreserve ends it', async () => {
+test('inspect and errors report a reservation, and unreserve ends it', async () => {
   const client = await cluster.connect();
   await client.withLock('report', { minHold: '1h' }, () => {});
   expect(await client.inspect('report')).toMatchObject({

@@ -2,18 +2,18 @@ import { describe, expect, test } from 'vitest';
 import { DistantNodes } from '../support/distant-nodes.ts';
 
 /*
- * How many messages have to wait for each other, with every client and every node one hop from all others. Between
- * machines that are far apart, nothing else matters.
+ * Counts sequential network hops, with every client and node one hop from all others. Between distant machines, this
+ * number determines the latency.
  */
 
 const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
-/** The first survivor campaigns this long after it knows that the leader has gone. */
+/** The first survivor campaigns at most this long after it detects the leader's crash. */
 const LONGEST_PAUSE_MS = 30;
-/** A node that stops looks whether it still leads once in a millisecond, by a clock that rounds down. */
+/** A stopping node checks once a millisecond whether it is still the leader, with a clock that rounds down. */
 const LONGEST_LOOK_MS = 3;
 
 describe('an operation', () => {
-  test('goes to the leader, to a follower, and back', async () => {
+  test('takes four hops: from the client to the leader, to a follower, and back', async () => {
     const nodes = await DistantNodes.start(15);
     const [one, other] = [await nodes.connect(), await nodes.connect()];
     await nodes.pass(10_000);
@@ -41,16 +41,16 @@ describe('an operation', () => {
 });
 
 describe.each([1, 15, 75])('with hops of %i ms, when the leader', (hopMs) => {
-  test('dies, another one serves after one vote', async () => {
+  test('crashes, a new leader serves after a single election round', async () => {
     for (const seed of SEEDS) {
       const nodes = await DistantNodes.start(hopMs, seed);
       nodes.kill(nodes.leader as string);
-      // The connection ends (1), nobody answers there (2), pre-vote (2), vote (2), first entry (2).
+      // Connection close (1), failed probe (2), pre-vote (2), vote (2), first entry (2).
       expect(await nodes.hopsUntil(() => nodes.leader !== undefined)).toBeLessThanOrEqual(9 + LONGEST_PAUSE_MS / hopMs);
     }
   });
 
-  test('dies, a client that has come to the next one is attached with that one’s first entry', async () => {
+  test('crashes, a client at the next leader is attached together with that leader’s first entry', async () => {
     let fewest = Number.POSITIVE_INFINITY;
     for (const seed of SEEDS) {
       const nodes = await DistantNodes.start(hopMs, seed);
@@ -58,11 +58,11 @@ describe.each([1, 15, 75])('with hops of %i ms, when the leader', (hopMs) => {
       nodes.kill(nodes.leader as string);
       fewest = Math.min(fewest, await nodes.hopsOf(client.acquire('x')));
     }
-    // After the 9 above, the client hears that it is attached (1), and asks for the lock (4).
+    // The 9 hops above, then the response to the attach (1), and the acquire (4).
     expect(fewest).toBeLessThanOrEqual(14 + LONGEST_PAUSE_MS / hopMs);
   });
 
-  test('is stopped, its clients go straight to the next one', async () => {
+  test('is stopped gracefully, its clients connect directly to the next leader', async () => {
     for (const seed of SEEDS) {
       const nodes = await DistantNodes.start(hopMs, seed);
       const client = await nodes.connect();
@@ -70,8 +70,8 @@ describe.each([1, 15, 75])('with hops of %i ms, when the leader', (hopMs) => {
       await nodes.pass(1000);
       const stopped = nodes.stop(nodes.leader as string);
       const hops = await nodes.hopsOf(client.acquire('y'));
-      // The next leader is told (1) and asks for votes (1), goodbye (1), connect (2), attach (4), ask for the lock (4). If
-      // an entry is under way, the next leader must first have it (2).
+      // Transfer (1), vote request (1), goodbye (1), connect (2), attach (4), acquire (4). If an entry is in flight,
+      // the next leader must receive it first (2).
       expect(hops).toBeLessThanOrEqual(15 + LONGEST_LOOK_MS / hopMs);
       await nodes.result(stopped);
     }

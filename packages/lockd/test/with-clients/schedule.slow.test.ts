@@ -14,7 +14,7 @@ const JOBS = [
 ] as const;
 const FAULTS = ['none', 'deploy', 'restart', 'crash', 'outage'] as const;
 
-/** The instants around which time passes, with the job that is due then. In between, the wall clocks jump. */
+/** The instants around which the test runs, each with the job that is due then. In between, the wall clocks jump. */
 const EPISODES: readonly (readonly [string, 'daily' | 'monthly' | undefined])[] = [
   ['02-01T00:00', 'monthly'],
   ['02-01T01:30', 'daily'],
@@ -46,7 +46,7 @@ interface Run {
   endMs?: number;
 }
 
-// Each episode meets each fault in one of the rounds.
+// Across the rounds, every episode is combined with every fault.
 test.each(FAULTS.map((_, round) => round))(
   'three instances with skewed clocks complete each tick once, or skip it for a documented reason, in round %d',
   async (round) => {

@@ -11,13 +11,13 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-/** Works without a pause, as a service under steady load does. */
+/** Acquires and releases permits continuously, like a service under steady load. */
 async function worker(semaphore: Semaphore, limit: number, held: number[], until: AbortSignal): Promise<number> {
   let jobs = 0;
   for (; !until.aborted; jobs += 1) {
     const lock = await semaphore.acquire();
     held.push(limit);
-    // Nobody who holds a permit believes in fewer than there are.
+    // The number of holders never exceeds the smallest limit among them.
     expect(held.length).toBeLessThanOrEqual(Math.min(...held));
     await cluster.sleep('100ms');
     held.splice(held.indexOf(limit), 1);
@@ -26,7 +26,7 @@ async function worker(semaphore: Semaphore, limit: number, held: number[], until
   return jobs;
 }
 
-test('a rolling deploy that changes the limit goes through under load', async () => {
+test('a rolling deploy that changes a semaphore’s limit starves no worker and exceeds no holder’s limit', async () => {
   const stop = new AbortController();
   const old = before.semaphore('jobs', { limit: 3 });
   const next = after.semaphore('jobs', { limit: 5 });
@@ -41,7 +41,7 @@ test('a rolling deploy that changes the limit goes through under load', async ()
   expect(Math.min(...jobs)).toBeGreaterThan(0);
 });
 
-test('one that makes a semaphore of a lock goes through, and nobody works beside the lock', async () => {
+test('a deploy can turn a lock into a semaphore, and permits are never held together with the lock', async () => {
   const lock = await before.acquire('jobs');
   const permits = [1, 2].map(() => after.semaphore('jobs', { limit: 2 }).acquire());
   await cluster.advance('1s');
@@ -51,7 +51,7 @@ test('one that makes a semaphore of a lock goes through, and nobody works beside
   expect(await before.tryAcquire('jobs')).toMatchObject({ ok: false, because: 'holder' });
 });
 
-test('a lock and a permit of one name, one under the other, are a deadlock that no re-entry can mend', async () => {
+test('nesting a lock and a permit of the same name fails with LOCKD_SELF_DEADLOCK', async () => {
   const client = await cluster.connect({ deadlockAfter: '3s', prefix: 'test:' });
   const semaphore = client.semaphore('jobs', { limit: 2 });
   const calls = [

@@ -3,7 +3,7 @@ import { testCluster } from 'lockd/testing';
 import { expect, test } from 'vitest';
 import { TestNodes } from '../support/nodes.ts';
 
-/** A network that stops carrying anything for this client, and tells nobody. */
+/** Returns a transport that silently drops all traffic while `cut` is set. */
 function cuttable(): { readonly transport: Transport; cut: boolean } {
   const inner = webSocketTransport();
   const line: { readonly transport: Transport; cut: boolean } = {
@@ -25,7 +25,7 @@ function cuttable(): { readonly transport: Transport; cut: boolean } {
   return line;
 }
 
-test('who steals one name gives nobody the others while their holder, who cannot be told, believes in them', async () => {
+test('stealing one name of an acquireAll keeps the others reserved until the partitioned holder’s lease ends', async () => {
   const cluster = await TestNodes.start(1);
   const endpoints = [(await cluster.leader()).clientUrl];
   const line = cuttable();
@@ -45,7 +45,7 @@ test('who steals one name gives nobody the others while their holder, who cannot
   }
 });
 
-test('the others are free as soon as the holder has heard of the loss', async () => {
+test('stealing one name of an acquireAll frees the others as soon as the holder is notified', async () => {
   await using cluster = await testCluster();
   const [holder, thief] = [await cluster.connect(), await cluster.connect()];
   const both = await holder.acquireAll(['x', 'y']);
@@ -55,7 +55,7 @@ test('the others are free as soon as the holder has heard of the loss', async ()
   expect(await thief.tryAcquire('y')).toMatchObject({ ok: true });
 });
 
-test('a duration asks first, and takes the lock when that has passed, also through a change of leader', async () => {
+test('a steal with a notice period aborts `wanted` first, and takes the lock afterwards, also across a leader change', async () => {
   await using cluster = await testCluster();
   const [holder, thief] = [await cluster.connect(), await cluster.connect()];
   const lock = await holder.acquire('x');
@@ -69,7 +69,7 @@ test('a duration asks first, and takes the lock when that has passed, also throu
   expect(lock.signal.reason).toMatchObject({ reason: 'stolen' });
 });
 
-test('a steal that could not take place is refused', async () => {
+test('a steal with a notice period and `wait: 0`, and a steal in acquireAll, are refused', async () => {
   await using cluster = await testCluster();
   const [holder, thief] = [await cluster.connect(), await cluster.connect()];
   const lock = await holder.acquire('x');

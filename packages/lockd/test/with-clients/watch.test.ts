@@ -26,7 +26,7 @@ function collect<Value>(watch: AsyncIterable<Value>): { values: Value[]; ended: 
 const counts = (states: readonly NameInfo[]): string[] =>
   states.map(({ holderCount, waiterCount }) => `${holderCount} held, ${waiterCount} waiting`);
 
-test('yields the current state and then each change, and nothing while the name does not change', async () => {
+test('watch yields the current state and then each change of its name, and nothing else', async () => {
   const { values } = collect(client.watch('job'));
   let disconnects = 0;
   client.on('disconnected', () => disconnects++);
@@ -50,7 +50,7 @@ test('yields the current state and then each change, and nothing while the name 
   expect(disconnects).toBe(0);
 });
 
-test('the first state includes a release that withLock did not wait for', async () => {
+test('the first state of a watch reflects a release that withLock did not wait for', async () => {
   const hasty = await cluster.connect({ awaitRelease: false });
   const first = hasty.withLock('job', () => {}).then(() => hasty.watch('job').next());
   expect((await cluster.advanceUntil(first)).value).toMatchObject({ holderCount: 0 });
@@ -68,7 +68,7 @@ test('a slow watcher gets the newest state, and no backlog', async () => {
   expect(await pending).toEqual({ done: true, value: undefined });
 });
 
-test('continues through failovers and a loss of quorum, without repeating a state', async () => {
+test('a watch continues through failovers and a loss of quorum, without repeating a state', async () => {
   const patient = await cluster.connect({ sessionTtl: '2s' });
   const { values, ended } = collect(patient.watch('job'));
   const holder = await cluster.connect({ sessionTtl: '5m' });
@@ -87,7 +87,7 @@ test('continues through failovers and a loss of quorum, without repeating a stat
   expect(await ended).toBe('done');
 });
 
-test('leaves a node that is cut off from the others', async () => {
+test('a watch moves away from a node that is partitioned from the others', async () => {
   const { values } = collect(client.watch('job'));
   const { name } = await client.status();
   for (const node of opened.nodes.filter((each) => each !== name)) {
@@ -99,7 +99,7 @@ test('leaves a node that is cut off from the others', async () => {
   expect(values.map(({ holders }) => holders[0]?.token)).toEqual([undefined, lock.token]);
 });
 
-test('reports keyed locks, permits, reservations, jobs and latches, under the prefix of the client', async () => {
+test('a watch reports keyed locks, permits, reservations, jobs and latches, under the client’s prefix', async () => {
   const team = await cluster.connect({ prefix: 'team/' });
   const watch = team.watch('x');
   const after = async (change: Promise<unknown>): Promise<NameInfo> => {
@@ -131,7 +131,7 @@ test('observe yields each leader, and ignores candidates', async () => {
   expect(values.map((leader) => leader?.metadata?.['host'])).toEqual([undefined, 'a', 'b', 'c', undefined]);
 });
 
-test('a signal rejects the iteration with its reason, before or while it waits', async () => {
+test('an abort rejects a watch with the signal’s reason, before or during the iteration', async () => {
   const controller = new AbortController();
   const { values, ended } = collect(client.watch('job', { signal: controller.signal }));
   await cluster.advance('1s');
@@ -140,7 +140,7 @@ test('a signal rejects the iteration with its reason, before or while it waits',
   expect(await collect(client.watch('job', { signal: controller.signal })).ended).toBe('enough');
 });
 
-test('close() ends running and idle iterators at once, and later ones reject', async () => {
+test('close() ends running and idle watches immediately, and later ones reject', async () => {
   const running = collect(client.election('job').observe());
   const idle = client.watch('job');
   void client.withLock('work', () => cluster.sleep('5s'));
@@ -152,7 +152,7 @@ test('close() ends running and idle iterators at once, and later ones reject', a
   await cluster.advanceUntil(closed);
 });
 
-test('a client that connects in the background yields once the cluster is up', async () => {
+test('a watch of a client that connects in the background yields once the cluster is up', async () => {
   await cluster.killLeader();
   await cluster.killLeader();
   const early = await cluster.connect({ background: true });
@@ -176,7 +176,7 @@ test('a client has at most 1,000 watches, which leave room for its other calls',
   expect((await client.watch('more').next()).value.name).toBe('more');
 });
 
-test('invalid names and options throw', () => {
+test('watch and observe throw for invalid names and options', () => {
   expect(() => client.watch('')).toThrow(expect.objectContaining({ code: 'LOCKD_INVALID' }));
   expect(() => client.watch('job', { timeout: 1 } as object)).toThrow(/timeout/);
   expect(() => client.watch('job', (() => {}) as object)).toThrow(/must be an object/);
@@ -184,7 +184,7 @@ test('invalid names and options throw', () => {
 });
 
 test.each([false, true])(
-  'below level 3 it rejects, and the client keeps its locks (background: %s)',
+  'below level 3 a watch rejects, and the client keeps its locks (background: %s)',
   async (background) => {
     await cluster.close();
     ({ cluster } = await TestCluster.open(2));
@@ -206,7 +206,7 @@ async function untilFree(name: string): Promise<boolean> {
   return false;
 }
 
-test.each([0, '2s'] as const)('a job whose watch close() ends is not recorded (drain: %s)', async (drain) => {
+test.each([0, '2s'] as const)('a job is not recorded if close() ends its watch (drain: %s)', async (drain) => {
   await other.acquire('migration');
   const job = client.once('job', { key: 'k' }, () => untilFree('migration')).catch((error: unknown) => error);
   await cluster.advance('1s');
@@ -225,7 +225,7 @@ test('a running body can watch while the client drains', async () => {
   await cluster.advanceUntil(closed);
 });
 
-test("a leader's watch does not use up the drain time", async () => {
+test('a watch inside a leadership term does not delay the drain', async () => {
   await other.acquire('migration');
   const term = client.election('scheduler').run(() => untilFree('migration'));
   await cluster.advance('1s');
