@@ -68,13 +68,13 @@ const FAULTS: readonly Fault[] = [
     what: 'a leader that was paused ends live leases',
     shownBy: [
       LEASES,
-      'a deposed leader that keeps running proposes nothing, acknowledges nothing, and forgets its rounds',
+      'a deposed leader proposes no expiry, acknowledges no renewal, and discards its heartbeat rounds',
     ],
   },
   {
     row: 35,
     what: 'leases get shorter when the leader changes',
-    shownBy: [LEASES, 'a new leader starts each at its full length'],
+    shownBy: [LEASES, 'a new leader restarts each deadline at its full length'],
   },
   {
     row: 36,
@@ -86,7 +86,7 @@ const FAULTS: readonly Fault[] = [
     what: 'a request that is sent again takes effect again',
     shownBy: [
       'packages/lockd/test/lock-table/sessions.test.ts',
-      'a repeated operation gets the answer of the one that took effect',
+      'a repeated operation gets the response of the original',
     ],
   },
   { row: 38, what: 'a transfer of leadership blocks proposals' },
