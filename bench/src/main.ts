@@ -6,6 +6,7 @@ import { type CommonOptions, runReport } from './run-report.ts';
 import { runAccess } from './scenarios/access.ts';
 import { runAgainst } from './scenarios/against.ts';
 import type { Timing } from './scenarios/context.ts';
+import { type CountsOptions, runCounts } from './scenarios/counts.ts';
 import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-gaps.ts';
 import { runHttp } from './scenarios/http.ts';
 import { type LimitsOptions, runLimits } from './scenarios/limits.ts';
@@ -224,6 +225,15 @@ withRounds(program.command('with-lock'), '1,16,256')
   .action(async (options: RoundsOptions & { quietSeconds: number; only?: readonly string[] }) => {
     const chosen = { ...options, ...timingOf(options), quietMs: options.quietSeconds * 1000 };
     await runReport(options, (context) => runWithLock(context, chosen));
+  });
+
+withCommon(program.command('counts'))
+  .description('JavaScript calls, system calls and thread-pool jobs of one withLock on a quiet cluster')
+  .option('--seconds <s>', 'length of each period with calls, and of each idle one', positiveNumber, 5)
+  .option('--top <n>', 'how many of the most-called functions are listed', count, 25)
+  .option('--checkout <dir>', 'count in another checkout, which must be built')
+  .action(async (options: CommonOptions & CountsOptions) => {
+    await runReport(options, (context) => runCounts(context, options));
   });
 
 withRounds(program.command('http'), '1,64')

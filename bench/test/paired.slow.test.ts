@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createScratch } from '../src/processes/scratch.ts';
 import { runAccess } from '../src/scenarios/access.ts';
 import { runAgainst } from '../src/scenarios/against.ts';
+import { runCounts } from '../src/scenarios/counts.ts';
 import { runHttp } from '../src/scenarios/http.ts';
 import { countErrors } from '../src/scenarios/measure.ts';
 import type { Row } from '../src/scenarios/paired.ts';
@@ -50,4 +51,12 @@ test('the access benchmark completes cycles with and without an access file', as
 test('--against measures both calls in both builds', async () => {
   const { data } = await runAgainst(contextOfTest(), ROOT, { ...BRIEF, nodes: 1 });
   expect(working(data)).toHaveLength(4);
+}, 600_000);
+
+test('the counts benchmark finds one call in the client, and log writes in every node', async () => {
+  const { data } = await runCounts(contextOfTest(), { seconds: 3.5, top: 5000 });
+  const { totals, mostCalled } = data as Record<'totals' | 'mostCalled', Record<string, Record<string, number>>>;
+  expect(Object.entries(mostCalled).find(([name]) => name.endsWith(' withLock'))?.[1]['client']).toBeCloseTo(1, 0);
+  expect(totals['thread-pool jobs']?.['leader']).toBeGreaterThan(1);
+  expect(totals['thread-pool jobs']?.['followers']).toBeGreaterThan(2);
 }, 600_000);

@@ -38,8 +38,9 @@ export async function connectLoad(
   cleanups: Cleanups,
   spec: DriverSpec,
   workers: readonly number[],
+  nodeOptions: readonly string[] = [],
 ): Promise<LoadGenerator> {
-  const load = new LoadGenerator();
+  const load = new LoadGenerator(nodeOptions);
   cleanups.push(() => load.stop());
   await load.connect(spec, {
     connections: 1,

@@ -53,7 +53,7 @@ const EMBEDDED = {
   machine: "withLock, embed() with 'this-machine'",
 } as const;
 
-const QUIET_CALLS_PER_SECOND = 20;
+export const QUIET_CALLS_PER_SECOND = 20;
 
 export async function runWithLock(context: Context, options: WithLockOptions): Promise<Findings> {
   const notes: string[] = [];

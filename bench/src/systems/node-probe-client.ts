@@ -1,4 +1,4 @@
-import { readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { pause, waitUntil } from '../processes/children.ts';
@@ -20,7 +20,7 @@ export type TurnEvent = { readonly fromMs: number; readonly toMs: number } & (
 const LOG_DELAY_MS = 200;
 
 /** The flag for `node` that loads one of the built probes into a server. */
-export function nodeFlagForProbe(probe: 'node-probe-process' | 'turn-timer-process'): string {
+export function nodeFlagForProbe(probe: 'node-probe-process' | 'turn-timer-process' | 'counter-process'): string {
   return `--import=${pathToFileURL(join(import.meta.dirname, '..', '..', 'dist', 'systems', `${probe}.js`)).href}`;
 }
 
@@ -48,23 +48,31 @@ export async function readLongestTurnMs(probeDirectory: string, pid: number, sin
  * Collects garbage in a node that has the probe, and reads its memory. That stops the node for a while, so it must not
  * happen during a measurement.
  */
-export async function readNodeMemory(probeDirectory: string, pid: number): Promise<NodeMemory> {
-  const path = join(probeDirectory, `${pid}.memory.json`);
+export function readNodeMemory(probeDirectory: string, pid: number): Promise<NodeMemory> {
+  return askProbe(probeDirectory, pid, 'memory');
+}
+
+/** What counter-process.ts has counted. `calls` has the calls of each function, by file and name. */
+export interface ProcessCounts {
+  readonly calls: Readonly<Record<string, number>>;
+  readonly jobs: number;
+}
+
+/** The flag for `node` that lets `takeCounts` read a process through `directory`. */
+export function nodeFlagForCounter(directory: string): string {
+  return `${nodeFlagForProbe('counter-process')}?directory=${encodeURIComponent(directory)}`;
+}
+
+/** Returns what a process has counted since the last call. */
+export function takeCounts(directory: string, pid: number): Promise<ProcessCounts> {
+  return askProbe(directory, pid, 'counts');
+}
+
+async function askProbe<Answer>(directory: string, pid: number, subject: 'memory' | 'counts'): Promise<Answer> {
+  const path = join(directory, `${pid}.${subject}.json`);
   rmSync(path, { force: true });
   process.kill(pid, 'SIGUSR2');
-  let memory: NodeMemory | undefined;
-  await waitUntil(
-    `memory of process ${pid}`,
-    () => {
-      try {
-        memory = JSON.parse(readFileSync(path, 'utf8')) as NodeMemory;
-        return true;
-      } catch {
-        return false;
-      }
-    },
-    60_000,
-    20,
-  );
-  return memory as NodeMemory;
+  // The probe renames the file into place when it is complete.
+  await waitUntil(`${subject} of process ${pid}`, () => existsSync(path), 60_000, 20);
+  return JSON.parse(readFileSync(path, 'utf8')) as Answer;
 }
