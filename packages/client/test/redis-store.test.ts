@@ -109,12 +109,12 @@ describe('release', () => {
     expect(await now(store.release(keysOf('c', 'b', 'a', 'a', 'free'), null))).toBe(3);
   });
 
-  test('DEL deletes any lock once the own one has expired or was deleted', async () => {
+  test('DEL deletes any lock once the own one was deleted, or expired over a minute ago', async () => {
     const { world, store, rival, now } = await open();
     await now(
       Promise.all([store.acquire(keysOf('a'), VALUE, 1000), store.acquire(JOB, VALUE, null), store.release(JOB, null)]),
     );
-    await world.advance(1100);
+    await world.advance(61_100);
     await now(Promise.all([rival.acquire(keysOf('a'), VALUE, null), rival.acquire(JOB, VALUE, null)]));
     expect(await now(store.release(keysOf('a', 'job'), null))).toBe(2);
   });
@@ -161,6 +161,127 @@ describe('release', () => {
     const poll = outcome(store.acquire(JOB, 'mine', null));
     expect(await now(Promise.all([store.release(JOB, 'theirs'), client.close()]))).toEqual([1, undefined]);
     expect([poll.error, cluster.holder('job')]).toMatchObject([{ code: 'LOCKD_CLOSED' }, undefined]);
+  });
+});
+
+describe('after the own lease has ended', () => {
+  type Setup = Awaited<ReturnType<typeof open>>;
+
+  test.each<[string, (setup: Setup) => Promise<unknown>]>([
+    ['slow work', ({ world }) => world.advance(30_000)],
+    ['an outage', ({ outage }) => outage(20_000)],
+    ['a refused extend', ({ world, store, now }) => world.advance(1500).then(() => now(store.expire('job', 1000)))],
+    [
+      'an extend that arrived too late',
+      async ({ world, store, delay }) => {
+        const deliver = delay('redis-extend');
+        outcome(store.extend(JOB, VALUE, 1000));
+        await world.advance(15_000);
+        deliver();
+      },
+    ],
+    [
+      'a DEL that has rejected',
+      async ({ store, now, outage }) => {
+        await now(store.expire('job', 600_000));
+        await Promise.allSettled([store.release(JOB, null), outage(20_000)]);
+      },
+    ],
+  ])('EXPIRE and the first DEL after %s spare the next holder', async (_name, beLate) => {
+    const setup = await open();
+    const { store, rival, errors, now } = setup;
+    await now(store.acquire(JOB, VALUE, 1000));
+    await beLate(setup);
+    expect(await now(rival.acquire(JOB, VALUE, null))).toBe(true);
+    expect([await now(store.expire('job', 1000)), await now(store.release(keysOf('free', 'job'), null))]).toEqual([
+      false,
+      0,
+    ]);
+    expect(await now(rival.ttl('job'))).toBe(-1);
+    expect(errors.at(-1)).toMatchObject({ code: 'LOCKD_CONFLICT', message: expect.stringContaining('send DEL again') });
+    expect(await now(store.release(JOB, null))).toBe(1);
+  });
+
+  test('DEL spares the next holder after a jump of the wall clock', async () => {
+    const { world, store, rival, now, delay } = await open();
+    await now(store.acquire(JOB, VALUE, 1000));
+    world.clock.suspend(3_600_000);
+    await world.advance(500);
+    const deliver = delay('redis-release', 'redis-delete');
+    outcome(store.release(JOB, null));
+    await world.advance(1500);
+    expect(await now(rival.acquire(JOB, VALUE, null))).toBe(true);
+    deliver();
+    expect(await now(rival.get('job'))).toBe(VALUE);
+  });
+
+  test('DEL does not delete the key of the next holder in Redis', async () => {
+    const { world, client, storeOf, now } = await open();
+    const redis = recordedRedis(client);
+    const store = storeOf(portOf(client), redis.old);
+    await now(store.acquire(JOB, VALUE, 1000));
+    await world.advance(1500);
+    expect([await now(store.release(JOB, null)), redis.releases]).toEqual([0, []]);
+  });
+
+  test('DEL releases the grant if another process has extended it, also during close()', async () => {
+    const { world, client, store, rival, now } = await open();
+    await now(store.acquire(JOB, VALUE, 1000));
+    await now(rival.extend(JOB, VALUE, 60_000));
+    await world.advance(1500);
+    expect(await now(Promise.all([store.release(JOB, null), client.close()]))).toEqual([1, undefined]);
+  });
+
+  test('commands that are not awaited apply to the new lock', async () => {
+    const { world, store, errors, now } = await open();
+    await now(store.acquire(JOB, VALUE, 1000));
+    await world.advance(1500);
+    const commands = [
+      store.acquire(JOB, 'a', null),
+      store.release(JOB, null),
+      store.acquire(JOB, 'b', null),
+      store.get('job'),
+    ];
+    expect([await now(Promise.all(commands)), errors]).toEqual([[true, 1, true, 'b'], []]);
+  });
+});
+
+describe('after another process has released the own lock and taken the name', () => {
+  const COMMANDS: [string, (store: LockStore) => Promise<unknown>][] = [
+    ['DEL', (store) => store.release(JOB, null)],
+    ['a release', (store) => store.release(JOB, VALUE)],
+    ['an extend', (store) => store.extend(JOB, VALUE, 1000)],
+  ];
+
+  describe.each([false, true])('with `also`: %s', (hasRedis) => {
+    test.each(COMMANDS)('%s applies to the new lock only if it has the same value', async (_name, command) => {
+      for (const value of [VALUE, 'other']) {
+        const { world, client, storeOf, rival, now } = await open();
+        const store = storeOf(portOf(client), hasRedis ? recordedRedis(client).old : undefined);
+        await now(store.acquire(JOB, VALUE, 60_000));
+        await now(Promise.all([rival.release(JOB, VALUE), rival.acquire(JOB, value, null)]));
+        const reply = Number(await now(command(store)));
+        await world.advance(1500);
+        expect(await now(rival.get('job'))).toBe(value === VALUE ? null : value);
+        // The recorded Redis replies with 1 to everything.
+        if (!hasRedis) expect(reply).toBe(Number(value === VALUE));
+      }
+    });
+  });
+
+  test('DEL spares another value after an extend has reported the loss', async () => {
+    const { store, rival, now } = await open();
+    await now(store.acquire(JOB, VALUE, 60_000));
+    await now(Promise.all([rival.release(JOB, null), rival.acquire(JOB, 'other', null)]));
+    expect([await now(store.extend(JOB, VALUE, 1000)), await now(store.release(JOB, null))]).toEqual([false, 0]);
+  });
+
+  test('a release spares the lock of a later acquire that is not awaited', async () => {
+    const { store, rival, now } = await open();
+    await now(store.acquire(JOB, VALUE, 60_000));
+    await now(rival.release(JOB, VALUE));
+    expect(await now(Promise.all([store.release(JOB, VALUE), store.acquire(JOB, VALUE, null)]))).toEqual([0, true]);
+    expect(await now(store.get('job'))).toBe(VALUE);
   });
 });
 
@@ -540,10 +661,10 @@ describe('bounds', () => {
     ['have no expiry', Number.POSITIVE_INFINITY, 125_001],
   ])('the oldest grants that %s are forgotten', (_name, lengthMs, count) => {
     const grants = new Grants(10_000);
-    const ageMs = () => 20_000;
+    const ageMs = () => 70_000;
     for (let each = 1; each <= count; each++) {
       const grant = new Grant([`${each}`], VALUE, each, ageMs);
-      grant.startLease(ageMs, each === count ? 60_000 : lengthMs, 0);
+      grant.startLease(ageMs, each === count ? 600_000 : lengthMs, 0);
       grants.add(grant);
     }
     expect([grants.of('1'), grants.of(`${count}`)?.token]).toEqual([undefined, count]);

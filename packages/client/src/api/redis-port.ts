@@ -12,6 +12,9 @@ import { lossesFirst } from './public-calls.ts';
 /** The key of a client's `RedisPort`. It is registered, because the adapter may belong to another copy of the SDK. */
 export const REDIS_PORT: symbol = Symbol.for('lockd.redisPort');
 
+/** Returns the milliseconds since its start. That is the longer time of both clocks, unless one is named. */
+export type Stopwatch = (clock?: 'monotonic') => number;
+
 interface Result {
   readonly token?: number;
   readonly count?: number;
@@ -51,11 +54,11 @@ export class RedisPort {
     return this.#core.timers.endOfTurn();
   }
 
-  /** Returns a function that returns the milliseconds since this call. */
-  stopwatch(): () => number {
+  stopwatch(): Stopwatch {
     const { timers } = this.#core;
     const start = timers.now();
-    return () => elapsedMs(start, timers.now());
+    return (clock) =>
+      clock === undefined ? elapsedMs(start, timers.now()) : timers.now().monotonicMs - start.monotonicMs;
   }
 
   pause(ms: number): Promise<void> {

@@ -11,7 +11,7 @@ export const SHORTEST_MS: number = withGrace(LIMITS.minKeyedLeaseMs);
 /** An extend gives up this long before its lease ends, or a twentieth of the lease if that is less. */
 const MARGIN_MS = 100;
 /** Timeout of an extend whose lease should be over. Another process may have extended it. */
-const LATE_EXTEND_MS = 1000;
+export const LATE_EXTEND_MS = 1000;
 const RETRY_MS = 100;
 
 /** Extends grants in both stores, through outages and across sessions. */
@@ -96,10 +96,12 @@ export class Extender {
     grant.isExtendInFlight = undefined;
     const { names, value, token } = grant;
     try {
-      return await this.#port.extend(names, value, token, leaseOf(durationMs), timeoutMs, (isInFlight) => {
+      const isHeld = await this.#port.extend(names, value, token, leaseOf(durationMs), timeoutMs, (isInFlight) => {
         // By value alone, a repeat could extend the lock of the next holder.
         if (token !== null) grant.isExtendInFlight = isInFlight;
       });
+      if (!isHeld && grant.leastRestMs > 0 && !grant.isReleaseSent) grant.isReleasedElsewhere = true;
+      return isHeld;
     } catch (error) {
       if (error instanceof LockdError && error.outcome === 'unknown') grant.isExtendInFlight ??= () => true;
       throw error;

@@ -1,10 +1,16 @@
 /** What an adapter remembers about the locks that it has acquired or extended. */
+import type { Stopwatch } from '../api/redis-port.ts';
 import type { RedisLease } from './old-redis.ts';
 
 /** Ended leases are forgotten once more than this many names are known, or twice as many as last time. */
 const FEW_NAMES = 1000;
 /** Beyond this, the oldest grants are forgotten. Their locks are then treated like those of another process. */
 const MAX_NAMES = 100_000;
+/**
+ * For this long after a lease has ended without a release, a `DEL` or `EXPIRE` is taken to come from its late holder.
+ * After that, it is more likely that the lock was left to expire, and that the command is meant for the current one.
+ */
+const OVERDUE_MS = 60_000;
 
 /** One acquisition of a lock. Its value may be a constant, so only the fencing token identifies it. */
 export class Grant {
@@ -14,7 +20,7 @@ export class Grant {
   /** Null if it is unknown, or if the names belong to several grants. */
   readonly token: number | null;
   /** Time since the command that started the last acknowledged lease. */
-  ageMs: () => number;
+  ageMs: Stopwatch;
   /** Length of that lease. Infinite without expiry, and 0 if this adapter has not started one. */
   lengthMs = 0;
   /** The same, or less if an extend without a response may have shortened the lease. */
@@ -30,10 +36,14 @@ export class Grant {
   /** Whether an extend that has failed may still be applied. It would shorten a later lease. */
   isExtendInFlight: (() => boolean) | undefined;
   isReleasing = false;
+  /** Whether this adapter has sent a release, even one that has failed. */
+  isReleaseSent = false;
+  /** Whether lockd no longer had the grant before the end of its lease, so that another process must have released it. */
+  isReleasedElsewhere = false;
   /** The release that continues after its caller got an error. */
   cleanup: Promise<void> | undefined;
 
-  constructor(names: readonly string[], value: string, token: number | null, ageMs: () => number) {
+  constructor(names: readonly string[], value: string, token: number | null, ageMs: Stopwatch) {
     this.names = names;
     this.value = value;
     this.token = token;
@@ -49,7 +59,16 @@ export class Grant {
     return this.leastMs - this.ageMs();
   }
 
-  startLease(ageMs: () => number, lengthMs: number, durationMs: number): void {
+  /** Time since the end of the lease. A jump of the wall clock must not make the adapter forget a lock that it holds. */
+  get overdueMs(): number {
+    return this.ageMs('monotonic') - this.lengthMs;
+  }
+
+  endLease(): void {
+    this.lengthMs = this.leastMs = Math.min(this.lengthMs, this.ageMs('monotonic'));
+  }
+
+  startLease(ageMs: Stopwatch, lengthMs: number, durationMs: number): void {
     this.ageMs = ageMs;
     this.lengthMs = lengthMs;
     this.leastMs = durationMs;
@@ -69,7 +88,7 @@ export class Grants {
   readonly #keepMs: number;
   #pruneAtSize = FEW_NAMES;
 
-  /** A grant is kept for at least `keepMs` after the end of its lease, unless there are too many. */
+  /** A grant counts as given up for `keepMs`. */
   constructor(keepMs: number) {
     this.#keepMs = keepMs;
   }
@@ -95,6 +114,12 @@ export class Grants {
     return grant.token !== null && (grant.restMs > 0 || this.isGivenUp(grant));
   }
 
+  /** Whether the lease has ended lately and without a release. `DEL` and `EXPIRE` must then spare the next holder. */
+  isOverdue(grant: Grant): boolean {
+    if (grant.token === null || grant.lengthMs === 0) return false;
+    return grant.leastRestMs <= 0 && grant.overdueMs <= OVERDUE_MS;
+  }
+
   add(grant: Grant): void {
     for (const name of grant.names) {
       // This keeps the map in the order of age.
@@ -110,7 +135,7 @@ export class Grants {
 
   #prune(): void {
     const byName = this.#byName;
-    for (const [name, grant] of byName) if (grant.restMs < -this.#keepMs) byName.delete(name);
+    for (const [name, grant] of byName) if (grant.overdueMs > OVERDUE_MS) byName.delete(name);
     // A lock without expiry never becomes stale, even if another process has released it.
     for (const name of byName.keys()) {
       if (byName.size <= MAX_NAMES) break;

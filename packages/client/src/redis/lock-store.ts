@@ -1,6 +1,8 @@
+import type { Stopwatch } from '../api/redis-port.ts';
 import { LockdError } from '../errors/errors.ts';
 import type { RedisEntry } from '../protocol/index.ts';
-import { Extender, leaseOf, SHORTEST_MS } from './extender.ts';
+import { keysOf } from './command-arguments.ts';
+import { Extender, LATE_EXTEND_MS, leaseOf, SHORTEST_MS } from './extender.ts';
 import { Grant, Grants } from './grants.ts';
 import { NameQueues } from './name-queues.ts';
 import type { OldRedis, RedisKeys, RedisLease } from './old-redis.ts';
@@ -93,7 +95,7 @@ export class LockStore {
   }
 
   /** An acquire whose outcome is unknown rejects. Without its fencing token, it can be neither repeated nor undone. */
-  #acquireInLockd(attempt: Attempt, ageMs: () => number, inRedis?: RedisLease): Promise<boolean> {
+  #acquireInLockd(attempt: Attempt, ageMs: Stopwatch, inRedis?: RedisLease): Promise<boolean> {
     return this.#port.acquire(attempt.names, attempt.value, attempt.leaseMs).then((token) => {
       if (token === 0) return this.#refused(attempt);
       const { keys, names, value } = attempt;
@@ -143,7 +145,7 @@ export class LockStore {
       await this.endOfTurn();
       return false;
     }
-    const timeoutMs = this.#extender.timeoutOf(known, durationMs);
+    let timeoutMs = this.#extender.timeoutOf(known, durationMs);
     const readAndExtend = async (): Promise<boolean> => {
       const entries = await Promise.all(names.map((name) => this.#port.get(name, timeoutMs)));
       // The value of another credential's lock is hidden, but may still be this one.
@@ -151,7 +153,12 @@ export class LockStore {
       return await this.#extendGrant(keys, this.#grantOf(names, value, entries as RedisEntry[]), durationMs, command);
     };
     try {
-      if (isHeld(known)) return await this.#extendGrant(keys, known, durationMs, command);
+      if (isHeld(known)) {
+        if (await this.#extendGrant(keys, known, durationMs, command)) return true;
+        if (!known.isReleasedElsewhere) return false;
+        // The lock was handed over, and may have been taken again with this value.
+        timeoutMs = Math.min(timeoutMs, LATE_EXTEND_MS);
+      }
       return await this.#queues.run(names, readAndExtend, timeoutMs);
     } catch (error) {
       return await this.#giveUp(names, value, error);
@@ -164,7 +171,7 @@ export class LockStore {
    */
   async expire(key: string, durationMs: number): Promise<boolean> {
     leaseOf(durationMs);
-    const keys: RedisKeys = { keys: [key], database: undefined };
+    const keys = keysOf([key]);
     const command = ++this.#latestCommand;
     const own = this.#grants.find(keys.keys, null);
     if (isHeld(own) && !this.#grants.isGivenUp(own)) {
@@ -175,20 +182,22 @@ export class LockStore {
         return await this.#giveUp(own.names, own.value, error);
       }
       // If the lease ran out while this command was pending, the name may belong to the next holder.
-      if (own.leastRestMs <= 0 || this.#old !== undefined) return false;
+      if (!own.isReleasedElsewhere) return false;
     }
     return await this.#queues.run(keys.keys, () => this.#readAndExpire(key, durationMs, command));
   }
 
   async #readAndExpire(key: string, durationMs: number, command: number): Promise<boolean> {
-    const keys: RedisKeys = { keys: [key], database: undefined };
+    const keys = keysOf([key]);
     const { requestTimeoutMs } = this.#port;
     const entry = await this.#port.get(key, requestTimeoutMs);
+    const known = this.#grants.of(key);
+    if (known !== undefined && this.#grants.isOverdue(known) && known.token !== entry?.token) return false;
     if (entry === null) {
       // An instance that uses only Redis may hold it.
       const old = this.#old;
       const value = (await old?.get(key)) ?? null;
-      if (old === undefined || value === null || this.#grants.of(key)?.value === value) return false;
+      if (old === undefined || value === null || known?.value === value) return false;
       if (durationMs <= 0) return (await old.release(keys, value, undefined)) > 0;
       return (await old.extend(keys, value, durationMs, undefined, requestTimeoutMs)) !== undefined;
     }
@@ -222,8 +231,9 @@ export class LockStore {
     if (grant.token === null) for (const name of grant.names) this.#grants.of(name)?.mayEndIn(durationMs);
     if (await this.#extender.extend(keys, grant, durationMs)) return true;
     // With two stores, the other one may still have the lock.
-    if (this.#old === undefined) this.#grants.forget(grant);
-    else grant.sinceGivenUpMs = this.#port.stopwatch();
+    if (this.#old !== undefined && !grant.isReleasedElsewhere) grant.sinceGivenUpMs = this.#port.stopwatch();
+    // A lock that this adapter has held stays known, because its holder may still send a `DEL`.
+    else if (grant.lengthMs === 0) this.#grants.forget(grant);
     return false;
   }
 
@@ -244,17 +254,16 @@ export class LockStore {
   // Release.
 
   /**
-   * Resolves with the number of names that were released in either store. A `value` of null matches any, but of a lock
-   * that this adapter holds, only that grant is released.
+   * Resolves with the number of names that were released in either store. A `value` of null matches any, but not the
+   * successor of a lock that this adapter holds or that is overdue.
    */
   release(keys: RedisKeys, value: string | null): Promise<number> {
     const names = namesOf(keys);
+    if (value === null) return this.#delete(names);
     const grant = this.#grants.find(names, value);
     if (grant !== undefined && this.#grants.isOwn(grant))
-      return this.#releaseBoth(keys, grant.value, grant, this.#releaseGrant(grant, names));
-    return value === null
-      ? this.#delete(names)
-      : this.#releaseBoth(keys, value, undefined, this.#releaseAny(names, value));
+      return this.#releaseBoth(keys, value, grant, this.#releaseGrant(grant, names));
+    return this.#releaseBoth(keys, value, undefined, this.#releaseAny(names, value));
   }
 
   /** `DEL` of names that may belong to several locks. */
@@ -262,16 +271,47 @@ export class LockStore {
     const groups = new Map<Grant | undefined, string[]>();
     for (const name of names) {
       const known = this.#grants.of(name);
-      const grant = known !== undefined && this.#grants.isOwn(known) ? known : undefined;
+      const grant =
+        known !== undefined && (this.#grants.isOwn(known) || this.#grants.isOverdue(known)) ? known : undefined;
       const group = groups.get(grant);
       if (group === undefined) groups.set(grant, [name]);
       else group.push(name);
     }
-    const counts = [...groups].map(async ([grant, keys]) => {
-      const inLockd = grant === undefined ? this.#releaseAny(keys, null) : this.#releaseGrant(grant, keys);
-      return await this.#releaseBoth({ keys, database: undefined }, grant?.value ?? null, grant, inLockd);
-    });
+    const counts = [...groups].map(([grant, keys]) =>
+      grant === undefined
+        ? this.#releaseBoth(keysOf(keys), null, undefined, this.#releaseAny(keys, null))
+        : this.#deleteGrant(grant, keys),
+    );
     return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0);
+  }
+
+  async #deleteGrant(grant: Grant, names: readonly string[]): Promise<number> {
+    const release = (own: Grant): Promise<number> =>
+      this.#releaseBoth(keysOf(names), own.value, own, this.#releaseGrant(own, names));
+    const releaseOverdue = async (): Promise<number> => {
+      this.#refusals.forgetReads(names);
+      // An acquire that was called before this command may be granted at any time until the first response.
+      const first = this.#grants.find(names, null) ?? grant;
+      const count = await release(first);
+      const next = this.#grants.find(names, null);
+      return count > 0 || next === undefined || next === first ? count : await release(next);
+    };
+    const isOverdue = !this.#grants.isOwn(grant);
+    const released = isOverdue ? this.#queues.run(names, releaseOverdue) : release(grant);
+    if (isOverdue) this.#port.delayClose?.(released);
+    const count = await released;
+    if (count > 0) return count;
+    this.#grants.forget(grant);
+    this.#reportIfTaken(names[0] as string).catch(() => {});
+    return 0;
+  }
+
+  /** Redis would have deleted the next holder's lock, and the program may rely on that. */
+  async #reportIfTaken(name: string): Promise<void> {
+    const entry = await this.#port.get(name);
+    if (entry === null || entry.token === this.#grants.of(name)?.token) return;
+    const message = `DEL did not delete ${JSON.stringify(name)}: the lock of this process had ended, and the name has another holder. To delete that holder's lock, send DEL again`;
+    this.#onError(new LockdError('LOCKD_CONFLICT', message, { retryable: false, outcome: 'not-applied' }));
   }
 
   /** Releases whichever lock matches when the command arrives. So it is never repeated if its outcome is unknown. */
@@ -299,11 +339,18 @@ export class LockStore {
   #releaseGrant(grant: Grant, names: readonly string[]): Promise<number> {
     const released = this.#port.release(names, grant.value, grant.token);
     if (names.length < grant.names.length) return released;
-    grant.isReleasing = true;
+    const isFirst = !grant.isReleaseSent;
+    grant.isReleasing = grant.isReleaseSent = true;
     return released.then(
       (count) => {
+        // If this adapter has sent an acquire since, it has forgotten the grant.
+        const isHandedOver =
+          count === 0 && isFirst && grant.leastRestMs > 0 && this.#grants.find(names, null) === grant;
         this.#grants.forget(grant);
-        return count;
+        if (!isHandedOver) return count;
+        // Another process has released the lock, and may have taken it again with this value.
+        this.#refusals.forgetReads(names);
+        return this.#port.release(names, grant.value, null);
       },
       (error: unknown) => this.#releaseAgain(grant, error),
     );
@@ -316,6 +363,7 @@ export class LockStore {
     cleanup.catch(() => {});
     if (error.code !== 'LOCKD_SESSION_EXPIRED') throw error;
     await this.#port.within(this.#port.requestTimeoutMs, cleanup, () => error);
+    this.#grants.forget(grant);
     // Either attempt may have released it.
     return grant.names.length;
   }
@@ -325,7 +373,8 @@ export class LockStore {
     // Only a grant with a known token is released as such.
     const token = grant.token as number;
     grant.cleanup ??= (this.#port.releaseInBackground?.(names, value, token) ?? this.#port.release(names, value, token))
-      .then(() => this.#grants.forget(grant))
+      // The caller may repeat a release that has rejected.
+      .then(() => grant.endLease())
       .finally(() => {
         grant.cleanup = undefined;
       });
@@ -392,7 +441,7 @@ export class LockStore {
 
 /** Whether this adapter holds the grant, as far as it knows. */
 function isHeld(grant: Grant | undefined): grant is Grant {
-  return grant !== undefined && grant.restMs > 0 && !grant.isReleasing;
+  return grant !== undefined && grant.restMs > 0 && !grant.isReleasing && !grant.isReleasedElsewhere;
 }
 
 /** Whether lockd has refused a release, so that it must not happen in Redis either. */
