@@ -21,6 +21,7 @@ export type EntryKind = (typeof ENTRY_KIND)[keyof typeof ENTRY_KIND];
  */
 export class EntryRun {
   readonly firstIndex: LogIndex;
+  readonly lastIndex: LogIndex;
   readonly term: Term;
   readonly bytes: Uint8Array;
   /** Offset in `bytes` at which the first entry begins. */
@@ -31,6 +32,7 @@ export class EntryRun {
   constructor(firstIndex: LogIndex, term: Term, bytes: Uint8Array, start: number, ends: Uint32Array) {
     invariant(ends.length > 0, 'a run of log entries must have at least one entry');
     this.firstIndex = firstIndex;
+    this.lastIndex = (firstIndex + ends.length - 1) as LogIndex;
     this.term = term;
     this.bytes = bytes;
     this.start = start;
@@ -39,10 +41,6 @@ export class EntryRun {
 
   get count(): number {
     return this.ends.length;
-  }
-
-  get lastIndex(): LogIndex {
-    return (this.firstIndex + this.ends.length - 1) as LogIndex;
   }
 
   /** Sum of the entries' sizes in bytes. */

@@ -32,6 +32,8 @@ export class RaftNode {
   #leader: Leader | undefined;
   /** The last pre-vote that this node did not support because it heard a leader. */
   #unsupported: { readonly request: VoteRequest; readonly atMs: number } | undefined;
+  /** The result of `status`, until the next call that can change the state. The driver reads it several times a turn. */
+  #status: RaftStatus | undefined;
 
   constructor(options: RaftOptions, initial: InitialState, nowMs: number) {
     invariant(
@@ -49,7 +51,7 @@ export class RaftNode {
   /** Handles one input. If `nowMs` is earlier than before, the time does not advance. */
   step(input: Input, nowMs: number): void {
     const state = this.#state;
-    this.#advanceTime(nowMs);
+    this.#beginInput(nowMs);
     switch (input.type) {
       case 'tick':
         this.#role.tick();
@@ -120,7 +122,7 @@ export class RaftNode {
    * instead of with the next entries.
    */
   propose(bytes: Uint8Array, start: number, ends: Uint32Array, nowMs: number, awaitedBy?: NodeId): ProposeResult {
-    this.#advanceTime(nowMs);
+    this.#beginInput(nowMs);
     return this.#leader?.propose(bytes, start, ends, awaitedBy) ?? this.#notLeader();
   }
 
@@ -129,7 +131,7 @@ export class RaftNode {
    * list leaves a joint configuration. The node refuses further changes until this one is applied.
    */
   proposeConfiguration(changes: readonly ConfigurationChange[], nowMs: number): ProposeResult {
-    this.#advanceTime(nowMs);
+    this.#beginInput(nowMs);
     return this.#leader?.proposeConfiguration(changes) ?? this.#notLeader();
   }
 
@@ -138,13 +140,14 @@ export class RaftNode {
    * linearizable.
    */
   requestRead(nowMs: number): { readonly type: 'round'; readonly round: ReadRound } | Refusal {
-    this.#advanceTime(nowMs);
+    this.#beginInput(nowMs);
     return this.#leader?.requestRead() ?? this.#notLeader();
   }
 
   /** Returns the driver's duties after this turn, or undefined if there are none. */
   takeReady(): Ready | undefined {
     const state = this.#state;
+    this.#status = undefined;
     this.#leader?.endTurn();
     const persist = state.lane.takeWrite(state.log, state);
     const install = persist === undefined ? state.lane.takeInstall() : undefined;
@@ -177,10 +180,16 @@ export class RaftNode {
     return this.#role.deadlineMs();
   }
 
+  /** The callbacks in `RaftOptions` must not call this, because they run in the middle of a change. */
   status(): RaftStatus {
+    this.#status ??= this.#readStatus();
+    return this.#status;
+  }
+
+  #readStatus(): RaftStatus {
     const state = this.#state;
     const leader = this.#leader;
-    // The driver asks several times a turn. Copying the facts with `...` would take ten times as long.
+    // Copying the facts with `...` would take ten times as long.
     const { role, term, votedFor, commitIndex, appliedIndex, lastIndex, stableIndex, configuration } = state.facts();
     return {
       id: state.id,
@@ -263,7 +272,8 @@ export class RaftNode {
     this.#state.timer.set(timeoutMs);
   }
 
-  #advanceTime(nowMs: number): void {
+  #beginInput(nowMs: number): void {
+    this.#status = undefined;
     if (nowMs > this.#state.nowMs) this.#state.nowMs = nowMs;
   }
 

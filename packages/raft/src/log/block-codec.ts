@@ -51,14 +51,16 @@ export function encodeBlock(runs: readonly EntryRun[], previousTerm: Term, previ
     payloadBytes += run.byteLength;
   }
   const record = Buffer.allocUnsafe(blockOverheadBytes(count) + payloadBytes);
-  record.writeUInt16LE(MAGIC, 0);
-  record.writeUInt16LE(FORMAT, 2);
-  record.writeUInt32LE(count, 4);
-  writeSafeInteger(record, first.firstIndex, 8);
-  writeSafeInteger(record, first.term, 16);
-  writeSafeInteger(record, previousTerm, 24);
+  // Each of Buffer's own write methods makes several calls to validate its arguments.
+  const view = new DataView(record.buffer, record.byteOffset, record.length);
+  view.setUint16(0, MAGIC, true);
+  view.setUint16(2, FORMAT, true);
+  view.setUint32(4, count, true);
+  writeSafeInteger(view, first.firstIndex, 8);
+  writeSafeInteger(view, first.term, 16);
+  writeSafeInteger(view, previousTerm, 24);
   record.set(previousDigest, 32);
-  record.writeUInt32LE(payloadBytes, 40);
+  view.setUint32(40, payloadBytes, true);
   let endAt = HEADER_BYTES;
   let offset = 0;
   const payloadAt = HEADER_BYTES + 4 * count;
@@ -66,7 +68,7 @@ export function encodeBlock(runs: readonly EntryRun[], previousTerm: Term, previ
     const shift = offset - run.start;
     const { ends } = run;
     for (let position = 0; position < ends.length; position++) {
-      record.writeUInt32LE((ends[position] as number) + shift, endAt);
+      view.setUint32(endAt, (ends[position] as number) + shift, true);
       endAt += 4;
     }
     record.set(run.payload(), payloadAt + offset);
@@ -147,9 +149,9 @@ export function cutIntoBlocks(runs: readonly EntryRun[], maxBytes: number): Entr
 }
 
 /** Writes a safe integer, 0 or larger, in 8 bytes. */
-export function writeSafeInteger(bytes: Buffer, value: number, offset: number): void {
-  bytes.writeUInt32LE(value >>> 0, offset);
-  bytes.writeUInt32LE(Math.floor(value / 0x1_0000_0000), offset + 4);
+function writeSafeInteger(view: DataView, value: number, offset: number): void {
+  view.setUint32(offset, value >>> 0, true);
+  view.setUint32(offset + 4, Math.floor(value / 0x1_0000_0000), true);
 }
 
 /** Reads an integer of 8 bytes. Returns undefined if it is larger than 2^53 - 1. */
