@@ -1,6 +1,10 @@
 /** What a frame between nodes is made of. */
 export type FrameValue = number | string | boolean | null | Uint8Array | readonly FrameValue[];
 
+/** Log indexes are written as floats. `Buffer.writeDoubleBE` would make six calls for each. */
+const floatBytes = new Uint8Array(8);
+const float = new DataView(floatBytes.buffer);
+
 /**
  * Returns the value as MessagePack. For the frame of a single operation this takes half of msgpackr's time, which finds out in many
  * steps what a `Uint8Array` is.
@@ -57,7 +61,9 @@ function writeNumber(value: number, target: Buffer, at: number): number {
     return writeLength(value, 0xcc, target, at);
   }
   target[at] = 0xcb;
-  return target.writeDoubleBE(value, at + 1);
+  float.setFloat64(0, value);
+  target.set(floatBytes, at + 1);
+  return at + 9;
 }
 
 function writeText(text: string, target: Buffer, at: number): number {

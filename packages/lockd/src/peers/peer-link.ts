@@ -11,7 +11,7 @@ export interface LinkEvents {
   /** Called for each frame that arrives on an open link. */
   onFrame(link: PeerLink, bytes: Uint8Array): void;
   onRefused(link: PeerLink, code: string, reason: string): void;
-  /** The kernel has taken what was sent. */
+  /** The kernel has taken a frame that was sent with `needsOnSent`. */
   onSent(link: PeerLink): void;
   /** The link has ended. */
   onEnd(link: PeerLink): void;
@@ -82,9 +82,9 @@ export class PeerLink {
     this.state = 'open';
   }
 
-  sendFrame(bytes: Uint8Array): void {
+  sendFrame(bytes: Uint8Array, needsOnSent: boolean): void {
     this.lastSentMs = this.#clock.nowMs();
-    this.#socket.send(bytes, this.#onSent);
+    this.#socket.send(bytes, needsOnSent ? this.#onSent : undefined);
   }
 
   /** Sends the peer the reason for the refusal, and closes the link. */

@@ -27,6 +27,9 @@ import { PeerLog } from './peer-log.ts';
 import { RoundTripMeter } from './round-trip.ts';
 import type { PeerTransportOptions, TransportDependencies } from './transport-options.ts';
 
+/** A frame up to this size never delays bulk items by itself. */
+const SMALL_FRAME_BYTES = 2048;
+
 interface Queued {
   readonly item: Item;
   readonly byteLength: number;
@@ -302,7 +305,9 @@ export class PeerTransport implements Transport, AppSender {
     let taken = 0;
     while (taken < outbox.bulk.length) {
       const next = outbox.bulk[taken] as Queued;
-      if (bufferedBytes > 0 && bufferedBytes + next.byteLength > PEER_LIMITS.bulkWindowBytes) break;
+      // A small frame alone must not hold anything back, because no `onSent` may follow it. The factor allows for headers.
+      const mayWait = bufferedBytes > 2 * SMALL_FRAME_BYTES;
+      if (mayWait && bufferedBytes + next.byteLength > PEER_LIMITS.bulkWindowBytes) break;
       bufferedBytes += next.byteLength;
       outbox.bulkBytes -= next.byteLength;
       items.push(next.item);
@@ -321,7 +326,9 @@ export class PeerTransport implements Transport, AppSender {
     const frame = packFrame(items);
     this.#framesSent.add();
     this.#bytesSent.add(frame.length);
-    link.sendFrame(frame);
+    // A write callback costs an extra tick. Nearly all frames are small, find the buffer empty and leave nothing queued.
+    const needsOnSent = frame.length > SMALL_FRAME_BYTES || link.bufferedBytes > 0 || outbox.bulk.length > 0;
+    link.sendFrame(frame, needsOnSent);
   }
 
   /** The kernel has taken some bytes, so there may be room for bulk. */

@@ -96,27 +96,55 @@ function linked() {
   return { ...node, wire };
 }
 
+function appendOf(index: number, entry: Uint8Array): Message {
+  const runs = [runOf(logIndex(index), term(1), [entry])];
+  const previous = { previousIndex: index - 1, previousTerm: 1 };
+  return {
+    type: 'append-request',
+    from: 'a',
+    to: 'b',
+    term: 1,
+    ...previous,
+    runs,
+    commitIndex: 0,
+  } as unknown as Message;
+}
+
 test('a link can carry more than its queue limit in total if the socket keeps accepting writes', () => {
   const { clock, wire, heard, transport } = linked();
   const bytes = new Uint8Array(256 * 1024);
   bytes[0] = ENTRY_KIND.command;
   for (let index = 1; index <= 100; index++) {
-    const runs = [runOf(logIndex(index), term(1), [bytes])];
-    transport.send({
-      type: 'append-request',
-      from: 'a',
-      to: 'b',
-      term: 1,
-      previousIndex: index - 1,
-      previousTerm: 1,
-      runs,
-      commitIndex: 0,
-    } as unknown as Message);
+    transport.send(appendOf(index, bytes));
     clock.endTurn();
   }
   expect(heard).toEqual([]);
   expect(wire.sentBytes).toBeGreaterThan(100 * bytes.length);
 });
+
+test.each([1, 2000, 5000, 500_000])(
+  'entries that exceed the window are sent after a buffered append of %i bytes, without further traffic',
+  (firstBytes) => {
+    const { clock, wire, transport } = linked();
+    const callbacks: (() => void)[] = [];
+    wire.send = (frame, onTaken) => {
+      wire.sentBytes += frame.length;
+      wire.bufferedAmount += frame.length;
+      if (onTaken !== undefined) callbacks.push(onTaken);
+    };
+    const sizes = [firstBytes, PEER_LIMITS.bulkWindowBytes, 1, PEER_LIMITS.bulkWindowBytes];
+    for (const [position, size] of sizes.entries()) {
+      transport.send(appendOf(position + 1, new Uint8Array(size).fill(ENTRY_KIND.command)));
+      clock.endTurn();
+    }
+    expect(wire.sentBytes).toBeLessThan(2 * PEER_LIMITS.bulkWindowBytes);
+    while (callbacks.length > 0) {
+      wire.bufferedAmount = 0;
+      callbacks.shift()?.();
+    }
+    expect(wire.sentBytes).toBeGreaterThan(firstBytes + 2 * PEER_LIMITS.bulkWindowBytes);
+  },
+);
 
 test('a link that receives nothing is terminated and dialled again', () => {
   const { clock, wires, wire, transport } = linked();
