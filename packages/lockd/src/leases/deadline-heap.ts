@@ -24,7 +24,7 @@ export class DeadlineHeap<Entry extends Timed> {
   }
 
   get first(): Entry | undefined {
-    return this.#earlier[0];
+    return this.#unchecked.length === 0 ? this.#entries[0] : this.#earlier[0];
   }
 
   add(entry: Entry): void {

@@ -68,11 +68,10 @@ export class LeaseDriver {
     const { leases, clock, turns } = this.#dependencies;
     const nextMs = leases.nextDeadlineMs();
     if (nextMs === undefined) return;
-    const dueMs = Math.min(Math.max(nextMs, this.#notBeforeMs), clock.nowMs() + LONGEST_TIMER_MS);
-    if (this.#timer !== undefined) {
-      if (this.#timer.dueMs <= dueMs) return;
-      this.#timer.cancel();
-    }
+    const earliestMs = Math.max(nextMs, this.#notBeforeMs);
+    if (this.#timer !== undefined && this.#timer.dueMs <= earliestMs) return;
+    const dueMs = Math.min(earliestMs, clock.nowMs() + LONGEST_TIMER_MS);
+    this.#timer?.cancel();
     // Timers run before the event loop has read the sockets. So the sockets are read once before anything ends. Then
     // renewals that arrived in time count, however long this process stood still. A dead client gains nothing from it.
     const cancel = clock.after(Math.max(0, dueMs - clock.nowMs()), () => {

@@ -464,8 +464,12 @@ export class LeaseManager {
   /** The heap with the earliest deadline. */
   get #next(): DeadlineHeap<Deadline> {
     let next = this.#heaps.session;
+    let nextMs = Number.POSITIVE_INFINITY;
     for (const heap of this.#allHeaps) {
-      if (heap.first !== undefined && (next.first === undefined || heap.first.dueMs < next.first.dueMs)) next = heap;
+      const { first } = heap;
+      if (first === undefined || first.dueMs >= nextMs) continue;
+      next = heap;
+      nextMs = first.dueMs;
     }
     return next;
   }

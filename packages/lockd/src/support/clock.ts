@@ -14,9 +14,7 @@ export interface Clock extends RaftClock {
 
 /** The machine's clocks. Its timers do not keep the process alive. */
 export const realClock: Clock = {
-  nowMs: () => raftClock.nowMs(),
-  after: (delayMs, callback) => raftClock.after(delayMs, callback),
-  endOfTurn: (callback) => raftClock.endOfTurn(callback),
+  ...raftClock,
   wallMs: () => Date.now(),
   preciseMs: () => performance.now(),
 };
