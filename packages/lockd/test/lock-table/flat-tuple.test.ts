@@ -12,7 +12,7 @@ const ascii = fc
   .array(fc.nat(0x7f), { maxLength: 300 })
   .filter((codes) => codes.length <= 255)
   .map((codes) => String.fromCharCode(...codes));
-const flatTuple = fc.array(fc.oneof(integer, ascii), { maxLength: 15 });
+const flatTuple = fc.array(fc.oneof(integer, ascii, fc.tuple(ascii)), { maxLength: 15 });
 const anyTuple = fc.array(
   fc.oneof(integer, ascii, fc.string({ unit: 'binary', maxLength: 40 }), fc.integer(), fc.double(), fc.array(integer)),
   { maxLength: 20 },
@@ -34,7 +34,7 @@ function unpack(bytes: Uint8Array): unknown {
   }
 }
 
-describe('tuples of integers and ASCII strings', () => {
+describe('tuples of integers, ASCII strings and lists of one such string', () => {
   test('are encoded to the same bytes as by msgpackr', () => {
     fc.assert(
       fc.property(flatTuple, (tuple) => {
@@ -54,7 +54,21 @@ describe('tuples of integers and ASCII strings', () => {
       }),
       { numRuns: 2000 },
     );
-    for (const item of [-1, -0.5, 0.5, Number.NaN, 2 ** 53, 'ü', 'a'.repeat(256), [1], null]) {
+    for (const item of [
+      -1,
+      -0.5,
+      0.5,
+      Number.NaN,
+      2 ** 53,
+      'ü',
+      'a'.repeat(256),
+      [1],
+      [],
+      ['ü'],
+      ['a', 'b'],
+      [['a']],
+      null,
+    ]) {
       expect(encodeFlat([item])).toBeUndefined();
     }
   });

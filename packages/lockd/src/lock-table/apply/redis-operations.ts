@@ -70,7 +70,16 @@ export function redisRelease(
   command: CommandOf<'redisRelease'>,
 ): void {
   const at = COMMAND.redisRelease;
-  const names = new Set(command[at.names]);
+  const given = command[at.names];
+  // The usual case needs none of the sets below.
+  const only =
+    given.length === 1 ? matchingLock(state, given[0] as string, command[at.value], command[at.token]) : undefined;
+  if (only?.request?.nameCount === 1) {
+    end(state, only);
+    state.done(session, seq, { count: 1 });
+    return;
+  }
+  const names = new Set(given);
   const locks = [...names].flatMap((name) => matchingLock(state, name, command[at.value], command[at.token]) ?? []);
   endAll(state, session, seq, locks, names);
 }

@@ -1,10 +1,11 @@
 /**
- * Fast MessagePack for the tuples that nearly all log entries are: fewer than 16 elements, each an ASCII string or an integer of 0 or more. A general decoder
- * makes two views and a property of one of them for each entry (0.27 µs against 0.07 µs here, on every node). A general encoder makes two typed arrays (0.18 µs
- * against 0.08 µs). They handle all other tuples. The bytes are the same.
+ * Fast MessagePack for the tuples that nearly all log entries are: fewer than 16 elements, each an integer of 0 or more, an ASCII string, or a list of one
+ * such string, like the names of most keyed locks. A general decoder makes two views and a property of one of them for each entry (0.27 µs against 0.07 µs
+ * here, on every node). A general encoder makes two typed arrays (0.18 µs against 0.08 µs). They handle all other tuples. The bytes are the same.
  */
 
 const LIST = 0x90;
+const LIST_OF_ONE = 0x91;
 const ITEMS_MAX = 15;
 const SHORT_STRING = 0xa0;
 const SHORT_STRING_MAX = 31;
@@ -17,8 +18,8 @@ const FLOAT64 = 0xcb;
 /** Integers from here on are encoded as floats. */
 const UINT32_END = 0x1_0000_0000;
 
-/** Upper bound of the size of a tuple and the byte before it: 15 of the longest strings. */
-export const FLAT_BYTES_MAX: number = 2 + ITEMS_MAX * (2 + STRING8_MAX);
+/** Upper bound of the size of a tuple and the byte before it: 15 lists with the longest string. */
+export const FLAT_BYTES_MAX: number = 2 + ITEMS_MAX * (3 + STRING8_MAX);
 
 const float = new Float64Array(1);
 const floatBytes = new Uint8Array(float.buffer);
@@ -41,7 +42,11 @@ export function writeFlat(
   let at = start + 2;
   // No iterator: here V8 would allocate its results, a fifth of a busy leader's garbage.
   for (let index = 0; index < tuple.length; index++) {
-    const item = tuple[index];
+    let item = tuple[index];
+    if (Array.isArray(item) && item.length === 1 && typeof item[0] === 'string') {
+      target[at++] = LIST_OF_ONE;
+      item = item[0];
+    }
     if (typeof item === 'number') {
       if (!Number.isSafeInteger(item) || item < 0) return undefined;
       at = writeInteger(item, target, at);
@@ -89,11 +94,16 @@ export function decodeFlat(bytes: Uint8Array, start: number, end: number): unkno
   cursor = start + 1;
   for (let item = 0; item < count; item++) {
     if (cursor >= end) return undefined;
-    const value = readItem(bytes, end);
+    const value = bytes[cursor] === LIST_OF_ONE ? readListOfOne(bytes, end) : readItem(bytes, end);
     if (value === undefined) return undefined;
     tuple[item] = value;
   }
   return cursor === end ? tuple : undefined;
+}
+
+function readListOfOne(bytes: Uint8Array, end: number): [string] | undefined {
+  const item = ++cursor < end ? readItem(bytes, end) : undefined;
+  return typeof item === 'string' ? [item] : undefined;
 }
 
 function readItem(bytes: Uint8Array, end: number): number | string | undefined {
