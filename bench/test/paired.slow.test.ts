@@ -27,7 +27,11 @@ function working(data: unknown) {
 }
 
 test('the with-lock benchmark completes cycles for every lockd variant', async () => {
-  const { data } = await runWithLock(contextOfTest(), { ...BRIEF, quietMs: 0, only: ['withLock', 'on lockd'] });
+  const { data } = await runWithLock(contextOfTest(), {
+    ...BRIEF,
+    quietMs: 0,
+    only: ['withLock', 'on lockd', 'lockfile'],
+  });
   expect(working(data)).toEqual([
     'withLock',
     'redlock.using on lockd',
@@ -35,6 +39,7 @@ test('the with-lock benchmark completes cycles for every lockd variant', async (
     'withLock, embed() on the leader',
     'withLock, embed() on a follower',
     "withLock, embed() with 'this-machine'",
+    'proper-lockfile',
   ]);
 }, 600_000);
 

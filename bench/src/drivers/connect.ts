@@ -42,6 +42,8 @@ export async function connectAnyDriver(spec: DriverSpec, options: ConnectOptions
       return (await import('./section-drivers.ts')).connectRedlock(spec, options);
     case 'redlock-on-lockd':
       return (await import('./section-drivers.ts')).connectRedlockOnLockd(spec, options);
+    case 'proper-lockfile':
+      return (await import('./section-drivers.ts')).connectLockfile(spec, options);
     default:
       return connectDriver(spec, options);
   }

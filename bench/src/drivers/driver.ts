@@ -18,7 +18,8 @@ export interface DriverSpec {
     | 'embedded'
     | 'redlock-using'
     | 'redlock-unawaited'
-    | 'redlock-on-lockd';
+    | 'redlock-on-lockd'
+    | 'proper-lockfile';
   readonly endpoints: readonly string[];
   /**
    * Shorter ways to some servers, by the address that the servers name for them. Only for lockd, whose clients follow

@@ -1,5 +1,6 @@
 /** Critical sections with an empty body, written as applications write them. Each driver has one client. */
 import { createRequire } from 'node:module';
+import { join } from 'node:path';
 import type { LockClient } from '@lockd/client';
 import type { ConnectOptions, DriverSpec, SectionDriver } from './driver.ts';
 import { loadSdk } from './lockd-driver.ts';
@@ -65,4 +66,28 @@ export async function connectRedlockOnLockd(spec: DriverSpec, { ttlMs }: Connect
   const client = await connect({ endpoints: [...spec.endpoints] });
   const redlock = createRedlock([redisForLocks(client)]);
   return { run: (_worker, name) => redlock.using([name], ttlMs, body), close: () => client.close() };
+}
+
+/** The part of the `proper-lockfile` package that is used. */
+interface Lockfile {
+  lock(file: string, options: { readonly realpath: boolean; readonly stale: number }): Promise<() => Promise<void>>;
+}
+
+/** `lock` of `proper-lockfile`, and its release. The only endpoint is the directory for the lock files. */
+export function connectLockfile(
+  { endpoints: [directory = '.'] }: DriverSpec,
+  { ttlMs }: ConnectOptions,
+): SectionDriver {
+  const lockfile = require('proper-lockfile') as Lockfile;
+  return {
+    async run(_worker, name) {
+      const release = await lockfile.lock(join(directory, name.replaceAll('/', '-')), {
+        realpath: false,
+        stale: ttlMs,
+      });
+      await body();
+      await release();
+    },
+    async close() {},
+  };
 }

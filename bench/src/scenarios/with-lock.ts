@@ -38,20 +38,30 @@ interface Call extends Omit<DriverSpec, 'endpoints'> {
 }
 
 const BASELINE = 'redlock.using on Redis';
+const UNAWAITED_BASELINE = 'redlock on Redis, release not awaited';
+const UNAWAITED = 'withLock, awaitRelease: false';
+const LOCKFILE = 'proper-lockfile';
 const lockd = lockdSystem({ nodes: 3 });
 
 const CALLS: readonly Call[] = [
   { name: BASELINE, system: redlockSystem, type: 'redlock-using', isQuietToo: true },
   { name: 'withLock', system: lockd, type: 'with-lock', isQuietToo: true },
   { name: 'redlock.using on lockd', system: lockd, type: 'redlock-on-lockd' },
-  { name: 'redlock on Redis, release not awaited', system: redlockSystem, type: 'redlock-unawaited' },
-  { name: 'withLock, awaitRelease: false', system: lockd, type: 'with-lock', clientOptions: { awaitRelease: false } },
+  { name: UNAWAITED_BASELINE, system: redlockSystem, type: 'redlock-unawaited' },
+  { name: UNAWAITED, system: lockd, type: 'with-lock', clientOptions: { awaitRelease: false } },
 ];
 const EMBEDDED = {
   leader: 'withLock, embed() on the leader',
   follower: 'withLock, embed() on a follower',
   machine: "withLock, embed() with 'this-machine'",
 } as const;
+
+/** Calls with another baseline than `redlock.using`, because that does more work than they do. */
+const BASELINES: Readonly<Record<string, string>> = { [UNAWAITED]: UNAWAITED_BASELINE, [EMBEDDED.machine]: LOCKFILE };
+
+function baselineOf(name: string): string {
+  return Object.values(BASELINES).includes(name) ? name : (BASELINES[name] ?? BASELINE);
+}
 
 export const QUIET_CALLS_PER_SECOND = 20;
 
@@ -70,7 +80,7 @@ export async function runWithLock(context: Context, options: WithLockOptions): P
       versions.set(call.system, system.version);
       contenders.push(await connectCall(cleanups, call, system, options.workers));
     }
-    contenders.push(...(await embeddedContenders(context, cleanups, options.workers, isChosen)));
+    contenders.push(...(await inProcessContenders(context, cleanups, options.workers, isChosen)));
     return measureInTurns(context, contenders, options);
   });
   const quietCalls = options.quietMs === 0 ? [] : calls.filter(({ isQuietToo }) => isQuietToo);
@@ -86,12 +96,14 @@ export async function runWithLock(context: Context, options: WithLockOptions): P
           : '3 independent servers, appendfsync always; redlock 5 and ioredis with auto-pipelining',
     })),
     tables: [
-      throughputTable('Critical sections with an empty body', '× redlock.using', rows, options),
+      throughputTable('Critical sections with an empty body', '× baseline', rows, options),
       ...(quiet.length === 0 ? [] : [quietTable(quiet, options)]),
     ],
     charts: [],
     notes: [
       ...notes,
+      "The baseline is redlock.using on Redis, except that a release that is not awaited is compared with Redlock's that is not awaited, and 'this-machine' with proper-lockfile.",
+      'Redis syncs every write here, which is not its default. proper-lockfile syncs nothing, and has no fencing tokens and no queue.',
       "With embed(), the client's CPU time includes its own node, and connections use TLS. 'this-machine' has one node, so it is not replicated.",
     ],
     data: { rows, quiet },
@@ -111,10 +123,10 @@ async function connectCall(
   workers: readonly number[],
 ): Promise<Contender> {
   const load = await connectLoad(cleanups, { ...system.driver, ...spec }, workers);
-  return { name, baseline: BASELINE, system, load };
+  return { name, baseline: baselineOf(name), system, load };
 }
 
-async function embeddedContenders(
+async function inProcessContenders(
   { scratch }: Context,
   cleanups: Cleanups,
   workers: readonly number[],
@@ -126,7 +138,8 @@ async function embeddedContenders(
     const others = all
       .filter((other) => other !== load)
       .map(({ pid }) => ({ name: 'instance', role: 'server' as const, pid }));
-    if (isChosen(name)) contenders.push({ name, baseline: BASELINE, system: { processes: async () => others }, load });
+    if (isChosen(name))
+      contenders.push({ name, baseline: baselineOf(name), system: { processes: async () => others }, load });
   };
   if (isChosen(EMBEDDED.leader) || isChosen(EMBEDDED.follower)) {
     const loads = await embedCluster(scratch, connect);
@@ -134,6 +147,8 @@ async function embeddedContenders(
     add(EMBEDDED.follower, loads[1] as LoadGenerator, loads);
   }
   if (isChosen(EMBEDDED.machine)) add(EMBEDDED.machine, await embedOnThisMachine(scratch, connect), []);
+  if (isChosen(LOCKFILE))
+    add(LOCKFILE, await connect({ type: 'proper-lockfile', endpoints: [scratch.make('lockfiles')] }), []);
   return contenders;
 }
 
