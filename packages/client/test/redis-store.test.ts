@@ -202,6 +202,15 @@ describe('after the own lease has ended', () => {
     expect(await now(store.release(JOB, null))).toBe(1);
   });
 
+  test('DEL deletes the next lock if this adapter has only extended the previous one', async () => {
+    const { world, store, rival, now } = await open();
+    await now(rival.acquire(JOB, 'first', null));
+    await now(store.extend(JOB, 'first', 1000));
+    await world.advance(1500);
+    await now(rival.acquire(JOB, 'second', null));
+    expect(await now(store.release(JOB, null))).toBe(1);
+  });
+
   test('DEL spares the next holder after a jump of the wall clock', async () => {
     const { world, store, rival, now, delay } = await open();
     await now(store.acquire(JOB, VALUE, 1000));

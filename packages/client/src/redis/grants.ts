@@ -35,6 +35,8 @@ export class Grant {
   extending: Promise<unknown> | undefined;
   /** Whether an extend that has failed may still be applied. It would shorten a later lease. */
   isExtendInFlight: (() => boolean) | undefined;
+  /** False if this adapter has only read or extended it. */
+  isAcquiredHere = false;
   isReleasing = false;
   /** Whether this adapter has sent a release, even one that has failed. */
   isReleaseSent = false;
@@ -116,8 +118,7 @@ export class Grants {
 
   /** Whether the lease has ended lately and without a release. `DEL` and `EXPIRE` must then spare the next holder. */
   isOverdue(grant: Grant): boolean {
-    if (grant.token === null || grant.lengthMs === 0) return false;
-    return grant.leastRestMs <= 0 && grant.overdueMs <= OVERDUE_MS;
+    return grant.isAcquiredHere && grant.leastRestMs <= 0 && grant.overdueMs <= OVERDUE_MS;
   }
 
   add(grant: Grant): void {

@@ -103,6 +103,7 @@ export class LockStore {
       const grant = new Grant(names, value, token, ageMs);
       grant.startLease(ageMs, this.#extender.lengthOf(durationMs), durationMs);
       grant.inRedis = inRedis;
+      grant.isAcquiredHere = true;
       this.#grants.add(grant);
       this.#refusals.granted(names, value);
       const isFresh = ageMs() <= Math.min(Math.max(durationMs, SHORTEST_MS) / 10, grant.lengthMs);
