@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest';
+import { Cron } from 'croner';
+import { describe, expect, test, vi } from 'vitest';
 import { decide } from '../src/api/schedule.ts';
 import { type TickRecord, tickKey, ticksOf } from '../src/protocol/index.ts';
 import { CronTimes } from '../src/time/cron-times.ts';
@@ -57,6 +58,15 @@ describe('patterns', () => {
   });
 });
 
+test('the ticks around a time are computed once per interval', () => {
+  const times = new CronTimes('0 12 * * *', 'UTC', NOW);
+  times.latest(NOW);
+  const spies = [vi.spyOn(Cron.prototype, 'nextRun'), vi.spyOn(Cron.prototype, 'previousRuns')];
+  expect([times.latest(at('03-27T11:59:59.999')), times.next(NOW)]).toEqual([NOW, at('03-27T12:00')]);
+  expect(spies.flatMap(({ mock }): unknown[] => mock.calls)).toEqual([]);
+  expect([times.latest(at('03-27T12:00')), times.latest(NOW - 1)]).toEqual([at('03-27T12:00'), at('03-25T12:00')]);
+});
+
 describe('time zones', () => {
   test.each([
     ['europe/BERLIN', '03-27T02:00'],
@@ -97,11 +107,13 @@ describe('time zones', () => {
     ['Australia/Lord_Howe', '10-02T06:00'],
   ])('the latest tick agrees with the next one in %s after %s', (zone, from) => {
     for (const pattern of ['30 2 * * *', '0,30 0-2,23 * * *', '45 1 * * *', '20 * * * *', '10 */2 * * *']) {
-      const times = new CronTimes(pattern, zone, NOW);
+      // A new object has no remembered ticks.
+      const timesOf = (): CronTimes => new CronTimes(pattern, zone, NOW);
+      const times = timesOf();
       for (let tick = times.next(at(from)); tick < at(from) + 86_400_000; tick = times.next(tick)) {
         const next = times.next(tick);
         const between = [tick, tick + 999, Math.floor((tick + next) / 2), next - 1];
-        expect(between.map((ms) => [pattern, times.latest(ms), times.next(ms)])).toEqual(
+        expect(between.map((ms) => [pattern, timesOf().latest(ms), timesOf().next(ms)])).toEqual(
           between.map(() => [pattern, tick, next]),
         );
       }
@@ -167,10 +179,13 @@ describe('the holder of the lock of a job that runs at noon', () => {
     ['does not run a tick before a finished one', ['26'], '26T11:59:30', undefined, { catchUpMs: 9e7 }],
     ['ignores a tick over a minute ahead', ['26'], '26T11:58:59', '25 #1', { catchUpMs: 9e7 }],
     ['makes up a tick within catchUp', ['25'], '26T13:00', '26 #1'],
-    ['drops a tick after catchUp', ['25'], '26T13:00:01', undefined],
+    ['drops a tick after catchUp', ['25'], '26T13:00:01', '26 missed'],
+    ['reports a missed tick once', ['25', '26 missed'], '26T14:00', undefined],
+    ['makes up a missed tick with a longer catchUp', ['25', '26 missed'], '26T14:00', '26 #1', { catchUpMs: 9e7 }],
+    ['reports no missed tick at the first start-up', [], '26T14:00', undefined, { isStartUp: true }],
     ['makes up only the latest tick', ['20'], '26T12:30', '26 #1', { catchUpMs: 9e9 }],
     ['runs a tick after a failover although catchUp is 0', ['25'], '26T12:00:05', '26 #1', { catchUpMs: 0 }],
-    ['drops a later tick if catchUp is 0', ['25'], '26T12:00:06', undefined, { catchUpMs: 0 }],
+    ['drops a later tick if catchUp is 0', ['25'], '26T12:00:06', '26 missed', { catchUpMs: 0 }],
     ['resumes a tick after catchUp', [STARTED], '26T20:00', '26 #2'],
     ['resumes a tick before it runs a later one', [STARTED], '27T12:00', '26 #2'],
     ['fails a tick after two crashes', [STARTED, '26 started attempt=2'], '26T12:01', '26 crashed'],
@@ -184,6 +199,13 @@ describe('the holder of the lock of a job that runs at noon', () => {
     ['makes up a tick at start-up', ['25'], '26T12:30', '26 #1', { isStartUp: true }],
     ['resumes a tick at start-up', [STARTED], '26T20:00', '26 #2', { isStartUp: true }],
     ['runs nothing at start-up with another pattern', ['25T09'], '26T12:30', undefined, { isStartUp: true }],
+    [
+      'runs nothing at start-up after a weekly pattern, whose tick fits this one too',
+      ['22 started attempt=1 next=2027-03-29T12:00:00.000Z', '22'],
+      '26T12:30',
+      undefined,
+      { isStartUp: true },
+    ],
     ['does not resume a tick of another pattern', ['26T09 started attempt=1'], '26T12:00', '26 #1'],
   ])('%s', (_, records, now, expected, { isStartUp, catchUpMs = 3_600_000 } = {}) => {
     const keys = records.map((record) =>
@@ -193,7 +215,7 @@ describe('the holder of the lock of a job that runs at noon', () => {
     const nowMs = at(`03-${now}`);
     const tickAtStart = times.latest(isStartUp ? nowMs : at('03-01T12:00'));
     const decision = decide({ ticks: ticksOf(infoOf(keys)), nowMs, times, catchUpMs, tickAtStart });
-    const action = decision?.hasCrashed ? 'crashed' : `#${decision?.attempt}`;
+    const action = decision?.type === 'run' ? `#${decision.attempt}` : decision?.type;
     expect(decision && `${new Date(decision.scheduledAt).getUTCDate()} ${action}`).toBe(expected);
   });
 });

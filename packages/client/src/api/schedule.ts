@@ -40,8 +40,9 @@ export interface ScheduleOptions {
    */
   readonly catchUp?: Duration | undefined;
   /**
-   * Called on one instance when a tick fails. Also called on each instance that cannot ask for a tick, for example
-   * because it lacks access rights; that instance keeps trying.
+   * Called on one instance when a tick fails, or with LOCKD_WAIT_TIMEOUT when it is too late for `catchUp`. Also
+   * called on each instance that cannot ask for a tick, for example because it lacks access rights; that instance keeps
+   * trying.
    *
    * @defaultValue emits a process warning
    */
@@ -60,7 +61,8 @@ export interface ScheduledJob {
   readonly next: Date | undefined;
   /**
    * Stops the schedule on this client; other instances keep running it. Resolves when a tick that runs here has ended,
-   * or immediately if that tick is the caller. Does not abort the tick's `signal`.
+   * or immediately if that tick is the caller. Does not abort the tick's `signal`. In a browser, or with
+   * `trackHolding: false`, a tick must not await this call, because it would wait for itself.
    */
   stop(): Promise<void>;
 }
@@ -91,31 +93,42 @@ export interface Situation {
   /** The recorded ticks, latest first. */
   readonly ticks: readonly TickInfo[];
   readonly nowMs: number;
-  readonly times: Pick<CronTimes, 'latest'>;
+  readonly times: Pick<CronTimes, 'latest' | 'next'>;
   readonly catchUpMs: number;
   /** The latest tick when `schedule` was called. */
   readonly tickAtStart: number;
 }
 
-/** To run a tick, or to record that it has failed because of crashes. */
-export type Decision = { readonly scheduledAt: number; readonly attempt: number; readonly hasCrashed: boolean };
+/** To run a tick, or to record and report that it has failed because of crashes, or is too late to start. */
+export type Decision =
+  | { readonly type: 'run'; readonly scheduledAt: number; readonly attempt: number }
+  | { readonly type: 'crashed' | 'missed'; readonly scheduledAt: number };
 
 /** Returns what the holder of the schedule's lock must do, or undefined if nothing is due. */
 export function decide({ ticks, nowMs, times, catchUpMs, tickAtStart }: Situation): Decision | undefined {
-  // One instance with a wrong clock must not stop the schedule for the others.
-  const newest = ticks.find(({ scheduledAt }) => scheduledAt <= nowMs + MINUTE_MS);
+  // One instance with a wrong clock must not stop the schedule for the others. Neither must a shorter `catchUp`.
+  const past = ticks.filter(({ scheduledAt, state }) => scheduledAt <= nowMs + MINUTE_MS && state !== 'missed');
+  const [newest] = past;
   const fits = newest !== undefined && times.latest(newest.scheduledAt) === newest.scheduledAt;
   if (fits && (newest.state === 'started' || newest.state === 'interrupted')) {
     const { scheduledAt, runs } = newest;
-    const crashes = runs.filter(({ isInterrupted }) => !isInterrupted).length;
-    return { scheduledAt, attempt: (runs[0]?.attempt ?? 0) + 1, hasCrashed: crashes >= MAX_CRASHES };
+    if (runs.filter(({ isInterrupted }) => !isInterrupted).length >= MAX_CRASHES)
+      return { type: 'crashed', scheduledAt };
+    return { type: 'run', scheduledAt, attempt: (runs[0]?.attempt ?? 0) + 1 };
   }
   const scheduledAt = times.latest(nowMs);
   if (newest !== undefined && newest.scheduledAt >= scheduledAt) return undefined;
   // Nothing shows that this schedule existed when the tick was due.
-  if (scheduledAt === tickAtStart && !fits) return undefined;
-  if (nowMs - scheduledAt > Math.max(catchUpMs, ON_TIME_MS)) return undefined;
-  return { scheduledAt, attempt: 1, hasCrashed: false };
+  if (scheduledAt === tickAtStart && (!fits || hadOtherPattern(past, times))) return undefined;
+  if (nowMs - scheduledAt <= Math.max(catchUpMs, ON_TIME_MS)) return { type: 'run', scheduledAt, attempt: 1 };
+  return ticks.some((tick) => tick.scheduledAt === scheduledAt) ? undefined : { type: 'missed', scheduledAt };
+}
+
+/** Whether the latest run expected another next tick. The ticks of a daily pattern also fit an hourly one. */
+function hadOtherPattern(ticks: Situation['ticks'], times: Situation['times']): boolean {
+  const tick = ticks.find(({ runs }) => runs.length > 0);
+  const next = tick?.runs[0]?.next;
+  return tick !== undefined && next !== undefined && next !== times.next(tick.scheduledAt);
 }
 
 interface Settings extends Pick<Situation, 'catchUpMs'> {
@@ -272,7 +285,8 @@ class Runner implements ScheduledJob {
         const decision = decide({ ticks, nowMs: this.#nowMs, times, catchUpMs, tickAtStart: this.#tickAtStart });
         if (decision === undefined || this.#isStopped) return true;
         const hasEnded = await this.#run(lock, decision, info, (error) => {
-          report = () => this.#report(error, decision.scheduledAt, 'has failed');
+          report = () =>
+            this.#report(error, decision.scheduledAt, decision.type === 'missed' ? 'was missed' : 'has failed');
         });
         return hasEnded && decision.scheduledAt === tick;
       });
@@ -285,19 +299,27 @@ class Runner implements ScheduledJob {
   /** Carries out a decision, and records its outcome. Resolves with false if `close()` has interrupted the tick. */
   async #run(
     lock: HeldLock,
-    { scheduledAt, attempt, hasCrashed }: Decision,
+    decision: Decision,
     { holders }: NameInfo,
     onFailure: (error: unknown) => void,
   ): Promise<boolean> {
     const { sections, shutdown } = this.#parts;
     const { times, body } = this.#settings;
+    const { scheduledAt } = decision;
+    if (decision.type === 'missed') {
+      const message = `no instance could start this tick within \`catchUp\`, so it does not run: to make it up, schedule the job with a longer \`catchUp\` before its next tick`;
+      await this.#record(lock, [[scheduledAt, { type: 'missed' }]]);
+      onFailure(new LockdError('LOCKD_WAIT_TIMEOUT', message, { retryable: false, outcome: 'not-applied' }));
+      return true;
+    }
     const records: [number, TickRecord][] = [[scheduledAt, { type: 'finished' }]];
-    if (hasCrashed) {
+    if (decision.type !== 'run') {
       const message = `${MAX_CRASHES} runs of this tick crashed or lost their lock, so it is not started again: check the logs of the hosts that \`lockd why\` names`;
       onFailure(new LockdError('LOCKD_LOST', message, { retryable: false, outcome: 'unknown' }));
       await this.#record(lock, [[scheduledAt, { type: 'crashed' }], ...records]);
       return true;
     }
+    const { attempt } = decision;
     const { pid, host } = holders[0]?.identity ?? {};
     await this.#record(lock, [[scheduledAt, { type: 'started', attempt, next: times.next(scheduledAt), pid, host }]]);
     const startedMs = this.#nowMs;

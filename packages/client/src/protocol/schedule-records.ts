@@ -7,6 +7,7 @@
  * - `TICK failed`: the function threw. `TICK crashed`: too many runs ended without a record.
  * - `TICK`: the tick has ended. It follows `failed` and `crashed` too.
  * - `TICK skipped`: this tick, and those between it and the previous run, were due during that run.
+ * - `TICK missed`: the tick was too late to start, which has been reported. An instance with a longer `catchUp` may still run it.
  */
 // oxlint-disable no-restricted-globals -- `Date` only converts times here, and never reads the clock.
 import type { NameInfo } from './messages.ts';
@@ -25,7 +26,7 @@ export interface TickRun {
 export type TickRecord =
   | ({ readonly type: 'started' } & TickRun)
   | { readonly type: 'interrupted'; readonly attempt: number }
-  | { readonly type: 'finished' | 'failed' | 'crashed' | 'skipped' };
+  | { readonly type: 'finished' | 'failed' | 'crashed' | 'skipped' | 'missed' };
 
 /** What the records show of one tick. Times are milliseconds since the Unix epoch. */
 export interface TickInfo {
@@ -35,13 +36,13 @@ export interface TickInfo {
    * interrupted by a crash or the loss of its lock. `failed` and `crashed` are the two kinds of failure.
    */
   readonly state: TickRecord['type'];
-  /** Newest first. Empty for a skipped tick, and for a `cronJob` whose key has the form of a tick. */
+  /** Newest first. Empty for a skipped or missed tick, and for a `cronJob` whose key has the form of a tick. */
   readonly runs: readonly (TickRun & { readonly startedAt: number | undefined; readonly isInterrupted: boolean })[];
   /** Approximate time of the tick's newest record. */
   readonly recordedAt: number | undefined;
 }
 
-const KEY = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.000Z)(?: (started|interrupted|failed|crashed|skipped)( .*)?)?$/s;
+const KEY = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.000Z)(?: (started|interrupted|failed|crashed|skipped|missed)( .*)?)?$/s;
 const RUN = /^ attempt=(\d+)(?: next=(\S+))?(?: pid=(\d+))?(?: host=(.*))?/s;
 
 /** Most records that one run writes while it holds the lock: its start, a failure or interruption, the tick's end, and a skipped tick. */

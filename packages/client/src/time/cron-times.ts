@@ -14,6 +14,8 @@ let parsed: { readonly source: string; readonly cron: Cron } | undefined;
 export class CronTimes {
   readonly #pattern: string;
   readonly #timeZone: string;
+  /** Two consecutive ticks. An idle schedule asks for them every minute, which would parse its pattern again. */
+  #interval: readonly [tick: number, next: number] = [0, 0];
 
   /** Throws LOCKD_INVALID for a pattern or a zone that is invalid or could be misread. */
   constructor(pattern: string, timeZone: string, nowMs: number) {
@@ -25,12 +27,21 @@ export class CronTimes {
 
   /** Returns the first tick after `ms`. */
   next(ms: number): number {
+    if (this.#isInInterval(ms)) return this.#interval[1];
     return this.#cron.nextRun(dateOf(ms))?.getTime() ?? Number.POSITIVE_INFINITY;
   }
 
   /** Returns the last tick at or before `ms`. */
   latest(ms: number): number {
-    return this.#cron.previousRuns(1, dateOf(Math.floor(ms / 1000) * 1000 + 1000))[0]?.getTime() ?? 0;
+    if (!this.#isInInterval(ms)) {
+      const tick = this.#cron.previousRuns(1, dateOf(Math.floor(ms / 1000) * 1000 + 1000))[0]?.getTime() ?? 0;
+      this.#interval = [tick, this.next(ms)];
+    }
+    return this.#interval[0];
+  }
+
+  #isInInterval(ms: number): boolean {
+    return this.#interval[0] <= ms && ms < this.#interval[1];
   }
 
   #problem(nowMs: number): string | undefined {

@@ -1,5 +1,5 @@
 /** Reports the runs of a schedule. The CLI and the dashboard share this wording, so it must run in a browser too. */
-import { isScheduleRecord, type NameInfo, printable, type TickInfo, ticksOf } from '@lockd/client/protocol';
+import { isScheduleRecord, type NameInfo, printable, type TickInfo, tickKey, ticksOf } from '@lockd/client/protocol';
 import { durationText, elapsedText } from './duration-text.ts';
 
 /** Time after which a tick that has not started is overdue. It covers clock skew and a failover. */
@@ -9,9 +9,18 @@ const OVERDUE_MS = 60_000;
  * - `running`, `succeeded`, `failed` (the function threw), `skipped` (an earlier run was in progress).
  * - `interrupted`: the latest run ended without a result, and another instance may resume the tick.
  * - `crashed`: too many runs ended without a result, so the tick has failed.
+ * - `missed`: no instance could start the tick within `catchUp`.
  * - `finished`: the tick has ended, but its start is not recorded, as for a `cronJob`.
  */
-export type TickOutcome = 'running' | 'succeeded' | 'failed' | 'crashed' | 'interrupted' | 'skipped' | 'finished';
+export type TickOutcome =
+  | 'running'
+  | 'succeeded'
+  | 'failed'
+  | 'crashed'
+  | 'interrupted'
+  | 'skipped'
+  | 'missed'
+  | 'finished';
 
 export interface TickReport extends Omit<TickInfo, 'state'> {
   readonly outcome: TickOutcome;
@@ -19,7 +28,7 @@ export interface TickReport extends Omit<TickInfo, 'state'> {
 
 /** Times are milliseconds since the Unix epoch. */
 export interface ScheduleReport {
-  /** The latest ticks, latest first. */
+  /** The latest ticks, starting with the one that was recorded last. */
   readonly ticks: readonly TickReport[];
   /** The latest ticks that have failed or crashed, which may be older than all of `ticks`. */
   readonly failures: readonly TickReport[];
@@ -36,7 +45,12 @@ export function scheduleOf(info: NameInfo, nowMs: number): ScheduleReport | unde
   const { completions = [], completionCount = 0, holders } = info;
   if (!completions.some(isScheduleRecord)) return undefined;
   const isCut = completionCount > completions.length;
-  const all = ticksOf(info);
+  const positionOf = ({ scheduledAt }: TickInfo): number => {
+    const prefix = tickKey(scheduledAt, { type: 'finished' });
+    return completions.findIndex(({ key }) => key.startsWith(prefix));
+  };
+  // A tick that a wrong clock has recorded in the future must not hide the runs after it.
+  const all = ticksOf(info).sort((a, b) => positionOf(a) - positionOf(b));
   // The start of the oldest tick may be cut off.
   const whole = all.filter((tick, at) => !isCut || at === 0 || at < all.length - 1 || tick.runs.length > 0);
   const latestRun = whole.find(({ runs }) => runs.length > 0);
@@ -47,8 +61,9 @@ export function scheduleOf(info: NameInfo, nowMs: number): ScheduleReport | unde
     info.failureRecords === undefined
       ? ticks.filter(isFailure)
       : ticksOf({ completions: info.failureRecords }).map((tick) => reportOf(tick, false));
+  const sinceRun = whole.slice(0, whole.indexOf(latestRun as TickInfo));
   const next =
-    run?.next !== undefined && ticks.every(({ scheduledAt }) => scheduledAt < (run.next ?? 0)) ? run.next : null;
+    run?.next !== undefined && sinceRun.every(({ scheduledAt }) => scheduledAt < (run.next ?? 0)) ? run.next : null;
   return {
     ticks,
     failures,
@@ -127,6 +142,8 @@ function outcomeText(tick: TickReport): string {
       return `threw an error${on}. That process has reported the error to onError, or as a warning`;
     case 'crashed':
       return `crashed or lost its lock too often${on === '' ? '' : `, last${on}`}. It is not repeated`;
+    case 'missed':
+      return 'was missed: no instance could start it within catchUp';
     case 'interrupted':
       return `was interrupted${on}. No instance has resumed it yet`;
     default:

@@ -69,6 +69,16 @@ describe('the report of a schedule', () => {
     expect(explain([free], 0)).toEqual(['job is free.']);
   });
 
+  test('reports a missed tick', () => {
+    const { free } = new Minutely().run(1).record(5, { type: 'missed' });
+    expect(told(free, 5.5)).toMatch(/^job is a schedule. Its latest run, due at 00:05 .* was missed: .* catchUp/);
+  });
+
+  test('is not misled by a tick that a wrong clock has recorded in the future', () => {
+    const { held } = new Minutely().record(600, started(600), { type: 'finished' }).record(2, started(2));
+    expect(told(held, 2.5)).toMatch(/latest run, due at 00:02 .* is running on .* next tick is due at 00:03/);
+  });
+
   test('has failures from hundreds of records ago, in an answer of bounded size, also after a restore', () => {
     const job = new Minutely().run(300, [1, 2, 3, 4, 5, 6, 40]);
     const { free } = job;

@@ -100,6 +100,30 @@ describe('ticks', () => {
     expect(starts).toEqual(['01T03:00', '01T03:01']);
   });
 
+  test('a clock that jumps a day ahead during a run, and returns, costs no tick', async () => {
+    const { cluster, a, starts, schedule, jumpTo } = await setUp();
+    schedule(a, DAILY, () => cluster.sleep('3s'));
+    await cluster.advance('3s');
+    await cluster.setClockOffset(a, '26h');
+    await cluster.advance('3s');
+    await cluster.setClockOffset(a, 0);
+    await cluster.advance('61s');
+    await jumpTo('02T03:00');
+    // The jump looks like a suspended machine, so the first run loses its lock.
+    expect(starts).toEqual(['01T03:00', '01T03:00', '02T03:00']);
+  });
+
+  test('a run that outlasts its records is not overlapped, and the schedule continues', async () => {
+    const { cluster, a, b, errors } = await setUp();
+    const seconds: number[] = [];
+    const body = ({ scheduledAt }: Tick): unknown =>
+      seconds.push(scheduledAt.getTime() / 1000) > 1 || cluster.sleep('200.5s');
+    for (const client of [a, b])
+      client.schedule('job', '* * * * * *', { onError: (error) => errors.push(error) }, body);
+    await cluster.advance('203.5s');
+    expect([seconds.map((second) => second - (seconds[0] as number)), errors]).toEqual([[0, 201, 202], []]);
+  });
+
   test('a tick runs outside the async context and the locks of the caller', async () => {
     const { cluster, a, errors, schedule } = await setUp();
     const request = new AsyncLocalStorage<string>();
@@ -210,6 +234,37 @@ describe('failures', () => {
     expect([starts, await states()]).toEqual([['01T03:00'], ['01T03:00 finished']]);
   });
 
+  test('a tick that ends during a loss of quorum is recorded afterwards', async () => {
+    const { cluster, connect, starts, errors, schedule, states } = await setUp();
+    for (const client of [await connect({ sessionTtl: '2m' }), await connect({ sessionTtl: '2m' })])
+      schedule(client, DAILY, () => cluster.sleep('3s'));
+    await cluster.advance('3s');
+    await cluster.killLeader();
+    await cluster.killLeader();
+    await cluster.advance('50s');
+    await cluster.restartNodes();
+    await cluster.advance('20s');
+    expect([starts, errors, await states()]).toEqual([['01T03:00'], [], ['01T03:00 finished']]);
+  });
+
+  test('a tick can re-enter its lock, and run nested jobs', async () => {
+    const { cluster, a, errors, schedule, states } = await setUp();
+    const nested = vi.fn<() => void>();
+    schedule(a, DAILY, () => a.withLock('job', { reentrant: true }, () => a.once('mail', { key: '1' }, nested)));
+    await cluster.advance('3s');
+    expect([nested.mock.calls.length, errors, await states()]).toEqual([1, [], ['01T03:00 finished']]);
+  });
+
+  test('after a reset, the latest tick runs again when an instance starts', async () => {
+    const { cluster, a, b, starts, schedule } = await setUp();
+    schedule(a, DAILY);
+    await cluster.advance('3s');
+    await a.resetCompletion('job', '2027-03-01T03:00:00.000Z');
+    schedule(b, DAILY);
+    await cluster.advance(100);
+    expect(starts).toEqual(['01T03:00', '01T03:00']);
+  });
+
   test('an ordinary lock of the same name delays a tick', async () => {
     const { cluster, a, b, starts, errors, schedule } = await setUp();
     const lock = await b.acquire('job');
@@ -276,6 +331,29 @@ describe('missed ticks', () => {
     for (const client of [a, b]) schedule(client, DAILY, undefined, { catchUp });
     await cluster.advance('1s');
     expect(starts).toEqual(expected);
+  });
+
+  test('a tick that is too late is reported once, and a longer catchUp still makes it up', async () => {
+    const { cluster, a, b, starts, errors, schedule, states, jumpTo } = await setUp();
+    for (const client of [a, b]) schedule(client, DAILY);
+    await cluster.advance('3s');
+    await jumpTo('02T05:00');
+    await cluster.advance('61s');
+    expect(errors).toMatchObject([{ code: 'LOCKD_WAIT_TIMEOUT', message: expect.stringContaining('`catchUp`') }]);
+    expect(await states()).toEqual(['02T03:00 missed', '01T03:00 finished']);
+    schedule(a, DAILY, undefined, { catchUp: '1d' });
+    await cluster.advance(100);
+    expect([starts, errors.length]).toEqual([['01T03:00', '02T03:00'], 1]);
+  });
+
+  test('a deploy from a daily to an hourly pattern fires nothing', async () => {
+    const { cluster, a, starts, errors, schedule, jumpTo } = await setUp();
+    schedule(a, DAILY);
+    await cluster.advance('3s');
+    await jumpTo('01T10:30');
+    schedule(a, '0 * * * *');
+    await cluster.advance(100);
+    expect([starts, errors]).toEqual([['01T03:00'], []]);
   });
 
   test('after an outage only the latest tick runs, once', async () => {

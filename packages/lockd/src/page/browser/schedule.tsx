@@ -13,6 +13,7 @@ const TONES: Readonly<Record<TickOutcome, Tone>> = {
   succeeded: 'good',
   failed: 'bad',
   crashed: 'bad',
+  missed: 'bad',
   interrupted: 'warn',
   skipped: 'plain',
   finished: 'plain',
