@@ -11,8 +11,8 @@ import { encodeCommand } from '../../../lockd/src/lock-table/commands/command.ts
 import { type Command, OP } from '../../../lockd/src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../../lockd/src/lock-table/commands/levels.ts';
 import { SILENT_SINK } from '../../../lockd/src/lock-table/state/state.ts';
-import { tableAt } from '../../../lockd/test/lock-table/bench-client.ts';
-import { GatewayBench } from '../../../lockd/test/support/gateway-bench.ts';
+import { tableAt } from '../../../lockd/test/lock-table/table-fixture.ts';
+import { GatewayFixture } from '../../../lockd/test/support/gateway-fixture.ts';
 import { ScriptedConnection } from './scripted-connection.ts';
 import type { World } from './world.ts';
 
@@ -33,7 +33,7 @@ const MUTED = new Set('opened attached renewed requests result granted waiting o
  * Gateways and lock tables of lockd, with a test between them and the clients that can intercept, delay and lose what
  * is said. The test says who leads. A node's endpoint is also its name.
  */
-export class ScriptedCluster extends GatewayBench {
+export class ScriptedCluster extends GatewayFixture {
   readonly world: World;
   readonly endpoints: readonly string[];
   readonly frames: { readonly endpoint: string; readonly messages: readonly ClientMessage[] }[] = [];
@@ -151,7 +151,7 @@ export class ScriptedCluster extends GatewayBench {
   }
 
   /** All nodes begin anew with this log, as if nothing else had been on their disks. */
-  restore(log: GatewayBench['log']): void {
+  restore(log: GatewayFixture['log']): void {
     this.log = log;
     this.table = tableAt(LATEST_LEVEL);
     this.grants = [];

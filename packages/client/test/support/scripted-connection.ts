@@ -1,6 +1,6 @@
 import type { Connection, ConnectionHandler } from '@lockd/client';
 import { type ClientMessage, msgpackCodec, parseClientMessage, type ServerMessage } from '@lockd/client/protocol';
-import { BenchConnection } from '../../../lockd/test/support/gateway-bench.ts';
+import { FixtureConnection } from '../../../lockd/test/support/gateway-fixture.ts';
 import type { ScriptedCluster } from './scripted-cluster.ts';
 
 /** One client's connection to a node, with the test in between. */
@@ -9,7 +9,7 @@ export class ScriptedConnection implements Connection {
   readonly handler: ConnectionHandler;
   readonly #cluster: ScriptedCluster;
   /** The node's end. */
-  #end: BenchConnection | undefined;
+  #end: FixtureConnection | undefined;
   isOpen = true;
   saidGoodbye = false;
 
@@ -26,7 +26,7 @@ export class ScriptedConnection implements Connection {
       this.handler.onClose('ECONNREFUSED');
       return;
     }
-    this.#end = new BenchConnection(this.#cluster.node(this.endpoint));
+    this.#end = new FixtureConnection(this.#cluster.node(this.endpoint));
     this.#cluster.connections.add(this);
     this.handler.onOpen(msgpackCodec.subprotocol);
   }
@@ -49,7 +49,7 @@ export class ScriptedConnection implements Connection {
   /** Gives the node this message. */
   pass(message: ClientMessage): void {
     this.saidGoodbye ||= message[0] === 'goodbye';
-    this.#end?.say(message);
+    this.#end?.send(message);
   }
 
   /** Returns what the node has said since the last call. */

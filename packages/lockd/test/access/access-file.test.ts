@@ -8,7 +8,7 @@ import type { StatusRow } from '../../src/cli/client/cluster-status.ts';
 import { accessWarnings } from '../../src/cli/commands/status-access.ts';
 import { createLogger } from '../../src/support/log.ts';
 import { FakeClock } from '../support/fake-clock.ts';
-import { accessText } from './access-bench.ts';
+import { accessText } from './access-fixture.ts';
 
 const TOKEN = 'lockd_the-auth-token-of-the-billing-team';
 const HASH = hashOf(TOKEN);

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { encodeCommand } from '../../src/lock-table/commands/command.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { keyOf } from '../support/http-client.ts';
-import { AccessBench, type Client, kindOf, ROOT } from './access-bench.ts';
+import { AccessFixture, type Client, kindOf, ROOT } from './access-fixture.ts';
 
 const ENTRIES = {
   team: { use: ['m/', 'latch:'] },
@@ -14,9 +14,9 @@ const ENTRIES = {
 
 /** The client `both` holds and waits for locks of both teams. */
 function setUp(level?: number) {
-  const bench = new AccessBench(ENTRIES, level);
-  const [team, both] = [bench.client('team', 'n2'), bench.client(ROOT)];
-  const other = bench.client('secret', 'n1', { app: 'secret' });
+  const fixture = new AccessFixture(ENTRIES, level);
+  const [team, both] = [fixture.client('team', 'n2'), fixture.client(ROOT)];
+  const other = fixture.client('secret', 'n1', { app: 'secret' });
   for (const name of ['a-secret/1', 'a-secret/2', 'a-secret/3', 'z-secret/1']) other.operate('acquire', name, 0);
   other.operate('acquire', 'a-secret/latch', 60_000, null, { latch: 2 });
   team.operate('acquire', 'm/1', 0);
@@ -25,7 +25,7 @@ function setUp(level?: number) {
   both.operate('acquire', 'a-secret/1', 60_000);
   both.operate('acquire', 'a-secret/latch', 60_000, null, { latch: 2 });
   both.operate('acquire', 'm/1', 60_000);
-  return { bench, team, both, other };
+  return { fixture, team, both, other };
 }
 
 function expectNoSecret({ connection }: Client): void {
@@ -72,14 +72,14 @@ describe.each([3, 2])('at cluster level %i', (level) => {
   });
 
   test('a deadlock error omits the hidden locks of its cycle', () => {
-    const bench = new AccessBench(ENTRIES, level);
-    const clients = [bench.client(ROOT), bench.client(ROOT), bench.client('team', 'n2')] as const;
+    const fixture = new AccessFixture(ENTRIES, level);
+    const clients = [fixture.client(ROOT), fixture.client(ROOT), fixture.client('team', 'n2')] as const;
     const held = ['m/2', 'a-secret/1', 'm/1'];
     clients.forEach((client, at) => client.operate('acquire', held[at], 0));
     clients.forEach((client, at) => client.operate('acquire', held[(at + 1) % 3], 60_000, null, { holding: [1] }));
     const waits = clients.toReversed().flatMap(({ session }) => [session, 2]);
-    bench.add(encodeCommand([OP.breakDeadlock, bench.term, waits]));
-    bench.turn();
+    fixture.add(encodeCommand([OP.breakDeadlock, fixture.term, waits]));
+    fixture.turn();
     const [error] = clients[2].connection.all('error');
     expect([kindOf(error), error?.[REPLY.error.detail]]).toEqual(['LOCKD_DEADLOCK', { cycle: ['m/2', 'm/1'] }]);
     expectNoSecret(clients[2]);
@@ -94,10 +94,10 @@ test("below level 3, the queue of a latch needs the right for the latch's name",
 });
 
 test('watchers with different rights get differently filtered results for the same change', () => {
-  const { bench, team, other } = setUp();
-  const root = bench.client(ROOT, 'n2');
+  const { fixture, team, other } = setUp();
+  const root = fixture.client(ROOT, 'n2');
   for (const client of [team, root]) client.request('watch', 'm/2', client.result<WatchResult>('watch', 'm/2').version);
-  bench.client('team').operate('acquire', 'm/2', 60_000);
+  fixture.client('team').operate('acquire', 'm/2', 60_000);
   expect([team, root].map(({ connection }) => connection.all('result').length)).toEqual([2, 2]);
   expect(JSON.stringify(root.connection.received.at(-1))).toContain('a-secret/1');
   expect(other.connection.isCut).toBe(false);
@@ -120,18 +120,18 @@ test('the refusal for a forbidden lock does not reveal whether it is in use', ()
 });
 
 test('the admin right allows listing and ending every session, but does not reveal lock names', () => {
-  const { bench, both } = setUp();
-  const admin = bench.client('admin');
+  const { fixture, both } = setUp();
+  const admin = fixture.client('admin');
   expect(admin.result<SessionList>('sessions', 10).total).toBe(4);
   admin.request('end-session', both.session);
-  bench.advance(100);
+  fixture.advance(100);
   expect(admin.connection.all('result').at(-1)?.[REPLY.result.value]).toMatchObject({ held: 2, locks: [] });
   expect(JSON.stringify(admin.connection.received)).not.toMatch(/secret\/|m\//);
 });
 
 test('a client sees the idle sessions of its own credential only', () => {
-  const bench = new AccessBench(ENTRIES);
-  const [team, second] = [bench.client('team'), bench.client('team', 'n2'), bench.client('secret')];
+  const fixture = new AccessFixture(ENTRIES);
+  const [team, second] = [fixture.client('team'), fixture.client('team', 'n2'), fixture.client('secret')];
   expect(team.result<SessionList>('sessions', 10).sessions.map(({ session }) => session)).toEqual([
     team.session,
     second.session,

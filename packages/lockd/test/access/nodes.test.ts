@@ -15,7 +15,7 @@ import { freePorts } from '../support/ports.ts';
 import { lockd, Process } from '../support/processes.ts';
 import { runMain } from '../support/run-main.ts';
 import { until } from '../support/until.ts';
-import { accessText, type Entries, tokenOf } from './access-bench.ts';
+import { accessText, type Entries, tokenOf } from './access-fixture.ts';
 
 const ENTRIES = {
   billing: { use: 'app:billing:', quota: 4 },

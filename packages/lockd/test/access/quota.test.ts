@@ -4,17 +4,17 @@ import { expect, test } from 'vitest';
 import { recoveredState, rehearseRecovery } from '../../src/backup/recovered-state.ts';
 import { encodeCommand } from '../../src/lock-table/commands/command.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
-import { chunksOf, restored, tableAt } from '../lock-table/bench-client.ts';
 import { LeaderBooks } from '../lock-table/leader-books.ts';
 import { CREDENTIALS, keyedScript, script, story } from '../lock-table/scripts.ts';
+import { chunksOf, restored, tableAt } from '../lock-table/table-fixture.ts';
 import { keyOf } from '../support/http-client.ts';
-import { AccessBench, Client, kindOf, messageOf } from './access-bench.ts';
+import { AccessFixture, Client, kindOf, messageOf } from './access-fixture.ts';
 
 const ENTRIES = { a: { use: '', quota: 5 }, b: { use: '', quota: 5 } };
 
 test('the quota counts holds, waits, keyed locks and Redis locks on all nodes, also after a failover and a restart', () => {
-  const bench = new AccessBench(ENTRIES);
-  const [first, second, other] = [bench.client('a'), bench.client('a', 'n2'), bench.client('b')];
+  const fixture = new AccessFixture(ENTRIES);
+  const [first, second, other] = [fixture.client('a'), fixture.client('a', 'n2'), fixture.client('b')];
   other.operate('acquire', 'taken', 0);
   first.operate('acquire-all', ['1', '2'], 0);
   second.operate('acquire', 'taken', 60_000);
@@ -27,9 +27,9 @@ test('the quota counts holds, waits, keyed locks and Redis locks on all nodes, a
   );
   expect(kindOf(other.operate('acquire', '7', 0))).toBe('granted');
 
-  bench.elect('n2');
-  bench.start('n1');
-  const third = bench.client('a');
+  fixture.elect('n2');
+  fixture.start('n1');
+  const third = fixture.client('a');
   const refused = [
     third.operate('acquire-all', ['6'], 0),
     third.operate('acquire', '6', 1000, null, { latch: 2 }),
@@ -42,7 +42,7 @@ test('the quota counts holds, waits, keyed locks and Redis locks on all nodes, a
   expect(kindOf(third.operate('acquire-all', ['6', '8'], 0))).toBe('LOCKD_OVERLOADED');
   expect(kindOf(third.operate('acquire', '6', 0))).toBe('granted');
 
-  const { table } = bench.node('n1');
+  const { table } = fixture.node('n1');
   expect(restored(chunksOf(table.beginSnapshot())).namesUsedBy('a')).toBe(5);
   // A recovered cluster has no holders, and reservations do not count toward any quota.
   expect(rehearseRecovery(table).reservations).toBe(1);
@@ -50,9 +50,9 @@ test('the quota counts holds, waits, keyed locks and Redis locks on all nodes, a
 });
 
 test.each(['n1', 'n2'])('a burst at %s gets exactly the quota, and refused or busy acquires use none of it', (node) => {
-  const bench = new AccessBench(ENTRIES);
-  const client = bench.client('a', node);
-  bench.client('b').operate('acquire', 'taken', 0);
+  const fixture = new AccessFixture(ENTRIES);
+  const client = fixture.client('a', node);
+  fixture.client('b').operate('acquire', 'taken', 0);
   for (let round = 0; round < 10; round++) expect(kindOf(client.operate('acquire', 'taken', 0))).toBe('LOCKD_BUSY');
   const burst = Array.from({ length: 100 }, (_, at) =>
     at % 2 === 0 ? client.operation('acquire', `${at}`, 0) : ['keyed-acquire', at, [`${at}`], keyOf('key'), 0, 60_000],
@@ -63,8 +63,8 @@ test.each(['n1', 'n2'])('a burst at %s gets exactly the quota, and refused or bu
 });
 
 test('at the quota, a re-entry and a repeated acquire succeed, and a lock that only a re-entry keeps still counts', () => {
-  const bench = new AccessBench({ a: { use: '', quota: 1 } });
-  const client = bench.client('a');
+  const fixture = new AccessFixture({ a: { use: '', quota: 1 } });
+  const client = fixture.client('a');
   const acquire = client.operation('acquire', 'x', 0);
   client.send(acquire);
   client.reattach('a', 'n2');
@@ -77,8 +77,8 @@ test('at the quota, a re-entry and a repeated acquire succeed, and a lock that o
 });
 
 test('at the quota, the CLI can still steal a held lock, but gets no other lock', () => {
-  const bench = new AccessBench({ a: { force: '', quota: 1 } });
-  const [application, command] = [bench.client('a'), new Client(bench, 'a', 'n1', 'nonce', undefined, 'lockd-cli')];
+  const fixture = new AccessFixture({ a: { force: '', quota: 1 } });
+  const [application, command] = [fixture.client('a'), new Client(fixture, 'a', 'n1', 'nonce', undefined, 'lockd-cli')];
   application.operate('redis-acquire', ['leaked'], 'value', null);
   const refused = [
     application.operate('acquire', 'leaked', 0, null, { steal: true }),
@@ -91,25 +91,25 @@ test('at the quota, the CLI can still steal a held lock, but gets no other lock'
 });
 
 test('re-entries that are pipelined behind the release of their hold exceed the quota only by a bounded amount', () => {
-  const bench = new AccessBench({ a: { use: '', quota: 1 } });
-  const client = bench.client('a');
+  const fixture = new AccessFixture({ a: { use: '', quota: 1 } });
+  const client = fixture.client('a');
   client.operate('acquire', 'x', 0, null, { mode: 'shared' });
   const counts = Array.from({ length: 4 }, (_, round) => {
     const [acked, handle] = [client.seq, round === 0 ? 1 : 2 + round];
     const head = (): number[] => [client.session, ++client.seq, acked];
     const reentry = (): unknown[] => ['acquire', ...head(), 'x', 0, null, { mode: 'shared', reenter: [handle] }];
     client.send(['release', ...head(), handle], ...Array.from({ length: 600 }, reentry));
-    return bench.node('n1').table.namesUsedBy('a');
+    return fixture.node('n1').table.namesUsedBy('a');
   });
   expect(counts).toEqual([600, 1199, 1198, 1197]);
 });
 
 test('a reload changes the quota, and a session’s locks count toward the credential that reattaches it', () => {
-  const bench = new AccessBench(ENTRIES);
-  const client = bench.client('a');
-  const { table } = bench.node('n2');
+  const fixture = new AccessFixture(ENTRIES);
+  const client = fixture.client('a');
+  const { table } = fixture.node('n2');
   client.operate('acquire-all', ['1', '2'], 0);
-  bench.reload({ ...ENTRIES, a: { use: '', quota: 2 } });
+  fixture.reload({ ...ENTRIES, a: { use: '', quota: 2 } });
   expect(kindOf(client.operate('acquire', '3', 0))).toBe('LOCKD_OVERLOADED');
   client.reattach('b', 'n2');
   expect(['a', 'b'].map((name) => table.namesUsedBy(name))).toEqual([0, 2]);
@@ -118,27 +118,27 @@ test('a reload changes the quota, and a session’s locks count toward the crede
 });
 
 test('at level 2 the log has no credentials, and the quota applies once the level has risen', () => {
-  const bench = new AccessBench({ a: { use: '', quota: 1 } }, 2);
-  const client = bench.client('a');
+  const fixture = new AccessFixture({ a: { use: '', quota: 1 } }, 2);
+  const client = fixture.client('a');
   expect(['1', '2'].map((name) => kindOf(client.operate('acquire', name, 0)))).toEqual(['granted', 'granted']);
-  expect(bench.log.map(({ bytes }) => bytes[0])).toEqual([1, 1, 1]);
-  for (const { table } of bench.nodes.values()) table.raiseLevel(3, table.index, bench.term);
-  bench.turn();
+  expect(fixture.log.map(({ bytes }) => bytes[0])).toEqual([1, 1, 1]);
+  for (const { table } of fixture.nodes.values()) table.raiseLevel(3, table.index, fixture.term);
+  fixture.turn();
   expect(messageOf(client.operate('acquire', '3', 0))).toContain('holds or waits for 2 locks');
 });
 
 test('the credential of a session is proposed again if a leader change has lost it', () => {
-  const bench = new AccessBench(ENTRIES, 2);
-  const client = bench.client('a', 'n2');
+  const fixture = new AccessFixture(ENTRIES, 2);
+  const client = fixture.client('a', 'n2');
   client.operate('acquire', '1', 0);
-  bench.node('n1').stop();
-  for (const { table } of bench.nodes.values()) table.raiseLevel(3, table.index, bench.term);
-  bench.turn();
-  bench.kill('n1');
-  expect(bench.node('n2').table.namesUsedBy('a')).toBe(0);
-  bench.elect('n2');
-  bench.turn();
-  expect(bench.node('n2').table.namesUsedBy('a')).toBe(1);
+  fixture.node('n1').stop();
+  for (const { table } of fixture.nodes.values()) table.raiseLevel(3, table.index, fixture.term);
+  fixture.turn();
+  fixture.kill('n1');
+  expect(fixture.node('n2').table.namesUsedBy('a')).toBe(0);
+  fixture.elect('n2');
+  fixture.turn();
+  expect(fixture.node('n2').table.namesUsedBy('a')).toBe(1);
 });
 
 test('after each entry, the quota usage equals that of a restored table', () => {

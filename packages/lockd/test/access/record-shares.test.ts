@@ -9,7 +9,7 @@ import { RecordTally } from '../../src/lock-table/state/record-tally.ts';
 import { ShardedMap } from '../../src/lock-table/state/sharded-map.ts';
 import type { Completion } from '../../src/lock-table/state/state.ts';
 import { RECENT_MS } from '../../src/requests/refusals.ts';
-import { AccessBench, type Client, type Entries, kindOf, messageOf, ROOT } from './access-bench.ts';
+import { AccessFixture, type Client, type Entries, kindOf, messageOf, ROOT } from './access-fixture.ts';
 
 const KEEP_MS = 3_600_000;
 const TEAMS = {
@@ -19,15 +19,15 @@ const TEAMS = {
 };
 const BUDGET = 400_000;
 
-function benchAt(limit: 'memory' | 'count', entries: Entries = TEAMS, maxCompletions = 400): AccessBench {
-  const bench = new AccessBench(
+function fixtureAt(limit: 'memory' | 'count', entries: Entries = TEAMS, maxCompletions = 400): AccessFixture {
+  const fixture = new AccessFixture(
     entries,
     undefined,
     limit === 'count' ? { ...TABLE_LIMITS, maxCompletions } : undefined,
   );
-  if (limit === 'memory') bench.budgets.set('n2', BUDGET);
-  bench.elect('n1');
-  return bench;
+  if (limit === 'memory') fixture.budgets.set('n2', BUDGET);
+  fixture.elect('n1');
+  return fixture;
 }
 
 /** Acknowledges all earlier answers, as the SDK does. */
@@ -50,18 +50,18 @@ function fill(client: Client, name: string): string | undefined {
   return refusal;
 }
 
-const recordsIn = (bench: AccessBench, node = 'n1') =>
-  Object.fromEntries((bench.node(node).gateway.records.usage() ?? []).map((each) => [each.credential, each.records]));
+const recordsIn = (fixture: AccessFixture, node = 'n1') =>
+  Object.fromEntries((fixture.node(node).gateway.records.usage() ?? []).map((each) => [each.credential, each.records]));
 
 describe.each(['memory', 'count'] as const)('near the %s limit for completions and latches', (limit) => {
   test('the credential with the most records is refused before its job starts, and one with few is still served', () => {
-    const bench = benchAt(limit);
-    const [billing, search] = [bench.client('billing'), bench.client('search', 'n2')];
+    const fixture = fixtureAt(limit);
+    const [billing, search] = [fixture.client('billing'), fixture.client('search', 'n2')];
     expect(fill(billing, 'billing/webhook')).toMatch(/for these names.* fewer records/);
     const latches = [1, 2, 3].map((number) => operate(billing, 'count-down', `billing/${number}`, 'a', KEEP_MS));
     expect(messageOf(latches.at(-1))).toContain('fewer records');
     expect(kindOf(operate(billing, 'acquire', 'billing/lock', 0))).toBe('granted');
-    expect(bench.node('n2').gateway.records.conditions()).toMatchObject([
+    expect(fixture.node('n2').gateway.records.conditions()).toMatchObject([
       { code: 'record-share', credential: 'billing' },
     ]);
 
@@ -74,16 +74,16 @@ describe.each(['memory', 'count'] as const)('near the %s limit for completions a
   });
 
   test('two credentials that store many records leave room for a third', () => {
-    const bench = benchAt(limit);
-    const [billing, mail, search] = [bench.client('billing'), bench.client('mail'), bench.client('search')];
+    const fixture = fixtureAt(limit);
+    const [billing, mail, search] = [fixture.client('billing'), fixture.client('mail'), fixture.client('search')];
     fill(billing, 'billing/webhook');
     expect(fill(mail, 'mail/send')).toContain('fewer records');
     expect(runJob(search, 'search/index')).toBeUndefined();
   });
 
   test('a burst of jobs that have not completed yet leaves room for other credentials', () => {
-    const bench = benchAt(limit);
-    const [mail, search] = [bench.client('mail'), bench.client('search')];
+    const fixture = fixtureAt(limit);
+    const [mail, search] = [fixture.client('mail'), fixture.client('search')];
     for (let burst = 0; burst < 8; burst++)
       mail.send(
         ...Array.from({ length: 100 }, (_, at) =>
@@ -95,25 +95,25 @@ describe.each(['memory', 'count'] as const)('near the %s limit for completions a
   });
 
   test('the credential with the most records is still refused after the node has loaded a snapshot', () => {
-    const bench = benchAt(limit);
-    const billing = bench.client('billing');
+    const fixture = fixtureAt(limit);
+    const billing = fixture.client('billing');
     fill(billing, 'billing/webhook');
-    const before = recordsIn(bench);
-    const { table } = bench.node('n1');
+    const before = recordsIn(fixture);
+    const { table } = fixture.node('n1');
     const [reader, writer] = [table.beginSnapshot(), table.beginRestore()];
     for (let chunk = reader.next(); chunk !== undefined; chunk = reader.next()) writer.write(chunk);
     writer.finish();
-    expect(recordsIn(bench)).toMatchObject({ billing: null });
-    bench.turn();
-    expect(recordsIn(bench)).toEqual(before);
+    expect(recordsIn(fixture)).toMatchObject({ billing: null });
+    fixture.turn();
+    expect(recordsIn(fixture)).toEqual(before);
     for (let job = 0; job < 5; job++) runJob(billing, 'billing/webhook');
     expect(runJob(billing, 'billing/webhook')).toContain('fewer records');
   });
 });
 
 test('a growing latch leaves room for the jobs of other credentials, and still accepts a key that it has counted', () => {
-  const bench = benchAt('memory');
-  const [billing, search] = [bench.client('billing'), bench.client('search')];
+  const fixture = fixtureAt('memory');
+  const [billing, search] = [fixture.client('billing'), fixture.client('search')];
   const count = (key: number) => kindOf(operate(billing, 'count-down', 'billing/latch', `${key}`.padEnd(500), KEEP_MS));
   let key = 0;
   while (key < 2000 && count(key) === 'ok') key++;
@@ -128,15 +128,15 @@ test('records count toward the credential with the longest matching prefix, and 
     next: { use: 'app/pay/' },
     viewer: { see: '' },
   };
-  const bench = benchAt('count', entries);
-  const root = bench.client(ROOT);
+  const fixture = fixtureAt('count', entries);
+  const root = fixture.client(ROOT);
   for (const name of ['app/a', 'jobs/b', 'app/pay', 'app/pay/c', 'other', 'latch:app/']) runJob(root, name);
   operate(root, 'count-down', 'app/pay/latch', 'a', KEEP_MS);
-  expect(recordsIn(bench, 'n2')).toEqual({ app: 3, pay: 2, next: 2, viewer: 0, null: 2 });
-  bench.reload({ app: entries.app, all: { use: '' } });
-  expect(recordsIn(bench, 'n2')).toEqual({ app: 5, all: 2 });
-  for (let step = 0; step < 20; step++) bench.advance(KEEP_MS / 10);
-  expect(recordsIn(bench, 'n2')).toEqual({ app: 0, all: 0 });
+  expect(recordsIn(fixture, 'n2')).toEqual({ app: 3, pay: 2, next: 2, viewer: 0, null: 2 });
+  fixture.reload({ app: entries.app, all: { use: '' } });
+  expect(recordsIn(fixture, 'n2')).toEqual({ app: 5, all: 2 });
+  for (let step = 0; step < 20; step++) fixture.advance(KEEP_MS / 10);
+  expect(recordsIn(fixture, 'n2')).toEqual({ app: 0, all: 0 });
 });
 
 test('an incremental count is exact despite concurrent changes, and no step visits more than a shard', () => {
@@ -183,8 +183,8 @@ test('in random runs, usage is exact, and no credential is refused for its share
   fc.assert(
     fc.property(file, fc.array(step, { minLength: 5, maxLength: 15 }), (first, steps) => {
       let entries = first;
-      const bench = benchAt('count', entries, 40);
-      const clients = [bench.client(ROOT), bench.client(ROOT, 'n2')];
+      const fixture = fixtureAt('count', entries, 40);
+      const clients = [fixture.client(ROOT), fixture.client(ROOT, 'n2')];
       const stored: string[] = [];
       const ownerOf = (name: string): string =>
         Object.entries(entries)
@@ -193,7 +193,7 @@ test('in random runs, usage is exact, and no credential is refused for its share
       const usedBy = (owner: string): number => stored.filter((name) => ownerOf(name) === owner).length;
       let smallestRefused = Number.POSITIVE_INFINITY;
       for (const each of steps) {
-        if ('reload' in each) bench.reload((entries = each.reload));
+        if ('reload' in each) fixture.reload((entries = each.reload));
         else
           for (let job = 0; job < each.jobs; job++) {
             const client = clients[each.node] as Client;
@@ -209,7 +209,7 @@ test('in random runs, usage is exact, and no credential is refused for its share
             else expect(stored.length).toBeGreaterThanOrEqual(39);
           }
         const owners = [...Object.keys(entries), ...(usedBy('null') > 0 ? ['null'] : [])];
-        expect(recordsIn(bench, 'n2')).toEqual(Object.fromEntries(owners.map((owner) => [owner, usedBy(owner)])));
+        expect(recordsIn(fixture, 'n2')).toEqual(Object.fromEntries(owners.map((owner) => [owner, usedBy(owner)])));
       }
       expect(smallestRefused).toBeGreaterThan(0);
     }),
@@ -218,9 +218,9 @@ test('in random runs, usage is exact, and no credential is refused for its share
 });
 
 test('a refusal is reported as a condition for a minute, visible only to its credential and to administrators', () => {
-  const bench = benchAt('count');
-  operate(bench.client('billing'), 'acquire', 'search/secret', 0);
-  const { refusals } = bench.node('n1').gateway;
+  const fixture = fixtureAt('count');
+  operate(fixture.client('billing'), 'acquire', 'search/secret', 0);
+  const { refusals } = fixture.node('n1').gateway;
   const conditions = refusals.conditions();
   const status = { conditions, memberViews: [{ conditions }] } as unknown as NodeStatus;
   const seenBy = (name: string, admin = false): string =>
@@ -231,6 +231,6 @@ test('a refusal is reported as a condition for a minute, visible only to its cre
     [true, true, false],
   );
   expect(seenBy('billing')).not.toContain('secret');
-  bench.advance(RECENT_MS);
+  fixture.advance(RECENT_MS);
   expect(refusals.conditions()).toEqual([]);
 });

@@ -6,7 +6,7 @@ import { Listener } from '../../src/gateway/listener.ts';
 import { type Access, REQUESTS } from '../../src/requests/request-table.ts';
 import { HttpClient, keyOf } from '../support/http-client.ts';
 import { until } from '../support/until.ts';
-import { AccessBench, accessText, kindOf, messageOf, ROOT, tokenOf } from './access-bench.ts';
+import { AccessFixture, accessText, kindOf, messageOf, ROOT, tokenOf } from './access-fixture.ts';
 
 const NAME = 'a/lock';
 /** Every credential has all prefix rights for this name. */
@@ -110,18 +110,18 @@ const ROWS = Object.entries(CASES).flatMap(([type, cases]) =>
 describe.each(['n1', 'n2'])('at %s', (node) => {
   test.each(ROWS)('WebSocket: %s needs %s, with %j', async (type, right, fields) => {
     for (const who of EVERYONE) {
-      const bench = new AccessBench(ENTRIES);
-      const client = bench.client(who, node);
+      const fixture = new AccessFixture(ENTRIES);
+      const client = fixture.client(who, node);
       expect(kindOf(client.operate('acquire', 'free/held', 0, 1000))).toBe('granted');
       const message =
         REQUESTS[type].kind === 'operation'
           ? client.operation(type, ...fields)
           : [type, type === 'hello' ? { version: 1 } : client.session, ...fields];
       expect(parseClientMessage(structuredClone(message) as RawMessage)).toBeDefined();
-      const [entries, before] = [bench.log.length, client.connection.received.length];
+      const [entries, before] = [fixture.log.length, client.connection.received.length];
       client.send(message);
       await Promise.resolve();
-      bench.turn();
+      fixture.turn();
       const replies = client.connection.received.slice(before);
       const refusals = replies.map(kindOf).filter((kind) => kind === 'LOCKD_UNAUTHORIZED' || kind === 'LOCKD_INVALID');
       if (ALLOWED[right].includes(who)) {
@@ -131,7 +131,7 @@ describe.each(['n1', 'n2'])('at %s', (node) => {
       expect([who, ...replies.map(kindOf)]).toEqual([who, 'LOCKD_UNAUTHORIZED']);
       const lock = right === 'admin' ? '' : ` for lock "${NAME}"`;
       expect(messageOf(replies[0])).toContain(`credential "${who}" lacks the right "${right}"${lock}`);
-      expect(bench.log).toHaveLength(entries);
+      expect(fixture.log).toHaveLength(entries);
       expect(kindOf(client.operate('release', 1))).toBe('ok');
     }
   });
@@ -147,7 +147,7 @@ describe.each(['n1', 'n2'])('at %s', (node) => {
 
   test.each([...CALLS.keys()])('HTTP: %s enforces its right', async (path) => {
     const [right, status, call] = HTTP_CASES[path] ?? expect.unreachable(`${path} has no case`);
-    const http = await serve(new AccessBench(ENTRIES), node);
+    const http = await serve(new AccessFixture(ENTRIES), node);
     expect((await call(http(undefined), 'anonymous')).status).toBe(401);
     expect((await call(http('unlisted'), 'unlisted')).status).toBe(401);
     for (const who of EVERYONE) {
@@ -162,14 +162,14 @@ describe.each(['n1', 'n2'])('at %s', (node) => {
   });
 });
 
-async function serve(bench: AccessBench, node: string): Promise<(who: string | undefined) => HttpClient> {
-  const turning = setInterval(() => bench.turn(), 1);
+async function serve(fixture: AccessFixture, node: string): Promise<(who: string | undefined) => HttpClient> {
+  const turning = setInterval(() => fixture.turn(), 1);
   const listener = await Listener.open({
     address: { host: '127.0.0.1', port: 0 },
     what: 'clients',
     maxPayloadBytes: 1024,
     onSocket: (socket) => socket.close(),
-    onRequest: (request, response) => bench.node(node).gateway.http.accept(request, response, {}),
+    onRequest: (request, response) => fixture.node(node).gateway.http.accept(request, response, {}),
   });
   onTestFinished(() => {
     clearInterval(turning);
@@ -184,15 +184,15 @@ describe('after a reload', () => {
   const TEAMS = { a: { use: 'a/' }, b: { use: 'b/' } };
 
   test('a holder without rights renews, extends, completes and releases, and its watch ends', () => {
-    const bench = new AccessBench(TEAMS);
-    const client = bench.client('a', 'n2');
+    const fixture = new AccessFixture(TEAMS);
+    const client = fixture.client('a', 'n2');
     client.operate('acquire', NAME, 0, 5000, { onceKey: 'k' });
     client.result('keyed-acquire', ['a/keyed'], KEY, 0, 5000);
     const { version } = client.result<{ version: string }>('watch', NAME);
     expect(client.request('watch', NAME, version)).toBeUndefined();
-    bench.reload({ ...TEAMS, a: {} });
+    fixture.reload({ ...TEAMS, a: {} });
     expect(messageOf(client.connection.received.at(-1))).toContain('lacks the right "see"');
-    expect(bench.node('n2').gateway.underWay()['watches']).toBe(0);
+    expect(fixture.node('n2').gateway.underWay()['watches']).toBe(0);
     const replies = [
       ...client.send(['renew', client.session, 1]),
       client.operate('extend', 1, 5000),
@@ -211,71 +211,71 @@ describe('after a reload', () => {
     ['see', '', 'inspect', [NAME]],
     ['admin', true, 'end-session', [999_999]],
   ] as const)('an open connection loses the right "%s", if nothing else has changed', (right, value, type, fields) => {
-    const bench = new AccessBench({ a: { [right]: value } });
-    const client = bench.client('a');
+    const fixture = new AccessFixture({ a: { [right]: value } });
+    const client = fixture.client('a');
     expect(kindOf(client.request(type, ...fields))).toBe('result');
-    bench.reload({ a: {} });
+    fixture.reload({ a: {} });
     expect(messageOf(client.request(type, ...fields))).toContain(`lacks the right "${right}"`);
   });
 
   test('only its own credential can extend and release a Redis lock without rights, even with the same value', () => {
-    const bench = new AccessBench(TEAMS);
-    const [a, b] = [bench.client('a'), bench.client('b')];
+    const fixture = new AccessFixture(TEAMS);
+    const [a, b] = [fixture.client('a'), fixture.client('b')];
     a.operate('redis-acquire', [NAME], '1', 5000);
-    bench.reload({ ...TEAMS, a: {} });
+    fixture.reload({ ...TEAMS, a: {} });
     const replies = [b, a].flatMap((client) => [
       client.operate('redis-extend', [NAME], '1', null, 5000),
       client.operate('redis-release', [NAME], '1'),
     ]);
     expect(replies.map(kindOf)).toEqual(['LOCKD_UNAUTHORIZED', 'LOCKD_UNAUTHORIZED', 'ok', 'ok']);
-    expect(bench.node('n1').table.inspect(NAME)).toBeUndefined();
+    expect(fixture.node('n1').table.inspect(NAME)).toBeUndefined();
   });
 
   test('a resent acquire gets its original grant, and its sequence number cannot be reused for another lock', () => {
-    const bench = new AccessBench(TEAMS);
-    const client = bench.client('a');
+    const fixture = new AccessFixture(TEAMS);
+    const client = fixture.client('a');
     const [granted] = client.send(['acquire', client.session, 1, 0, NAME, 0]);
-    bench.reload({ ...TEAMS, a: {} });
+    fixture.reload({ ...TEAMS, a: {} });
     client.reattach('a', 'n2');
     expect(client.send(['acquire', client.session, 1, 0, NAME, 0])).toEqual([granted]);
     expect(client.send(['acquire', client.session, 1, 0, 'b/lock', 0])).toEqual([granted]);
     client.send(['release', client.session, 3, 1, 1]);
     for (const seq of [1, 2])
       expect(client.send(['acquire', client.session, seq, 0, 'b/lock', 0]).map(kindOf)).toEqual(['LOCKD_UNAUTHORIZED']);
-    expect(bench.node('n1').table.counters().held).toBe(0);
+    expect(fixture.node('n1').table.counters().held).toBe(0);
   });
 
   test('a resent acquire whose original is still in flight gets a retryable refusal, and then the grant', () => {
-    const bench = new AccessBench(TEAMS);
-    const client = bench.client('a');
+    const fixture = new AccessFixture(TEAMS);
+    const client = fixture.client('a');
     const acquire = client.operation('acquire', NAME, 0);
-    client.connection.say(acquire);
-    bench.accessText = accessText({ a: {} });
-    bench.node('n1').accessFile?.reload();
+    client.connection.send(acquire);
+    fixture.accessText = accessText({ a: {} });
+    fixture.node('n1').accessFile?.reload();
     expect(client.send(acquire).map(kindOf)).toEqual(['LOCKD_OVERLOADED', 'granted']);
   });
 
   test('only the connections of a removed credential close, and its session reattaches with another one', () => {
-    const bench = new AccessBench(TEAMS);
-    const [a, b, root] = [bench.client('a', 'n2'), bench.client('b', 'n2'), bench.client(ROOT, 'n2')];
+    const fixture = new AccessFixture(TEAMS);
+    const [a, b, root] = [fixture.client('a', 'n2'), fixture.client('b', 'n2'), fixture.client(ROOT, 'n2')];
     a.operate('acquire', NAME, 0);
-    bench.reload({ b: TEAMS.b, rotated: TEAMS.a });
+    fixture.reload({ b: TEAMS.b, rotated: TEAMS.a });
     expect([a, b, root].map(({ connection }) => connection.isCut)).toEqual([true, false, false]);
     expect(messageOf(a.connection.received.at(-1))).toContain('credential "a" was removed from the access file');
-    expect(bench.node('n1').table.inspect(NAME)?.holders).toMatchObject([{ isDisconnected: true }]);
+    expect(fixture.node('n1').table.inspect(NAME)?.holders).toMatchObject([{ isDisconnected: true }]);
     a.reattach('rotated', 'n1');
-    expect(bench.node('n1').table.inspect(NAME)?.holders).toMatchObject([{ identity: { credential: 'rotated' } }]);
+    expect(fixture.node('n1').table.inspect(NAME)?.holders).toMatchObject([{ identity: { credential: 'rotated' } }]);
     expect(kindOf(a.operate('release', 1))).toBe('ok');
   });
 
   test('the open HTTP wait of a removed credential ends with status 401, and gets no lock', async () => {
-    const bench = new AccessBench(TEAMS);
-    const { table } = bench.node('n1');
-    const holder = bench.client(ROOT);
+    const fixture = new AccessFixture(TEAMS);
+    const { table } = fixture.node('n1');
+    const holder = fixture.client(ROOT);
     holder.operate('acquire', NAME, 0);
-    const wait = (await serve(bench, 'n2'))('a').acquire(NAME, 'key', { waitMs: 60_000 });
+    const wait = (await serve(fixture, 'n2'))('a').acquire(NAME, 'key', { waitMs: 60_000 });
     await until('the waiter', () => table.inspect(NAME)?.waiterCount === 1);
-    bench.reload({ b: TEAMS.b });
+    fixture.reload({ b: TEAMS.b });
     expect(await wait).toMatchObject({ status: 401, body: { outcome: 'unknown' } });
     holder.operate('release', 1);
     expect(table.inspect(NAME)?.holderCount).toBe(0);
@@ -284,12 +284,13 @@ describe('after a reload', () => {
 
 describe('a lock of the Redis adapter', () => {
   const SHARING = { a: { use: 'a/' }, b: { use: 'a/', force: 'free/' }, oncall: { force: '' } };
-  const deletions = (bench: AccessBench): string[] => bench.node('n2').lines.filter((line) => line.includes('deletes'));
+  const deletions = (fixture: AccessFixture): string[] =>
+    fixture.node('n2').lines.filter((line) => line.includes('deletes'));
 
   test.each(['a', ROOT])('of %s cannot be deleted or read by another credential with the right "use"', (owner) => {
-    const bench = new AccessBench(SHARING);
-    const [b, sibling] = [bench.client('b', 'n2'), bench.client(owner, 'n2')];
-    bench.client(owner).operate('redis-acquire', [NAME], 'secret', 5000);
+    const fixture = new AccessFixture(SHARING);
+    const [b, sibling] = [fixture.client('b', 'n2'), fixture.client(owner, 'n2')];
+    fixture.client(owner).operate('redis-acquire', [NAME], 'secret', 5000);
     b.operate('redis-acquire', [FREE], 'own', 5000);
     const refusal = b.operate('redis-delete', [FREE, NAME]);
     expect(kindOf(refusal)).toBe('LOCKD_UNAUTHORIZED');
@@ -298,35 +299,40 @@ describe('a lock of the Redis adapter', () => {
     expect(sibling.result('redis-get', NAME)).toMatchObject({ value: 'secret' });
     expect(sibling.operate('redis-delete', [NAME])?.at(-1)).toEqual({ count: 1 });
     expect(b.operate('redis-delete', [FREE, NAME])?.at(-1)).toEqual({ count: 1 });
-    expect(deletions(bench)).toEqual([]);
+    expect(deletions(fixture)).toEqual([]);
   });
 
   test('is not deleted through a node that has not applied its acquire yet', () => {
-    const bench = new AccessBench(SHARING);
-    const [a, b] = [bench.client('a'), bench.client('b', 'n2')];
-    a.connection.say(a.operation('redis-acquire', [NAME], 'secret', 5000));
+    const fixture = new AccessFixture(SHARING);
+    const [a, b] = [fixture.client('a'), fixture.client('b', 'n2')];
+    a.connection.send(a.operation('redis-acquire', [NAME], 'secret', 5000));
     expect(kindOf(b.operate('redis-delete', [NAME]))).toBe('LOCKD_UNAUTHORIZED');
-    expect(bench.node('n1').table.redisEntry(NAME)).toMatchObject({ value: 'secret' });
+    expect(fixture.node('n1').table.redisEntry(NAME)).toMatchObject({ value: 'secret' });
   });
 
   test.each(['oncall', ROOT])('is deleted by %s with an audit line', (who) => {
-    const bench = new AccessBench(SHARING);
-    bench.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
-    expect(bench.client(who, 'n2').operate('redis-delete', [NAME])?.at(-1)).toEqual({ count: 1 });
-    expect(deletions(bench)).toEqual([expect.stringMatching(/of another credential lock=a\/lock .*address=10.0.0.9/)]);
+    const fixture = new AccessFixture(SHARING);
+    fixture.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
+    expect(fixture.client(who, 'n2').operate('redis-delete', [NAME])?.at(-1)).toEqual({ count: 1 });
+    expect(deletions(fixture)).toEqual([
+      expect.stringMatching(/of another credential lock=a\/lock .*address=10.0.0.9/),
+    ]);
   });
 
   test('can be extended and released by another credential that has its value', () => {
-    const bench = new AccessBench(SHARING);
-    const b = bench.client('b');
-    bench.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
+    const fixture = new AccessFixture(SHARING);
+    const b = fixture.client('b');
+    fixture.client('a').operate('redis-acquire', [NAME], 'secret', 5000);
     expect(b.operate('redis-extend', [NAME], 'secret', null, 5000)?.at(-1)).toEqual({ count: 1 });
     expect(b.operate('redis-release', [NAME], 'secret')?.at(-1)).toEqual({ count: 1 });
   });
 });
 
 describe('authentication', () => {
-  const bench = new AccessBench({ a: { use: 'a/' }, oncall: { certificate: 'O = Example, CN = oncall', admin: true } });
+  const fixture = new AccessFixture({
+    a: { use: 'a/' },
+    oncall: { certificate: 'O = Example, CN = oncall', admin: true },
+  });
   const ONCALL = { certificate: 'CN=oncall, O=Example' };
 
   test.each([
@@ -335,7 +341,7 @@ describe('authentication', () => {
     ['a listed certificate and a wrong auth token', ONCALL, 'wrong', /does not accept/],
     ['a listed certificate from a foreign page', { ...ONCALL, isForeignPage: true }, null, /--allow-origin/],
   ])('refuses a client with %s', (_, arrival, credentials, message) => {
-    const connection = bench.connect('n1', arrival, { credentials });
+    const connection = fixture.connect('n1', arrival, { credentials });
     expect(messageOf(connection.received[0])).toMatch(message);
     expect(connection.isCut).toBe(true);
   });
@@ -344,14 +350,14 @@ describe('authentication', () => {
     [null, 'result'],
     [` ${tokenOf('a')}\n`, 'LOCKD_UNAUTHORIZED'],
   ])('with a listed certificate and the auth token %j, an admin request gets %s', (credentials, kind) => {
-    const connection = bench.connect('n1', ONCALL, { credentials });
-    connection.say(['admin', 1, 'member-list', {}]);
-    bench.turn();
+    const connection = fixture.connect('n1', ONCALL, { credentials });
+    connection.send(['admin', 1, 'member-list', {}]);
+    fixture.turn();
     expect(connection.received.map(kindOf)).toEqual(['welcome', kind]);
   });
 
   test('keeps all rights for an auth token that is both in the file and a setting, with a warning', () => {
-    const both = new AccessBench({ [ROOT]: { see: 'a/' } });
+    const both = new AccessFixture({ [ROOT]: { see: 'a/' } });
     expect(kindOf(both.client(ROOT).operate('acquire', 'b', 0))).toBe('granted');
     expect(both.node('n1').lines).toEqual([
       expect.stringMatching(/WARN .*keeps all rights, because it is also client-token/),
@@ -370,29 +376,33 @@ describe.each([
   const open = ['open', 1, 'nonce', 15_000, 0, null] as const;
 
   test(`gets a reserved connection: ${isOperator}`, () => {
-    const connection = new AccessBench(entries).connect('n1', { isVisitor: true }, hello);
+    const connection = new AccessFixture(entries).connect('n1', { isVisitor: true }, hello);
     expect(connection.received.map(kindOf)).toEqual([isOperator ? 'welcome' : 'LOCKD_OVERLOADED']);
   });
 
   test(`gets reserved memory: ${isOperator}`, () => {
-    const bench = new AccessBench(entries);
-    bench.budgets.set('n1', 100_000);
-    bench.elect('n1');
-    const greedy = bench.client('app');
+    const fixture = new AccessFixture(entries);
+    fixture.budgets.set('n1', 100_000);
+    fixture.elect('n1');
+    const greedy = fixture.client('app');
     for (const options of [{ metadata: { note: 'x'.repeat(1000) } }, null])
       while (greedy.seq < 1000 && kindOf(greedy.operate('acquire', `${greedy.seq}`, 0, null, options)) === 'granted');
-    const connection = bench.connect('n1', {}, hello);
-    connection.say(open);
-    bench.turn();
+    const connection = fixture.connect('n1', {}, hello);
+    connection.send(open);
+    fixture.turn();
     expect(connection.received.map(kindOf)).toEqual(['welcome', isOperator ? 'opened' : 'LOCKD_OVERLOADED']);
   });
 });
 
 describe('the audit log', () => {
   test('records the credential and reason of every forced and admin operation, even while applications flood it with steals', () => {
-    const bench = new AccessBench({ app: { force: 'a/' }, other: { force: 'b/' }, oncall: { force: '', admin: true } });
-    const { lines } = bench.node('n1');
-    const [app, other, oncall] = [bench.client('app'), bench.client('other'), bench.client('oncall')];
+    const fixture = new AccessFixture({
+      app: { force: 'a/' },
+      other: { force: 'b/' },
+      oncall: { force: '', admin: true },
+    });
+    const { lines } = fixture.node('n1');
+    const [app, other, oncall] = [fixture.client('app'), fixture.client('other'), fixture.client('oncall')];
     const steals = (client: typeof app, prefix: string, count: number): void =>
       void client.send(
         ...Array.from({ length: count }, (_, at) =>

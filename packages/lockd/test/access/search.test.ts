@@ -1,9 +1,9 @@
 import type { LockOrder, LockSearchResult, SessionList } from '@lockd/client/protocol';
 import { expect, test } from 'vitest';
-import { AccessBench, type Client, ROOT } from './access-bench.ts';
+import { AccessFixture, type Client, ROOT } from './access-fixture.ts';
 
-const bench = new AccessBench({ billing: { use: 'billing/' } });
-const [first, second, third] = [bench.client(ROOT), bench.client(ROOT), bench.client(ROOT)];
+const fixture = new AccessFixture({ billing: { use: 'billing/' } });
+const [first, second, third] = [fixture.client(ROOT), fixture.client(ROOT), fixture.client(ROOT)];
 const acquire = (client: Client, name: string) => [
   `acquire`,
   client.session,
@@ -20,7 +20,7 @@ third.send(...['a/5999', 'a/5999', 'billing/Inventory'].map((name) => acquire(th
 function search(client: Client, contains: string, order: LockOrder, after: string | null = null): string[] {
   const before = client.connection.all('result').length;
   client.request('list', '', 3, after, { contains, order });
-  for (let turn = 0; turn < 5; turn++) bench.turn();
+  for (let turn = 0; turn < 5; turn++) fixture.turn();
   const result = client.connection.all('result')[before]?.[2] as LockSearchResult;
   return result.locks.map(({ name }) => name);
 }
@@ -39,7 +39,7 @@ test('a search sorts all locks by their waiters, or by the age of their hold', (
 test.each(['name', 'waiting', 'age'] as const)(
   'a search by %s omits the locks that the caller may not see',
   (order) => {
-    expect(search(bench.client('billing'), '', order)).toEqual(['billing/Inventory']);
+    expect(search(fixture.client('billing'), '', order)).toEqual(['billing/Inventory']);
   },
 );
 

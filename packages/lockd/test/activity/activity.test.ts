@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { HistoryFiles } from '../../src/activity/history-files.ts';
 import { prefixOf } from '../../src/activity/hot-names.ts';
 import { EntryTimes } from '../../src/support/entry-times.ts';
-import { directory, START_MS, setUp } from './activity-bench.ts';
+import { directory, START_MS, setUp } from './activity-fixture.ts';
 
 test('the estimated age of a log entry stays within its error bound', () => {
   const times = new EntryTimes();

@@ -9,19 +9,19 @@ import { HistoryFiles } from '../../src/activity/history-files.ts';
 import type { HistoryQuery } from '../../src/activity/history-lines.ts';
 import { OP, OPEN_FLAG } from '../../src/lock-table/commands/definitions.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
-import { options } from '../lock-table/bench-client.ts';
+import { options } from '../lock-table/table-fixture.ts';
 import { FakeClock } from '../support/fake-clock.ts';
-import { directory, START_MS, setUp } from './activity-bench.ts';
+import { directory, START_MS, setUp } from './activity-fixture.ts';
 
 const SHARED = { mode: 'shared' } as const;
 
 /** A node with a history, and `periods`, which returns mode, start, end and cause of each hold of `a`, earliest first. */
 function node(level?: number, store = new HistoryFiles(directory())) {
-  const bench = setUp(store, 0, level);
-  const holds = async (name = 'a') => (await bench.history(name))?.holds.toReversed() ?? [];
+  const fixture = setUp(store, 0, level);
+  const holds = async (name = 'a') => (await fixture.history(name))?.holds.toReversed() ?? [];
   const periods = async () =>
     (await holds()).map(({ mode, since, until, cause }) => [mode, since - START_MS, until - START_MS, cause]);
-  return { ...bench, holds, periods };
+  return { ...fixture, holds, periods };
 }
 
 describe('a change of mode', () => {
@@ -226,17 +226,17 @@ describe('a busy credential', () => {
 
   test('that exceeds its rate limit causes no dropped holds and no gap for another credential', async () => {
     const path = directory();
-    const bench = node(undefined, new HistoryFiles(path));
-    const [search, billing] = [bench.open('search'), bench.open('billing')];
+    const fixture = node(undefined, new HistoryFiles(path));
+    const [search, billing] = [fixture.open('search'), fixture.open('billing')];
     const handles = Array.from({ length: 2100 }, (_, at) => search.acquire(`search/${at}`));
     const own = billing.acquire('billing/payout');
-    await bench.pass(2000);
+    await fixture.pass(2000);
     for (const handle of handles) search.send(OP.release, handle);
     billing.send(OP.release, own);
-    for (const ms of [2000, 2000]) await bench.pass(ms);
-    expect(await bench.holds('billing/payout')).toHaveLength(1);
-    expect(await gapsOf(bench, 'billing/payout')).toEqual([]);
-    expect(await gapsOf(bench, 'search/2050')).toHaveLength(1);
+    for (const ms of [2000, 2000]) await fixture.pass(ms);
+    expect(await fixture.holds('billing/payout')).toHaveLength(1);
+    expect(await gapsOf(fixture, 'billing/payout')).toEqual([]);
+    expect(await gapsOf(fixture, 'search/2050')).toHaveLength(1);
     // Version 0.3 would treat such a span as complete.
     expect(readFileSync(join(path, 'history', '0000000001.jsonl'), 'utf8')).not.toMatch(/^{"span".*exceptPrefixes/m);
   });
@@ -245,22 +245,22 @@ describe('a busy credential', () => {
     const path = directory();
     const open = () => new HistoryFiles(path, { fileBytes: 4000, totalBytes: 24_000 });
     let store = open();
-    const bench = setUp({ append: (lines) => store.append(lines), chunks: () => store.chunks() });
-    const [search, billing] = [bench.open('search'), bench.open('billing')];
+    const fixture = setUp({ append: (lines) => store.append(lines), chunks: () => store.chunks() });
+    const [search, billing] = [fixture.open('search'), fixture.open('billing')];
     for (let round = 0; round < 100; round++) {
       const handles = Array.from({ length: 5 }, (_, at) => search.acquire(`search/${round}-${at}`));
       const own = round % 10 === 0 ? billing.acquire('billing/payout') : undefined;
-      await bench.pass(20_000);
+      await fixture.pass(20_000);
       for (const handle of handles) search.send(OP.release, handle);
       if (own !== undefined) billing.send(OP.release, own);
       if (round === 50) store = open();
     }
-    expect(await bench.history('billing/payout')).toMatchObject({
+    expect(await fixture.history('billing/payout')).toMatchObject({
       holds: { length: 10 },
       gaps: [{ since: 0, until: START_MS }],
     });
     for (let round = 0; round < 100; round++) {
-      const { holds = [], gaps = [] } = (await bench.history(`search/${round}-0`)) ?? {};
+      const { holds = [], gaps = [] } = (await fixture.history(`search/${round}-0`)) ?? {};
       const endMs = START_MS + 20_000 * (round + 1);
       expect(holds.length === 1 || gaps.some(({ until }) => until >= endMs), `round ${round}`).toBe(true);
     }

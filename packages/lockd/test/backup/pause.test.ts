@@ -3,15 +3,15 @@ import { pauseAfter, pauseAssumptions, pauseCoverage } from '../../src/backup/pa
 import { recoveredState } from '../../src/backup/recovered-state.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
-import { Bench } from '../lock-table/bench-client.ts';
+import { TableFixture } from '../lock-table/table-fixture.ts';
 
 const MINUTE = 60_000;
 
 function tableWith(level: number, ttlMs: number, session: 'open' | 'closed'): LockTable {
-  const bench = new Bench(undefined, level);
-  bench.apply([OP.open, 'nonce', ttlMs, 0, 0, []]);
-  if (session === 'closed') bench.apply([OP.close, bench.index, 1, 1, 0]);
-  return bench.table;
+  const fixture = new TableFixture(undefined, level);
+  fixture.apply([OP.open, 'nonce', ttlMs, 0, 0, []]);
+  if (session === 'closed') fixture.apply([OP.close, fixture.index, 1, 1, 0]);
+  return fixture.table;
 }
 
 test.each([
@@ -35,14 +35,14 @@ test.each([
 ] as const)(
   'the recovery pause covers the longest of several TTLs (opened at level %i, then level %i and %s)',
   (first, level, state) => {
-    const bench = new Bench(undefined, first);
+    const fixture = new TableFixture(undefined, first);
     const sessions = [15_000, 6 * MINUTE, 30_000].map((ttlMs) => {
-      bench.apply([OP.open, `nonce ${ttlMs}`, ttlMs, 0, 0, []]);
-      return bench.index;
+      fixture.apply([OP.open, `nonce ${ttlMs}`, ttlMs, 0, 0, []]);
+      return fixture.index;
     });
-    bench.table.raiseLevel(level, bench.index, bench.term);
-    if (state === 'closed') for (const session of sessions) bench.apply([OP.close, session, 1, 1, 0]);
-    expect(pauseAfter(bench.table)).toBe(7 * MINUTE);
+    fixture.table.raiseLevel(level, fixture.index, fixture.term);
+    if (state === 'closed') for (const session of sessions) fixture.apply([OP.close, session, 1, 1, 0]);
+    expect(pauseAfter(fixture.table)).toBe(7 * MINUTE);
   },
 );
 

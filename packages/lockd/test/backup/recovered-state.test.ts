@@ -3,7 +3,7 @@ import { recoveredState } from '../../src/backup/recovered-state.ts';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
-import { Bench } from '../lock-table/bench-client.ts';
+import { TableFixture } from '../lock-table/table-fixture.ts';
 
 const FIRST = 1_800_000_000_000_000;
 
@@ -26,8 +26,8 @@ function reservedMs(table: LockTable): Record<string, number> {
 }
 
 test.each([1, 2, LATEST_LEVEL])('at level %i, only reservations and completions survive a recovery', (level) => {
-  const bench = new Bench(undefined, level);
-  const [holder, other] = [bench.open('holder'), bench.open('other')];
+  const fixture = new TableFixture(undefined, level);
+  const [holder, other] = [fixture.open('holder'), fixture.open('other')];
   holder.acquire('plain');
   other.acquire('plain');
   holder.acquire('delayed', 0, { lockDelayMs: 5000 });
@@ -39,7 +39,7 @@ test.each([1, 2, LATEST_LEVEL])('at level %i, only reservations and completions 
   const work = holder.acquire('nightly', 0, { onceKey: 'monday' });
   holder.complete(work.handle, 'monday');
 
-  const remains = recoveredState(bench.table, FIRST, 9);
+  const remains = recoveredState(fixture.table, FIRST, 9);
   expect(remains.counters()).toMatchObject({ sessions: 0, held: 0, waiting: 0, names: 5, completions: 1 });
   expect(remains.index).toBe(FIRST);
   const reserved = ['a', 'b', 'delayed', 'released', 'semaphore'];
@@ -47,7 +47,7 @@ test.each([1, 2, LATEST_LEVEL])('at level %i, only reservations and completions 
     reserved.map((name) => `reserve ${name}`),
   );
 
-  const next = new Bench();
+  const next = new TableFixture();
   Object.assign(next, { table: remains, index: FIRST, term: 9 });
   const newcomer = next.open('newcomer');
   expect(newcomer.acquire('plain', 0).granted).toBeGreaterThan(FIRST);
@@ -58,12 +58,12 @@ test.each([1, 2, LATEST_LEVEL])('at level %i, only reservations and completions 
 
 describe.each([2, LATEST_LEVEL])('at level %i', (level) => {
   test('recovered reservations restart with their full duration, however much time the cluster has counted', () => {
-    const bench = new Bench(undefined, level);
+    const fixture = new TableFixture(undefined, level);
     const countSteps = (count: number): void => {
-      for (let step = 0; step < count; step++) bench.apply([OP.countStep]);
+      for (let step = 0; step < count; step++) fixture.apply([OP.countStep]);
     };
     countSteps(50);
-    const holder = bench.open('holder');
+    const holder = fixture.open('holder');
     holder.acquire('minHold', 0, { minHoldMs: 60_000 });
     holder.acquire('shared', 0, { mode: 'shared', lockDelayMs: 20_000 });
     holder.acquire('unconfirmed', 0, { lockDelayMs: 30_000, confirms: true });
@@ -73,7 +73,7 @@ describe.each([2, LATEST_LEVEL])('at level %i', (level) => {
     holder.release(outer.handle);
     countSteps(10);
 
-    expect(reservedMs(recoveredState(bench.table, FIRST, 9))).toEqual({
+    expect(reservedMs(recoveredState(fixture.table, FIRST, 9))).toEqual({
       minHold: 60_000,
       shared: 20_000,
       unconfirmed: 30_000,
@@ -83,11 +83,11 @@ describe.each([2, LATEST_LEVEL])('at level %i', (level) => {
   });
 
   test('a recovered grant of several permits keeps all its slots reserved, with its limit', () => {
-    const bench = new Bench(undefined, level);
-    bench.open('holder').acquire('pool', 0, { permits: 4, count: 3, lockDelayMs: 5000 });
+    const fixture = new TableFixture(undefined, level);
+    fixture.open('holder').acquire('pool', 0, { permits: 4, count: 3, lockDelayMs: 5000 });
 
-    const next = new Bench();
-    Object.assign(next, { table: recoveredState(bench.table, FIRST, 9), index: FIRST, term: 9 });
+    const next = new TableFixture();
+    Object.assign(next, { table: recoveredState(fixture.table, FIRST, 9), index: FIRST, term: 9 });
     const newcomer = next.open('newcomer');
     expect(newcomer.acquire('pool', 0, { permits: 10 }).detail).toMatchObject({ slot: 4 });
     expect(newcomer.acquire('pool', 0, { permits: 10 })).toMatchObject({ refused: 'LOCKD_BUSY' });

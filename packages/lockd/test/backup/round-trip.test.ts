@@ -16,9 +16,9 @@ import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { FLAG } from '../../src/lock-table/state/lock-request.ts';
 import { FIELD, RECORD, type RecordOf } from '../../src/lock-table/state/records.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
-import { Bench, chunksOf, restored, tableAt } from '../lock-table/bench-client.ts';
 import { LeaderBooks } from '../lock-table/leader-books.ts';
 import { acquireOf, keyedScript, type Step, script, story } from '../lock-table/scripts.ts';
+import { chunksOf, restored, TableFixture, tableAt } from '../lock-table/table-fixture.ts';
 
 const FIRST = 1_800_000_000_000_000;
 const LEVELS = Array.from({ length: LATEST_LEVEL }, (_, below) => below + 1);
@@ -170,33 +170,33 @@ test.each(LEVELS)('level %i: a recovery leaves the same reservations as the expi
 });
 
 test('latches that together exceed a snapshot block are recovered', async () => {
-  const bench = new Bench(undefined, LATEST_LEVEL);
-  bench.checkedCount = 0;
-  const client = bench.open('counter');
+  const fixture = new TableFixture(undefined, LATEST_LEVEL);
+  fixture.checkedCount = 0;
+  const client = fixture.open('counter');
   for (let latch = 0; latch < 4; latch++) {
     for (let key = 0; key < 1000; key++) {
       client.acked = client.seq;
       client.countDown(`latch ${latch}`, String(key).padEnd(512, '鍵'));
     }
   }
-  const recovered = await backUpAndRecover(bench.table, 192 * 1024);
-  expect(recordsOf(recovered, RECORD.completion)).toEqual(recordsOf(bench.table, RECORD.completion));
-  expect(rehearseRecovery(bench.table)).toMatchObject({ completions: 4 });
+  const recovered = await backUpAndRecover(fixture.table, 192 * 1024);
+  expect(recordsOf(recovered, RECORD.completion)).toEqual(recordsOf(fixture.table, RECORD.completion));
+  expect(rehearseRecovery(fixture.table)).toMatchObject({ completions: 4 });
 });
 
 test('a backup with session secrets, as version 0.2 wrote it, is recovered', async () => {
-  const bench = new Bench(undefined, 2);
-  bench.open('a secret').acquire('job', 0, { minHoldMs: 5000 });
-  const { header, download } = await snapshotOf(bench.table, 1000);
+  const fixture = new TableFixture(undefined, 2);
+  fixture.open('a secret').acquire('job', 0, { minHoldMs: 5000 });
+  const { header, download } = await snapshotOf(fixture.table, 1000);
   await writeBackup(file, backupOf(header, download()));
   expect(readFileSync(file).includes('a secret')).toBe(true);
   expect(rehearseRecovery((await readSource(file)).table)).toMatchObject({ reservations: 1 });
 });
 
 test('no backup is written if any byte of the download is wrong', async () => {
-  const bench = new Bench(undefined, LATEST_LEVEL);
-  bench.open('a secret').acquire('job');
-  const { header, content, download } = await snapshotOf(bench.table, 1000);
+  const fixture = new TableFixture(undefined, LATEST_LEVEL);
+  fixture.open('a secret').acquire('job');
+  const { header, content, download } = await snapshotOf(fixture.table, 1000);
   for (let at = 0; at < content.length; at++) {
     content[at]! ^= 1;
     await expect(writeBackup(file, backupWithoutSecrets(header, download)), `byte ${at}`).rejects.toMatchObject({

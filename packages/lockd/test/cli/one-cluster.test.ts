@@ -22,24 +22,24 @@ async function cluster(clusterId: string): Promise<{ readonly client: string; re
   servers.push(server);
   const members = [{ name: 'n1', client, role: 'voter' }];
   server.on('connection', (socket) => {
-    const say = (...message: unknown[]): void => socket.send(JSON.stringify([message]));
+    const reply = (...message: unknown[]): void => socket.send(JSON.stringify([message]));
     let isRefused = false;
     socket.on('message', (data) => {
       if (isRefused) return;
       for (const [kind, first, op] of JSON.parse((data as Buffer).toString()) as unknown[][]) {
         const wanted = kind === 'hello' ? (first as { clusterId: string | null }).clusterId : null;
         if (kind === 'hello' && wanted !== null && wanted !== clusterId) {
-          say('error', 0, 0, 'LOCKD_PROTOCOL', `this is cluster ${clusterId}, not ${wanted}`);
+          reply('error', 0, 0, 'LOCKD_PROTOCOL', `this is cluster ${clusterId}, not ${wanted}`);
           isRefused = true;
           socket.close();
           return;
         }
-        if (kind === 'hello') say('welcome', { node: 'n1', clusterId, members });
+        if (kind === 'hello') reply('welcome', { node: 'n1', clusterId, members });
         if (kind === 'status')
-          say('result', first, { name: 'n1', clusterId, role: 'leader', leader: 'n1', term: 1, members });
+          reply('result', first, { name: 'n1', clusterId, role: 'leader', leader: 'n1', term: 1, members });
         if (kind === 'admin') {
           done.push(op);
-          say('result', first, { ok: true });
+          reply('result', first, { ok: true });
         }
       }
     });

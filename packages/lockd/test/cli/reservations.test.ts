@@ -4,7 +4,7 @@ import { release } from '../../src/cli/commands/release.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { MODE, OP } from '../../src/lock-table/commands/definitions.ts';
 import { explain } from '../../src/support/lock-text.ts';
-import { Bench } from '../lock-table/bench-client.ts';
+import { TableFixture } from '../lock-table/table-fixture.ts';
 
 const client = vi.hoisted(() => ({ inspect: vi.fn<() => unknown>(), unreserve: () => {} }));
 vi.mock('../../src/cli/client/connection.ts', () => ({
@@ -14,30 +14,32 @@ vi.mock('../../src/cli/client/connection.ts', () => ({
 const HOUR_MS = 3_600_000;
 
 /** Returns a recovered cluster in which two keyed locks had two of the three permits of `pool`. */
-function recovered(): Bench {
-  const [lost, next] = [new Bench(), new Bench()];
+function recovered(): TableFixture {
+  const [lost, next] = [new TableFixture(), new TableFixture()];
   for (const key of ['a', 'b']) lost.apply([OP.keyedAcquire, key, 1, ['pool'], 0, HOUR_MS, MODE.permit, 3, []]);
   return Object.assign(next, { table: recoveredState(lost.table, 100, 1), index: 100 });
 }
 
-function why(bench: Bench): string {
-  return explain([bench.table.inspect('pool') ?? expect.unreachable()], 0).join(' ');
+function why(fixture: TableFixture): string {
+  return explain([fixture.table.inspect('pool') ?? expect.unreachable()], 0).join(' ');
 }
 
 test('why names the recovered keyed permits that fill a semaphore together with its holder', () => {
-  const bench = recovered();
-  bench.open('holder').acquire('pool', 0, { permits: 3 });
-  expect(why(bench)).toContain(
+  const fixture = recovered();
+  fixture.open('holder').acquire('pool', 0, { permits: 3 });
+  expect(why(fixture)).toContain(
     'It also has 2 reservations of former holders. The first stays reserved for 70 min because of the recovery of a keyed lock',
   );
 });
 
 test('why names the lockDelay of a shared lock that has another holder', () => {
-  const bench = new Bench();
-  const [dead, alive] = [bench.open('dead'), bench.open('alive')];
+  const fixture = new TableFixture();
+  const [dead, alive] = [fixture.open('dead'), fixture.open('alive')];
   for (const each of [dead, alive]) each.acquire('pool', 0, { mode: 'shared', lockDelayMs: HOUR_MS });
   dead.expire();
-  expect(why(bench)).toContain('a reservation of a former holder. It stays reserved for 60 min because of lockDelay.');
+  expect(why(fixture)).toContain(
+    'a reservation of a former holder. It stays reserved for 60 min because of lockDelay.',
+  );
 });
 
 test('release --force warns that the holder of a recovered keyed lock may still be working', async () => {

@@ -6,7 +6,7 @@ import { inspection } from '../../src/requests/queries.ts';
 import { isoTime } from '../../src/support/clock.ts';
 import { explain } from '../../src/support/lock-text.ts';
 import { explainSchedule, type ScheduleReport, scheduleOf, ticksToList } from '../../src/support/schedule-text.ts';
-import { Bench, chunksOf, restored } from '../lock-table/bench-client.ts';
+import { chunksOf, restored, TableFixture } from '../lock-table/table-fixture.ts';
 
 const MINUTE_MS = 60_000;
 const at = (minute: number): number => Date.UTC(2026, 0, 1) + minute * MINUTE_MS;
@@ -17,8 +17,8 @@ const started = (minute: number, host = 'web-1', attempt = 1): TickRecord => ({
 
 /** The lock table of a minutely schedule, whose lock is held. */
 class Minutely {
-  readonly bench = new Bench();
-  readonly #client = this.bench.open('a');
+  readonly fixture = new TableFixture();
+  readonly #client = this.fixture.open('a');
   readonly #handle = this.#client.acquire('job', 0).handle;
   #seq = this.#handle;
 
@@ -41,7 +41,7 @@ class Minutely {
   }
 
   get held(): NameInfo {
-    return inspection(this.bench.table, 'job', 0, 'all').info;
+    return inspection(this.fixture.table, 'job', 0, 'all').info;
   }
 
   get free(): NameInfo {
@@ -49,7 +49,7 @@ class Minutely {
   }
 
   #apply(op: number, ...fields: readonly unknown[]): void {
-    const { table, term } = this.bench;
+    const { table, term } = this.fixture;
     const command = [op, this.#client.id, this.#client.epoch, ++this.#seq, this.#seq - 1, ...fields];
     table.apply(command as never, table.index + 1, term, SILENT_SINK);
   }
@@ -86,7 +86,7 @@ describe('the report of a schedule', () => {
     expect([free.completionCount, free.completions?.length, free.failureRecords?.length]).toEqual([607, 20, 10]);
     const listed = ticksToList(scheduleOf(free, 0) as ScheduleReport);
     expect(listed.map(({ outcome }) => outcome)).toEqual([...Array(10).fill('succeeded'), ...Array(5).fill('failed')]);
-    const { table } = job.bench;
+    const { table } = job.fixture;
     expect(restored(chunksOf(table.beginSnapshot())).inspectJobs('job', 0)).toEqual(table.inspectJobs('job', 0));
   });
 

@@ -8,15 +8,15 @@ import type { Connection } from '../../src/gateway/connection.ts';
 import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
 import type { FrameSocket } from '../../src/support/frame-socket.ts';
 import { silentLogger } from '../../src/support/log.ts';
-import { Bench } from '../lock-table/bench-client.ts';
+import { TableFixture } from '../lock-table/table-fixture.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 
 const MINUTE = 60_000;
 
 /** Returns a control connection to an instance without a leader, whose log consists of `log`. */
 function survivor(client: string, log: readonly Command[], more: Partial<Report> = {}): FrameSocket {
-  const bench = new Bench();
-  for (const command of log) bench.apply(command);
+  const fixture = new TableFixture();
+  for (const command of log) fixture.apply(command);
   const report: Report = {
     ...{ id: client, client, directory: '.', level: 3, state: 'no-quorum', reason: null, warnings: [] },
     ...{ cluster: null, name: null, leader: null, term: 1, leaderlessMs: 0, members: [], index: 1 },
@@ -25,7 +25,7 @@ function survivor(client: string, log: readonly Command[], more: Partial<Report>
   const handler = new InitHandler({
     clock: new FakeClock(),
     log: silentLogger,
-    member: { readLog: async () => ({ index: 1, term: 1, table: bench.table }) } as unknown as Member,
+    member: { readLog: async () => ({ index: 1, term: 1, table: fixture.table }) } as unknown as Member,
     report: () => report,
     newName: () => 'name',
     onReleased: () => {},

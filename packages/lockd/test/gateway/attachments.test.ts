@@ -4,295 +4,300 @@ import type { NodeId } from '@lockd/raft';
 import { describe, expect, test, vi } from 'vitest';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
 import type { FrameSocket } from '../../src/support/frame-socket.ts';
-import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts';
+import { type FixtureConnection, GatewayFixture } from '../support/gateway-fixture.ts';
 
 const TTL_MS = 15_000;
 
 /** Opens a session with this nonce, and returns its ID. */
-function open(bench: GatewayBench, connection: BenchConnection, nonce: string, options: object | null = null): number {
-  connection.say(['open', 1, nonce, TTL_MS, 0, options]);
-  bench.turn();
+function open(
+  fixture: GatewayFixture,
+  connection: FixtureConnection,
+  nonce: string,
+  options: object | null = null,
+): number {
+  connection.send(['open', 1, nonce, TTL_MS, 0, options]);
+  fixture.turn();
   return (connection.all('opened').at(-1) as readonly ['opened', number, number, number])[2];
 }
 
 /** Reads the detached flag, which is the ninth field of the session's record. */
-function isDetached(bench: GatewayBench, nonce: string): boolean {
-  const lines = bench.node('n1').table.describe();
+function isDetached(fixture: GatewayFixture, nonce: string): boolean {
+  const lines = fixture.node('n1').table.describe();
   const line = lines.find((text) => text.includes(`"${nonce}"`)) as string;
   return (JSON.parse(line) as unknown[])[8] === 1;
 }
 
 describe('attaching and detaching sessions', () => {
   test('a connection that reopened a session is asked to reattach when the first connection is detached', () => {
-    const bench = new GatewayBench();
-    const first = bench.connect('n1');
-    const session = open(bench, first, 'secret');
+    const fixture = new GatewayFixture();
+    const first = fixture.connect('n1');
+    const session = open(fixture, first, 'secret');
     // The response is lost. The client repeats the open at another node, and waits for a lock there.
-    const other = bench.connect('n2');
-    const blocker = bench.connect('n2');
-    expect(open(bench, other, 'secret')).toBe(session);
-    const holder = open(bench, blocker, 'holder');
-    blocker.say(['acquire', holder, 1, 0, 'x', 0, null, null]);
-    bench.turn();
-    other.say(['acquire', session, 1, 0, 'x', 5000, null, null]);
-    bench.turn();
+    const other = fixture.connect('n2');
+    const blocker = fixture.connect('n2');
+    expect(open(fixture, other, 'secret')).toBe(session);
+    const holder = open(fixture, blocker, 'holder');
+    blocker.send(['acquire', holder, 1, 0, 'x', 0, null, null]);
+    fixture.turn();
+    other.send(['acquire', session, 1, 0, 'x', 5000, null, null]);
+    fixture.turn();
     expect(other.all('waiting')).toHaveLength(1);
     // The first node now detects that its connection has closed.
     first.break();
-    bench.turn();
+    fixture.turn();
     expect(other.all('reattach')).toEqual([['reattach', session]]);
-    other.say(['attach', 2, session, 'secret', 2]);
-    bench.turn();
-    blocker.say(['release', holder, 2, 1, 1]);
-    bench.turn();
+    other.send(['attach', 2, session, 'secret', 2]);
+    fixture.turn();
+    blocker.send(['release', holder, 2, 1, 1]);
+    fixture.turn();
     expect(other.all('granted')).toHaveLength(1);
   });
 
   test('an open that is repeated while there is no leader is answered, although the first attempt timed out', () => {
-    const bench = new GatewayBench();
-    const [first, second] = [bench.connect('n2'), bench.connect('n2')];
-    const { clock } = bench.node('n2');
-    bench.elect(undefined);
-    first.say(['open', 1, 'secret', TTL_MS, 0, null]);
-    bench.turn();
+    const fixture = new GatewayFixture();
+    const [first, second] = [fixture.connect('n2'), fixture.connect('n2')];
+    const { clock } = fixture.node('n2');
+    fixture.elect(undefined);
+    first.send(['open', 1, 'secret', TTL_MS, 0, null]);
+    fixture.turn();
     clock.advance(300);
     first.break();
-    second.say(['open', 7, 'secret', TTL_MS, 0, null]);
-    bench.turn();
+    second.send(['open', 7, 'secret', TTL_MS, 0, null]);
+    fixture.turn();
     // The first attempt's wait for a leader times out.
     clock.advance(300);
-    bench.elect('n1');
-    bench.turn();
+    fixture.elect('n1');
+    fixture.turn();
     expect(second.all('opened')).toEqual([['opened', 7, expect.any(Number), TTL_MS]]);
   });
 
   test('a connection that closes after its attach timed out is detached under its earlier epoch', () => {
-    const bench = new GatewayBench();
-    const connection = bench.connect('n2');
-    const session = open(bench, connection, 'secret');
+    const fixture = new GatewayFixture();
+    const connection = fixture.connect('n2');
+    const session = open(fixture, connection, 'secret');
     // The leader is unreachable for longer than the attach waits for it.
-    bench.isCut = true;
-    connection.say(['attach', 2, session, 'secret', 2]);
-    bench.turn();
-    bench.node('n2').clock.advance(1000);
+    fixture.isCut = true;
+    connection.send(['attach', 2, session, 'secret', 2]);
+    fixture.turn();
+    fixture.node('n2').clock.advance(1000);
     connection.break();
-    bench.isCut = false;
-    bench.elect('n1');
-    bench.turn();
-    expect(isDetached(bench, 'secret')).toBe(true);
+    fixture.isCut = false;
+    fixture.elect('n1');
+    fixture.turn();
+    expect(isDetached(fixture, 'secret')).toBe(true);
   });
 
   test('a connection that closes during a failed attach is detached under its earlier epoch, also by the next leader', () => {
-    const bench = new GatewayBench();
-    const client = bench.connect('n2');
-    const session = open(bench, client, 'secret');
-    bench.isCut = true;
-    client.say(['attach', 2, session, 'secret', 2]);
+    const fixture = new GatewayFixture();
+    const client = fixture.connect('n2');
+    const session = open(fixture, client, 'secret');
+    fixture.isCut = true;
+    client.send(['attach', 2, session, 'secret', 2]);
     client.break();
-    bench.turn();
+    fixture.turn();
     // Longer than any command waits for a leader.
-    bench.node('n2').clock.advance(1000);
-    bench.isCut = false;
-    bench.elect('n1');
-    bench.turn();
-    expect(isDetached(bench, 'secret')).toBe(true);
+    fixture.node('n2').clock.advance(1000);
+    fixture.isCut = false;
+    fixture.elect('n1');
+    fixture.turn();
+    expect(isDetached(fixture, 'secret')).toBe(true);
   });
 
   test('a connection that closes after it was asked to reattach is detached under the epoch that was applied', () => {
-    const bench = new GatewayBench();
-    const session = open(bench, bench.connect('n1'), 'secret');
-    const client = bench.connect('n2');
-    client.say(['attach', 2, session, 'secret', 2]);
+    const fixture = new GatewayFixture();
+    const session = open(fixture, fixture.connect('n1'), 'secret');
+    const client = fixture.connect('n2');
+    client.send(['attach', 2, session, 'secret', 2]);
     // The attach is in the log, but not applied at the client's node when the leader is re-elected. The next attach
     // never reaches the leader.
-    bench.node('n2').clock.endTurn();
-    bench.node('n1').turn();
-    bench.elect('n1');
-    bench.isCut = true;
-    client.say(['attach', 3, session, 'secret', 3]);
-    bench.node('n2').clock.endTurn();
-    bench.node('n2').clock.advance(1000);
-    bench.isCut = false;
+    fixture.node('n2').clock.endTurn();
+    fixture.node('n1').turn();
+    fixture.elect('n1');
+    fixture.isCut = true;
+    client.send(['attach', 3, session, 'secret', 3]);
+    fixture.node('n2').clock.endTurn();
+    fixture.node('n2').clock.advance(1000);
+    fixture.isCut = false;
     client.break();
-    bench.turn();
-    expect(bench.node('n1').table.epochOf(session)).toBe(2);
-    expect(isDetached(bench, 'secret')).toBe(true);
+    fixture.turn();
+    expect(fixture.node('n1').table.epochOf(session)).toBe(2);
+    expect(isDetached(fixture, 'secret')).toBe(true);
   });
 
   test('an unsent open is dropped when its connection closes, so that it cannot reattach the session later', () => {
-    const bench = new GatewayBench();
-    const follower = bench.node('n2');
-    const first = bench.connect('n2');
+    const fixture = new GatewayFixture();
+    const follower = fixture.node('n2');
+    const first = fixture.connect('n2');
     follower.gateway.onStatus({ ...follower.status(), leader: undefined });
-    first.say(['open', 1, 'secret', TTL_MS, 0, null]);
-    bench.turn();
+    first.send(['open', 1, 'secret', TTL_MS, 0, null]);
+    fixture.turn();
     first.break();
-    const second = bench.connect('n1');
-    open(bench, second, 'secret');
+    const second = fixture.connect('n1');
+    open(fixture, second, 'secret');
     second.break();
-    bench.turn();
+    fixture.turn();
     follower.gateway.onStatus(follower.status());
-    bench.turn();
-    expect(isDetached(bench, 'secret')).toBe(true);
+    fixture.turn();
+    expect(isDetached(fixture, 'secret')).toBe(true);
   });
 
   /** Returns a client of a follower, with a session that has releaseOnDisconnect. */
   function bound() {
-    const bench = new GatewayBench();
-    const client = bench.connect('n2');
-    client.say(['open', 1, 'secret', TTL_MS, 0, { releaseOnDisconnect: true }]);
-    bench.turn();
+    const fixture = new GatewayFixture();
+    const client = fixture.connect('n2');
+    client.send(['open', 1, 'secret', TTL_MS, 0, { releaseOnDisconnect: true }]);
+    fixture.turn();
     const session = client.all('opened')[0]?.[2] as number;
-    return { bench, client, leader: bench.node('n1'), follower: bench.node('n2'), session };
+    return { fixture, client, leader: fixture.node('n1'), follower: fixture.node('n2'), session };
   }
 
   test('a detach is sent again if the link to the leader closes meanwhile', () => {
-    const { bench, client, leader, follower, session } = bound();
+    const { fixture, client, leader, follower, session } = bound();
     const lost = vi.spyOn(leader.gateway, 'onPayload').mockImplementation(() => {});
     client.break();
-    bench.turn();
+    fixture.turn();
     lost.mockRestore();
     follower.gateway.onPeerDown('n1' as NodeId);
     follower.gateway.onPeerUp();
-    bench.turn();
+    fixture.turn();
     expect(leader.table.isAlive(session)).toBe(false);
   });
 
   test('a detach is sent again if the leader refuses it during a transfer that is then aborted', () => {
-    const { bench, client, leader, follower, session } = bound();
-    const propose = bench.propose.bind(bench);
-    bench.propose = () => ({ type: 'refused', reason: 'transferring', leader: undefined });
+    const { fixture, client, leader, follower, session } = bound();
+    const propose = fixture.propose.bind(fixture);
+    fixture.propose = () => ({ type: 'refused', reason: 'transferring', leader: undefined });
     client.break();
-    bench.turn();
-    bench.propose = propose;
+    fixture.turn();
+    fixture.propose = propose;
     follower.clock.advance(GATEWAY_LIMITS.refusedPauseMs);
-    bench.turn();
+    fixture.turn();
     expect(leader.table.isAlive(session)).toBe(false);
   });
 
   test('a session is asked to reattach if an operation that it resent after a refusal may be lost', () => {
-    const bench = new GatewayBench();
-    const connection = bench.connect('n2');
-    const session = open(bench, connection, 'secret');
+    const fixture = new GatewayFixture();
+    const connection = fixture.connect('n2');
+    const session = open(fixture, connection, 'secret');
     const acquire = ['acquire', session, 1, 0, 'x', 0, null, null] as const;
     // The leader is unreachable for longer than an operation waits for it.
-    bench.isCut = true;
-    connection.say(acquire);
-    bench.turn();
-    bench.node('n2').clock.advance(1000);
-    bench.turn();
+    fixture.isCut = true;
+    connection.send(acquire);
+    fixture.turn();
+    fixture.node('n2').clock.advance(1000);
+    fixture.turn();
     expect(connection.all('error').map((message) => message[3])).toEqual(['LOCKD_NO_QUORUM']);
-    bench.isCut = false;
-    connection.say(acquire);
-    bench.node('n2').clock.endTurn();
-    bench.elect('n1');
-    bench.node('n2').turn();
+    fixture.isCut = false;
+    connection.send(acquire);
+    fixture.node('n2').clock.endTurn();
+    fixture.elect('n1');
+    fixture.node('n2').turn();
     expect(connection.all('reattach')).toEqual([['reattach', session]]);
   });
 
   test('reattach requests are rate-limited while a follower still forwards to a leader that has stepped down', () => {
-    const bench = new GatewayBench();
-    const client = bench.connect('n2');
-    const session = open(bench, client, 'secret');
+    const fixture = new GatewayFixture();
+    const client = fixture.connect('n2');
+    const session = open(fixture, client, 'secret');
     // The leader steps down because its disk has stalled. The others detect that only after an election timeout.
-    const leader = bench.node('n1');
+    const leader = fixture.node('n1');
     leader.gateway.onStatus({ ...leader.status(), role: 'follower', leader: undefined });
-    client.say(['acquire', session, 1, 0, 'x', 5000, null, null]);
+    client.send(['acquire', session, 1, 0, 'x', 5000, null, null]);
     let epoch = 1;
     for (let ms = 0; ms < 400; ms++) {
-      bench.turn();
-      bench.node('n2').clock.advance(1);
-      if (client.all('reattach').length >= epoch) client.say(['attach', ++epoch, session, 'secret', epoch]);
+      fixture.turn();
+      fixture.node('n2').clock.advance(1);
+      if (client.all('reattach').length >= epoch) client.send(['attach', ++epoch, session, 'secret', epoch]);
     }
     expect(epoch).toBeGreaterThan(1);
     expect(epoch).toBeLessThan(12);
   });
 
   test('an open whose nonce contains a lone surrogate is answered', () => {
-    const bench = new GatewayBench();
-    const client = bench.connect('n2');
-    expect(open(bench, client, 'half a pair: \ud800')).toBeGreaterThan(0);
+    const fixture = new GatewayFixture();
+    const client = fixture.connect('n2');
+    expect(open(fixture, client, 'half a pair: \ud800')).toBeGreaterThan(0);
   });
 
   test('a TTL that is too short is raised, and one that is too long is refused', () => {
-    const bench = new GatewayBench();
-    const client = bench.connect('n1');
-    client.say(['open', 1, 'short', 1, 0, null], ['open', 2, 'long', 24 * 3600 * 1000 + 1, 0, null]);
-    bench.turn();
+    const fixture = new GatewayFixture();
+    const client = fixture.connect('n1');
+    client.send(['open', 1, 'short', 1, 0, null], ['open', 2, 'long', 24 * 3600 * 1000 + 1, 0, null]);
+    fixture.turn();
     expect(client.all('opened').map(([, id, , ttlMs]) => [id, ttlMs])).toEqual([[1, 2000]]);
     expect(client.all('error').map((error) => error.slice(1, 4))).toEqual([[0, 2, 'LOCKD_INVALID']]);
   });
 
   test('the number of unanswered attaches per connection is bounded', () => {
-    const bench = new GatewayBench();
-    const connection = bench.connect('n1');
+    const fixture = new GatewayFixture();
+    const connection = fixture.connect('n1');
     const { maxRequestsPerConnection } = GATEWAY_LIMITS;
     const many = Array.from({ length: maxRequestsPerConnection + 10 }, (_, i) => ['attach', i + 1, 77, 'guess', i + 2]);
-    connection.say(...many);
-    bench.turn();
+    connection.send(...many);
+    fixture.turn();
     const refused = connection.all('error').map((message) => message[3]);
     expect(refused.filter((code) => code === 'LOCKD_LIMIT')).toHaveLength(10);
     expect(refused.filter((code) => code === 'LOCKD_SESSION_EXPIRED')).toHaveLength(maxRequestsPerConnection);
     // Answered attaches no longer count toward the limit.
-    connection.say(['attach', 5000, 77, 'guess', 5000]);
-    bench.turn();
+    connection.send(['attach', 5000, 77, 'guess', 5000]);
+    fixture.turn();
     expect(connection.all('error').at(-1)?.[3]).toBe('LOCKD_SESSION_EXPIRED');
   });
 });
 
 test('a node whose disk is almost full refuses acquires, and accepts releases', () => {
-  const bench = new GatewayBench();
-  const connection = bench.connect('n1');
-  const session = open(bench, connection, 'secret');
-  connection.say(['acquire', session, 1, 0, 'x', 0, null, null]);
-  bench.turn();
-  bench.condition = 'disk-full';
-  bench.turn();
-  connection.say(['release', session, 2, 1, 1], ['acquire', session, 3, 1, 'x', 0, null, null]);
-  bench.turn();
+  const fixture = new GatewayFixture();
+  const connection = fixture.connect('n1');
+  const session = open(fixture, connection, 'secret');
+  connection.send(['acquire', session, 1, 0, 'x', 0, null, null]);
+  fixture.turn();
+  fixture.condition = 'disk-full';
+  fixture.turn();
+  connection.send(['release', session, 2, 1, 1], ['acquire', session, 3, 1, 'x', 0, null, null]);
+  fixture.turn();
   expect(connection.all('ok').map((message) => message[2])).toEqual([2]);
   expect(connection.all('error').map((message) => message.slice(2, 4))).toEqual([[3, 'LOCKD_OVERLOADED']]);
 });
 
 test('a node with a full disk repeats the response to an applied acquire, and refuses a new one', () => {
-  const bench = new GatewayBench();
-  const before = bench.connect('n1');
-  const session = open(bench, before, 'secret');
-  before.say(['acquire', session, 1, 0, 'x', 0, null, null]);
-  bench.turn();
-  bench.condition = 'disk-full';
-  bench.turn();
+  const fixture = new GatewayFixture();
+  const before = fixture.connect('n1');
+  const session = open(fixture, before, 'secret');
+  before.send(['acquire', session, 1, 0, 'x', 0, null, null]);
+  fixture.turn();
+  fixture.condition = 'disk-full';
+  fixture.turn();
   // As if the answer had been lost with the connection.
-  const after = bench.connect('n1');
-  after.say(['attach', 9, session, 'secret', 2]);
-  bench.turn();
-  after.say(['acquire', session, 1, 0, 'x', 0, null, null], ['acquire', session, 2, 0, 'y', 0, null, null]);
-  bench.turn();
+  const after = fixture.connect('n1');
+  after.send(['attach', 9, session, 'secret', 2]);
+  fixture.turn();
+  after.send(['acquire', session, 1, 0, 'x', 0, null, null], ['acquire', session, 2, 0, 'y', 0, null, null]);
+  fixture.turn();
   expect(after.all('granted').map((message) => message[2])).toEqual([1]);
   expect(after.all('error').map((message) => message.slice(2, 4))).toEqual([[2, 'LOCKD_OVERLOADED']]);
 });
 
 test('a leader that has stopped writing for lack of space reports that to a client that opens a session', () => {
-  const bench = new GatewayBench();
-  const client = bench.connect('n1');
-  bench.condition = 'disk-full';
-  const propose = bench.propose.bind(bench);
-  bench.propose = () => ({ type: 'refused', reason: 'overloaded', leader: undefined });
-  client.say(['open', 1, 'secret', TTL_MS, 0, null]);
-  bench.turn();
-  client.say(['open', 2, 'secret', TTL_MS, 0, null]);
-  bench.turn();
+  const fixture = new GatewayFixture();
+  const client = fixture.connect('n1');
+  fixture.condition = 'disk-full';
+  const propose = fixture.propose.bind(fixture);
+  fixture.propose = () => ({ type: 'refused', reason: 'overloaded', leader: undefined });
+  client.send(['open', 1, 'secret', TTL_MS, 0, null]);
+  fixture.turn();
+  client.send(['open', 2, 'secret', TTL_MS, 0, null]);
+  fixture.turn();
   expect(client.all('error').map((message) => message.slice(2, 5))).toEqual([
     [2, 'LOCKD_OVERLOADED', expect.stringMatching(/too little space/)],
   ]);
-  bench.propose = propose;
-  bench.turn();
+  fixture.propose = propose;
+  fixture.turn();
   expect(client.all('opened')).toHaveLength(1);
 });
 
 describe('a refused connection', () => {
   test('does not crash the node if it emits an error while it is closing', () => {
-    const { gateway } = new GatewayBench().node('n1');
+    const { gateway } = new GatewayFixture().node('n1');
     gateway.stop('stopping');
     const closed: (number | undefined)[] = [];
     const socket = Object.assign(new EventEmitter(), { close: (code?: number) => closed.push(code) });
@@ -304,15 +309,15 @@ describe('a refused connection', () => {
 });
 
 test('a large frame is processed over several turns, and later frames wait for it', () => {
-  const bench = new GatewayBench();
-  const client = bench.connect('n1');
-  const { clock } = bench.node('n1');
+  const fixture = new GatewayFixture();
+  const client = fixture.connect('n1');
+  const { clock } = fixture.node('n1');
   // Each clock reading advances time by a millisecond.
   let nowMs = clock.nowMs();
   clock.nowMs = () => nowMs++;
   const ids = Array.from({ length: 1000 }, (_, position) => position + 1);
-  client.say(...ids.map((id) => ['status', id]));
-  client.say(['status', 1001]);
+  client.send(...ids.map((id) => ['status', id]));
+  client.send(['status', 1001]);
   clock.endOneTurn();
   expect(client.all('result').length).toBeLessThan(500);
   clock.endTurn();
@@ -320,15 +325,15 @@ test('a large frame is processed over several turns, and later frames wait for i
 });
 
 test('a session is detached if its connection closes during an attach at a node that has not applied its open yet', () => {
-  const bench = new GatewayBench();
-  const [first, second] = [bench.connect('n1'), bench.connect('n2')];
-  first.say(['open', 1, 'secret', TTL_MS, 0, null]);
-  bench.node('n1').turn();
+  const fixture = new GatewayFixture();
+  const [first, second] = [fixture.connect('n1'), fixture.connect('n2')];
+  first.send(['open', 1, 'secret', TTL_MS, 0, null]);
+  fixture.node('n1').turn();
   const session = first.all('opened')[0]?.[2] as number;
-  second.say(['attach', 2, session, 'secret', 2]);
+  second.send(['attach', 2, session, 'secret', 2]);
   second.break();
-  bench.turn();
-  const { table } = bench.node('n1');
+  fixture.turn();
+  const { table } = fixture.node('n1');
   expect(table.epochOf(session)).toBe(2);
   const line = table.describe().find((text) => text.includes('"secret"'));
   // The ninth field of the record is the detached flag.
@@ -338,19 +343,19 @@ test('a session is detached if its connection closes during an attach at a node 
 test.each(['before', 'after'])(
   'a session is detached if the leader changes %s its connection closes with an attach pending',
   (when) => {
-    const bench = new GatewayBench();
-    const [first, second] = [bench.connect('n1'), bench.connect('n2')];
-    first.say(['open', 1, 'secret', TTL_MS, 0, null]);
-    bench.node('n1').turn();
+    const fixture = new GatewayFixture();
+    const [first, second] = [fixture.connect('n1'), fixture.connect('n2')];
+    first.send(['open', 1, 'secret', TTL_MS, 0, null]);
+    fixture.node('n1').turn();
     const session = first.all('opened')[0]?.[2] as number;
-    second.say(['attach', 2, session, 'secret', 2]);
-    bench.node('n2').clock.endTurn();
-    bench.node('n1').clock.endTurn();
+    second.send(['attach', 2, session, 'secret', 2]);
+    fixture.node('n2').clock.endTurn();
+    fixture.node('n1').clock.endTurn();
     if (when === 'after') second.break();
-    bench.elect('n2');
+    fixture.elect('n2');
     if (when === 'before') second.break();
-    bench.turn();
-    const { table } = bench.node('n1');
+    fixture.turn();
+    const { table } = fixture.node('n1');
     expect(table.epochOf(session)).toBe(2);
     const line = table.describe().find((text) => text.includes('"secret"'));
     expect((JSON.parse(line as string) as unknown[])[8]).toBe(1);
@@ -358,100 +363,100 @@ test.each(['before', 'after'])(
 );
 
 test('a detach that a leader accepted and lost is proposed to the next, and the locks are released', () => {
-  const bench = new GatewayBench();
-  const client = bench.connect('n1');
-  const session = open(bench, client, 'secret', { releaseOnDisconnect: true });
-  client.say(['acquire', session, 1, 0, 'x', 0, null, null]);
-  bench.turn();
-  const { table } = bench.node('n1');
+  const fixture = new GatewayFixture();
+  const client = fixture.connect('n1');
+  const session = open(fixture, client, 'secret', { releaseOnDisconnect: true });
+  client.send(['acquire', session, 1, 0, 'x', 0, null, null]);
+  fixture.turn();
+  const { table } = fixture.node('n1');
   expect(table.inspect('x')?.holders).toHaveLength(1);
-  const kept = bench.log.length;
+  const kept = fixture.log.length;
   client.break();
-  bench.node('n1').clock.endTurn();
-  expect(bench.log.length).toBeGreaterThan(kept);
-  bench.log.length = kept;
-  bench.elect('n2');
-  bench.turn();
+  fixture.node('n1').clock.endTurn();
+  expect(fixture.log.length).toBeGreaterThan(kept);
+  fixture.log.length = kept;
+  fixture.elect('n2');
+  fixture.turn();
   expect(table.inspect('x')).toBeUndefined();
 });
 
 describe('a client without the nonce of a session', () => {
   /** The owner holds 'x' by its first operation. */
   function held(options: object | null = null) {
-    const bench = new GatewayBench();
-    const owner = bench.connect('n1');
-    owner.say(['open', 1, 'secret', TTL_MS, 0, options]);
-    bench.turn();
+    const fixture = new GatewayFixture();
+    const owner = fixture.connect('n1');
+    owner.send(['open', 1, 'secret', TTL_MS, 0, options]);
+    fixture.turn();
     const session = owner.all('opened')[0]?.[2] as number;
-    owner.say(['acquire', session, 1, 0, 'x', 0, null, null]);
-    bench.turn();
+    owner.send(['acquire', session, 1, 0, 'x', 0, null, null]);
+    fixture.turn();
     return {
-      bench,
+      fixture,
       session,
-      thief: bench.connect('n2'),
-      holders: () => bench.node('n1').table.inspect('x')?.holders.length,
+      thief: fixture.connect('n2'),
+      holders: () => fixture.node('n1').table.inspect('x')?.holders.length,
     };
   }
 
   test('cannot release its locks with an operation that is pipelined behind a refused attach', () => {
-    const { bench, session, thief, holders } = held();
-    thief.say(['attach', 2, session, 'guessed', 1], ['release', session, 2, 0, 1]);
-    bench.turn();
+    const { fixture, session, thief, holders } = held();
+    thief.send(['attach', 2, session, 'guessed', 1], ['release', session, 2, 0, 1]);
+    fixture.turn();
     expect(thief.all('error').map((error) => error[3])).toEqual(['LOCKD_UNAUTHORIZED', 'LOCKD_SESSION_EXPIRED']);
     expect(holders()).toBe(1);
   });
 
   test('cannot end a releaseOnDisconnect session by disconnecting', () => {
-    const { bench, session, thief, holders } = held({ releaseOnDisconnect: true });
-    thief.say(['attach', 2, session, 'guessed', 1]);
+    const { fixture, session, thief, holders } = held({ releaseOnDisconnect: true });
+    thief.send(['attach', 2, session, 'guessed', 1]);
     thief.break();
-    bench.turn();
+    fixture.turn();
     expect(holders()).toBe(1);
   });
 
   test('cannot release its locks through a node that has not applied the session’s open yet', () => {
-    const bench = new GatewayBench();
-    const [owner, thief] = [bench.connect('n1'), bench.connect('n2')];
-    owner.say(['open', 1, 'secret', TTL_MS, 0, { releaseOnDisconnect: true }]);
-    bench.node('n1').turn();
+    const fixture = new GatewayFixture();
+    const [owner, thief] = [fixture.connect('n1'), fixture.connect('n2')];
+    owner.send(['open', 1, 'secret', TTL_MS, 0, { releaseOnDisconnect: true }]);
+    fixture.node('n1').turn();
     const session = owner.all('opened')[0]?.[2] as number;
-    owner.say(['acquire', session, 1, 0, 'x', 0, null, null]);
-    bench.node('n1').turn();
-    thief.say(['attach', 2, session, 'guessed', 1], ['release', session, 2, 0, 1]);
+    owner.send(['acquire', session, 1, 0, 'x', 0, null, null]);
+    fixture.node('n1').turn();
+    thief.send(['attach', 2, session, 'guessed', 1], ['release', session, 2, 0, 1]);
     thief.break();
-    bench.turn();
-    const { table } = bench.node('n1');
+    fixture.turn();
+    const { table } = fixture.node('n1');
     expect(table.isAlive(session)).toBe(true);
     expect(table.inspect('x')?.holders).toHaveLength(1);
   });
 
   test('cannot renew the session', () => {
-    const { bench, session, thief } = held();
-    const { table, clock } = bench.node('n1');
+    const { fixture, session, thief } = held();
+    const { table, clock } = fixture.node('n1');
     clock.advance(withGrace(TTL_MS) - 1);
-    thief.say(['attach', 2, session, 'guessed', 1], ['renew', session, 1]);
-    bench.turn();
+    thief.send(['attach', 2, session, 'guessed', 1], ['renew', session, 1]);
+    fixture.turn();
     expect(table.isAlive(session)).toBe(true);
     clock.advance(1);
-    bench.turn();
+    fixture.turn();
     expect(table.isAlive(session)).toBe(false);
   });
 });
 
 test('a connection that closes after its session leaves no pending state, although its attach was never answered', () => {
-  const bench = new GatewayBench();
-  const { gateway } = bench.node('n2');
-  const first = bench.connect('n2');
-  first.say(['open', 1, 'secret', 15_000, 0, null]);
-  bench.turn();
+  const fixture = new GatewayFixture();
+  const { gateway } = fixture.node('n2');
+  const first = fixture.connect('n2');
+  first.send(['open', 1, 'secret', 15_000, 0, null]);
+  fixture.turn();
   const session = first.all('opened')[0]?.[2] as number;
-  first.say(['close', session, 1, 0]);
-  bench.turn();
-  const second = bench.connect('n2');
-  second.say(['attach', 1, session, 'secret', 2]);
+  first.send(['close', session, 1, 0]);
+  fixture.turn();
+  const second = fixture.connect('n2');
+  second.send(['attach', 1, session, 'secret', 2]);
   gateway.sessions.notifyPossibleLoss();
-  bench.turn();
+  fixture.turn();
   second.break();
-  bench.turn();
+  fixture.turn();
   expect(Object.entries(gateway.underWay()).filter(([, count]) => count !== 0)).toEqual([]);
 });

@@ -3,26 +3,26 @@ import { describe, expect, test } from 'vitest';
 import { Audit } from '../../src/requests/audit.ts';
 import { createCommandLogger, createLogger } from '../../src/support/log.ts';
 import { FakeClock } from '../support/fake-clock.ts';
-import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts';
+import { type FixtureConnection, GatewayFixture } from '../support/gateway-fixture.ts';
 
 const OPERATOR = { address: '10.0.0.9', certificate: 'CN=ops' };
 
-function opened(bench: GatewayBench, connection: BenchConnection, nonce: string): number {
-  connection.say(['open', 1, nonce, 600_000, 0, null]);
-  bench.turn();
+function opened(fixture: GatewayFixture, connection: FixtureConnection, nonce: string): number {
+  connection.send(['open', 1, nonce, 600_000, 0, null]);
+  fixture.turn();
   return connection.all('opened')[0]?.[2] as number;
 }
 
 test('resets and revoked permits are logged with their author and reason', () => {
-  const bench = new GatewayBench();
-  const operator = bench.connect('n1', OPERATOR, { client: 'lockd-cli' });
-  const session = opened(bench, operator, 'operator');
+  const fixture = new GatewayFixture();
+  const operator = fixture.connect('n1', OPERATOR, { client: 'lockd-cli' });
+  const session = opened(fixture, operator, 'operator');
   const metadata = { by: 'ops', reason: 'rerun' };
-  operator.say(['reset-completion', session, 1, 0, 'invoices', '2026-12', metadata]);
-  operator.say(['reset-latch', session, 2, 0, 'import', metadata]);
-  operator.say(['revoke-permit', session, 3, 0, 'exports', 7, 1, 0, metadata]);
-  bench.turn();
-  expect(bench.node('n1').lines).toEqual([
+  operator.send(['reset-completion', session, 1, 0, 'invoices', '2026-12', metadata]);
+  operator.send(['reset-latch', session, 2, 0, 'import', metadata]);
+  operator.send(['revoke-permit', session, 3, 0, 'exports', 7, 1, 0, metadata]);
+  fixture.turn();
+  expect(fixture.node('n1').lines).toEqual([
     expect.stringMatching(/resets the completion of a job lock=invoices key=2026-12 by=ops .*reason=rerun/),
     expect.stringMatching(/resets a latch lock=import .*by=ops .*reason=rerun/),
     expect.stringMatching(/revokes a permit lock=exports by=ops .*reason=rerun fromSession=7/),
@@ -33,21 +33,24 @@ test('resets and revoked permits are logged with their author and reason', () =>
 });
 
 test('a reset that finds its target has one line, and one without a result has a second one at the stop', () => {
-  const bench = new GatewayBench();
-  const { lines, gateway } = bench.node('n1');
-  const operator = bench.connect('n1', OPERATOR);
-  const session = opened(bench, operator, 'operator');
-  operator.say(['count-down', session, 1, 0, 'import', 'part', 60_000], ['reset-latch', session, 2, 0, 'import', null]);
-  bench.turn();
+  const fixture = new GatewayFixture();
+  const { lines, gateway } = fixture.node('n1');
+  const operator = fixture.connect('n1', OPERATOR);
+  const session = opened(fixture, operator, 'operator');
+  operator.send(
+    ['count-down', session, 1, 0, 'import', 'part', 60_000],
+    ['reset-latch', session, 2, 0, 'import', null],
+  );
+  fixture.turn();
   expect(lines.splice(0)).toEqual([expect.stringContaining('resets a latch')]);
-  operator.say(['reset-latch', session, 3, 0, 'import', null]);
+  operator.send(['reset-latch', session, 3, 0, 'import', null]);
   gateway.audit.stop();
   expect(lines).toEqual([expect.stringContaining('resets a latch'), expect.stringContaining('a reset is not known')]);
 });
 
 test.each(['the end of the minute', 'the stop'])('the number of dropped lines is logged once, at %s', (event) => {
-  const bench = new GatewayBench();
-  const { lines, gateway, clock } = bench.node('n1');
+  const fixture = new GatewayFixture();
+  const { lines, gateway, clock } = fixture.node('n1');
   for (let count = 0; count < 150; count++) gateway.audit.unreserved('a', { client: 'test' }, {});
   for (let count = 0; count < 13; count++) gateway.audit.denied({ client: 'test' }, 'no right');
   lines.length = 0;
@@ -74,24 +77,24 @@ test.each([
 
 describe('a steal', () => {
   test('is logged once with its reason, unless the lock was free', () => {
-    const bench = new GatewayBench();
-    const { lines } = bench.node('n1');
-    const holder = bench.connect('n1');
-    const victim = opened(bench, holder, 'holder');
-    holder.say(['acquire', victim, 1, 0, 'payroll', 0]);
-    const operator = bench.connect('n1', OPERATOR, { client: 'lockd-cli' });
-    const session = opened(bench, operator, 'operator');
+    const fixture = new GatewayFixture();
+    const { lines } = fixture.node('n1');
+    const holder = fixture.connect('n1');
+    const victim = opened(fixture, holder, 'holder');
+    holder.send(['acquire', victim, 1, 0, 'payroll', 0]);
+    const operator = fixture.connect('n1', OPERATOR, { client: 'lockd-cli' });
+    const session = opened(fixture, operator, 'operator');
     const metadata = { by: 'ann@ops1', reason: 'the job\nhangs' };
     const take = (seq: number, name: string) =>
       ['acquire', session, seq, 0, name, 0, null, { steal: true, metadata }] as const;
-    operator.say(take(1, 'free'));
-    bench.turn();
+    operator.send(take(1, 'free'));
+    fixture.turn();
     expect(lines).toEqual([]);
-    operator.say(take(2, 'payroll'));
-    bench.turn();
+    operator.send(take(2, 'payroll'));
+    fixture.turn();
     // The client resends the steal, as after a lost connection.
-    operator.say(take(2, 'payroll'));
-    bench.turn();
+    operator.send(take(2, 'payroll'));
+    fixture.turn();
     expect(lines).toEqual([expect.stringContaining('a client steals a lock from its holder lock=payroll')]);
     for (const part of [
       `fromSession=${victim}`,
@@ -102,32 +105,32 @@ describe('a steal', () => {
   });
 
   test('is logged if another session shares the lock, but not if the stealing session is the only holder', () => {
-    const bench = new GatewayBench();
-    const { lines } = bench.node('n1');
-    const [thief, reader] = [bench.connect('n1'), bench.connect('n1')];
-    const [session, victim] = [opened(bench, thief, 'thief'), opened(bench, reader, 'reader')];
-    thief.say(['acquire', session, 1, 0, 'own', 0, null, { mode: 'shared' }]);
-    thief.say(['acquire', session, 2, 0, 'shared', 0, null, { mode: 'shared' }]);
-    bench.turn();
-    reader.say(['acquire', victim, 1, 0, 'shared', 0, null, { mode: 'shared' }]);
-    bench.turn();
-    thief.say(['acquire', session, 3, 0, 'own', 0, null, { steal: true }]);
-    thief.say(['acquire', session, 4, 0, 'shared', 0, null, { steal: true }]);
-    bench.turn();
+    const fixture = new GatewayFixture();
+    const { lines } = fixture.node('n1');
+    const [thief, reader] = [fixture.connect('n1'), fixture.connect('n1')];
+    const [session, victim] = [opened(fixture, thief, 'thief'), opened(fixture, reader, 'reader')];
+    thief.send(['acquire', session, 1, 0, 'own', 0, null, { mode: 'shared' }]);
+    thief.send(['acquire', session, 2, 0, 'shared', 0, null, { mode: 'shared' }]);
+    fixture.turn();
+    reader.send(['acquire', victim, 1, 0, 'shared', 0, null, { mode: 'shared' }]);
+    fixture.turn();
+    thief.send(['acquire', session, 3, 0, 'own', 0, null, { steal: true }]);
+    thief.send(['acquire', session, 4, 0, 'shared', 0, null, { steal: true }]);
+    fixture.turn();
     expect(reader.all('ended')).toHaveLength(1);
     expect(lines).toEqual([expect.stringMatching(`steals a lock from its holder lock=shared .*fromSession=${victim}`)]);
   });
 
   test('is logged with the full, escaped lock name, and a long reason is truncated at a character boundary', () => {
-    const bench = new GatewayBench();
-    const { lines } = bench.node('n1');
-    const [holder, rival] = [bench.connect('n1'), bench.connect('n1')];
-    const [victim, session] = [opened(bench, holder, 'holder'), opened(bench, rival, 'rival')];
+    const fixture = new GatewayFixture();
+    const { lines } = fixture.node('n1');
+    const [holder, rival] = [fixture.connect('n1'), fixture.connect('n1')];
+    const [victim, session] = [opened(fixture, holder, 'holder'), opened(fixture, rival, 'rival')];
     const names = ['x'.repeat(500), canonicalName('half an emoji \ud83d')];
     names.forEach((name, place) => {
-      holder.say(['acquire', victim, place + 1, 0, name, 0]);
-      bench.turn();
-      rival.say([
+      holder.send(['acquire', victim, place + 1, 0, name, 0]);
+      fixture.turn();
+      rival.send([
         'acquire',
         session,
         place + 1,
@@ -137,7 +140,7 @@ describe('a steal', () => {
         null,
         { steal: true, metadata: { reason: '😀'.repeat(150) } },
       ]);
-      bench.turn();
+      fixture.turn();
     });
     expect(lines[0]).toContain(` lock=${'x'.repeat(500)} `);
     expect(lines[1]).toContain(String.raw` lock="half an emoji \ud83d" `);
@@ -145,27 +148,27 @@ describe('a steal', () => {
   });
 
   test('is logged subject to a rate limit, which does not affect operators', () => {
-    const bench = new GatewayBench();
-    const { lines, clock } = bench.node('n1');
+    const fixture = new GatewayFixture();
+    const { lines, clock } = fixture.node('n1');
     const rivals = [1, 2].map((number) => {
-      const connection = bench.connect('n1');
-      return { connection, session: opened(bench, connection, `rival ${number}`) };
+      const connection = fixture.connect('n1');
+      return { connection, session: opened(fixture, connection, `rival ${number}`) };
     });
     const takeInTurn = (from: number, to: number): void => {
       for (let seq = from; seq <= to; seq++)
         for (const { connection, session } of rivals) {
-          connection.say(['acquire', session, seq, seq - 1, 'x', 0, null, { steal: true }]);
-          bench.turn();
+          connection.send(['acquire', session, seq, seq - 1, 'x', 0, null, { steal: true }]);
+          fixture.turn();
         }
     };
     takeInTurn(1, 100);
     expect(lines.splice(100)).toEqual([expect.stringContaining('further forced operations are only counted')]);
     // Operators have a separate rate limit.
-    const operator = bench.connect('n1', OPERATOR, { client: 'lockd-cli' });
-    operator.say(['acquire', opened(bench, operator, 'operator'), 1, 0, 'x', 0, null, { steal: true }]);
-    bench.answer = { ok: true };
-    operator.say(['admin', 2, 'finish-upgrade', { by: 'ann@ops1' }]);
-    bench.turn();
+    const operator = fixture.connect('n1', OPERATOR, { client: 'lockd-cli' });
+    operator.send(['acquire', opened(fixture, operator, 'operator'), 1, 0, 'x', 0, null, { steal: true }]);
+    fixture.answer = { ok: true };
+    operator.send(['admin', 2, 'finish-upgrade', { by: 'ann@ops1' }]);
+    fixture.turn();
     expect(lines.splice(100)).toEqual([
       expect.stringMatching(/steals a lock .* client=lockd-cli/),
       expect.stringMatching(/finished the upgrade by=ann@ops1/),
@@ -188,12 +191,12 @@ describe('the audit log of admin operations', () => {
     ['member-promote', { ok: false, reason: 'not-caught-up', message: '' }, undefined],
     ['member-list', { ok: true }, undefined],
   ] as const)('records %s only if the response %o means a possible change', (op, answer, line) => {
-    const bench = new GatewayBench();
-    bench.answer = answer;
-    const operator = bench.connect('n1', OPERATOR);
-    operator.say(['admin', 1, op, { name: 'n3', by: 'ann@ops1', reason: ['no text'] }]);
-    bench.turn();
-    expect(bench.node('n1').lines).toEqual(line === undefined ? [] : [expect.stringMatching(line)]);
-    expect(bench.node('n1').lines.join()).not.toContain('no text');
+    const fixture = new GatewayFixture();
+    fixture.answer = answer;
+    const operator = fixture.connect('n1', OPERATOR);
+    operator.send(['admin', 1, op, { name: 'n3', by: 'ann@ops1', reason: ['no text'] }]);
+    fixture.turn();
+    expect(fixture.node('n1').lines).toEqual(line === undefined ? [] : [expect.stringMatching(line)]);
+    expect(fixture.node('n1').lines.join()).not.toContain('no text');
   });
 });

@@ -1,47 +1,47 @@
 import { LIMITS } from '@lockd/client/protocol';
 import { describe, expect, test, vi } from 'vitest';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
-import { GatewayBench } from '../support/gateway-bench.ts';
+import { GatewayFixture } from '../support/gateway-fixture.ts';
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, position) => position + 1);
 
 /** A client with one session, on the leader. */
 function connected() {
-  const bench = new GatewayBench();
-  const client = bench.connect('n1');
-  client.say(['open', 1, 'secret', 15_000, 0, null]);
-  bench.turn();
+  const fixture = new GatewayFixture();
+  const client = fixture.connect('n1');
+  client.send(['open', 1, 'secret', 15_000, 0, null]);
+  fixture.turn();
   const session = client.all('opened')[0]?.[2] as number;
   /** Returns the number, code, outcome and retryable flag of each refusal. */
   const refusals = () => client.all('error').map((error) => [error[2], error[3], error[5], error[6]]);
-  return { bench, client, session, refusals };
+  return { fixture, client, session, refusals };
 }
 
 test('sessions of connections that close together are detached over several turns', () => {
-  const bench = new GatewayBench(['n1']);
+  const fixture = new GatewayFixture(['n1']);
   const perConnection = LIMITS.maxSessionsPerConnection;
-  const clients = upTo(10).map(() => bench.connect('n1'));
+  const clients = upTo(10).map(() => fixture.connect('n1'));
   for (const [place, client] of clients.entries())
-    client.say(...upTo(perConnection).map((id) => ['open', id, `${place}/${id}`, 15_000, 0, null]));
-  bench.turn();
-  const before = bench.lastIndex;
+    client.send(...upTo(perConnection).map((id) => ['open', id, `${place}/${id}`, 15_000, 0, null]));
+  fixture.turn();
+  const before = fixture.lastIndex;
 
   for (const client of clients) client.break();
 
-  bench.node('n1').gateway.propose();
-  expect(bench.lastIndex - before).toBeLessThan(GATEWAY_LIMITS.maxDetachesPerTurn + perConnection);
-  bench.turn();
-  expect(bench.lastIndex - before).toBe(10 * perConnection);
+  fixture.node('n1').gateway.propose();
+  expect(fixture.lastIndex - before).toBeLessThan(GATEWAY_LIMITS.maxDetachesPerTurn + perConnection);
+  fixture.turn();
+  expect(fixture.lastIndex - before).toBe(10 * perConnection);
 });
 
 describe('limits per client', () => {
   test('a connection can open or attach at most 256 sessions', () => {
-    const { bench, client, session, refusals } = connected();
-    client.say(...upTo(LIMITS.maxSessionsPerConnection).map((id) => ['open', id + 1, `n${id}`, 15_000, 0, null]));
-    bench.turn();
+    const { fixture, client, session, refusals } = connected();
+    client.send(...upTo(LIMITS.maxSessionsPerConnection).map((id) => ['open', id + 1, `n${id}`, 15_000, 0, null]));
+    fixture.turn();
     expect(client.all('opened')).toHaveLength(LIMITS.maxSessionsPerConnection);
-    client.say(['attach', 999, 9999, 'other', 2], ['attach', 1000, session, 'secret', 2]);
-    bench.turn();
+    client.send(['attach', 999, 9999, 'other', 2], ['attach', 1000, session, 'secret', 2]);
+    fixture.turn();
     expect(refusals()).toEqual([
       [LIMITS.maxSessionsPerConnection + 1, 'LOCKD_LIMIT', 'not-applied', false],
       [999, 'LOCKD_LIMIT', 'not-applied', false],
@@ -49,80 +49,80 @@ describe('limits per client', () => {
   });
 
   test('a session can have at most 4,096 unanswered operations', () => {
-    const { bench, client, session, refusals } = connected();
+    const { fixture, client, session, refusals } = connected();
     const { maxUnansweredPerSession } = GATEWAY_LIMITS;
-    client.say(...upTo(maxUnansweredPerSession + 1).map((seq) => ['acquire', session, seq, 0, `x${seq}`, 0]));
+    client.send(...upTo(maxUnansweredPerSession + 1).map((seq) => ['acquire', session, seq, 0, `x${seq}`, 0]));
     // Nothing is applied yet.
-    bench.node('n1').clock.endOneTurn();
+    fixture.node('n1').clock.endOneTurn();
     expect(refusals()).toEqual([[maxUnansweredPerSession + 1, 'LOCKD_OVERLOADED', 'not-applied', true]]);
   });
 
   test('the limit of unanswered operations accounts for those answered before the session moved from another node', () => {
-    const { bench, client, session } = connected();
+    const { fixture, client, session } = connected();
     const last = GATEWAY_LIMITS.maxUnansweredPerSession + 100;
     for (let seq = 1; seq <= last; seq += 500) {
-      client.say(...upTo(500).map((step) => ['acquire', session, seq + step - 1, seq - 1, `x${seq + step}`, 0]));
-      bench.turn();
+      client.send(...upTo(500).map((step) => ['acquire', session, seq + step - 1, seq - 1, `x${seq + step}`, 0]));
+      fixture.turn();
     }
     const sent = client.all('granted').length;
     client.break();
-    const other = bench.connect('n2');
-    other.say(['attach', 1, session, 'secret', 2]);
-    bench.turn();
+    const other = fixture.connect('n2');
+    other.send(['attach', 1, session, 'secret', 2]);
+    fixture.turn();
     // The responses to the last operations were lost, so the client resends them.
-    other.say(...[sent - 1, sent, sent + 1].map((seq) => ['acquire', session, seq, sent - 2, `x${seq + 1}`, 0]));
-    bench.turn();
+    other.send(...[sent - 1, sent, sent + 1].map((seq) => ['acquire', session, seq, sent - 2, `x${seq + 1}`, 0]));
+    fixture.turn();
     expect(other.all('error')).toEqual([]);
     expect(other.all('granted').map((granted) => granted[2])).toEqual([sent - 1, sent, sent + 1]);
   });
 
   test('a connection can have at most 1,024 unanswered reads', () => {
-    const { bench, client, refusals } = connected();
+    const { fixture, client, refusals } = connected();
     const { maxRequestsPerConnection } = GATEWAY_LIMITS;
-    client.say(...upTo(maxRequestsPerConnection + 1).map((id) => ['inspect', id, 'x']));
-    bench.turn();
+    client.send(...upTo(maxRequestsPerConnection + 1).map((id) => ['inspect', id, 'x']));
+    fixture.turn();
     expect(refusals()).toEqual([[maxRequestsPerConnection + 1, 'LOCKD_OVERLOADED', 'not-applied', true]]);
   });
 
   test('an `ask` with more than 1,000 handles is a protocol error', () => {
-    const { bench, client, session, refusals } = connected();
-    client.say(['ask', session, upTo(LIMITS.maxHandlesPerAsk)]);
-    bench.turn();
+    const { fixture, client, session, refusals } = connected();
+    client.send(['ask', session, upTo(LIMITS.maxHandlesPerAsk)]);
+    fixture.turn();
     expect(client.all('requests')[0]?.[2]).toHaveLength(LIMITS.maxHandlesPerAsk);
-    client.say(['ask', session, upTo(LIMITS.maxHandlesPerAsk + 1)]);
+    client.send(['ask', session, upTo(LIMITS.maxHandlesPerAsk + 1)]);
     expect(refusals()).toEqual([[0, 'LOCKD_PROTOCOL', 'not-applied', false]]);
   });
 });
 
 test('at 100,000 shared grants on a name, only shared requests without minHold and lockDelay are accepted', () => {
-  const { bench, client, session, refusals } = connected();
-  vi.spyOn(bench.node('n1').table, 'holderCount').mockReturnValue(GATEWAY_LIMITS.maxReservedShares);
+  const { fixture, client, session, refusals } = connected();
+  vi.spyOn(fixture.node('n1').table, 'holderCount').mockReturnValue(GATEWAY_LIMITS.maxReservedShares);
   const acquire = (seq: number, options: object) => ['acquire', session, seq, 0, 'x', 0, null, options];
-  client.say(
+  client.send(
     acquire(1, { mode: 'shared', minHoldMs: 1000 }),
     acquire(2, { mode: 'shared', lockDelayMs: 1000 }),
     acquire(3, { mode: 'shared' }),
   );
-  bench.turn();
+  fixture.turn();
   expect(refusals()).toEqual([1, 2].map((seq) => [seq, 'LOCKD_OVERLOADED', 'not-applied', true]));
   expect(client.all('granted').map((granted) => granted[2])).toEqual([3]);
 });
 
 test('a node with too many uncommitted entries refuses acquires, and accepts renewals and releases', () => {
-  const { bench, client, session, refusals } = connected();
-  client.say(['acquire', session, 1, 0, 'x', 0]);
-  bench.turn();
-  bench.uncommitted = GATEWAY_LIMITS.maxUncommittedEntries + 1;
-  bench.turn();
-  client.say(
+  const { fixture, client, session, refusals } = connected();
+  client.send(['acquire', session, 1, 0, 'x', 0]);
+  fixture.turn();
+  fixture.uncommitted = GATEWAY_LIMITS.maxUncommittedEntries + 1;
+  fixture.turn();
+  client.send(
     ['acquire', session, 2, 1, 'y', 0],
     ['acquire-all', session, 3, 1, ['y', 'z'], 0],
     ['release', session, 4, 1, 1],
     ['renew', session, 7],
   );
-  bench.turn();
+  fixture.turn();
   expect(refusals()).toEqual([2, 3].map((seq) => [seq, 'LOCKD_OVERLOADED', 'not-applied', true]));
-  expect(bench.node('n1').table.inspect('x')).toBeUndefined();
+  expect(fixture.node('n1').table.inspect('x')).toBeUndefined();
   expect(client.all('renewed')).toEqual([['renewed', session, 7]]);
 });
 
@@ -130,15 +130,15 @@ test.each([
   ['a full disk', { condition: 'disk-full' }, /^n1 has too little space on its disk/],
   ['too many requests', { uncommitted: GATEWAY_LIMITS.maxUncommittedEntries + 1 }, /^n1 has too many requests/],
 ] as const)('every kind of acquire that is refused for %s gets an error with that cause', (_what, state, message) => {
-  const { bench, client, session } = connected();
-  Object.assign(bench, state);
-  bench.turn();
-  client.say(
+  const { fixture, client, session } = connected();
+  Object.assign(fixture, state);
+  fixture.turn();
+  client.send(
     ['acquire', session, 1, 0, 'x', 0],
     ['acquire-all', session, 2, 0, ['x', 'y'], 0],
     ['redis-acquire', session, 3, 0, ['x'], 'value', 1000],
     ['keyed-acquire', 2, ['x'], 'k'.repeat(16), 0, 1000],
   );
-  bench.turn();
+  fixture.turn();
   expect(client.all('error').map((error) => error[4])).toEqual(Array(4).fill(expect.stringMatching(message)));
 });

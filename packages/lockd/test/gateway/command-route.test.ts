@@ -13,7 +13,7 @@ const SELF = 'n1' as NodeId;
 const OTHER = 'n2' as NodeId;
 
 /** A CommandRoute with a fake driver, peers and clock. */
-class Bench {
+class RouteFixture {
   readonly clock = new FakeClock();
   readonly proposed: number[] = [];
   /** For each proposal, the node that forwarded it. */
@@ -97,184 +97,184 @@ function forwardOf(value: number): Extract<AppPayload, { type: 'forward' }> {
 
 describe('CommandRoute', () => {
   test.each(['leader', 'follower'] as const)('splits a large batch of commands into ordered parts on a %s', (role) => {
-    const bench = new Bench();
-    bench.status(role, role === 'leader' ? SELF : OTHER);
-    for (let value = 0; value < 300; value++) bench.route.add(command(value, 64 * 1024), bench.owner(), value);
-    bench.clock.endTurn();
-    const handedOn = role === 'leader' ? bench.proposed : bench.forwarded();
+    const fixture = new RouteFixture();
+    fixture.status(role, role === 'leader' ? SELF : OTHER);
+    for (let value = 0; value < 300; value++) fixture.route.add(command(value, 64 * 1024), fixture.owner(), value);
+    fixture.clock.endTurn();
+    const handedOn = role === 'leader' ? fixture.proposed : fixture.forwarded();
     expect(handedOn).toEqual(Array.from({ length: 300 }, (_, value) => value));
     // A larger part would exceed the limits of a proposal and of a peer frame.
-    expect(bench.largest).toBeLessThanOrEqual(2 * 1024 * 1024);
-    expect(bench.refused).toEqual([]);
+    expect(fixture.largest).toBeLessThanOrEqual(2 * 1024 * 1024);
+    expect(fixture.refused).toEqual([]);
   });
 
   test('proposes the commands of a turn in order, at its end', () => {
-    const bench = new Bench();
-    bench.status('leader', SELF);
-    for (const value of [1, 2, 3]) bench.route.add(command(value), undefined, value);
-    expect(bench.proposed).toEqual([]);
-    bench.clock.endTurn();
-    expect(bench.proposed).toEqual([1, 2, 3]);
+    const fixture = new RouteFixture();
+    fixture.status('leader', SELF);
+    for (const value of [1, 2, 3]) fixture.route.add(command(value), undefined, value);
+    expect(fixture.proposed).toEqual([]);
+    fixture.clock.endTurn();
+    expect(fixture.proposed).toEqual([1, 2, 3]);
   });
 
   test('proposes a forwarded command on behalf of its sender, which is then notified of the commit immediately', () => {
-    const bench = new Bench();
-    bench.status('leader', SELF);
-    bench.route.onForward(OTHER, forwardOf(1));
-    bench.route.add(command(2), undefined, 2);
-    bench.clock.endTurn();
-    expect(bench.proposed).toEqual([1, 2]);
-    expect(bench.awaitedBy).toEqual([OTHER, undefined]);
+    const fixture = new RouteFixture();
+    fixture.status('leader', SELF);
+    fixture.route.onForward(OTHER, forwardOf(1));
+    fixture.route.add(command(2), undefined, 2);
+    fixture.clock.endTurn();
+    expect(fixture.proposed).toEqual([1, 2]);
+    expect(fixture.awaitedBy).toEqual([OTHER, undefined]);
   });
 
   test('forwards the commands of a turn to the leader in one frame', () => {
-    const bench = new Bench();
-    bench.status('follower', OTHER);
-    for (const value of [1, 2, 3]) bench.route.add(command(value), undefined, value);
-    bench.clock.endTurn();
-    expect(bench.sent.map(({ to }) => to)).toEqual([OTHER]);
-    expect(bench.forwarded()).toEqual([1, 2, 3]);
+    const fixture = new RouteFixture();
+    fixture.status('follower', OTHER);
+    for (const value of [1, 2, 3]) fixture.route.add(command(value), undefined, value);
+    fixture.clock.endTurn();
+    expect(fixture.sent.map(({ to }) => to)).toEqual([OTHER]);
+    expect(fixture.forwarded()).toEqual([1, 2, 3]);
   });
 
   test('queues commands while there is no leader, and proposes them before later ones', () => {
-    const bench = new Bench();
-    bench.status('follower', undefined);
-    bench.route.add(command(1), bench.owner(), 1);
-    bench.clock.endTurn();
-    bench.route.add(command(2), bench.owner(), 2);
-    bench.clock.endTurn();
-    bench.status('leader', SELF);
-    bench.route.add(command(3), bench.owner(), 3);
-    bench.clock.endTurn();
-    expect(bench.proposed).toEqual([1, 2, 3]);
-    expect(bench.refused).toEqual([]);
+    const fixture = new RouteFixture();
+    fixture.status('follower', undefined);
+    fixture.route.add(command(1), fixture.owner(), 1);
+    fixture.clock.endTurn();
+    fixture.route.add(command(2), fixture.owner(), 2);
+    fixture.clock.endTurn();
+    fixture.status('leader', SELF);
+    fixture.route.add(command(3), fixture.owner(), 3);
+    fixture.clock.endTurn();
+    expect(fixture.proposed).toEqual([1, 2, 3]);
+    expect(fixture.refused).toEqual([]);
   });
 
   test('refuses each command that has waited an election timeout for a leader', () => {
-    const bench = new Bench();
-    bench.status('follower', undefined);
-    bench.route.add(command(1), bench.owner(), 1);
-    bench.clock.endTurn();
-    bench.clock.advance(250);
-    bench.route.add(command(2), bench.owner(), 2);
-    bench.clock.endTurn();
-    bench.clock.advance(251);
-    expect(bench.refused).toEqual(['1 no-leader']);
-    bench.clock.advance(250);
-    expect(bench.refused).toEqual(['1 no-leader', '2 no-leader']);
-    bench.status('leader', SELF);
-    bench.clock.endTurn();
-    expect(bench.proposed).toEqual([]);
+    const fixture = new RouteFixture();
+    fixture.status('follower', undefined);
+    fixture.route.add(command(1), fixture.owner(), 1);
+    fixture.clock.endTurn();
+    fixture.clock.advance(250);
+    fixture.route.add(command(2), fixture.owner(), 2);
+    fixture.clock.endTurn();
+    fixture.clock.advance(251);
+    expect(fixture.refused).toEqual(['1 no-leader']);
+    fixture.clock.advance(250);
+    expect(fixture.refused).toEqual(['1 no-leader', '2 no-leader']);
+    fixture.status('leader', SELF);
+    fixture.clock.endTurn();
+    expect(fixture.proposed).toEqual([]);
   });
 
   test('reports a possible loss if the queued commands exceed their byte limit', () => {
-    const bench = new Bench();
-    bench.status('follower', undefined);
+    const fixture = new RouteFixture();
+    fixture.status('follower', undefined);
     const bytes = 1024 * 1024;
     for (let value = 0; value < GATEWAY_LIMITS.maxWaitingBytes / bytes; value++)
-      bench.route.add(command(value, bytes), bench.owner(), value);
-    bench.clock.endTurn();
-    expect(bench.route.waitingBytes).toBeLessThanOrEqual(GATEWAY_LIMITS.maxWaitingBytes);
-    expect(bench.lossesTold).toBe(1);
-    expect(bench.refused).toEqual([]);
+      fixture.route.add(command(value, bytes), fixture.owner(), value);
+    fixture.clock.endTurn();
+    expect(fixture.route.waitingBytes).toBeLessThanOrEqual(GATEWAY_LIMITS.maxWaitingBytes);
+    expect(fixture.lossesTold).toBe(1);
+    expect(fixture.refused).toEqual([]);
   });
 
   test('reports a possible loss after a leader change, and does not resend to the new leader', () => {
-    const bench = new Bench();
-    bench.status('follower', OTHER);
-    bench.route.add(command(1), bench.owner(), 1);
-    bench.clock.endTurn();
-    bench.status('follower', undefined);
-    expect(bench.lossesTold).toBe(1);
-    bench.status('leader', SELF, 2);
-    bench.clock.endTurn();
-    expect(bench.lossesTold).toBe(1);
-    expect(bench.proposed).toEqual([]);
-    expect(bench.forwarded()).toEqual([1]);
+    const fixture = new RouteFixture();
+    fixture.status('follower', OTHER);
+    fixture.route.add(command(1), fixture.owner(), 1);
+    fixture.clock.endTurn();
+    fixture.status('follower', undefined);
+    expect(fixture.lossesTold).toBe(1);
+    fixture.status('leader', SELF, 2);
+    fixture.clock.endTurn();
+    expect(fixture.lossesTold).toBe(1);
+    expect(fixture.proposed).toEqual([]);
+    expect(fixture.forwarded()).toEqual([1]);
   });
 
   test('reports a possible loss when this node stops being the leader', () => {
-    const bench = new Bench();
-    bench.status('leader', SELF);
-    bench.status('follower', OTHER, 2);
-    expect(bench.lossesTold).toBe(1);
+    const fixture = new RouteFixture();
+    fixture.status('leader', SELF);
+    fixture.status('follower', OTHER, 2);
+    expect(fixture.lossesTold).toBe(1);
   });
 
   test('reports a possible loss when the link to the leader closes, but not for another link', () => {
-    const bench = new Bench();
-    bench.status('follower', OTHER);
-    bench.route.onPeerDown('n3' as NodeId);
-    expect(bench.lossesTold).toBe(0);
-    bench.route.onPeerDown(OTHER);
-    expect(bench.lossesTold).toBe(1);
+    const fixture = new RouteFixture();
+    fixture.status('follower', OTHER);
+    fixture.route.onPeerDown('n3' as NodeId);
+    expect(fixture.lossesTold).toBe(0);
+    fixture.route.onPeerDown(OTHER);
+    expect(fixture.lossesTold).toBe(1);
   });
 
   test('drops the queued commands of a session that was asked to reattach', () => {
-    const bench = new Bench();
-    bench.status('follower', undefined);
-    const [told, other] = [bench.owner(), bench.owner()];
-    bench.route.add(command(1), told, 1);
-    bench.route.add(command(2), other, 1);
-    bench.route.add(command(3), told, 2);
-    bench.clock.endTurn();
+    const fixture = new RouteFixture();
+    fixture.status('follower', undefined);
+    const [told, other] = [fixture.owner(), fixture.owner()];
+    fixture.route.add(command(1), told, 1);
+    fixture.route.add(command(2), other, 1);
+    fixture.route.add(command(3), told, 2);
+    fixture.clock.endTurn();
     told.isStale = true;
-    bench.status('leader', SELF);
-    expect(bench.proposed).toEqual([2]);
+    fixture.status('leader', SELF);
+    expect(fixture.proposed).toEqual([2]);
   });
 
   test('keeps commands without a timeout while the leader’s log is overloaded', () => {
-    const bench = new Bench();
-    bench.status('leader', SELF);
-    bench.answer = 'overloaded';
-    bench.route.add(command(1), bench.owner(), 1);
-    bench.clock.endTurn();
-    bench.clock.advance(5000);
-    expect(bench.refused).toEqual([]);
-    bench.answer = 'accepted';
-    bench.route.onTurnEnd();
-    expect(bench.proposed).toEqual([1]);
+    const fixture = new RouteFixture();
+    fixture.status('leader', SELF);
+    fixture.answer = 'overloaded';
+    fixture.route.add(command(1), fixture.owner(), 1);
+    fixture.clock.endTurn();
+    fixture.clock.advance(5000);
+    expect(fixture.refused).toEqual([]);
+    fixture.answer = 'accepted';
+    fixture.route.onTurnEnd();
+    expect(fixture.proposed).toEqual([1]);
   });
 
   test('keeps commands during a leadership transfer, and forwards them to the new leader', () => {
-    const bench = new Bench();
-    bench.status('leader', SELF);
-    bench.answer = 'transferring';
-    bench.route.add(command(1), bench.owner(), 1);
-    bench.clock.endTurn();
-    bench.status('follower', OTHER, 2);
-    expect(bench.forwarded()).toEqual([1]);
+    const fixture = new RouteFixture();
+    fixture.status('leader', SELF);
+    fixture.answer = 'transferring';
+    fixture.route.add(command(1), fixture.owner(), 1);
+    fixture.clock.endTurn();
+    fixture.status('follower', OTHER, 2);
+    expect(fixture.forwarded()).toEqual([1]);
   });
 
   test('pauses forwarding after a refusal, unless a new leader is elected first', () => {
-    const bench = new Bench();
+    const fixture = new RouteFixture();
     const add = (value: number): void => {
-      bench.route.add(command(value), bench.owner(), value);
-      bench.clock.endTurn();
+      fixture.route.add(command(value), fixture.owner(), value);
+      fixture.clock.endTurn();
     };
-    bench.status('follower', OTHER);
+    fixture.status('follower', OTHER);
     add(1);
-    bench.route.onForwardRefused(OTHER);
-    expect(bench.lossesTold).toBe(1);
+    fixture.route.onForwardRefused(OTHER);
+    expect(fixture.lossesTold).toBe(1);
     add(2);
-    expect(bench.forwarded()).toEqual([1]);
-    bench.clock.advance(GATEWAY_LIMITS.refusedPauseMs);
-    expect(bench.forwarded()).toEqual([1, 2]);
-    bench.route.onForwardRefused(OTHER);
+    expect(fixture.forwarded()).toEqual([1]);
+    fixture.clock.advance(GATEWAY_LIMITS.refusedPauseMs);
+    expect(fixture.forwarded()).toEqual([1, 2]);
+    fixture.route.onForwardRefused(OTHER);
     add(3);
-    expect(bench.forwarded()).toEqual([1, 2]);
-    bench.status('follower', 'n3' as NodeId, 2);
-    expect(bench.forwarded()).toEqual([1, 2, 3]);
+    expect(fixture.forwarded()).toEqual([1, 2]);
+    fixture.status('follower', 'n3' as NodeId, 2);
+    expect(fixture.forwarded()).toEqual([1, 2, 3]);
     // A late refusal from the former leader reports no further loss.
-    const { lossesTold } = bench;
-    bench.route.onForwardRefused(OTHER);
-    expect(bench.lossesTold).toBe(lossesTold);
+    const { lossesTold } = fixture;
+    fixture.route.onForwardRefused(OTHER);
+    expect(fixture.lossesTold).toBe(lossesTold);
   });
 
   test('refuses commands that were forwarded to a follower, and does not forward them further', () => {
-    const bench = new Bench();
-    bench.status('follower', 'n3' as NodeId);
-    bench.route.onForward(OTHER, { ...forwardOf(9), batch: 7 });
-    expect(bench.sent).toEqual([{ to: OTHER, payload: { type: 'forward-refused', batch: 7, reason: 'not-leader' } }]);
+    const fixture = new RouteFixture();
+    fixture.status('follower', 'n3' as NodeId);
+    fixture.route.onForward(OTHER, { ...forwardOf(9), batch: 7 });
+    expect(fixture.sent).toEqual([{ to: OTHER, payload: { type: 'forward-refused', batch: 7, reason: 'not-leader' } }]);
   });
 });
 
@@ -282,61 +282,61 @@ describe('commands that a leader holds back for a group commit', () => {
   const numbers = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, at) => from + at);
 
   /** Returns a leader with twenty uncommitted commands, and twenty more that are held back. */
-  function groupCommit(): Bench {
-    const bench = new Bench();
-    bench.status('leader', SELF);
-    for (const value of numbers(0, 20)) bench.route.add(command(value), bench.owner(), value);
-    bench.clock.endTurn();
-    expect(bench.proposed).toEqual(numbers(0, 20));
-    bench.uncommitted = 20;
-    for (const value of numbers(20, 40)) bench.route.add(command(value), bench.owner(), value);
-    bench.clock.endTurn();
-    expect(bench.proposed).toEqual(numbers(0, 20));
-    return bench;
+  function groupCommit(): RouteFixture {
+    const fixture = new RouteFixture();
+    fixture.status('leader', SELF);
+    for (const value of numbers(0, 20)) fixture.route.add(command(value), fixture.owner(), value);
+    fixture.clock.endTurn();
+    expect(fixture.proposed).toEqual(numbers(0, 20));
+    fixture.uncommitted = 20;
+    for (const value of numbers(20, 40)) fixture.route.add(command(value), fixture.owner(), value);
+    fixture.clock.endTurn();
+    expect(fixture.proposed).toEqual(numbers(0, 20));
+    return fixture;
   }
 
   test('are proposed together and in order once enough have arrived, without earlier turns', () => {
-    const bench = groupCommit();
-    bench.uncommitted = 0;
-    const turns = bench.turns;
-    bench.clock.endTurn();
-    for (const value of numbers(40, 53)) bench.route.add(command(value), bench.owner(), value);
-    bench.clock.endTurn();
-    expect(bench.turns).toBe(turns);
-    bench.route.add(command(53), bench.owner(), 53);
-    bench.clock.endTurn();
-    expect(bench.turns).toBe(turns + 1);
-    expect(bench.proposed).toEqual(numbers(0, 54));
-    expect(bench.awaitedBy).toHaveLength(2);
+    const fixture = groupCommit();
+    fixture.uncommitted = 0;
+    const turns = fixture.turns;
+    fixture.clock.endTurn();
+    for (const value of numbers(40, 53)) fixture.route.add(command(value), fixture.owner(), value);
+    fixture.clock.endTurn();
+    expect(fixture.turns).toBe(turns);
+    fixture.route.add(command(53), fixture.owner(), 53);
+    fixture.clock.endTurn();
+    expect(fixture.turns).toBe(turns + 1);
+    expect(fixture.proposed).toEqual(numbers(0, 54));
+    expect(fixture.awaitedBy).toHaveLength(2);
   });
 
   test('are proposed at the deadline if no more arrive', () => {
-    const bench = groupCommit();
-    bench.clock.advance(GATEWAY_LIMITS.gatherMs);
-    bench.clock.endTurn();
-    expect(bench.proposed).toEqual(numbers(0, 40));
+    const fixture = groupCommit();
+    fixture.clock.advance(GATEWAY_LIMITS.gatherMs);
+    fixture.clock.endTurn();
+    expect(fixture.proposed).toEqual(numbers(0, 40));
   });
 
   test('are forwarded in order to the next leader if this one is deposed', () => {
-    const bench = groupCommit();
-    bench.status('follower', OTHER, 2);
-    bench.route.add(command(40), bench.owner(), 40);
-    bench.clock.advance(GATEWAY_LIMITS.gatherMs);
-    bench.clock.endTurn();
-    expect(bench.forwarded()).toEqual(numbers(20, 41));
-    expect(bench.proposed).toEqual(numbers(0, 20));
+    const fixture = groupCommit();
+    fixture.status('follower', OTHER, 2);
+    fixture.route.add(command(40), fixture.owner(), 40);
+    fixture.clock.advance(GATEWAY_LIMITS.gatherMs);
+    fixture.clock.endTurn();
+    expect(fixture.forwarded()).toEqual(numbers(20, 41));
+    expect(fixture.proposed).toEqual(numbers(0, 20));
   });
 
   test('do not delay later commands after the leader is re-elected', () => {
-    const bench = groupCommit();
-    bench.status('follower', OTHER, 2);
-    bench.clock.advance(GATEWAY_LIMITS.gatherMs);
-    bench.clock.endTurn();
-    bench.status('leader', SELF, 3);
-    bench.uncommitted = 0;
-    bench.clock.advance(100);
-    bench.route.add(command(99), bench.owner(), 99);
-    bench.clock.endTurn();
-    expect(bench.proposed).toEqual([...numbers(0, 20), 99]);
+    const fixture = groupCommit();
+    fixture.status('follower', OTHER, 2);
+    fixture.clock.advance(GATEWAY_LIMITS.gatherMs);
+    fixture.clock.endTurn();
+    fixture.status('leader', SELF, 3);
+    fixture.uncommitted = 0;
+    fixture.clock.advance(100);
+    fixture.route.add(command(99), fixture.owner(), 99);
+    fixture.clock.endTurn();
+    expect(fixture.proposed).toEqual([...numbers(0, 20), 99]);
   });
 });

@@ -1,19 +1,19 @@
 import { type KeyedOptions, usableMs } from '@lockd/client/protocol';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
-import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts';
+import { type FixtureConnection, GatewayFixture } from '../support/gateway-fixture.ts';
 
 const keyOf = (word: string): string => word.padEnd(16, '.');
 
 /** A connection without a session. Each call returns a function that reads the current answer. */
 class Caller {
-  readonly connection: BenchConnection;
-  readonly #bench: GatewayBench;
+  readonly connection: FixtureConnection;
+  readonly #fixture: GatewayFixture;
   #id = 0;
 
-  constructor(bench: GatewayBench, node: string) {
-    this.#bench = bench;
-    this.connection = bench.connect(node);
+  constructor(fixture: GatewayFixture, node: string) {
+    this.#fixture = fixture;
+    this.connection = fixture.connect(node);
   }
 
   acquire(key: string, waitMs = 0, leaseMs = 6000, options: KeyedOptions | null = null, names = ['a']) {
@@ -30,8 +30,8 @@ class Caller {
 
   send(type: string, ...fields: unknown[]): () => Record<string, unknown> | undefined {
     const id = ++this.#id;
-    this.connection.say([type, id, ...fields]);
-    this.#bench.turn();
+    this.connection.send([type, id, ...fields]);
+    this.#fixture.turn();
     return () => {
       const answers = [
         ...this.connection.all('result').flatMap(([, of, value]) => (of === id ? [value] : [])),
@@ -48,17 +48,17 @@ class Caller {
 }
 
 function setUp() {
-  const bench = new GatewayBench();
+  const fixture = new GatewayFixture();
   const pass = (ms: number): void => {
-    for (let left = ms; left > 0; left -= 50) bench.advance(Math.min(left, 50));
+    for (let left = ms; left > 0; left -= 50) fixture.advance(Math.min(left, 50));
   };
-  const info = (name = 'a') => bench.node('n1').table.inspect(name);
-  return { bench, pass, info, leader: new Caller(bench, 'n1'), follower: new Caller(bench, 'n2') };
+  const info = (name = 'a') => fixture.node('n1').table.inspect(name);
+  return { fixture, pass, info, leader: new Caller(fixture, 'n1'), follower: new Caller(fixture, 'n2') };
 }
 
 describe('keyed requests', () => {
   test('each request costs one log entry, works at any node, and can be repeated', () => {
-    const { bench, leader, follower, info } = setUp();
+    const { fixture, leader, follower, info } = setUp();
     const grant = follower.acquire('k', 0, 6000, { metadata: { job: '7' } })();
     expect(grant).toEqual({ token: 1, validMs: 5780 });
     expect(leader.acquire('k')()).toEqual(grant);
@@ -70,8 +70,8 @@ describe('keyed requests', () => {
     expect(info()?.holders).toMatchObject([{ isKeyed: true, restMs: 7000 }]);
     expect(follower.release('k')()).toEqual({ released: true });
     expect(leader.release('k')()).toEqual({ released: false });
-    expect(bench.log).toHaveLength(6);
-    expect(Buffer.concat(bench.log.map(({ bytes }) => bytes)).includes(keyOf('k'))).toBe(false);
+    expect(fixture.log).toHaveLength(6);
+    expect(Buffer.concat(fixture.log.map(({ bytes }) => bytes)).includes(keyOf('k'))).toBe(false);
     expect(leader.acquire('other')()).toMatchObject({ token: 7 });
   });
 
@@ -108,13 +108,13 @@ describe('keyed requests', () => {
   });
 
   test('a new leader keeps the longer lease, minus its age', () => {
-    const { bench, leader, pass, info } = setUp();
+    const { fixture, leader, pass, info } = setUp();
     leader.acquire('k', 0, 60_000);
     for (let second = 0; second < 30; second++) {
       pass(1000);
       leader.extend('k', 300);
     }
-    bench.elect('n2');
+    fixture.elect('n2');
     leader.extend('k', 300);
     pass(39_950);
     expect(info()).toBeDefined();
@@ -156,13 +156,13 @@ describe('keyed requests', () => {
   });
 
   test('a disconnected waiter is skipped, and keeps its position in the queue', () => {
-    const { bench, leader, follower } = setUp();
+    const { fixture, leader, follower } = setUp();
     leader.acquire('first');
     follower.acquire('away', 5000);
     const second = leader.acquire('second', 5000);
     const third = leader.acquire('third', 5000);
     follower.connection.break();
-    bench.turn();
+    fixture.turn();
     leader.release('first');
     expect(second()).toHaveProperty('token');
     expect(leader.acquire('away', 0)()).toMatchObject({ code: 'LOCKD_BUSY' });
@@ -173,13 +173,13 @@ describe('keyed requests', () => {
   });
 
   test.each(['older', 'newer'])('the disconnect of the %s of two duplicates does not affect the other', (which) => {
-    const { bench, leader, follower } = setUp();
+    const { fixture, leader, follower } = setUp();
     leader.acquire('first');
-    const other = new Caller(bench, 'n1');
+    const other = new Caller(fixture, 'n1');
     const answers = [follower.acquire('k', 5000), other.acquire('k', 5000)];
     (which === 'older' ? follower : other).connection.break();
-    bench.turn();
-    bench.turn();
+    fixture.turn();
+    fixture.turn();
     leader.release('first');
     expect(answers[which === 'older' ? 1 : 0]?.()).toHaveProperty('token');
   });
@@ -199,26 +199,26 @@ describe('keyed requests', () => {
   });
 
   test('requests survive a failover, and a wait keeps its deadline', () => {
-    const { bench, leader, follower, pass } = setUp();
+    const { fixture, leader, follower, pass } = setUp();
     leader.acquire('first', 0, 60_000);
     const waiter = follower.acquire('k', 4000);
     pass(1000);
-    bench.elect(undefined);
+    fixture.elect(undefined);
     const extend = follower.extend('first', 6000);
     pass(1200);
-    bench.elect('n2');
+    fixture.elect('n2');
     pass(50);
     expect(extend()).toHaveProperty('token');
     pass(1800);
     expect(waiter()).toMatchObject({ code: 'LOCKD_BUSY' });
-    expect(bench.node('n2').gateway.keyed.underWay).toBe(0);
+    expect(fixture.node('n2').gateway.keyed.underWay).toBe(0);
   });
 
   test('without a leader, requests and waits fail as retryable', () => {
-    const { bench, leader, follower, pass } = setUp();
+    const { fixture, leader, follower, pass } = setUp();
     leader.acquire('first');
     const waiter = follower.acquire('k', 300_000);
-    bench.elect(undefined);
+    fixture.elect(undefined);
     const fresh = follower.acquire('other');
     pass(3050);
     expect(waiter()).toMatchObject({ code: 'LOCKD_NO_QUORUM', outcome: 'unknown', retryable: true });
@@ -249,32 +249,32 @@ describe('keyed requests', () => {
     ['minHoldMs', [['a'], keyOf('k'), 0, 1000, { minHoldMs: 5 }]],
     ['exclusive', [['a', 'b'], keyOf('k'), 0, 1000, { mode: 'shared' }]],
   ])('an invalid request names its problem: %s', (word, fields) => {
-    const { bench, leader } = setUp();
+    const { fixture, leader } = setUp();
     expect(leader.send('keyed-acquire', ...fields)()).toMatchObject({
       code: 'LOCKD_INVALID',
       message: expect.stringContaining(word),
     });
-    expect(bench.log).toEqual([]);
+    expect(fixture.log).toEqual([]);
   });
 
   test('a full table refuses new locks, but not a repeat, extend or release', () => {
-    const { bench, leader } = setUp();
+    const { fixture, leader } = setUp();
     leader.acquire('k');
-    bench.budgets.set('n1', 1);
-    bench.node('n1').follow();
+    fixture.budgets.set('n1', 1);
+    fixture.node('n1').follow();
     expect(leader.acquire('new', 0, 6000, null, ['b'])()).toMatchObject({ code: 'LOCKD_OVERLOADED', retryable: true });
     expect([leader.acquire('k')(), leader.extend('k', 1000)()]).toMatchObject([{ token: 1 }, { token: 1 }]);
     expect(leader.release('k')()).toEqual({ released: true });
   });
 
   test('the waits of a connection are bounded, and do not block its releases', () => {
-    const { bench, leader } = setUp();
+    const { fixture, leader } = setUp();
     leader.acquire('first');
     const limit = vi.spyOn(GATEWAY_LIMITS, 'maxKeyedPerConnection', 'get').mockReturnValue(2 as never);
     onTestFinished(() => limit.mockRestore());
     for (const key of ['1', '2']) leader.acquire(key, 1000);
     expect(leader.acquire('more', 1000)()).toMatchObject({ code: 'LOCKD_OVERLOADED' });
-    expect(bench.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
+    expect(fixture.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
     expect(leader.release('first')()).toEqual({ released: true });
   });
 });

@@ -1,33 +1,33 @@
 import { describe, expect, test, vi } from 'vitest';
 import { tableBudgetBytes } from '../../src/node/table-budget.ts';
-import { GatewayBench } from '../support/gateway-bench.ts';
+import { GatewayFixture } from '../support/gateway-fixture.ts';
 import { Caller, OPTIONS } from './caller.ts';
 
 const BUDGET = 200_000;
 const MIB = 1024 * 1024;
 
-function benchWith(budgets: Readonly<Record<string, number>>): GatewayBench {
-  const bench = new GatewayBench();
-  for (const [member, bytes] of Object.entries(budgets)) bench.budgets.set(member, bytes);
-  bench.elect('n1');
-  return bench;
+function fixtureWith(budgets: Readonly<Record<string, number>>): GatewayFixture {
+  const fixture = new GatewayFixture();
+  for (const [member, bytes] of Object.entries(budgets)) fixture.budgets.set(member, bytes);
+  fixture.elect('n1');
+  return fixture;
 }
 
 describe('when the table is at the budget of the smallest member', () => {
   function full() {
-    const bench = benchWith({ n1: 100 * BUDGET, n2: BUDGET });
-    const [bystander, greedy] = [new Caller(bench, 'bystander'), new Caller(bench, 'greedy')];
-    bench.node('n1').table.raiseLevel(2, bench.lastIndex, bench.term);
+    const fixture = fixtureWith({ n1: 100 * BUDGET, n2: BUDGET });
+    const [bystander, greedy] = [new Caller(fixture, 'bystander'), new Caller(fixture, 'greedy')];
+    fixture.node('n1').table.raiseLevel(2, fixture.lastIndex, fixture.term);
     bystander.call('acquire', 'job', 0, 60_000, { onceKey: 'monday' });
     bystander.call('acquire', 'greedy', 0);
     greedy.call('acquire', 'greedy', 60_000);
     greedy.fill();
-    return { bench, bystander, greedy };
+    return { fixture, bystander, greedy };
   }
 
   test('new state is refused with a retryable error that names the member, and logged once', () => {
-    const { bench, greedy } = full();
-    const { table, lines } = bench.node('n1');
+    const { fixture, greedy } = full();
+    const { table, lines } = fixture.node('n1');
     expect(table.estimatedBytes).toBeGreaterThan(0.95 * BUDGET);
     expect(table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
     expect(greedy.connection.all('error')[0]?.slice(3, 7)).toEqual([
@@ -38,62 +38,62 @@ describe('when the table is at the budget of the smallest member', () => {
     ]);
     expect(greedy.call('acquire-all', ['a', 'b'], 0)).toBe('LOCKD_OVERLOADED');
     expect(greedy.call('count-down', 'latch', 'key', 1000)).toBe('LOCKD_OVERLOADED');
-    expect(new Caller(bench, 'newcomer').connection.all('error')).toMatchObject([{ 3: 'LOCKD_OVERLOADED', 6: true }]);
+    expect(new Caller(fixture, 'newcomer').connection.all('error')).toMatchObject([{ 3: 'LOCKD_OVERLOADED', 6: true }]);
     expect(lines.filter((line) => line.includes('refusing new locks'))).toHaveLength(1);
   });
 
   test('holders can still extend, complete and release, and releases make room again', () => {
-    const { bench, bystander, greedy } = full();
+    const { fixture, bystander, greedy } = full();
     expect(bystander.call('extend', 1, 60_000)).toBe('ok');
     expect(bystander.call('confirm', 1)).toBe('ok');
     expect(bystander.call('complete', 1, 'monday', 60_000)).toBe('ok');
-    expect(new Caller(bench, 'bystander').session, 'a repeated open').toBe(bystander.session);
+    expect(new Caller(fixture, 'bystander').session, 'a repeated open').toBe(bystander.session);
     expect(greedy.call('cancel', 1)).toBe('ok');
     for (const handle of [2, 3]) expect(greedy.call('release', handle)).toBe('ok');
     expect(greedy.call('acquire', 'more', 0)).toBe('granted');
   });
 
   test('a repeated acquire gets its grant again', () => {
-    const { bench, bystander } = full();
-    const connection = bench.connect('n2');
-    connection.say(['attach', 1, bystander.session, 'bystander', 2]);
-    bench.turn();
-    connection.say(['acquire', bystander.session, 2, 0, 'greedy', 0]);
-    bench.turn();
+    const { fixture, bystander } = full();
+    const connection = fixture.connect('n2');
+    connection.send(['attach', 1, bystander.session, 'bystander', 2]);
+    fixture.turn();
+    connection.send(['acquire', bystander.session, 2, 0, 'greedy', 0]);
+    fixture.turn();
     expect(connection.all('granted')).toHaveLength(1);
   });
 
   test('operators and forced releases use a reserve, which is bounded too', () => {
-    const { bench, bystander } = full();
+    const { fixture, bystander } = full();
     expect(bystander.call('acquire', 'free name', 0, null, { steal: true })).toBe('LOCKD_OVERLOADED');
     expect(bystander.call('acquire', 'greedy 2', 0, null, { steal: true })).toBe('granted');
-    const operator = new Caller(bench, 'operator', 'n1', 'lockd-cli');
+    const operator = new Caller(fixture, 'operator', 'n1', 'lockd-cli');
     expect(operator.call('acquire', 'greedy 3', 0, null, { steal: true, minHoldMs: 1000 })).toBe('granted');
     operator.seq = 500;
     operator.fill();
-    expect(bench.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET);
-    expect(bench.node('n1').table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
+    expect(fixture.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET);
+    expect(fixture.node('n1').table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
   });
 
   test('that member’s budget applies while it is down, until it is removed', () => {
-    const { bench, greedy } = full();
-    bench.budgets.delete('n2');
-    bench.node('n1').follow();
+    const { fixture, greedy } = full();
+    fixture.budgets.delete('n2');
+    fixture.node('n1').follow();
     expect(greedy.call('acquire', 'more', 0, null, OPTIONS)).toBe('LOCKD_OVERLOADED');
-    bench.views.set('n1', { members: ['n1'] });
-    bench.node('n1').follow();
+    fixture.views.set('n1', { members: ['n1'] });
+    fixture.node('n1').follow();
     expect(greedy.call('acquire', 'more', 0, null, OPTIONS)).toBe('granted');
   });
 });
 
 describe('a raw protocol client cannot push the table far beyond the budget', () => {
   function full() {
-    const bench = benchWith({ n1: BUDGET });
-    const [bystander, greedy] = [new Caller(bench, 'bystander'), new Caller(bench, 'greedy')];
-    const others = Array.from({ length: 20 }, (_, number) => new Caller(bench, `other ${number}`));
+    const fixture = fixtureWith({ n1: BUDGET });
+    const [bystander, greedy] = [new Caller(fixture, 'bystander'), new Caller(fixture, 'greedy')];
+    const others = Array.from({ length: 20 }, (_, number) => new Caller(fixture, `other ${number}`));
     bystander.call('acquire', 'own', 0);
     greedy.fill();
-    return { bench, bystander, greedy, others, table: bench.node('n1').table };
+    return { fixture, bystander, greedy, others, table: fixture.node('n1').table };
   }
 
   test.each([
@@ -102,32 +102,32 @@ describe('a raw protocol client cannot push the table far beyond the budget', ()
     ['extend', 1, 1000],
     ['set-limit', 'x'.repeat(500), 1],
   ])('with responses to %s that it never acknowledges', (type, ...args) => {
-    const { bench, bystander, others, table } = full();
-    table.raiseLevel(2, bench.lastIndex, bench.term);
+    const { fixture, bystander, others, table } = full();
+    table.raiseLevel(2, fixture.lastIndex, fixture.term);
     for (const other of others) for (let count = 0; count < 200; count++) other.send(type, ...args);
-    bench.turn();
+    fixture.turn();
     expect(table.estimatedBytes).toBeLessThan(1.7 * BUDGET);
     expect(bystander.call('release', 1)).toBe('ok');
   });
 
   test('with acquires in descending order of sequence number', () => {
-    const { bench, greedy, table } = full();
+    const { fixture, greedy, table } = full();
     greedy.seq = 999;
     greedy.call('confirm', 1);
     greedy.call('release', 1);
     for (let seq = 999; seq > 500; seq--) {
-      greedy.connection.say(['acquire', greedy.session, seq, 0, `late ${seq}`, 0, null, OPTIONS]);
-      if (seq % 100 === 0) bench.turn();
+      greedy.connection.send(['acquire', greedy.session, seq, 0, `late ${seq}`, 0, null, OPTIONS]);
+      if (seq % 100 === 0) fixture.turn();
     }
-    bench.turn();
+    fixture.turn();
     expect(table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
     expect(greedy.connection.all('error').at(-1)).toMatchObject({ 3: 'LOCKD_OVERLOADED', 5: 'unknown' });
   });
 
   test('with completions of keys that its acquire did not name', () => {
-    const { bench, greedy, table } = full();
+    const { fixture, greedy, table } = full();
     for (let count = 0; count < 500; count++) {
-      greedy.connection.say([
+      greedy.connection.send([
         'complete',
         greedy.session,
         ++greedy.seq,
@@ -136,17 +136,17 @@ describe('a raw protocol client cannot push the table far beyond the budget', ()
         `${count}`.padEnd(500),
         1000,
       ]);
-      bench.turn();
+      fixture.turn();
     }
     expect(table.counters().completions).toBeGreaterThan(0);
     expect(table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
   });
 
   test('with a resent acquire, which gets a final refusal once it blocks the sequence window', () => {
-    const { bench, bystander } = full();
+    const { fixture, bystander } = full();
     const isRetryable = (seq: number): unknown => {
-      bystander.connection.say(['acquire', bystander.session, seq, 1, 'more', 0, null, OPTIONS]);
-      bench.turn();
+      bystander.connection.send(['acquire', bystander.session, seq, 1, 'more', 0, null, OPTIONS]);
+      fixture.turn();
       return bystander.connection.all('error').at(-1)?.[6];
     };
     expect([2, 2, 1025, 2].map(isRetryable)).toEqual([true, true, true, false]);
@@ -155,66 +155,68 @@ describe('a raw protocol client cannot push the table far beyond the budget', ()
 
 describe('requests in flight', () => {
   test('count toward the memory budget before they are applied, so bursts at all nodes stay within it', () => {
-    const bench = benchWith({ n1: BUDGET, n2: BUDGET });
-    const callers = [new Caller(bench, 'a', 'n1'), new Caller(bench, 'b', 'n2')];
+    const fixture = fixtureWith({ n1: BUDGET, n2: BUDGET });
+    const callers = [new Caller(fixture, 'a', 'n1'), new Caller(fixture, 'b', 'n2')];
     for (const caller of callers)
       for (let place = 0; place < 500; place++) caller.send('acquire', `${caller.session}/${place}`, 0, null, OPTIONS);
-    bench.turn();
-    expect(bench.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET / 2);
-    expect(bench.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
+    fixture.turn();
+    expect(fixture.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET / 2);
+    expect(fixture.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
   });
 
   test('include opens', () => {
-    const bench = benchWith({ n1: BUDGET });
-    bench.connect('n1').say(...Array.from({ length: 250 }, (_, id) => ['open', id + 1, `${id}`, 15_000, 0, OPTIONS]));
-    bench.turn();
-    expect(bench.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET / 2);
-    expect(bench.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
+    const fixture = fixtureWith({ n1: BUDGET });
+    fixture
+      .connect('n1')
+      .send(...Array.from({ length: 250 }, (_, id) => ['open', id + 1, `${id}`, 15_000, 0, OPTIONS]));
+    fixture.turn();
+    expect(fixture.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET / 2);
+    expect(fixture.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
   });
 
   test('include keyed acquires', () => {
-    const bench = benchWith({ n1: BUDGET });
+    const fixture = fixtureWith({ n1: BUDGET });
     const acquire = (id: number) => ['keyed-acquire', id, [`${id}`], 'k'.repeat(16), 0, 60_000, OPTIONS];
-    bench.connect('n1').say(...Array.from({ length: 250 }, (_, id) => acquire(id + 1)));
-    bench.turn();
-    expect(bench.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET / 4);
-    expect(bench.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
+    fixture.connect('n1').send(...Array.from({ length: 250 }, (_, id) => acquire(id + 1)));
+    fixture.turn();
+    expect(fixture.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET / 4);
+    expect(fixture.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
   });
 
   test("include the session's metadata that a lock of the Redis adapter keeps", () => {
-    const bench = benchWith({ n1: BUDGET });
-    const connection = bench.connect('n1');
-    connection.say(['open', 1, 'nonce', 15_000, 0, { metadata: { note: 'x'.repeat(4000) } }]);
-    bench.turn();
+    const fixture = fixtureWith({ n1: BUDGET });
+    const connection = fixture.connect('n1');
+    connection.send(['open', 1, 'nonce', 15_000, 0, { metadata: { note: 'x'.repeat(4000) } }]);
+    fixture.turn();
     const session = connection.all('opened')[0]?.[2];
-    for (let seq = 1; seq <= 250; seq++) connection.say(['redis-acquire', session, seq, 0, [`${seq}`], 'v', 60_000]);
-    bench.turn();
-    expect(bench.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET / 4);
-    expect(bench.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
+    for (let seq = 1; seq <= 250; seq++) connection.send(['redis-acquire', session, seq, 0, [`${seq}`], 'v', 60_000]);
+    fixture.turn();
+    expect(fixture.node('n1').table.estimatedBytes).toBeGreaterThan(BUDGET / 4);
+    expect(fixture.node('n1').table.estimatedBytes).toBeLessThanOrEqual(BUDGET);
   });
 
   test('stop counting when they are answered, even if their session is never idle', () => {
-    const bench = benchWith({ n1: BUDGET });
-    const caller = new Caller(bench, 'busy');
+    const fixture = fixtureWith({ n1: BUDGET });
+    const caller = new Caller(fixture, 'busy');
     for (let round = 0; round < 200; round++) {
       caller.send('acquire', 'first', 0, null, OPTIONS);
       caller.send('release', caller.seq);
       caller.send('acquire', 'second', 0, null, OPTIONS);
       caller.send('release', caller.seq);
-      bench.turn();
+      fixture.turn();
     }
     expect(caller.connection.all('error')).toEqual([]);
   });
 
   test('stop counting when their connection closes', () => {
-    const bench = benchWith({ n1: BUDGET });
-    const [lost, next] = [new Caller(bench, 'lost', 'n2'), new Caller(bench, 'next', 'n2')];
-    bench.isCut = true;
+    const fixture = fixtureWith({ n1: BUDGET });
+    const [lost, next] = [new Caller(fixture, 'lost', 'n2'), new Caller(fixture, 'next', 'n2')];
+    fixture.isCut = true;
     for (let place = 0; place < 200; place++) lost.send('acquire', `${place}`, 0, null, OPTIONS);
     lost.connection.break();
-    bench.turn();
-    bench.isCut = false;
-    bench.advance(1000);
+    fixture.turn();
+    fixture.isCut = false;
+    fixture.advance(1000);
     expect(next.call('acquire', 'name', 0, null, { metadata: { note: 'x'.repeat(4000) } })).toBe('granted');
   });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { GatewayBench } from '../support/gateway-bench.ts';
+import { GatewayFixture } from '../support/gateway-fixture.ts';
 
 /** The hello of the SDK, which needs a node for its sessions. */
 const SDK = { client: 'lockd-client-js/0.2.0', onlyLeader: true };
@@ -7,7 +7,7 @@ const OVERFLOW = { isVisitor: true };
 const open = ['open', 1, 'secret', 15_000, 0, null] as const;
 
 test('a node at its connection limit refuses SDK clients with a retryable error', () => {
-  const client = new GatewayBench().connect('n1', OVERFLOW, SDK);
+  const client = new GatewayFixture().connect('n1', OVERFLOW, SDK);
   expect(client.received).toEqual([
     ['error', 0, 0, 'LOCKD_OVERLOADED', expect.stringMatching(/connection limit/), 'not-applied', true, null],
   ]);
@@ -15,19 +15,19 @@ test('a node at its connection limit refuses SDK clients with a retryable error'
 });
 
 test('a node at its connection limit answers status queries on overflow connections, but opens no session', () => {
-  const bench = new GatewayBench();
-  const page = bench.connect('n1', OVERFLOW);
-  page.say(['status', 1]);
-  bench.turn();
+  const fixture = new GatewayFixture();
+  const page = fixture.connect('n1', OVERFLOW);
+  page.send(['status', 1]);
+  fixture.turn();
   expect(page.received.map(([name]) => name)).toEqual(['welcome', 'result']);
-  page.say(open);
+  page.send(open);
   expect(page.isCut).toBe(true);
 });
 
 test('a node at its connection limit serves the CLI on an overflow connection', () => {
-  const bench = new GatewayBench();
-  const operator = bench.connect('n1', OVERFLOW, { ...SDK, client: 'lockd-cli' });
-  operator.say(open, ['admin', 2, 'member-list', {}]);
-  bench.turn();
+  const fixture = new GatewayFixture();
+  const operator = fixture.connect('n1', OVERFLOW, { ...SDK, client: 'lockd-cli' });
+  operator.send(open, ['admin', 2, 'member-list', {}]);
+  fixture.turn();
   expect(operator.received.map(([name]) => name).sort()).toEqual(['opened', 'result', 'welcome']);
 });

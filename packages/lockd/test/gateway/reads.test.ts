@@ -4,7 +4,7 @@ import type { AppPayload } from '../../src/peers/app-payload.ts';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
 import { type ReadDependencies, Reads } from '../../src/requests/reads.ts';
 import { FakeClock } from '../support/fake-clock.ts';
-import { GatewayBench } from '../support/gateway-bench.ts';
+import { GatewayFixture } from '../support/gateway-fixture.ts';
 
 /** Creates `Reads` for a node whose requests get no response. `given` overrides dependencies. */
 function readsOf(given: Partial<ReadDependencies>): Reads {
@@ -23,11 +23,11 @@ function readsOf(given: Partial<ReadDependencies>): Reads {
 
 describe('reads', () => {
   test("a refusal at the node's limit is counted", () => {
-    const bench = new GatewayBench();
+    const fixture = new GatewayFixture();
     const limit = vi.spyOn(GATEWAY_LIMITS, 'maxWaitingReads', 'get').mockReturnValue(1 as never);
-    bench.connect('n1').say(['inspect', 1, 'a'], ['inspect', 2, 'a']);
+    fixture.connect('n1').send(['inspect', 1, 'a'], ['inspect', 2, 'a']);
     limit.mockRestore();
-    expect(bench.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
+    expect(fixture.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
   });
 
   test('a leader drops the read-index requests of a peer whose link closed, because their IDs may be reused', () => {
@@ -91,24 +91,24 @@ describe('reads', () => {
   });
 
   test('inspect returns a complete row for an unused name', () => {
-    const bench = new GatewayBench();
-    const client = bench.connect('n1');
-    client.say(['inspect', 1, 'free']);
-    bench.turn();
+    const fixture = new GatewayFixture();
+    const client = fixture.connect('n1');
+    client.send(['inspect', 1, 'free']);
+    fixture.turn();
     const row = { name: 'free', kind: 'lock', limit: null, holders: [], waiters: [], holderCount: 0, waiterCount: 0 };
     expect(client.all('result')).toEqual([['result', 1, { ...row, index: 0 }]]);
   });
 
   test('list requests are answered one per turn and in order, except those of closed connections', () => {
-    const bench = new GatewayBench();
-    const client = bench.connect('n1');
-    const gone = bench.connect('n1');
+    const fixture = new GatewayFixture();
+    const client = fixture.connect('n1');
+    const gone = fixture.connect('n1');
     const ids = [1, 2, 3];
-    gone.say(['list', 9, '', 10, null]);
-    client.say(...ids.map((id) => ['list', id, '', 10, null] as const));
-    const { clock, gateway } = bench.node('n1');
+    gone.send(['list', 9, '', 10, null]);
+    client.send(...ids.map((id) => ['list', id, '', 10, null] as const));
+    const { clock, gateway } = fixture.node('n1');
     clock.endOneTurn();
-    gateway.onReadsConfirmed(bench.round as ReadRound);
+    gateway.onReadsConfirmed(fixture.round as ReadRound);
     gone.break();
     const answered = [0];
     for (let turn = 0; turn < 5; turn++) {
@@ -123,18 +123,18 @@ describe('reads', () => {
   });
 
   test('a list request takes one turn per step, also if another client disconnects meanwhile', () => {
-    const bench = new GatewayBench();
-    const [client, gone] = [bench.connect('n1'), bench.connect('n1')];
-    const { clock, gateway, table } = bench.node('n1');
+    const fixture = new GatewayFixture();
+    const [client, gone] = [fixture.connect('n1'), fixture.connect('n1')];
+    const { clock, gateway, table } = fixture.node('n1');
     vi.spyOn(table, 'list').mockImplementation(function* () {
       yield;
       yield;
       return [];
     });
-    gone.say(['list', 9, '', 10, null]);
-    client.say(['list', 1, '', 10, null]);
+    gone.send(['list', 9, '', 10, null]);
+    client.send(['list', 1, '', 10, null]);
     clock.endOneTurn();
-    gateway.onReadsConfirmed(bench.round as ReadRound);
+    gateway.onReadsConfirmed(fixture.round as ReadRound);
     clock.endOneTurn();
     gone.break();
     const answered: number[] = [];

@@ -1,7 +1,7 @@
 import { tickKey } from '@lockd/client/protocol';
 import { describe, expect, test } from 'vitest';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
-import { GatewayBench } from '../support/gateway-bench.ts';
+import { GatewayFixture } from '../support/gateway-fixture.ts';
 import { Caller } from './caller.ts';
 
 const BUDGET = 200_000;
@@ -31,21 +31,21 @@ function runJobs(caller: Caller, count = 1000): void {
 
 describe('when completions have filled the memory budget', () => {
   function full() {
-    const bench = new GatewayBench();
-    bench.budgets.set('n2', BUDGET);
-    bench.elect('n1');
-    const [early, webhooks] = [new Caller(bench, 'early'), new Caller(bench, 'webhooks')];
+    const fixture = new GatewayFixture();
+    fixture.budgets.set('n2', BUDGET);
+    fixture.elect('n1');
+    const [early, webhooks] = [new Caller(fixture, 'early'), new Caller(fixture, 'webhooks')];
     early.call('acquire', 'nightly', 0, null, RUN);
     early.call('count-down', 'shards', 'a', KEEP_MS);
     runJobs(webhooks);
-    return { bench, early, webhooks, node: bench.node('n1') };
+    return { fixture, early, webhooks, node: fixture.node('n1') };
   }
 
   test('a tenth stays free for the sessions and locks of others', () => {
-    const { bench, node } = full();
+    const { fixture, node } = full();
     expect(node.table.estimatedBytes).toBeGreaterThan(0.88 * BUDGET);
     expect(node.table.estimatedBytes).toBeLessThanOrEqual(0.9 * BUDGET);
-    const other = new Caller(bench, 'other');
+    const other = new Caller(fixture, 'other');
     for (let lock = 0; lock < 50; lock++) expect(other.call('acquire', `order ${lock}`, 0)).toBe('granted');
   });
 
@@ -62,8 +62,8 @@ describe('when completions have filled the memory budget', () => {
   });
 
   test('a new latch gets a final refusal, and an existing one counts down', () => {
-    const { bench, early } = full();
-    new Caller(bench, 'other').call('acquire', 'order', 0);
+    const { fixture, early } = full();
+    new Caller(fixture, 'other').call('acquire', 'order', 0);
     expect(early.call('count-down', 'new', 'a', KEEP_MS)).toBe('LOCKD_OVERLOADED');
     expect(lastError(early)?.slice(2)).toEqual(['not-applied', false]);
     expect(early.call('count-down', 'shards', 'b', KEEP_MS)).toBe('ok');
@@ -77,25 +77,25 @@ describe('when completions have filled the memory budget', () => {
   });
 
   test('a refused job that is sent again after later operations is refused again', () => {
-    const { bench, webhooks } = full();
+    const { fixture, webhooks } = full();
     const refused = webhooks.seq;
     webhooks.call('acquire', 'order', 0);
-    webhooks.connection.say(['acquire', webhooks.session, refused, 0, 'again', 0, null, { onceKey: 'key' }]);
-    bench.turn();
-    expect(bench.node('n1').table.isTaken('again')).toBe(false);
+    webhooks.connection.send(['acquire', webhooks.session, refused, 0, 'again', 0, null, { onceKey: 'key' }]);
+    fixture.turn();
+    expect(fixture.node('n1').table.isTaken('again')).toBe(false);
   });
 
   test('a completed job gets `done`, even after locks have used the rest of the budget', () => {
-    const { bench, webhooks } = full();
-    new Caller(bench, 'greedy').fill();
+    const { fixture, webhooks } = full();
+    new Caller(fixture, 'greedy').fill();
     expect(start(webhooks, 'job 0')).toBe('ok');
     expect(webhooks.connection.all('ok').at(-1)?.[3]).toEqual({ done: true });
   });
 
   test('a running tick of a schedule can store its four records beyond the budget, but not a fifth', () => {
-    const { bench, early } = full();
-    bench.budgets.set('n2', BUDGET / 10);
-    bench.node('n1').follow();
+    const { fixture, early } = full();
+    fixture.budgets.set('n2', BUDGET / 10);
+    fixture.node('n1').follow();
     for (const key of [...RUN_KEYS, ...RUN_KEYS]) expect(early.call('complete', 1, key, KEEP_MS)).toBe('ok');
     expect(early.call('complete', 1, 'fifth', KEEP_MS)).toBe('LOCKD_OVERLOADED');
   });
@@ -109,10 +109,10 @@ describe('when completions have filled the memory budget', () => {
 });
 
 test('when locks have filled the memory, the refusal of a job does not give completions as the cause', () => {
-  const bench = new GatewayBench();
-  bench.budgets.set('n1', BUDGET);
-  bench.elect('n1');
-  const greedy = new Caller(bench, 'greedy');
+  const fixture = new GatewayFixture();
+  fixture.budgets.set('n1', BUDGET);
+  fixture.elect('n1');
+  const greedy = new Caller(fixture, 'greedy');
   greedy.fill();
   start(greedy, 'job');
   expect(lastError(greedy)?.[1]).toMatch(/new jobs .* in flight\. Release locks, or raise/);
@@ -121,10 +121,10 @@ test('when locks have filled the memory, the refusal of a job does not give comp
 describe('near the limit of completions', () => {
   const NODES = ['n1', 'n2', 'n3'];
   function withRoomFor(room: number, maxCompletions = 20) {
-    const bench = new GatewayBench(NODES, { limits: { ...TABLE_LIMITS, maxCompletions } });
-    const callers = NODES.map((node) => new Caller(bench, node, node)) as [Caller, Caller, Caller];
-    runJobs(new Caller(bench, 'filler'), maxCompletions - room);
-    return { bench, callers };
+    const fixture = new GatewayFixture(NODES, { limits: { ...TABLE_LIMITS, maxCompletions } });
+    const callers = NODES.map((node) => new Caller(fixture, node, node)) as [Caller, Caller, Caller];
+    runJobs(new Caller(fixture, 'filler'), maxCompletions - room);
+    return { fixture, callers };
   }
 
   function burst(caller: Caller, count: number): void {
@@ -142,31 +142,31 @@ describe('near the limit of completions', () => {
   test.each([0, 1, 2, 3, 10])(
     'with room for %i completions, exactly that many jobs of a burst at all nodes run and are recorded',
     (room) => {
-      const { bench, callers } = withRoomFor(room);
+      const { fixture, callers } = withRoomFor(room);
       for (const caller of callers) burst(caller, 50);
-      bench.turn();
+      fixture.turn();
       expect(completeAll(callers)).toEqual(Array(room).fill('ok'));
       expect(lastError(callers[0])?.[1]).toMatch(/limit of 20 completions .* shorter `keep`$/);
     },
   );
 
   test('jobs that a follower admits while it is behind the log are recorded', () => {
-    const { bench, callers } = withRoomFor(11, 400);
-    bench.node('n2').stop();
+    const { fixture, callers } = withRoomFor(11, 400);
+    fixture.node('n2').stop();
     for (let job = 0; job < 20; job++) start(callers[0], `leader ${job}`);
     burst(callers[1], 2);
-    bench.node('n2').resume();
-    bench.turn();
+    fixture.node('n2').resume();
+    fixture.turn();
     expect(completeAll(callers)).toEqual(Array(11).fill('ok'));
   });
 
   test('running and waiting jobs reserve completions until they end, also on a restarted leader', () => {
-    const { bench, callers } = withRoomFor(2);
+    const { fixture, callers } = withRoomFor(2);
     start(callers[0], 'shared');
     expect(callers[0].call('acquire', 'shared', 60_000, null, { onceKey: 'other' })).toBe('waiting');
-    bench.start('n2');
-    bench.elect('n2');
-    const next = new Caller(bench, 'next', 'n2');
+    fixture.start('n2');
+    fixture.elect('n2');
+    const next = new Caller(fixture, 'next', 'n2');
     expect(start(next, 'third')).toBe('LOCKD_OVERLOADED');
     expect(lastError(next)?.[1]).toContain('18 are stored, and 2 are reserved');
     callers[0].call('cancel', 2);

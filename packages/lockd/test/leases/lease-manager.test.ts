@@ -7,19 +7,19 @@ import { DEFAULT_LEASE_OPTIONS, LeaseManager } from '../../src/leases/lease-mana
 import { type Command, OP, type Options } from '../../src/lock-table/commands/definitions.ts';
 import { MINUTE_MS } from '../../src/lock-table/state/completions.ts';
 import { STEP_MS } from '../../src/lock-table/state/steps.ts';
-import { KEPT_MS, LeaseBench, type LeaseNode, TTL_MS } from './lease-bench.ts';
+import { KEPT_MS, LeaseFixture, type LeaseNode, TTL_MS } from './lease-fixture.ts';
 
 // The property tests run thousands of cases, possibly on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });
 
 /** A leader of term 1 with one session. */
 function led() {
-  const bench = new LeaseBench();
-  const leader = bench.node();
+  const fixture = new LeaseFixture();
+  const leader = fixture.node();
   leader.lead(1);
-  const session = bench.open(1);
+  const session = fixture.open(1);
   leader.catchUp();
-  return { bench, leader, session };
+  return { fixture, leader, session };
 }
 
 /** The default options of an acquire. */
@@ -50,9 +50,9 @@ describe('session deadlines', () => {
   });
 
   test('an attach counts like a renewal', () => {
-    const { bench, leader, session } = led();
+    const { fixture, leader, session } = led();
     leader.pass(10_000);
-    const attachment = bench.commit(1, [OP.attach, session, 'n', 2]);
+    const attachment = fixture.commit(1, [OP.attach, session, 'n', 2]);
     leader.catchUp();
     leader.pass(KEPT_MS - 1);
     expect(leader.due()).toEqual([]);
@@ -61,9 +61,9 @@ describe('session deadlines', () => {
   });
 
   test('a connection-bound session cannot be renewed after its connection has closed', () => {
-    const { bench, leader } = led();
-    const bound = bench.open(1, 'bound', 1);
-    bench.commit(1, [OP.detach, bound, 1]);
+    const { fixture, leader } = led();
+    const bound = fixture.open(1, 'bound', 1);
+    fixture.commit(1, [OP.detach, bound, 1]);
     leader.catchUp();
     expect(leader.leases.renewalArrived(bound, 1, leader.nowMs)).toBe(false);
   });
@@ -71,12 +71,12 @@ describe('session deadlines', () => {
 
 describe('acknowledging a renewal', () => {
   test('requires a heartbeat round that started after the renewal arrived', () => {
-    const { bench, leader, session } = led();
-    const early = bench.nextRound();
+    const { fixture, leader, session } = led();
+    const early = fixture.nextRound();
     leader.leases.roundFor(early);
     leader.leases.renewalArrived(session, 1, leader.nowMs);
     expect(leader.leases.confirmed(early)).toEqual([]);
-    const later = bench.nextRound();
+    const later = fixture.nextRound();
     expect(leader.leases.wantsRound).toBe(true);
     leader.leases.roundFor(later);
     expect(leader.leases.wantsRound).toBe(false);
@@ -85,11 +85,11 @@ describe('acknowledging a renewal', () => {
   });
 
   test('a later heartbeat round also acknowledges the renewals of an earlier one', () => {
-    const { bench, leader, session } = led();
+    const { fixture, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
-    leader.leases.roundFor(bench.nextRound());
+    leader.leases.roundFor(fixture.nextRound());
     leader.leases.renewalArrived(session, 2, leader.nowMs, nodeId('n2'));
-    const second = bench.nextRound();
+    const second = fixture.nextRound();
     leader.leases.roundFor(second);
     expect(leader.leases.confirmed(second)).toEqual([
       { session, stamp: 1, origin: undefined },
@@ -98,11 +98,11 @@ describe('acknowledging a renewal', () => {
   });
 
   test('a renewal is not acknowledged if its session is closed before the round completes', () => {
-    const { bench, leader, session } = led();
+    const { fixture, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
-    const round = bench.nextRound();
+    const round = fixture.nextRound();
     leader.leases.roundFor(round);
-    bench.commit(1, [OP.close, session, 1, 1, 0]);
+    fixture.commit(1, [OP.close, session, 1, 1, 0]);
     leader.catchUp();
     expect(leader.leases.confirmed(round)).toEqual([]);
   });
@@ -110,13 +110,13 @@ describe('acknowledging a renewal', () => {
 
 describe('races between renewal, expiry and leader change', () => {
   test('a new leader acknowledges no renewal until it has applied its first entry, which may commit an earlier expiry', () => {
-    const { bench, leader: old, session } = led();
-    const next = bench.node();
+    const { fixture, leader: old, session } = led();
+    const next = fixture.node();
     next.catchUp();
     old.pass(KEPT_MS);
     const [end] = old.due();
     // The old leader crashes. The next leader has the entry in its log and has won term 2, but has not applied it.
-    bench.commit(1, end!);
+    fixture.commit(1, end!);
     expect(next.renew(session, 1)).toEqual([]);
     next.lead(2);
     expect(next.table.isAlive(session)).toBe(false);
@@ -124,28 +124,28 @@ describe('races between renewal, expiry and leader change', () => {
   });
 
   test('a pending renewal is never acknowledged if its session’s expiry is proposed and takes effect', () => {
-    const { bench, leader, session } = led();
+    const { fixture, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
-    const round = bench.nextRound();
+    const round = fixture.nextRound();
     leader.leases.roundFor(round);
     leader.pass(KEPT_MS);
     const [end] = leader.due();
     expect(end).toEqual(endOf(session, 1));
     expect(leader.leases.confirmed(round)).toEqual([]);
-    bench.commit(1, end!);
+    fixture.commit(1, end!);
     leader.catchUp();
     expect(leader.leases.takeAcks()).toEqual([]);
     expect(leader.renew(session, 2)).toEqual([]);
   });
 
   test('a renewal that arrives after the expiry was proposed is acknowledged once the table rejects that expiry', () => {
-    const { bench, leader, session } = led();
+    const { fixture, leader, session } = led();
     leader.pass(KEPT_MS);
     // An attach precedes the expiry in the log, and is not applied yet.
-    const attachment = bench.commit(1, [OP.attach, session, 'n', 2]);
+    const attachment = fixture.commit(1, [OP.attach, session, 'n', 2]);
     const [end] = leader.due();
     expect(leader.renew(session, 1)).toEqual([]);
-    bench.commit(1, end!);
+    fixture.commit(1, end!);
     leader.catchUp();
     expect(leader.table.attachmentOf(session)).toBe(attachment);
     expect(leader.leases.takeAcks()).toMatchObject([{ session, stamp: 1 }]);
@@ -159,15 +159,15 @@ describe('races between renewal, expiry and leader change', () => {
     ['a repeated open', (session: number): Command => [OP.open, 'n', TTL_MS, session - 1, 0, []]],
     ['an operation', (session: number): Command => [OP.acquire, session, 1, 1, 0, 'a', 0]],
   ])('%s that precedes the expiry of a detached session voids that expiry and restarts the TTL', (_what, sign) => {
-    const { bench, leader, session } = led();
-    bench.commit(1, [OP.detach, session, 1]);
+    const { fixture, leader, session } = led();
+    fixture.commit(1, [OP.detach, session, 1]);
     leader.catchUp();
     leader.pass(KEPT_MS);
     // This entry precedes the expiry in the log, and is not applied yet.
-    const attachment = bench.commit(1, sign(session));
+    const attachment = fixture.commit(1, sign(session));
     const [end] = leader.due();
     expect(end).toEqual(endOf(session, 1));
-    bench.commit(1, end!);
+    fixture.commit(1, end!);
     leader.catchUp();
     expect(leader.table.isAlive(session)).toBe(true);
     expect(leader.renew(session, 1)).toEqual([1]);
@@ -190,12 +190,12 @@ describe('races between renewal, expiry and leader change', () => {
   });
 
   test('a lease expiry and a `continueWork` that Raft refused are proposed again', () => {
-    const { bench, leader, session } = led();
-    bench.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 5000, PLAIN]);
-    for (let seq = 2; seq <= 1100; seq++) bench.commit(1, [OP.acquire, session, 1, seq, seq - 1, `n${seq}`, 0]);
-    bench.commit(1, [OP.close, session, 1, 1101, 1100]);
-    const other = bench.open(1, 'other');
-    bench.commit(1, [OP.acquire, other, 1, 1, 0, 'y', 0, 5000, PLAIN]);
+    const { fixture, leader, session } = led();
+    fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 5000, PLAIN]);
+    for (let seq = 2; seq <= 1100; seq++) fixture.commit(1, [OP.acquire, session, 1, seq, seq - 1, `n${seq}`, 0]);
+    fixture.commit(1, [OP.close, session, 1, 1101, 1100]);
+    const other = fixture.open(1, 'other');
+    fixture.commit(1, [OP.acquire, other, 1, 1, 0, 'y', 0, 5000, PLAIN]);
     leader.catchUp();
     leader.pass(withGrace(5000));
     const ends = [[OP.continueWork], [OP.endGrant, other, 1, 1, 0]];
@@ -207,21 +207,21 @@ describe('races between renewal, expiry and leader change', () => {
   });
 
   test('an expiry that was proposed in one term and appended in the next has no effect', () => {
-    const { bench, leader, session } = led();
+    const { fixture, leader, session } = led();
     leader.pass(KEPT_MS);
     const [end] = leader.due();
-    const next = bench.node();
+    const next = fixture.node();
     next.lead(2);
-    bench.commit(2, end!);
+    fixture.commit(2, end!);
     next.catchUp();
     expect(next.table.isAlive(session)).toBe(true);
     expect(next.renew(session, 1)).toEqual([1]);
   });
 
   test('a deposed leader proposes no expiry, acknowledges no renewal, and discards its heartbeat rounds', () => {
-    const { bench, leader, session } = led();
+    const { fixture, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
-    const round = bench.nextRound();
+    const round = fixture.nextRound();
     leader.leases.roundFor(round);
     leader.leases.lostLeadership();
     leader.pass(10 * KEPT_MS);
@@ -233,9 +233,9 @@ describe('races between renewal, expiry and leader change', () => {
   });
 
   test('a re-elected leader restarts session deadlines, and ignores heartbeat rounds of its earlier term', () => {
-    const { bench, leader, session } = led();
+    const { fixture, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
-    const round = bench.nextRound();
+    const round = fixture.nextRound();
     leader.leases.roundFor(round);
     leader.leases.lostLeadership();
     leader.pass(10 * KEPT_MS);
@@ -248,8 +248,8 @@ describe('races between renewal, expiry and leader change', () => {
   });
 
   test('a re-elected leader restarts lease deadlines at their full length', () => {
-    const { bench, leader, session } = led();
-    bench.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 5000, PLAIN]);
+    const { fixture, leader, session } = led();
+    fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 5000, PLAIN]);
     leader.catchUp();
     leader.pass(1000);
     leader.leases.lostLeadership();
@@ -261,9 +261,9 @@ describe('races between renewal, expiry and leader change', () => {
   });
 
   test('a leadership transfer suspends expiries and acknowledgements, and an aborted one requires a new heartbeat round', () => {
-    const { bench, leader, session } = led();
+    const { fixture, leader, session } = led();
     leader.leases.renewalArrived(session, 1, leader.nowMs);
-    const round = bench.nextRound();
+    const round = fixture.nextRound();
     leader.leases.roundFor(round);
     leader.leases.setTransferring(true);
     leader.pass(1);
@@ -273,7 +273,7 @@ describe('races between renewal, expiry and leader change', () => {
     leader.leases.setTransferring(false);
     expect(leader.leases.confirmed(round)).toEqual([]);
     expect(leader.leases.wantsRound).toBe(true);
-    const again = bench.nextRound();
+    const again = fixture.nextRound();
     leader.leases.roundFor(again);
     expect(leader.leases.confirmed(again)).toMatchObject([{ stamp: 1 }]);
   });
@@ -321,22 +321,22 @@ describe('clock rates', () => {
 describe('deadlines of grants and names', () => {
   function holding() {
     const context = led();
-    const { bench, leader, session } = context;
+    const { fixture, leader, session } = context;
     const options = [0, 0, 900, 300, 200, [], [], [], 0, ''] as const;
-    bench.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 500, options]);
-    const waiter = bench.open(1, 'waiter');
-    bench.commit(1, [OP.acquire, waiter, 1, 1, 0, 'x', 400]);
+    fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 500, options]);
+    const waiter = fixture.open(1, 'waiter');
+    fixture.commit(1, [OP.acquire, waiter, 1, 1, 0, 'x', 400]);
     leader.catchUp();
     return { ...context, waiter };
   }
 
-  function run(bench: LeaseBench, node: LeaseNode, term: number, ms: number): string[] {
+  function run(fixture: LeaseFixture, node: LeaseNode, term: number, ms: number): string[] {
     const log: string[] = [];
     for (let passed = 0; passed < ms; passed += 50) {
       node.pass(50);
       for (const command of node.due()) {
         log.push(`${passed + 50}:${command[0]}`);
-        bench.commit(term, command);
+        fixture.commit(term, command);
       }
       node.catchUp();
     }
@@ -344,8 +344,8 @@ describe('deadlines of grants and names', () => {
   }
 
   test('minHold, the wait, the lease and the lock delay each expire when due', () => {
-    const { bench, leader } = holding();
-    expect(run(bench, leader, 1, 1000)).toEqual([
+    const { fixture, leader } = holding();
+    expect(run(fixture, leader, 1, 1000)).toEqual([
       `300:${OP.endReserve}`,
       `400:${OP.endWait}`,
       // Due at 584 ms, and polled every 50 ms.
@@ -356,11 +356,11 @@ describe('deadlines of grants and names', () => {
   });
 
   test('a new leader restarts each deadline at its full length', () => {
-    const { bench, leader } = holding();
-    run(bench, leader, 1, 250);
-    const next = bench.node();
+    const { fixture, leader } = holding();
+    run(fixture, leader, 1, 250);
+    const next = fixture.node();
     next.lead(2);
-    expect(run(bench, next, 2, 1000)).toEqual([
+    expect(run(fixture, next, 2, 1000)).toEqual([
       `300:${OP.endReserve}`,
       `400:${OP.endWait}`,
       // Due at 584 ms, and polled every 50 ms.
@@ -370,31 +370,31 @@ describe('deadlines of grants and names', () => {
   });
 
   test('a new leader restores the deadlines of locks that were extended, completed, released or expired earlier', () => {
-    const { bench, leader, session } = led();
+    const { fixture, leader, session } = led();
     let seq = 0;
     const options = (maxHoldMs: number, minHoldMs: number, lockDelayMs: number, reenter: number[]) =>
       [0, 0, maxHoldMs, minHoldMs, lockDelayMs, [], reenter, [], 0, ''] as const;
     const acquire = (name: string, leaseMs: number, ...rest: Parameters<typeof options>): number => {
-      bench.commit(1, [OP.acquire, session, 1, ++seq, 0, name, 0, leaseMs, options(...rest)]);
+      fixture.commit(1, [OP.acquire, session, 1, ++seq, 0, name, 0, leaseMs, options(...rest)]);
       return seq;
     };
-    const release = (handle: number) => bench.commit(1, [OP.release, session, 1, ++seq, 0, handle]);
+    const release = (handle: number) => fixture.commit(1, [OP.release, session, 1, ++seq, 0, handle]);
     acquire('held for at most 900 ms', 0, 900, 0, 0, []);
     const extended = acquire('extended to 800 ms', 500, 0, 0, 0, []);
-    bench.commit(1, [OP.extend, session, 1, ++seq, 0, extended, 800]);
+    fixture.commit(1, [OP.extend, session, 1, ++seq, 0, extended, 800]);
     const job = acquire('done, remembered for 700 ms', 0, 0, 0, 0, []);
-    bench.commit(1, [OP.complete, session, 1, ++seq, 0, job, 'key', 700]);
+    fixture.commit(1, [OP.complete, session, 1, ++seq, 0, job, 'key', 700]);
     acquire('ended, rests for 600 ms', 100, 0, 0, 600, []);
     const root = acquire('kept by a re-entry for 400 ms', 400, 0, 0, 0, []);
     acquire('kept by a re-entry for 400 ms', 0, 0, 0, 0, [root]);
     release(root);
     release(acquire('released, reserved for 300 ms', 0, 0, 300, 0, []));
     leader.catchUp();
-    expect(run(bench, leader, 1, 250)).toEqual([`150:${OP.endGrant}`]);
-    const next = bench.node();
+    expect(run(fixture, leader, 1, 250)).toEqual([`150:${OP.endGrant}`]);
+    const next = fixture.node();
     next.lead(2);
     // Leases and maxHold get a grace of one sixth. Deadlines are polled every 50 ms.
-    expect(run(bench, next, 2, 1100)).toEqual([
+    expect(run(fixture, next, 2, 1100)).toEqual([
       `300:${OP.endReserve}`,
       `500:${OP.endGrant}`,
       `600:${OP.endReserve}`,
@@ -405,16 +405,16 @@ describe('deadlines of grants and names', () => {
   });
 
   test('a completion expires on time although each leader’s term is shorter than its `keep`', () => {
-    const { bench, leader, session } = led();
-    bench.commit(1, [OP.acquire, session, 1, 1, 0, 'job', 0]);
-    bench.commit(1, [OP.complete, session, 1, 2, 0, 1, 'key', 10 * MINUTE_MS]);
+    const { fixture, leader, session } = led();
+    fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'job', 0]);
+    fixture.commit(1, [OP.complete, session, 1, 2, 0, 1, 'key', 10 * MINUTE_MS]);
     leader.catchUp();
     let node = leader;
     let term = 1;
     for (; term < 10; term++) {
-      run(bench, node, term, 3.5 * MINUTE_MS);
+      run(fixture, node, term, 3.5 * MINUTE_MS);
       if (!node.table.hasCompletions) break;
-      node = bench.node();
+      node = fixture.node();
       node.lead(term + 1);
     }
     // After 10.5 minutes and before 14.
@@ -422,55 +422,55 @@ describe('deadlines of grants and names', () => {
   });
 
   test('from level 2 on, a reservation keeps its age across leader changes, to within a few seconds', () => {
-    const bench = new LeaseBench(2);
+    const fixture = new LeaseFixture(2);
     const minHoldMs = 100 * STEP_MS;
-    let node = bench.node();
+    let node = fixture.node();
     node.lead(1);
-    const session = bench.open(1);
-    bench.commit(1, [OP.acquire, session, 1, 1, 0, 'job', 0, 0, [0, 0, 0, minHoldMs, 0, [], [], [], 0, '']]);
-    bench.commit(1, [OP.release, session, 1, 2, 1, 1]);
+    const session = fixture.open(1);
+    fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'job', 0, 0, [0, 0, 0, minHoldMs, 0, [], [], [], 0, '']]);
+    fixture.commit(1, [OP.release, session, 1, 2, 1, 1]);
     node.catchUp();
     const reignMs = 30 * STEP_MS;
     let term = 1;
     let ended: string | undefined;
     for (; ended === undefined; term++) {
-      ended = run(bench, node, term, reignMs).find((line) => line.endsWith(`:${OP.endReserve}`));
+      ended = run(fixture, node, term, reignMs).find((line) => line.endsWith(`:${OP.endReserve}`));
       if (ended !== undefined) break;
-      node = bench.node();
+      node = fixture.node();
       node.lead(term + 1);
     }
     const passedMs = (term - 1) * reignMs + Number.parseInt(ended, 10);
     expect(passedMs).toBeGreaterThanOrEqual(minHoldMs);
     expect(passedMs).toBeLessThanOrEqual(minHoldMs + 5 * STEP_MS);
     // No deadline remains, so the leader proposes no more `countStep` entries.
-    expect(run(bench, node, term, reignMs)).toEqual([]);
+    expect(run(fixture, node, term, reignMs)).toEqual([]);
   });
 
   test('an extend restarts the lease, and the old expiry is not proposed', () => {
-    const { bench, leader, session } = holding();
-    run(bench, leader, 1, 450);
-    bench.commit(1, [OP.extend, session, 1, 2, 0, 1, 600]);
+    const { fixture, leader, session } = holding();
+    run(fixture, leader, 1, 450);
+    fixture.commit(1, [OP.extend, session, 1, 2, 0, 1, 600]);
     leader.catchUp();
     // The maxHold of 900 ms, plus the grace, expires first.
-    expect(run(bench, leader, 1, 600)).toEqual([`600:${OP.endMaxHold}`]);
+    expect(run(fixture, leader, 1, 600)).toEqual([`600:${OP.endMaxHold}`]);
   });
 
   test('the leader proposes `continueWork` immediately, and again for as long as deferred work remains', () => {
-    const { bench, leader, session } = led();
-    for (let seq = 1; seq <= 2500; seq++) bench.commit(1, [OP.acquire, session, 1, seq, seq - 1, `n${seq}`, 0]);
+    const { fixture, leader, session } = led();
+    for (let seq = 1; seq <= 2500; seq++) fixture.commit(1, [OP.acquire, session, 1, seq, seq - 1, `n${seq}`, 0]);
     leader.catchUp();
-    bench.commit(1, [OP.close, session, 1, 2501, 2500]);
+    fixture.commit(1, [OP.close, session, 1, 2501, 2500]);
     leader.catchUp();
     expect(leader.leases.nextDeadlineMs()).toBe(0);
     expect(leader.due()).toEqual([[OP.continueWork]]);
     expect(leader.due()).toEqual([]);
-    bench.commit(1, [OP.continueWork]);
+    fixture.commit(1, [OP.continueWork]);
     leader.catchUp();
     // A new leader detects the deferred work from the table.
-    const next = bench.node();
+    const next = fixture.node();
     next.lead(2);
     expect(next.due()).toEqual([[OP.continueWork]]);
-    bench.commit(2, [OP.continueWork]);
+    fixture.commit(2, [OP.continueWork]);
     next.catchUp();
     expect(next.due()).toEqual([]);
     expect(next.table.counters()).toMatchObject({ held: 0, sessions: 0 });
@@ -479,10 +479,10 @@ describe('deadlines of grants and names', () => {
 
 describe('large numbers of deadlines', () => {
   test('of 100,000 sessions, all that were not renewed expire, in bounded batches', () => {
-    const bench = new LeaseBench();
-    const leader = bench.node(1000);
+    const fixture = new LeaseFixture();
+    const leader = fixture.node(1000);
     leader.lead(1);
-    for (let i = 0; i < 100_000; i++) bench.open(1, `n${i}`);
+    for (let i = 0; i < 100_000; i++) fixture.open(1, `n${i}`);
     leader.catchUp();
     leader.pass(10_000);
     for (let session = 2; session < 50_000; session++) leader.leases.renewalArrived(session, 1, leader.nowMs);
@@ -497,9 +497,9 @@ describe('large numbers of deadlines', () => {
   });
 
   test('a new leader arms the deadlines of 20,000 sessions in slices, and checks them for expiry in slices', () => {
-    const bench = new LeaseBench();
-    for (let i = 0; i < 20_000; i++) bench.open(1, `n${i}`);
-    const leader = bench.node();
+    const fixture = new LeaseFixture();
+    for (let i = 0; i < 20_000; i++) fixture.open(1, `n${i}`);
+    const leader = fixture.node();
     leader.lead(2);
     expect(leader.leases.pendingDeadlines).toBe(5000);
     // A renewal arms the deadline of a session that has none yet.
@@ -525,18 +525,18 @@ describe('large numbers of deadlines', () => {
   });
 
   test('a new leader arms the deadlines of 20,000 waits, leases and completions in slices', () => {
-    const { bench, leader, session } = led();
+    const { fixture, leader, session } = led();
     const lease = [0, 0, 0, 0, 0, [], [], [], 0, ''] as const;
     let seq = 0;
     const commit = (...command: [number, ...unknown[]]): void => {
-      bench.commit(1, [command[0], session, 1, ++seq, seq - 1, ...command.slice(1)] as unknown as Command);
+      fixture.commit(1, [command[0], session, 1, ++seq, seq - 1, ...command.slice(1)] as unknown as Command);
     };
     commit(OP.acquire, 'x', 0);
     for (let i = 0; i < 5000; i++) commit(OP.acquire, 'x', 1000);
     for (let i = 0; i < 5000; i++) commit(OP.acquire, `n${i}`, 0, 1000, lease);
     for (let i = 0; i < 10_000; i++) commit(OP.complete, 1, `key ${i}`, 1000);
     leader.catchUp();
-    const next = bench.node();
+    const next = fixture.node();
     next.lead(2);
     expect(next.leases.pendingDeadlines).toBeLessThanOrEqual(5001);
     expect(next.leases.nextDeadlineMs()).toBe(0);
@@ -556,34 +556,34 @@ describe('large numbers of deadlines', () => {
   });
 
   test('repeated extends of a lease do not accumulate deadlines', () => {
-    const { bench, leader, session } = led();
-    bench.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 600_000, [0, 0, 0, 0, 0, [], [], [], 0, '']]);
-    for (let seq = 2; seq < 20_000; seq++) bench.commit(1, [OP.extend, session, 1, seq, seq - 1, 1, 600_000]);
+    const { fixture, leader, session } = led();
+    fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0, 600_000, [0, 0, 0, 0, 0, [], [], [], 0, '']]);
+    for (let seq = 2; seq < 20_000; seq++) fixture.commit(1, [OP.extend, session, 1, seq, seq - 1, 1, 600_000]);
     leader.catchUp();
     leader.leases.nextDeadlineMs();
     expect(leader.leases.pendingDeadlines).toBeLessThan(5000);
   });
 
   test.each([
-    ['sessions', (bench: LeaseBench, place: number) => void bench.open(1, `n${place}`)],
+    ['sessions', (fixture: LeaseFixture, place: number) => void fixture.open(1, `n${place}`)],
     [
       'completions',
-      (bench: LeaseBench, place: number) =>
-        void bench.commit(1, [OP.complete, 1, 1, place + 1, place, 1, `k${place}`, 600_000]),
+      (fixture: LeaseFixture, place: number) =>
+        void fixture.commit(1, [OP.complete, 1, 1, place + 1, place, 1, `k${place}`, 600_000]),
     ],
   ])('deadlines of cancelled waits are cleaned up independently of those of 20,000 %s', (_what, add) => {
-    const bench = new LeaseBench();
-    const session = bench.open(1);
-    bench.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0]);
-    for (let place = 1; place < 20_000; place++) add(bench, place);
-    const leader = bench.node();
+    const fixture = new LeaseFixture();
+    const session = fixture.open(1);
+    fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0]);
+    for (let place = 1; place < 20_000; place++) add(fixture, place);
+    const leader = fixture.node();
     leader.lead(1);
     while (leader.leases.nextDeadlineMs() === 0) leader.due();
-    const other = bench.open(1, 'other');
+    const other = fixture.open(1, 'other');
     leader.catchUp();
     for (let seq = 1; seq < 10_000; seq += 2) {
-      bench.commit(1, [OP.acquire, other, 1, seq, seq - 1, 'x', 600_000]);
-      bench.commit(1, [OP.cancel, other, 1, seq + 1, seq - 1, seq]);
+      fixture.commit(1, [OP.acquire, other, 1, seq, seq - 1, 'x', 600_000]);
+      fixture.commit(1, [OP.cancel, other, 1, seq + 1, seq - 1, seq]);
       leader.catchUp();
       leader.leases.nextDeadlineMs();
     }
@@ -591,12 +591,12 @@ describe('large numbers of deadlines', () => {
   });
 
   test('cancelled waits do not accumulate deadlines', () => {
-    const { bench, leader, session } = led();
-    bench.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0]);
-    const other = bench.open(1, 'other');
+    const { fixture, leader, session } = led();
+    fixture.commit(1, [OP.acquire, session, 1, 1, 0, 'x', 0]);
+    const other = fixture.open(1, 'other');
     for (let seq = 1; seq < 40_000; seq += 2) {
-      bench.commit(1, [OP.acquire, other, 1, seq, seq - 1, 'x', 600_000]);
-      bench.commit(1, [OP.cancel, other, 1, seq + 1, seq - 1, seq]);
+      fixture.commit(1, [OP.acquire, other, 1, seq, seq - 1, 'x', 600_000]);
+      fixture.commit(1, [OP.cancel, other, 1, seq + 1, seq - 1, seq]);
       if (seq % 1001 === 0) {
         leader.catchUp();
         leader.leases.nextDeadlineMs();
@@ -631,18 +631,18 @@ describe('bounded leases, over random executions', () => {
   test('no session expires sooner than its TTL after an acknowledged renewal was sent', () => {
     fc.assert(
       fc.property(fc.array(happening, { maxLength: 120, size: 'max' }), (happenings) => {
-        const bench = new LeaseBench();
-        let leader = bench.node();
+        const fixture = new LeaseFixture();
+        let leader = fixture.node();
         let term = 1;
         leader.lead(1);
-        const sessions = [bench.open(1, 'a'), bench.open(1, 'b'), bench.open(1, 'c')];
+        const sessions = [fixture.open(1, 'a'), fixture.open(1, 'b'), fixture.open(1, 'c')];
         leader.catchUp();
         const epochs = sessions.map(() => 1);
         // Renewals are stamped with the true time of their sending.
         const acknowledged = new Map<number, number>();
         let round = 0;
         // Entries after this index are in the log but uncommitted, so a round does not wait for them.
-        let committed = bench.log.length;
+        let committed = fixture.log.length;
         let readIndex = committed;
         let isTransferring = false;
         let nowMs = leader.nowMs;
@@ -666,7 +666,7 @@ describe('bounded leases, over random executions', () => {
           switch (what) {
             case 'renew':
               if (leader.leases.renewalArrived(id, nowMs, nowMs) && leader.leases.wantsRound) {
-                leader.leases.roundFor((round = bench.nextRound()));
+                leader.leases.roundFor((round = fixture.nextRound()));
                 readIndex = committed;
               }
               break;
@@ -676,28 +676,28 @@ describe('bounded leases, over random executions', () => {
               take(leader.leases.confirmed(round));
               break;
             case 'due':
-              for (const command of leader.due()) bench.commit(term, command);
+              for (const command of leader.due()) fixture.commit(term, command);
               break;
             case 'refuse':
               for (const proposal of leader.proposals()) leader.leases.withdraw(proposal);
               break;
             case 'attach':
-              bench.commit(term, [OP.attach, id, 'abc'[session] as string, ++(epochs[session] as number)]);
+              fixture.commit(term, [OP.attach, id, 'abc'[session] as string, ++(epochs[session] as number)]);
               break;
             case 'apply':
-              committed = bench.log.length;
+              committed = fixture.log.length;
               leader.catchUp();
               take(leader.leases.takeAcks());
               check();
               break;
             case 'elect': {
               leader.leases.lostLeadership();
-              const next = bench.node();
+              const next = fixture.node();
               next.nowMs = nowMs;
               leader = next;
               isTransferring = false;
               leader.lead(++term);
-              committed = bench.log.length;
+              committed = fixture.log.length;
               check();
               break;
             }

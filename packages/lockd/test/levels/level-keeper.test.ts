@@ -6,7 +6,7 @@ import { FIRST_INDEX_MIN, LATEST_LEVEL } from '../../src/lock-table/commands/lev
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import type { NodeVersion } from '../../src/peers/node-version.ts';
 import { silentLogger } from '../../src/support/log.ts';
-import { Bench } from '../lock-table/bench-client.ts';
+import { TableFixture } from '../lock-table/table-fixture.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 
 const DAY_MS = 24 * 3600 * 1000;
@@ -60,10 +60,10 @@ test('the level of a cluster created by 0.1 is raised only after a day, even if 
 });
 
 test('a new cluster is raised to the latest level once all initial members are connected, even if it is in use', () => {
-  const bench = new Bench(undefined, 1);
-  bench.open('a');
-  expect(bench.table.isUntouched).toBe(false);
-  expect(risesAfter(0, FIRST_INDEX_MIN, bench.table)).toBe(true);
+  const fixture = new TableFixture(undefined, 1);
+  fixture.open('a');
+  expect(fixture.table.isUntouched).toBe(false);
+  expect(risesAfter(0, FIRST_INDEX_MIN, fixture.table)).toBe(true);
 });
 
 test('a cluster that is no longer new waits a day before it raises its level', () => {

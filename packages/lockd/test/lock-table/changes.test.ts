@@ -5,9 +5,9 @@ import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { inspection } from '../../src/requests/queries.ts';
 import { versionOf } from '../../src/requests/watches.ts';
-import { chunksOf, restored, tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';
 import { keyedScript, script, story } from './scripts.ts';
+import { chunksOf, restored, tableAt } from './table-fixture.ts';
 
 const NAMES = ['a', 'b', 'c', 'd'];
 

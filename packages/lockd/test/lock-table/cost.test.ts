@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { LockRequest } from '../../src/lock-table/state/lock-request.ts';
-import { Bench } from './bench-client.ts';
+import { TableFixture } from './table-fixture.ts';
 
 const namesOf = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, n) => `${prefix}${n}`);
 
@@ -31,18 +31,18 @@ vi.setConfig({ testTimeout: 120_000 });
 
 describe.each([2, 3])('at level %i, the cost is linear in the number of names', (level) => {
   function start() {
-    const bench = new Bench(undefined, level);
-    bench.checkedCount = 0;
-    return { bench, a: bench.open('a'), b: bench.open('b'), c: bench.open('c') };
+    const fixture = new TableFixture(undefined, level);
+    fixture.checkedCount = 0;
+    return { fixture, a: fixture.open('a'), b: fixture.open('b'), c: fixture.open('c') };
   }
 
   test('for a nested acquire-all that overtakes another one', () => {
-    const { bench, a, b } = start();
+    const { fixture, a, b } = start();
     const [users, items] = [namesOf('user', 1000), namesOf('item', 999)];
     a.acquireAll(users);
     b.acquireAll([...items, 'user999'], 60_000);
     expect(stepsOf(() => a.acquireAll(items, 60_000, { holding: [1] }))).toBeLessThan(30_000);
-    expect(bench.holders('item0')).toEqual([`${a.id}/2`]);
+    expect(fixture.holders('item0')).toEqual([`${a.id}/2`]);
   });
 
   test('for a release that leaves each waiter blocked by its last name', () => {
@@ -55,14 +55,14 @@ describe.each([2, 3])('at level %i, the cost is linear in the number of names', 
   });
 
   test('for a deadlock search among acquire-all waits of callers that hold nothing', () => {
-    const { bench, a, b } = start();
+    const { fixture, a, b } = start();
     a.acquireAll(namesOf('n', 64));
     for (let count = 0; count < 1000; count++) b.acquireAll(namesOf('n', 64), 60_000);
-    expect(bench.table.mayDeadlock).toBe(false);
+    expect(fixture.table.mayDeadlock).toBe(false);
   });
 
   test.each(['detach', 'close'] as const)('for the %s of a session with many waiting acquire-alls', (action) => {
-    const { bench, a, b, c } = start();
+    const { fixture, a, b, c } = start();
     const names = namesOf('n', 50);
     a.acquire('n49');
     for (let count = 0; count < 1000; count++) b.acquireAll(names, 60_000);
@@ -72,18 +72,18 @@ describe.each([2, 3])('at level %i, the cost is linear in the number of names', 
       c.acquireAll(names, 0);
     }, ['session']);
     expect(steps).toBeLessThan(10_000);
-    bench.finishWork();
-    expect(bench.holders('n0')).toEqual([`${c.id}/1`]);
+    fixture.finishWork();
+    expect(fixture.holders('n0')).toEqual([`${c.id}/1`]);
   });
 
   test('for a deadlock search under 400 re-entries with 400 waits', () => {
-    const { bench, a, b } = start();
+    const { fixture, a, b } = start();
     b.acquire('busy');
     const holding = [a.acquire('tree').handle];
     while (holding.length < 400) holding.push(a.acquire('tree', 0, { reenter: [1] }).handle);
     for (let count = 0; count < 400; count++) a.acquire('busy', 60_000, { holding });
     b.acquire('tree', 60_000, { holding: [b.acquire('other').handle] });
-    const slices = [...bench.table.searchDeadlocks(bench.index)];
+    const slices = [...fixture.table.searchDeadlocks(fixture.index)];
     expect(slices.filter((found) => found !== undefined)).toEqual([]);
     expect(slices.length).toBeGreaterThan(10);
     expect(slices.length).toBeLessThan(100);
@@ -91,14 +91,14 @@ describe.each([2, 3])('at level %i, the cost is linear in the number of names', 
 });
 
 test('overtaking has a work budget per entry, and the deadlock search grants a request that exceeded it', () => {
-  const bench = new Bench();
-  bench.checkedCount = 0;
-  const [a, b] = [bench.open('a'), bench.open('b')];
+  const fixture = new TableFixture();
+  fixture.checkedCount = 0;
+  const [a, b] = [fixture.open('a'), fixture.open('b')];
   const wanted = namesOf('wanted', 300);
   a.acquire('own');
   for (const name of wanted) b.acquireAll([name, ...namesOf(`${name}:`, 998), 'own'], 60_000);
   expect(stepsOf(() => a.acquireAll(wanted, 60_000, { holding: [1] }))).toBeLessThan(500_000);
   expect(a.state(2)[1]).toBe('waiting');
-  bench.apply([OP.breakDeadlock, bench.term, bench.table.findDeadlock(bench.index) ?? []]);
+  fixture.apply([OP.breakDeadlock, fixture.term, fixture.table.findDeadlock(fixture.index) ?? []]);
   expect(a.state(2)[1]).toBe('granted');
 });

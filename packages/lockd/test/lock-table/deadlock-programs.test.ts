@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
-import { Bench, type Client } from './bench-client.ts';
+import { type Client, TableFixture } from './table-fixture.ts';
 
 /** One acquire of a program. The program holds the lock until it finishes. */
 interface Call {
@@ -98,9 +98,9 @@ function runAll(
   order: readonly number[],
   isOrdered: boolean,
 ): number {
-  const bench = new Bench(undefined, level);
-  bench.checkedCount = 0;
-  const all = given.map((calls, at) => new Program(bench.open(`p${at}`), sound(calls, isOrdered, level)));
+  const fixture = new TableFixture(undefined, level);
+  fixture.checkedCount = 0;
+  const all = given.map((calls, at) => new Program(fixture.open(`p${at}`), sound(calls, isOrdered, level)));
   const turns = order.values();
   let stuck: readonly string[] = [];
   for (let rounds = 0; ; rounds += 1) {
@@ -111,7 +111,7 @@ function runAll(
     const left = all.filter(({ isDone }) => !isDone);
     if (left.length === 0) return all.filter(({ wasRefused }) => wasRefused).length;
     expect(rounds).toBeLessThan(200);
-    const found = bench.table.findDeadlock(bench.index) ?? [];
+    const found = fixture.table.findDeadlock(fixture.index) ?? [];
     stuck = found.flatMap((id, at) => (at % 2 === 0 ? [`${id}/${found[at + 1]}`] : []));
     const able = left.filter(({ wait }) => wait === undefined);
     if (able.length > 0) {
@@ -119,7 +119,7 @@ function runAll(
       continue;
     }
     expect(found).not.toEqual([]);
-    bench.apply([OP.breakDeadlock, bench.term, found]);
+    fixture.apply([OP.breakDeadlock, fixture.term, found]);
     stuck = [];
   }
 }

@@ -5,7 +5,7 @@ import { sortedInSteps } from '../../src/lock-table/snapshot/sorted-in-steps.ts'
 import { LimitTally } from '../../src/lock-table/state/limit-tally.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { ShardedMap } from '../../src/lock-table/state/sharded-map.ts';
-import { Bench } from './bench-client.ts';
+import { TableFixture } from './table-fixture.ts';
 
 const LIMITS = { ...TABLE_LIMITS, maxWorkPerEntry: 4 };
 
@@ -15,13 +15,13 @@ test.each([
 ])(
   'at level %i, the entry that lowers a limit refuses %i of 10 waiters, and later entries the rest',
   (level, count) => {
-    const bench = new Bench(LIMITS, level);
-    const client = bench.open('client');
+    const fixture = new TableFixture(LIMITS, level);
+    const client = fixture.open('client');
     for (let request = 0; request <= 10; request++) client.acquire('pool', 1000, { permits: 2, count: 2 });
     client.setLimit('pool', 1);
-    expect(bench.count('refused')).toBe(count);
-    bench.finishWork();
-    expect(bench.waiters('pool')).toEqual([]);
+    expect(fixture.count('refused')).toBe(count);
+    fixture.finishWork();
+    expect(fixture.waiters('pool')).toEqual([]);
   },
 );
 
@@ -29,27 +29,27 @@ test.each([
   [2, 0],
   [3, 3],
 ])('at level %i, reattaching a session with three acquire-all waits takes %i further entries', (level, entries) => {
-  const bench = new Bench(LIMITS, level);
-  const [holder, waiter] = [bench.open('holder'), bench.open('waiter')];
+  const fixture = new TableFixture(LIMITS, level);
+  const [holder, waiter] = [fixture.open('holder'), fixture.open('waiter')];
   const held = holder.acquire('d');
   const first = waiter.acquireAll(['a', 'b', 'c', 'd']);
   for (let more = 0; more < 2; more++) waiter.acquireAll(['a', 'b', 'c', 'd']);
   waiter.detach();
-  bench.finishWork();
+  fixture.finishWork();
   waiter.attach();
-  expect(bench.finishWork()).toBe(entries);
+  expect(fixture.finishWork()).toBe(entries);
   holder.release(held.handle);
-  expect(bench.holders('a')).toEqual([`${waiter.id}/${first.handle}`]);
+  expect(fixture.holders('a')).toEqual([`${waiter.id}/${first.handle}`]);
 });
 
 test('the state hash of large records takes several steps', () => {
-  const bench = new Bench(undefined, 2);
-  bench.checkedCount = 0;
-  const client = bench.open('client');
+  const fixture = new TableFixture(undefined, 2);
+  fixture.checkedCount = 0;
+  const client = fixture.open('client');
   for (let name = 0; name < 100; name++) client.acquire(`${name}`, 0, { metadata: ['note', 'x'.repeat(4000)] });
-  bench.apply([OP.compareState]);
-  expect(bench.table.sum?.advance(1000)).toBeUndefined();
-  expect(bench.table.sum?.advance(1000)).toBeDefined();
+  fixture.apply([OP.compareState]);
+  expect(fixture.table.sum?.advance(1000)).toBeUndefined();
+  expect(fixture.table.sum?.advance(1000)).toBeDefined();
 });
 
 test.each([

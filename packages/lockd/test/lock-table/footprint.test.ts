@@ -5,9 +5,9 @@ import { type Command, OP } from '../../src/lock-table/commands/definitions.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { commandBytes } from '../../src/lock-table/state/footprint.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
-import { Bench, type Client, chunksOf, restored, tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';
 import { keyedScript, script, story } from './scripts.ts';
+import { type Client, chunksOf, restored, TableFixture, tableAt } from './table-fixture.ts';
 
 const LEVELS = Array.from({ length: LATEST_LEVEL }, (_, below) => below + 1);
 
@@ -48,47 +48,47 @@ const GROWTH: readonly (readonly [what: string, leastBytes: number, act: (client
   ['an acquire-all', 50_000, (client) => client.acquireAll(NAMES, 0, { minHoldMs: 1000 })],
   ['many permits', 8000, (client) => client.acquire('a', 0, { permits: 1000, count: 1000 })],
   ['a key of a latch', 500, (client) => client.countDown('latch', TEXT)],
-  ['a session', 500, ({ bench }) => bench.apply([OP.open, 'other', 15_000, 0, 0, ['k', TEXT]])],
+  ['a session', 500, ({ fixture }) => fixture.apply([OP.open, 'other', 15_000, 0, 0, ['k', TEXT]])],
 ];
 
 test.each(GROWTH)('%s adds to the memory estimate, by no more than the gateway predicts', (_, leastBytes, act) => {
-  const bench = new Bench(undefined, LATEST_LEVEL);
-  const client = bench.open('client');
-  const before = bench.table.estimatedBytes;
-  const apply = bench.apply.bind(bench);
+  const fixture = new TableFixture(undefined, LATEST_LEVEL);
+  const client = fixture.open('client');
+  const before = fixture.table.estimatedBytes;
+  const apply = fixture.apply.bind(fixture);
   let expectedBytes = 0;
-  bench.apply = (command: Command) => {
+  fixture.apply = (command: Command) => {
     expectedBytes += commandBytes(command);
     return apply(command);
   };
 
   act(client);
 
-  expect(bench.table.estimatedBytes - before).toBeGreaterThan(leastBytes);
-  expect(bench.table.estimatedBytes - before).toBeLessThanOrEqual(expectedBytes);
+  expect(fixture.table.estimatedBytes - before).toBeGreaterThan(leastBytes);
+  expect(fixture.table.estimatedBytes - before).toBeLessThanOrEqual(expectedBytes);
 });
 
 test('the memory estimate of a waiter includes the reservations that its grant will create', () => {
-  const bench = new Bench(undefined, LATEST_LEVEL);
-  const [holder, waiter] = [bench.open('holder'), bench.open('waiter')];
+  const fixture = new TableFixture(undefined, LATEST_LEVEL);
+  const [holder, waiter] = [fixture.open('holder'), fixture.open('waiter')];
   holder.acquire(NAMES[0] as string);
   waiter.acquireAll(NAMES, 1000, { minHoldMs: 1000 });
-  const before = bench.table.estimatedBytes;
+  const before = fixture.table.estimatedBytes;
   holder.release(1);
-  expect(bench.table.estimatedBytes).toBeLessThanOrEqual(before);
+  expect(fixture.table.estimatedBytes).toBeLessThanOrEqual(before);
 });
 
 test('refusals count toward the memory estimate until acknowledged, and closed sessions count nothing', () => {
-  const bench = new Bench(undefined, LATEST_LEVEL);
-  const [holder, other] = [bench.open('holder'), bench.open('other')];
+  const fixture = new TableFixture(undefined, LATEST_LEVEL);
+  const [holder, other] = [fixture.open('holder'), fixture.open('other')];
   holder.acquire('name', 0, { metadata: ['k', TEXT] });
-  const before = bench.table.estimatedBytes;
+  const before = fixture.table.estimatedBytes;
   for (let tries = 0; tries < 20; tries++) other.acquire('name', 0);
-  expect(bench.table.estimatedBytes - before).toBeGreaterThan(20 * TEXT.length);
+  expect(fixture.table.estimatedBytes - before).toBeGreaterThan(20 * TEXT.length);
   other.acked = other.seq;
   other.acquire('name', 0);
-  expect(bench.table.estimatedBytes - before).toBeLessThan(5 * TEXT.length);
+  expect(fixture.table.estimatedBytes - before).toBeLessThan(5 * TEXT.length);
   holder.close();
   other.close();
-  expect(bench.table.estimatedBytes).toBe(0);
+  expect(fixture.table.estimatedBytes).toBe(0);
 });

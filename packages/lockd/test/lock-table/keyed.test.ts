@@ -3,48 +3,48 @@ import { pauseAfter, pauseAssumptions, pauseCoverage } from '../../src/backup/pa
 import { recoveredState } from '../../src/backup/recovered-state.ts';
 import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
-import { Bench, type Client } from './bench-client.ts';
+import { type Client, TableFixture } from './table-fixture.ts';
 
 /** Applies the command, and returns its answer. */
-function answerTo(bench: Bench, command: Command): unknown {
-  return bench.apply(command).find(([name]) => name === 'keyedAnswered')?.[3];
+function answerTo(fixture: TableFixture, command: Command): unknown {
+  return fixture.apply(command).find(([name]) => name === 'keyedAnswered')?.[3];
 }
 
-function acquire(bench: Bench, key: string, names = ['a'], leaseMs = 6000, waitMs = 0): unknown {
-  return answerTo(bench, [OP.keyedAcquire, key, bench.index, names, waitMs, leaseMs, MODE.exclusive, 0, []]);
+function acquire(fixture: TableFixture, key: string, names = ['a'], leaseMs = 6000, waitMs = 0): unknown {
+  return answerTo(fixture, [OP.keyedAcquire, key, fixture.index, names, waitMs, leaseMs, MODE.exclusive, 0, []]);
 }
 
 function operate(client: Client, op: number, ...fields: unknown[]) {
   const seq = ++client.seq;
-  client.bench.apply([op, client.id, client.epoch, seq, client.acked, ...fields] as unknown as Command);
-  return client.bench.said(client.id, seq);
+  client.fixture.apply([op, client.id, client.epoch, seq, client.acked, ...fields] as unknown as Command);
+  return client.fixture.outcomeOf(client.id, seq);
 }
 
 test('every extend voids an expiry that was already proposed', () => {
-  const bench = new Bench();
-  acquire(bench, 'k');
-  const id = bench.index;
-  bench.apply([OP.keyedExtend, 'k', 1, 250]);
-  bench.apply([OP.endGrant, id, 0, bench.term, 0]);
-  expect(bench.holders('a')).toHaveLength(1);
-  bench.apply([OP.endGrant, id, 0, bench.term, 1]);
-  expect(bench.holders('a')).toEqual([]);
+  const fixture = new TableFixture();
+  acquire(fixture, 'k');
+  const id = fixture.index;
+  fixture.apply([OP.keyedExtend, 'k', 1, 250]);
+  fixture.apply([OP.endGrant, id, 0, fixture.term, 0]);
+  expect(fixture.holders('a')).toHaveLength(1);
+  fixture.apply([OP.endGrant, id, 0, fixture.term, 1]);
+  expect(fixture.holders('a')).toEqual([]);
 });
 
 test('a repeated keyed acquire voids the timeout of the earlier wait', () => {
-  const bench = new Bench();
-  acquire(bench, 'first');
-  acquire(bench, 'k', ['a'], 6000, 1000);
-  const id = bench.index;
-  acquire(bench, 'k', ['a'], 6000, 1000);
-  expect(answerTo(bench, [OP.endKeyedWait, id, bench.term, 0])).toBeUndefined();
-  expect(answerTo(bench, [OP.endKeyedWait, id, bench.term, 1])).toMatchObject({ type: 'timeout' });
+  const fixture = new TableFixture();
+  acquire(fixture, 'first');
+  acquire(fixture, 'k', ['a'], 6000, 1000);
+  const id = fixture.index;
+  acquire(fixture, 'k', ['a'], 6000, 1000);
+  expect(answerTo(fixture, [OP.endKeyedWait, id, fixture.term, 0])).toBeUndefined();
+  expect(answerTo(fixture, [OP.endKeyedWait, id, fixture.term, 1])).toMatchObject({ type: 'timeout' });
 });
 
 test('only the newest ended keys are remembered', () => {
-  const bench = new Bench({ ...TABLE_LIMITS, maxEndedNonces: 2 });
-  for (const key of ['1', '2', '3']) bench.apply([OP.keyedRelease, key, 0]);
-  expect(['3', '2', '1'].map((key) => acquire(bench, key))).toMatchObject([
+  const fixture = new TableFixture({ ...TABLE_LIMITS, maxEndedNonces: 2 });
+  for (const key of ['1', '2', '3']) fixture.apply([OP.keyedRelease, key, 0]);
+  expect(['3', '2', '1'].map((key) => acquire(fixture, key))).toMatchObject([
     { code: 'LOCKD_NOT_HELD' },
     { code: 'LOCKD_NOT_HELD' },
     { type: 'held' },
@@ -52,39 +52,39 @@ test('only the newest ended keys are remembered', () => {
 });
 
 test('the ID of a keyed lock cannot be attached or closed as a session', () => {
-  const bench = new Bench();
-  acquire(bench, 'k');
-  const id = bench.index;
-  expect(bench.apply([OP.attach, id, '', 2])).toMatchObject([
+  const fixture = new TableFixture();
+  acquire(fixture, 'k');
+  const id = fixture.index;
+  expect(fixture.apply([OP.attach, id, '', 2])).toMatchObject([
     ['attachRefused', id, 2, 'LOCKD_SESSION_EXPIRED', expect.anything()],
   ]);
-  bench.apply([OP.close, id, 1, 1, 0]);
-  expect(bench.table.counters()).toMatchObject({ sessions: 0, held: 1 });
+  fixture.apply([OP.close, id, 1, 1, 0]);
+  expect(fixture.table.counters()).toMatchObject({ sessions: 0, held: 1 });
 });
 
 test.each(['key', 'value'])('after a steal, the other names stay reserved until the %s releases them', (secret) => {
-  const bench = new Bench();
-  const client = bench.open('client');
-  const emptyBytes = bench.table.estimatedBytes;
-  if (secret === 'key') acquire(bench, 'k', ['a', 'b'], 60_000);
+  const fixture = new TableFixture();
+  const client = fixture.open('client');
+  const emptyBytes = fixture.table.estimatedBytes;
+  if (secret === 'key') acquire(fixture, 'k', ['a', 'b'], 60_000);
   else operate(client, OP.redisAcquire, ['a', 'b'], 'v', 60_000);
   client.release(client.acquire('a', 0, { steal: true }).handle);
-  expect(bench.table.inspect('b')?.reservations).toMatchObject([{ why: 'break', restMs: 70_000 }]);
-  expect(answerTo(bench, [OP.keyedExtend, 'k', 0, 1000])).toMatchObject({ code: 'LOCKD_NOT_HELD' });
+  expect(fixture.table.inspect('b')?.reservations).toMatchObject([{ why: 'break', restMs: 70_000 }]);
+  expect(answerTo(fixture, [OP.keyedExtend, 'k', 0, 1000])).toMatchObject({ code: 'LOCKD_NOT_HELD' });
   expect(operate(client, OP.redisExtend, ['a', 'b'], 'v', 0, 1000)).toEqual({ ok: { count: 0 } });
-  if (secret === 'key') bench.apply([OP.keyedRelease, 'k', 0]);
+  if (secret === 'key') fixture.apply([OP.keyedRelease, 'k', 0]);
   else operate(client, OP.redisRelease, ['a', 'b'], 'v', 0);
-  expect(bench.list('', 10)).toEqual([]);
+  expect(fixture.list('', 10)).toEqual([]);
   client.acked = client.seq;
   client.cancel(1);
-  expect(bench.table.estimatedBytes).toBe(emptyBytes);
+  expect(fixture.table.estimatedBytes).toBe(emptyBytes);
 });
 
 test('the Redis adapter cannot change only some names of a lock, or a lock with another fencing token', () => {
-  const bench = new Bench();
-  const client = bench.open('client');
+  const fixture = new TableFixture();
+  const client = fixture.open('client');
   operate(client, OP.redisAcquire, ['a', 'b'], 'v', 6000);
-  const token = bench.index;
+  const token = fixture.index;
   for (const [op, ...fields] of [[OP.redisDelete], [OP.redisRelease, 'v', 0], [OP.redisExtend, 'v', 0, 1000]] as const)
     expect(operate(client, op, ['a'], ...fields)).toMatchObject({ refused: 'LOCKD_CONFLICT' });
   expect(operate(client, OP.redisRelease, ['a', 'b'], 'v', token + 1)).toEqual({ ok: { count: 0 } });
@@ -92,17 +92,17 @@ test('the Redis adapter cannot change only some names of a lock, or a lock with 
 });
 
 test('recovery reserves each keyed lock for its full lease, and one without expiry until unreserve', () => {
-  const bench = new Bench();
-  acquire(bench, 'k', ['a'], 60_000);
-  acquire(bench, 'waiter', ['a'], 60_000, 1000);
-  operate(bench.open('client'), OP.redisAcquire, ['endless'], 'v', 0);
-  for (let step = 0; step < 10; step++) bench.apply([OP.countStep]);
+  const fixture = new TableFixture();
+  acquire(fixture, 'k', ['a'], 60_000);
+  acquire(fixture, 'waiter', ['a'], 60_000, 1000);
+  operate(fixture.open('client'), OP.redisAcquire, ['endless'], 'v', 0);
+  for (let step = 0; step < 10; step++) fixture.apply([OP.countStep]);
 
-  const table = recoveredState(bench.table, 1000, 2);
+  const table = recoveredState(fixture.table, 1000, 2);
 
   expect(table.inspect('a')).toMatchObject({ waiterCount: 0, reservations: [{ restMs: 70_000, isRecovered: true }] });
   expect(table.inspect('endless')?.reservations).toMatchObject([{ isPermanent: true }]);
-  expect([bench.table.namesWithoutExpiry(), table.namesWithoutExpiry()]).toEqual([['endless'], ['endless']]);
+  expect([fixture.table.namesWithoutExpiry(), table.namesWithoutExpiry()]).toEqual([['endless'], ['endless']]);
   const timed: string[] = [];
   for (const _ of table.deadlines((_kind, _session, _handle, name) => timed.push(name)));
   expect(timed).toEqual(['a']);
@@ -112,13 +112,13 @@ test.each([
   [360_000, 420_000, []],
   [3_600_000, 600_000, [expect.stringContaining('--pause 4200s')]],
 ])('after a released keyed lease of %i ms, the recovery pause is %i ms', (leaseMs, pauseMs, warnings) => {
-  const bench = new Bench();
-  acquire(bench, 'k');
-  bench.apply([OP.keyedExtend, 'k', 0, leaseMs]);
-  bench.apply([OP.keyedRelease, 'k', 0]);
-  acquire(bench, 'later and shorter');
-  expect(pauseAfter(recoveredState(bench.table, 1000, 2))).toBe(pauseMs);
-  expect(pauseAssumptions(pauseCoverage(bench.table, pauseMs)).slice(1)).toEqual([
+  const fixture = new TableFixture();
+  acquire(fixture, 'k');
+  fixture.apply([OP.keyedExtend, 'k', 0, leaseMs]);
+  fixture.apply([OP.keyedRelease, 'k', 0]);
+  acquire(fixture, 'later and shorter');
+  expect(pauseAfter(recoveredState(fixture.table, 1000, 2))).toBe(pauseMs);
+  expect(pauseAssumptions(pauseCoverage(fixture.table, pauseMs)).slice(1)).toEqual([
     expect.stringContaining('no keyed lock'),
     ...warnings,
   ]);

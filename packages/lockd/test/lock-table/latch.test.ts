@@ -1,31 +1,31 @@
 import { expect, test } from 'vitest';
-import { Bench } from './bench-client.ts';
+import { TableFixture } from './table-fixture.ts';
 
 function two() {
-  const bench = new Bench();
-  return { bench, a: bench.open('a'), b: bench.open('b') };
+  const fixture = new TableFixture();
+  return { fixture, a: fixture.open('a'), b: fixture.open('b') };
 }
 
 test('a latch opens for all waiters when its count of distinct keys is reached, and stays open', () => {
-  const { bench, a, b } = two();
+  const { fixture, a, b } = two();
   expect(a.acquire('parts', 1000, { latch: 2 })).toMatchObject({ waiting: 1 });
   expect(b.acquire('parts', 1000, { latch: 2 })).toMatchObject({ waiting: 2 });
   expect(b.countDown('parts', 'one')).toMatchObject({ ok: { counted: 1 } });
   // A restarted worker counts the same key again.
   expect(b.countDown('parts', 'one')).toMatchObject({ ok: { counted: 1 } });
   expect(b.countDown('parts', 'two')).toMatchObject({ ok: { counted: 2 } });
-  for (const { id } of [a, b]) expect(bench.said(id, 1)).toEqual({ ok: { done: true } });
+  for (const { id } of [a, b]) expect(fixture.outcomeOf(id, 1)).toEqual({ ok: { done: true } });
   expect(a.acquire('parts', 0, { latch: 2 })).toMatchObject({ ok: { done: true } });
-  expect(bench.table.counters()).toMatchObject({ names: 0, held: 0, waiting: 0, completions: 1 });
+  expect(fixture.table.counters()).toMatchObject({ names: 0, held: 0, waiting: 0, completions: 1 });
 });
 
 test('a latch wait is independent of waits for another count, and of a lock with the same name', () => {
-  const { bench, a, b } = two();
+  const { fixture, a, b } = two();
   a.acquire('parts', 1000, { latch: 3 });
   a.acquire('parts', 1000, { latch: 1 });
   expect(b.acquire('parts', 0)).toHaveProperty('granted');
   b.countDown('parts', 'one');
-  expect(bench.said(a.id, 2)).toEqual({ ok: { done: true } });
+  expect(fixture.outcomeOf(a.id, 2)).toEqual({ ok: { done: true } });
   expect(a.state(1)).toEqual([1, 'waiting', 1]);
   expect(a.acquire('parts', 0, { latch: 3 })).toHaveProperty('refused', 'LOCKD_BUSY');
 });
@@ -38,20 +38,23 @@ test('a key stays counted after its session has expired', () => {
 });
 
 test('a lock whose name resembles the queue of a latch is independent of it', () => {
-  const { bench, a, b } = two();
+  const { fixture, a, b } = two();
   a.acquire('y', 1000, { latch: 1 });
   expect(b.acquire('latch:1:y', 0)).toHaveProperty('granted');
   a.acquire('latch:1:y');
   b.countDown('y', 'key');
-  expect(bench.said(a.id, 1)).toEqual({ ok: { done: true } });
+  expect(fixture.outcomeOf(a.id, 1)).toEqual({ ok: { done: true } });
 });
 
 test('a latch wait from before level 3 is answered after the upgrade', () => {
-  const bench = new Bench(undefined, 2);
-  const a = bench.open('a');
+  const fixture = new TableFixture(undefined, 2);
+  const a = fixture.open('a');
   a.acquire('a:b', 1000, { latch: 1 });
-  bench.table.raiseLevel(3, ++bench.index, bench.term);
+  fixture.table.raiseLevel(3, ++fixture.index, fixture.term);
   a.acquire('a:b', 1000, { latch: 1 });
   a.countDown('a:b', 'key');
-  expect([bench.said(a.id, 1), bench.said(a.id, 2)]).toEqual([{ ok: { done: true } }, { ok: { done: true } }]);
+  expect([fixture.outcomeOf(a.id, 1), fixture.outcomeOf(a.id, 2)]).toEqual([
+    { ok: { done: true } },
+    { ok: { done: true } },
+  ]);
 });

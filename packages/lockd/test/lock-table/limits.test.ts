@@ -1,23 +1,23 @@
 import { describe, expect, test } from 'vitest';
-import { Bench } from './bench-client.ts';
+import { TableFixture } from './table-fixture.ts';
 
 function three() {
-  const bench = new Bench();
-  return { bench, a: bench.open('a'), b: bench.open('b'), c: bench.open('c') };
+  const fixture = new TableFixture();
+  return { fixture, a: fixture.open('a'), b: fixture.open('b'), c: fixture.open('c') };
 }
 
 const of = (permits: number) => ({ permits });
 
 describe('the smallest limit among the holders and the requester applies', () => {
   test('if the requester has a larger limit than a holder', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     a.acquire('jobs', 0, of(2));
     expect(b.acquire('jobs', 0, of(3))).toHaveProperty('granted');
     expect(c.acquire('jobs', 1000, of(3))).toMatchObject({ waiting: 1 });
-    expect(bench.table.inspect('jobs')).toMatchObject({ kind: 'semaphore', limit: 2 });
+    expect(fixture.table.inspect('jobs')).toMatchObject({ kind: 'semaphore', limit: 2 });
     // Releases the last permit with the smaller limit.
     a.release(1);
-    expect(bench.holders('jobs')).toEqual([`${b.id}/1`, `${c.id}/1`]);
+    expect(fixture.holders('jobs')).toEqual([`${b.id}/1`, `${c.id}/1`]);
     expect(a.acquire('jobs', 0, of(3))).toHaveProperty('granted');
     expect(a.acquire('jobs', 0, of(5))).toHaveProperty('refused', 'LOCKD_BUSY');
   });
@@ -30,15 +30,15 @@ describe('the smallest limit among the holders and the requester applies', () =>
   });
 
   test('if lock requests and semaphore requests use the same name', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     a.acquire('jobs');
     expect(b.acquire('jobs', 1000, of(2))).toMatchObject({ waiting: 1 });
-    expect(bench.table.inspect('jobs')).toMatchObject({ kind: 'lock', limit: null });
+    expect(fixture.table.inspect('jobs')).toMatchObject({ kind: 'lock', limit: null });
     expect(c.acquire('jobs')).toMatchObject({ waiting: 2 });
     a.release(1);
-    expect(bench.holders('jobs')).toEqual([`${b.id}/1`]);
+    expect(fixture.holders('jobs')).toEqual([`${b.id}/1`]);
     b.release(1);
-    expect(bench.holders('jobs')).toEqual([`${c.id}/1`]);
+    expect(fixture.holders('jobs')).toEqual([`${c.id}/1`]);
     expect(a.acquireAll(['jobs', 'mails'])).toMatchObject({ waiting: 1 });
   });
 
@@ -51,48 +51,48 @@ describe('the smallest limit among the holders and the requester applies', () =>
 });
 
 test('setLimit applies to current holders and waiters, but not to later requests', () => {
-  const { bench, a, b, c } = three();
+  const { fixture, a, b, c } = three();
   a.acquire('jobs', 0, of(1));
   b.acquire('jobs', 1000, of(1));
   c.setLimit('jobs', 3);
-  expect(bench.holders('jobs')).toEqual([`${a.id}/1`, `${b.id}/1`]);
+  expect(fixture.holders('jobs')).toEqual([`${a.id}/1`, `${b.id}/1`]);
   expect(c.acquire('jobs', 0, of(2))).toHaveProperty('refused', 'LOCKD_BUSY');
   expect(c.acquire('jobs', 0, of(3))).toHaveProperty('granted');
 });
 
 test('existing permits keep their limit when the table is raised to level 2', () => {
-  const bench = new Bench();
-  const [a, b] = [bench.open('a'), bench.open('b')];
+  const fixture = new TableFixture();
+  const [a, b] = [fixture.open('a'), fixture.open('b')];
   a.acquire('jobs', 0, of(2));
   b.acquire('jobs', 0, of(2));
   a.acquire('jobs', 1000, of(2));
-  bench.table.raiseLevel(2, ++bench.index, bench.term);
+  fixture.table.raiseLevel(2, ++fixture.index, fixture.term);
   expect(b.acquire('jobs', 1000, of(3))).toMatchObject({ waiting: 2 });
   a.release(1);
-  expect(bench.holders('jobs')).toEqual([`${b.id}/1`, `${a.id}/2`]);
+  expect(fixture.holders('jobs')).toEqual([`${b.id}/1`, `${a.id}/2`]);
   b.release(1);
   a.release(2);
-  expect(bench.table.inspect('jobs')).toMatchObject({ limit: 3 });
+  expect(fixture.table.inspect('jobs')).toMatchObject({ limit: 3 });
 });
 
 describe('several permits in one acquire', () => {
   test('are granted together, in FIFO order', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     expect(a.acquire('jobs', 0, { ...of(5), count: 3 }).detail).toEqual({ slot: 1, slots: [1, 2, 3] });
     expect(b.acquire('jobs', 1000, { ...of(5), count: 3 })).toMatchObject({ waiting: 1 });
     // Two permits are free, but an earlier request is waiting for them.
     expect(c.acquire('jobs', 1000, of(5))).toMatchObject({ waiting: 2 });
     a.release(1);
-    expect(bench.said(b.id, 1).detail).toEqual({ slot: 1, slots: [1, 2, 3] });
-    expect(bench.said(c.id, 1).detail).toEqual({ slot: 4 });
-    expect(bench.table.inspect('jobs')?.holders[0]).toMatchObject({ permits: 3 });
+    expect(fixture.outcomeOf(b.id, 1).detail).toEqual({ slot: 1, slots: [1, 2, 3] });
+    expect(fixture.outcomeOf(c.id, 1).detail).toEqual({ slot: 4 });
+    expect(fixture.table.inspect('jobs')?.holders[0]).toMatchObject({ permits: 3 });
   });
 
   test('are refused when setLimit lowers the limit below the requested count', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     a.acquire('jobs', 0, of(3));
     b.acquire('jobs', 1000, { ...of(3), count: 3 });
     c.setLimit('jobs', 2);
-    expect(bench.said(b.id, 1)).toHaveProperty('refused', 'LOCKD_LIMIT');
+    expect(fixture.outcomeOf(b.id, 1)).toHaveProperty('refused', 'LOCKD_LIMIT');
   });
 });

@@ -3,11 +3,11 @@ import { describe, expect, test, vi } from 'vitest';
 import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import { TABLE_LIMITS, type TableLimits } from '../../src/lock-table/state/limits.ts';
-import { LEVELS, tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';
 import { Model } from './model.ts';
 import type { Call } from './recording-sink.ts';
 import { acquireOf, type Step, script, story } from './scripts.ts';
+import { LEVELS, tableAt } from './table-fixture.ts';
 
 // The property tests run thousands of cases, possibly on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });

@@ -3,23 +3,23 @@ import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { SHOWN_METADATA_LENGTH } from '../../src/lock-table/inspection.ts';
 import { LockRequest } from '../../src/lock-table/state/lock-request.ts';
 import { Session } from '../../src/lock-table/state/session.ts';
-import { Bench, Client } from './bench-client.ts';
+import { Client, TableFixture } from './table-fixture.ts';
 
 const shared = { mode: 'shared' } as const;
 
 function three(level?: number) {
-  const bench = new Bench(undefined, level);
-  return { bench, a: bench.open('a'), b: bench.open('b'), c: bench.open('c') };
+  const fixture = new TableFixture(undefined, level);
+  return { fixture, a: fixture.open('a'), b: fixture.open('b'), c: fixture.open('c') };
 }
 
 describe('mutual exclusion', () => {
   test('an exclusive lock is granted to the first request, and the second waits', () => {
-    const { bench, a, b } = three();
-    expect(a.acquire('x')).toMatchObject({ granted: bench.index });
+    const { fixture, a, b } = three();
+    expect(a.acquire('x')).toMatchObject({ granted: fixture.index });
     expect(b.acquire('x')).toMatchObject({ waiting: 1 });
     a.release(1);
-    expect(bench.said(b.id, 1)).toMatchObject({ granted: bench.index });
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    expect(fixture.outcomeOf(b.id, 1)).toMatchObject({ granted: fixture.index });
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
   test('two requests of one session exclude each other', () => {
@@ -45,14 +45,14 @@ describe('mutual exclusion', () => {
 
 describe('FIFO order', () => {
   test('shared requests behind an exclusive one wait for it', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     a.acquire('x', 0, shared);
     b.acquire('x');
     expect(c.acquire('x', 1000, shared)).toMatchObject({ waiting: 2 });
     a.release(1);
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
     b.release(1);
-    expect(bench.holders('x')).toEqual([`${c.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${c.id}/1`]);
   });
 
   test('the last waiter gets its exact position, and other positions are capped at 1,001', () => {
@@ -68,42 +68,42 @@ describe('FIFO order', () => {
   });
 
   test('all shared requests at the head are granted together', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     a.acquire('x');
     b.acquire('x', 1000, shared);
     c.acquire('x', 1000, shared);
     b.acquire('x');
     c.acquire('x', 1000, shared);
     a.release(1);
-    expect(bench.holders('x')).toEqual([`${b.id}/1`, `${c.id}/1`]);
-    expect(bench.waiters('x')).toEqual([`${b.id}/2`, `${c.id}/2`]);
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`, `${c.id}/1`]);
+    expect(fixture.waiters('x')).toEqual([`${b.id}/2`, `${c.id}/2`]);
   });
 
   test('a disconnected waiter is skipped, and keeps its position in the queue', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     a.acquire('x');
     b.acquire('x');
     c.acquire('x');
     b.detach();
     a.release(1);
-    expect(bench.holders('x')).toEqual([`${c.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${c.id}/1`]);
     a.acquire('x');
-    expect(bench.waiters('x')).toEqual([`${b.id}/1`, `${a.id}/3`]);
+    expect(fixture.waiters('x')).toEqual([`${b.id}/1`, `${a.id}/3`]);
     expect(b.attach()).toBe(true);
     c.release(1);
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
   test('each of many disconnected waiters is skipped once, not at every release', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     a.acquire('x');
-    const gone = Array.from({ length: 1000 }, (_, place) => bench.open(`gone ${place}`));
+    const gone = Array.from({ length: 1000 }, (_, place) => fixture.open(`gone ${place}`));
     for (const client of gone) client.acquire('x');
     const looks = vi.spyOn(Session.prototype, 'isEligible', 'get');
     for (const client of gone) client.detach();
     for (let handle = 1; handle < 1000; handle += 2) {
       a.release(handle);
-      expect(a.acquire('x')).toMatchObject({ granted: bench.index });
+      expect(a.acquire('x')).toMatchObject({ granted: fixture.index });
     }
     expect(looks.mock.calls.length).toBeLessThan(20_000);
     looks.mockRestore();
@@ -111,17 +111,17 @@ describe('FIFO order', () => {
     const [first, second] = [gone[3], gone[500]] as const;
     expect([second?.attach(), first?.attach()]).toEqual([true, true]);
     a.release(1001);
-    expect(bench.holders('x')).toEqual([`${first?.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${first?.id}/1`]);
     first?.release(1);
-    expect(bench.holders('x')).toEqual([`${second?.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${second?.id}/1`]);
     second?.release(1);
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
   test('reattaching a waiter does not scan all the waiters that are still detached', () => {
-    const { bench, a } = three();
+    const { fixture, a } = three();
     a.acquire('x');
-    const away = Array.from({ length: 1000 }, (_, place) => bench.open(`away ${place}`));
+    const away = Array.from({ length: 1000 }, (_, place) => fixture.open(`away ${place}`));
     for (const client of away) client.acquire('x');
     for (const client of away) client.detach();
     const looks = vi.spyOn(Session.prototype, 'isEligible', 'get');
@@ -129,72 +129,72 @@ describe('FIFO order', () => {
     expect(looks.mock.calls.length).toBeLessThan(20_000);
     looks.mockRestore();
     a.release(1);
-    expect(bench.holders('x')).toEqual([`${away[500]?.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${away[500]?.id}/1`]);
   });
 
   test('a waiter that reattaches is granted a lock that became free while it was detached', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     a.acquire('x');
     b.acquire('x');
     b.detach();
     a.release(1);
-    expect(bench.holders('x')).toEqual([]);
+    expect(fixture.holders('x')).toEqual([]);
     b.attach();
-    expect(bench.said(b.id, 1)).toMatchObject({ granted: bench.index });
+    expect(fixture.outcomeOf(b.id, 1)).toMatchObject({ granted: fixture.index });
   });
 
   test('requests that were blocked only by a waiter are granted when that waiter disconnects', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     a.acquire('x', 0, shared);
     b.acquire('x');
     c.acquire('x', 1000, shared);
     b.detach();
-    expect(bench.said(c.id, 1)).toHaveProperty('granted');
+    expect(fixture.outcomeOf(c.id, 1)).toHaveProperty('granted');
   });
 
   test('a cancelled or timed-out wait lets those behind it through', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     a.acquire('x', 0, shared);
     b.acquire('x');
     c.acquire('x', 1000, shared);
     b.cancel(1);
-    expect(bench.holders('x')).toEqual([`${a.id}/1`, `${c.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${a.id}/1`, `${c.id}/1`]);
     b.acquire('x');
     c.acquire('x', 1000, shared);
-    bench.apply([OP.endWait, b.id, b.seq, bench.term]);
-    expect(bench.said(b.id, b.seq)).toEqual({ ended: 'wait-timeout' });
-    expect(bench.holders('x')).toHaveLength(3);
+    fixture.apply([OP.endWait, b.id, b.seq, fixture.term]);
+    expect(fixture.outcomeOf(b.id, b.seq)).toEqual({ ended: 'wait-timeout' });
+    expect(fixture.holders('x')).toHaveLength(3);
   });
 
   test('a steal overtakes the waiters and notifies the holders', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     a.acquire('x');
     b.acquire('x');
-    expect(c.acquire('x', 0, { steal: true })).toMatchObject({ granted: bench.index });
-    expect(bench.said(a.id, 1)).toEqual({ ended: 'stolen' });
-    expect(bench.waiters('x')).toEqual([`${b.id}/1`]);
+    expect(c.acquire('x', 0, { steal: true })).toMatchObject({ granted: fixture.index });
+    expect(fixture.outcomeOf(a.id, 1)).toEqual({ ended: 'stolen' });
+    expect(fixture.waiters('x')).toEqual([`${b.id}/1`]);
     expect(a.release(1)).toMatchObject({ refused: 'LOCKD_NOT_HELD' });
   });
 
   test('stealing one name of an acquire-all keeps the others reserved for their lockDelay', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     a.acquireAll(['x', 'y'], 0, { lockDelayMs: 200 });
     b.acquire('y');
-    expect(c.acquire('x', 0, { steal: true })).toMatchObject({ granted: bench.index });
-    expect(bench.holders('x')).toEqual([`${c.id}/1`]);
-    expect(bench.waiters('y')).toEqual([`${b.id}/1`]);
+    expect(c.acquire('x', 0, { steal: true })).toMatchObject({ granted: fixture.index });
+    expect(fixture.holders('x')).toEqual([`${c.id}/1`]);
+    expect(fixture.waiters('y')).toEqual([`${b.id}/1`]);
   });
 });
 
 describe('fencing tokens', () => {
   test('the token is the index of the granting entry, also after the name was removed from the table', () => {
-    const { bench, a } = three();
+    const { fixture, a } = three();
     const first = a.acquire('x').granted;
-    expect(first).toBe(bench.index);
+    expect(first).toBe(fixture.index);
     a.release(1);
-    expect(bench.table.inspect('x')).toBeUndefined();
+    expect(fixture.table.inspect('x')).toBeUndefined();
     const second = a.acquire('x').granted;
-    expect(second).toBe(bench.index);
+    expect(second).toBe(fixture.index);
     expect(second).toBeGreaterThan(first as number);
   });
 
@@ -210,24 +210,24 @@ describe('fencing tokens', () => {
   });
 
   test('a shared grant does not inherit the token of an expired session’s hold', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     a.acquire('x', 0, shared, 0, 2);
     // Requests are removed in handle order, so the waiter goes before the hold, and unblocks the next waiter.
     a.acquire('x', 1000, undefined, 0, 1);
     b.acquire('x', 1000, shared);
     a.expire();
-    expect(bench.said(b.id, 1).granted).toBe(bench.index);
+    expect(fixture.outcomeOf(b.id, 1).granted).toBe(fixture.index);
   });
 
   test('a shared acquire does not scan the reservations of earlier shared grants', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     for (let handle = 1; handle < 1000; handle += 2) {
       a.acquire('x', 0, { ...shared, minHoldMs: 3_600_000 });
       a.release(handle);
     }
-    expect(bench.table.holderCount('x')).toBe(500);
+    expect(fixture.table.holderCount('x')).toBe(500);
     const { granted } = b.acquire('x', 0, shared);
-    expect(granted).toBe(bench.index);
+    expect(granted).toBe(fixture.index);
     const looks = vi.spyOn(LockRequest.prototype, 'isReservation', 'get');
     for (let others = 0; others < 100; others++) expect(b.acquire('x', 0, shared)).toMatchObject({ granted });
     expect(looks.mock.calls.length).toBeLessThan(1000);
@@ -235,23 +235,23 @@ describe('fencing tokens', () => {
   });
 
   test('a downgrade keeps the token, and shared waiters at the head of the queue are granted with it', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     const { granted } = a.acquire('x');
     b.acquire('x', 1000, shared);
     c.acquire('x');
     expect(a.downgrade(1)).toMatchObject({ ok: { token: granted } });
-    expect(bench.said(b.id, 1)).toMatchObject({ granted });
-    expect(bench.waiters('x')).toEqual([`${c.id}/1`]);
+    expect(fixture.outcomeOf(b.id, 1)).toMatchObject({ granted });
+    expect(fixture.waiters('x')).toEqual([`${c.id}/1`]);
   });
 
   test('an upgrade gets a new token, and fails immediately if there are other shared holders', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     const { granted } = a.acquire('x', 0, shared);
     b.acquire('x', 0, shared);
     expect(a.upgrade(1)).toMatchObject({ refused: 'LOCKD_CONFLICT' });
     b.release(1);
-    expect(a.upgrade(1)).toMatchObject({ ok: { token: bench.index } });
-    expect(bench.index).toBeGreaterThan(granted as number);
+    expect(a.upgrade(1)).toMatchObject({ ok: { token: fixture.index } });
+    expect(fixture.index).toBeGreaterThan(granted as number);
     expect(b.acquire('x', 0, shared)).toMatchObject({ refused: 'LOCKD_BUSY' });
   });
 });
@@ -260,12 +260,12 @@ describe('semaphores', () => {
   const two = { permits: 2 };
 
   test('grant the lowest free slot, each with a token of its own', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     expect(a.acquire('s', 0, two).detail).toEqual({ slot: 1 });
     expect(b.acquire('s', 0, two).detail).toEqual({ slot: 2 });
     expect(c.acquire('s', 1000, two)).toMatchObject({ waiting: 1 });
     a.release(1);
-    expect(bench.said(c.id, 1)).toMatchObject({ granted: bench.index, detail: { slot: 1 } });
+    expect(fixture.outcomeOf(c.id, 1)).toMatchObject({ granted: fixture.index, detail: { slot: 1 } });
   });
 
   test('at level 1, a request with a different limit is refused with LOCKD_CONFLICT', () => {
@@ -275,19 +275,19 @@ describe('semaphores', () => {
   });
 
   test('raising the limit grants permits to waiters, and lowering it revokes none', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     a.acquire('s', 0, { permits: 1 });
     b.acquire('s', 1000, { permits: 1 });
     expect(c.setLimit('s', 2)).toMatchObject({ ok: { limit: 2 } });
-    expect(bench.said(b.id, 1)).toMatchObject({ detail: { slot: 2 } });
+    expect(fixture.outcomeOf(b.id, 1)).toMatchObject({ detail: { slot: 2 } });
     c.setLimit('s', 1);
-    expect(bench.holders('s')).toHaveLength(2);
+    expect(fixture.holders('s')).toHaveLength(2);
     c.acquire('s', 1000, { permits: 1 });
     a.release(1);
     // Slot 2 is above the limit, but it is in use, and the limit is one.
-    expect(bench.holders('s')).toEqual([`${b.id}/1`]);
+    expect(fixture.holders('s')).toEqual([`${b.id}/1`]);
     b.release(1);
-    expect(bench.said(c.id, c.seq)).toMatchObject({ detail: { slot: 1 } });
+    expect(fixture.outcomeOf(c.id, c.seq)).toMatchObject({ detail: { slot: 1 } });
   });
 
   test('at level 1, a name in use cannot be both a lock and a semaphore', () => {
@@ -302,8 +302,8 @@ describe('semaphores', () => {
   });
 
   test('reuse released slots in ascending order, also with 300 slots', () => {
-    const bench = new Bench();
-    const a = bench.open('a');
+    const fixture = new TableFixture();
+    const a = fixture.open('a');
     for (let i = 1; i <= 300; i++) expect(a.acquire('s', 0, { permits: 300 }).detail).toEqual({ slot: i });
     for (const slot of [257, 33, 64, 1]) a.release(slot);
     for (const slot of [1, 33, 64, 257]) expect(a.acquire('s', 0, { permits: 300 }).detail).toEqual({ slot });
@@ -312,49 +312,49 @@ describe('semaphores', () => {
 
 describe('several names at once', () => {
   test('are granted in one entry under one token', () => {
-    const { bench, a } = three();
-    expect(a.acquireAll(['x', 'y', 'z'])).toMatchObject({ granted: bench.index });
-    for (const name of ['x', 'y', 'z']) expect(bench.holders(name)).toEqual([`${a.id}/1`]);
+    const { fixture, a } = three();
+    expect(a.acquireAll(['x', 'y', 'z'])).toMatchObject({ granted: fixture.index });
+    for (const name of ['x', 'y', 'z']) expect(fixture.holders(name)).toEqual([`${a.id}/1`]);
     a.release(1);
-    expect(bench.table.counters()).toMatchObject({ names: 0, held: 0 });
+    expect(fixture.table.counters()).toMatchObject({ names: 0, held: 0 });
   });
 
   test('wait until all are free, hold none meanwhile, and are not overtaken', () => {
-    const { bench, a, b, c } = three();
+    const { fixture, a, b, c } = three();
     a.acquire('x');
     b.acquire('y');
     expect(c.acquireAll(['x', 'y'])).toMatchObject({ waiting: 1 });
     a.acquire('y');
     a.release(1);
-    expect(bench.holders('x')).toEqual([]);
+    expect(fixture.holders('x')).toEqual([]);
     expect(a.acquire('x', 0)).toMatchObject({ refused: 'LOCKD_BUSY', refusal: { because: 'waiter' } });
     b.release(1);
-    expect(bench.said(c.id, 1)).toMatchObject({ granted: bench.index });
-    expect(bench.waiters('y')).toEqual([`${a.id}/2`]);
+    expect(fixture.outcomeOf(c.id, 1)).toMatchObject({ granted: fixture.index });
+    expect(fixture.waiters('y')).toEqual([`${a.id}/2`]);
   });
 });
 
 describe('re-entry', () => {
   test('shares the hold and its token, and the last release frees the name', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     const { granted } = a.acquire('x');
     expect(a.acquire('x', 0, { reenter: [1] })).toMatchObject({ granted, detail: { shares: 1, holdCount: 2 } });
     b.acquire('x');
     a.release(1);
-    expect(bench.holders('x')).toEqual([`${a.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${a.id}/1`]);
     a.release(2);
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
   test('ends when the lease of the outer hold expires', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     a.acquire('x', 0, undefined, 500);
     a.acquire('x', 0, { reenter: [1] });
     a.release(1);
     b.acquire('x');
-    bench.apply([OP.endGrant, a.id, 1, bench.term, 0]);
-    expect(bench.said(a.id, 2)).toEqual({ ended: 'lease-expired' });
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    fixture.apply([OP.endGrant, a.id, 1, fixture.term, 0]);
+    expect(fixture.outcomeOf(a.id, 2)).toEqual({ ended: 'lease-expired' });
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
   test('a wait for a name that the caller holds, without re-entry, is refused with LOCKD_SELF_DEADLOCK', () => {
@@ -375,60 +375,60 @@ describe('re-entry', () => {
 });
 
 describe('leases, hold times and completions', () => {
-  const started = (bench: Bench, kind: string) =>
-    bench.calls.filter((call) => call[0] === 'deadlineStarted' && call[1] === kind);
+  const started = (fixture: TableFixture, kind: string) =>
+    fixture.calls.filter((call) => call[0] === 'deadlineStarted' && call[1] === kind);
 
   test('a lease expiry that was proposed before an extend has no effect', () => {
-    const { bench, a } = three();
+    const { fixture, a } = three();
     expect(a.acquire('x', 0, undefined, 500).detail).toEqual({ leaseMs: 500, after: 1 });
     expect(a.extend(1, 800)).toMatchObject({ ok: { leaseMs: 800 } });
-    expect(started(bench, 'lease')).toEqual([['deadlineStarted', 'lease', a.id, 1, 'x', 800, 1]]);
-    bench.apply([OP.endGrant, a.id, 1, bench.term, 0]);
-    expect(bench.holders('x')).toHaveLength(1);
-    bench.apply([OP.endGrant, a.id, 1, bench.term, 1]);
-    expect(bench.said(a.id, 1)).toEqual({ ended: 'lease-expired' });
+    expect(started(fixture, 'lease')).toEqual([['deadlineStarted', 'lease', a.id, 1, 'x', 800, 1]]);
+    fixture.apply([OP.endGrant, a.id, 1, fixture.term, 0]);
+    expect(fixture.holders('x')).toHaveLength(1);
+    fixture.apply([OP.endGrant, a.id, 1, fixture.term, 1]);
+    expect(fixture.outcomeOf(a.id, 1)).toEqual({ ended: 'lease-expired' });
   });
 
   test('maxHold ends a grant although its session is alive', () => {
-    const { bench, a } = three();
+    const { fixture, a } = three();
     a.acquire('x', 0, { maxHoldMs: 900 });
-    bench.apply([OP.endMaxHold, a.id, 1, bench.term]);
-    expect(bench.said(a.id, 1)).toEqual({ ended: 'max-hold' });
+    fixture.apply([OP.endMaxHold, a.id, 1, fixture.term]);
+    expect(fixture.outcomeOf(a.id, 1)).toEqual({ ended: 'max-hold' });
   });
 
   test('minHold keeps the name reserved after a release, counted from the grant', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     a.acquire('x', 0, { minHoldMs: 1000 });
-    const generation = started(bench, 'reserve')[0]![6] as number;
+    const generation = started(fixture, 'reserve')[0]![6] as number;
     a.release(1);
     expect(b.acquire('x', 0)).toMatchObject({ refused: 'LOCKD_BUSY', refusal: { because: 'minHold' } });
     b.acquire('x');
-    bench.apply([OP.endReserve, generation, bench.term]);
-    expect(bench.said(b.id, 2)).toHaveProperty('granted');
+    fixture.apply([OP.endReserve, generation, fixture.term]);
+    expect(fixture.outcomeOf(b.id, 2)).toHaveProperty('granted');
   });
 
   test('minHold that passes during the hold reserves nothing after it', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     a.acquire('x', 0, { minHoldMs: 1000 });
-    bench.apply([OP.endReserve, started(bench, 'reserve')[0]![6] as number, bench.term]);
+    fixture.apply([OP.endReserve, started(fixture, 'reserve')[0]![6] as number, fixture.term]);
     a.release(1);
     expect(b.acquire('x', 0)).toHaveProperty('granted');
   });
 
   test('minHold on a permit reserves its slot, which acts as a rate limit', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     const rate = { permits: 2, minHoldMs: 1000 };
     a.acquire('api', 0, rate);
-    const generation = started(bench, 'reserve')[0]![6] as number;
+    const generation = started(fixture, 'reserve')[0]![6] as number;
     a.release(1);
     expect(b.acquire('api', 0, rate).detail).toEqual({ slot: 2 });
     expect(a.acquire('api', 1000, rate)).toMatchObject({ waiting: 1 });
-    bench.apply([OP.endReserve, generation, bench.term]);
-    expect(bench.said(a.id, 3).detail).toEqual({ slot: 1 });
+    fixture.apply([OP.endReserve, generation, fixture.term]);
+    expect(fixture.outcomeOf(a.id, 3).detail).toEqual({ slot: 1 });
   });
 
   test('a refusal does not scan all of 1,000 permits that minHold reserves', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     const rate = { permits: 1000, minHoldMs: 60_000 };
     for (let count = 0; count < 1000; count++) {
       const { handle } = a.acquire('api', 0, rate);
@@ -439,7 +439,7 @@ describe('leases, hold times and completions', () => {
     const holder = { holder: { session: a.id, handle: a.seq } };
     for (let count = 0; count < 100; count++) {
       expect(b.acquire('api', 0, rate)).toMatchObject({ refused: 'LOCKD_BUSY', refusal: holder });
-      expect(bench.table.inspect('api')).toMatchObject({ holderCount: 1 });
+      expect(fixture.table.inspect('api')).toMatchObject({ holderCount: 1 });
     }
     expect(looks.mock.calls.length).toBeLessThan(10_000);
     looks.mockRestore();
@@ -448,7 +448,7 @@ describe('leases, hold times and completions', () => {
   });
 
   test('lockDelay applies after a session expiry, but not after a release', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     a.acquire('x', 0, { lockDelayMs: 200 });
     a.release(1);
     a.acquire('x', 0, { lockDelayMs: 200 });
@@ -456,44 +456,44 @@ describe('leases, hold times and completions', () => {
     a.expire();
     expect(b.acquire('x', 0)).toMatchObject({ refusal: { because: 'delay' } });
     // The session expiry started the lock delay, so the waiter has not been granted the lock.
-    expect(bench.holders('x')).toEqual([]);
+    expect(fixture.holders('x')).toEqual([]);
     const standing: number[] = [];
-    const steps = bench.table.deadlines(
+    const steps = fixture.table.deadlines(
       (kind, _session, _handle, _key, _lengthMs, generation) => kind === 'reserve' && standing.push(generation),
     );
     while (steps.next().done !== true);
-    bench.apply([OP.endReserve, standing[0]!, bench.term]);
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    fixture.apply([OP.endReserve, standing[0]!, fixture.term]);
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
   test('lockDelay applies after the lease or maxHold of a grant expires', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     const rests = { lockDelayMs: 200 };
     a.acquire('x', 0, rests, 500);
     a.acquire('y', 0, { ...rests, maxHoldMs: 900 });
-    bench.apply([OP.endGrant, a.id, 1, bench.term, 0]);
-    bench.apply([OP.endMaxHold, a.id, 2, bench.term]);
+    fixture.apply([OP.endGrant, a.id, 1, fixture.term, 0]);
+    fixture.apply([OP.endMaxHold, a.id, 2, fixture.term]);
     for (const name of ['x', 'y']) expect(b.acquire(name, 0)).toMatchObject({ refusal: { because: 'delay' } });
   });
 
   test('once: below level 3, a waiter gets `done` at the release, and a later request gets it immediately', () => {
-    const { bench, a, b, c } = three(2);
+    const { fixture, a, b, c } = three(2);
     const once = { onceKey: '2026-11-23' };
     a.acquire('nightly', 0, once);
     b.acquire('nightly', 1000, once);
     a.complete(1, '2026-11-23');
     a.release(1);
-    expect(bench.said(b.id, 1)).toEqual({ ok: { done: true } });
+    expect(fixture.outcomeOf(b.id, 1)).toEqual({ ok: { done: true } });
     expect(c.acquire('nightly', 0, once)).toMatchObject({ ok: { done: true } });
     expect(c.acquire('nightly', 0, { onceKey: 'tomorrow' })).toHaveProperty('granted');
   });
 
   test('once: a waiter runs the job if the holder’s session expires before the completion', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     a.acquire('nightly', 0, { onceKey: 'k' });
     b.acquire('nightly', 1000, { onceKey: 'k' });
     a.expire();
-    expect(bench.said(b.id, 1)).toHaveProperty('granted');
+    expect(fixture.outcomeOf(b.id, 1)).toHaveProperty('granted');
   });
 });
 
@@ -504,8 +504,8 @@ describe('inspection', () => {
   ])(
     'a listing in several steps returns the final state, although %i of its first names are released meanwhile',
     (gone) => {
-      const bench = new Bench();
-      const a = bench.open('a');
+      const fixture = new TableFixture();
+      const a = fixture.open('a');
       const nameOf = (number: number): string => `n${String(number).padStart(6, '0')}`;
       const acquire = (number: number): number => {
         a.acked = a.seq;
@@ -514,7 +514,7 @@ describe('inspection', () => {
       // Descending order makes the listing discard as many candidates as possible.
       const handles = new Map<number, number>();
       for (let number = 60_000; number > 0; number -= 2) handles.set(number, acquire(number));
-      const steps = bench.table.list('n', 1000, undefined);
+      const steps = fixture.table.list('n', 1000, undefined);
       expect(steps.next().done).toBe(false);
       for (let number = 2; number <= 2 * gone; number += 2) {
         a.acked = a.seq;
@@ -523,21 +523,21 @@ describe('inspection', () => {
       for (let number = 1; number < 100; number += 2) acquire(number);
       let last = steps.next();
       while (last.done !== true) last = steps.next();
-      expect(last.value).toEqual(bench.list('n', 1000));
+      expect(last.value).toEqual(fixture.list('n', 1000));
       expect(last.value).toHaveLength(1000);
     },
   );
 
   test('lists names by prefix in the order of UTF-16 code units, page by page', () => {
-    const bench = new Bench();
-    const a = bench.open('a');
+    const fixture = new TableFixture();
+    const a = fixture.open('a');
     const names = ['p:\uff5e', 'p:b', 'q', 'p:a', 'p:\ud83d\ude00', 'p:a1', 'o'];
     for (const name of names) a.acquire(name);
     const expected = names.filter((name) => name.startsWith('p:')).sort();
-    expect(bench.list('p:', 10, undefined).map((info) => info.name)).toEqual(expected);
+    expect(fixture.list('p:', 10, undefined).map((info) => info.name)).toEqual(expected);
     const paged: string[] = [];
     for (;;) {
-      const page = bench.list('p:', 2, paged.at(-1));
+      const page = fixture.list('p:', 2, paged.at(-1));
       if (page.length === 0) break;
       paged.push(...page.map((info) => info.name));
     }
@@ -545,7 +545,7 @@ describe('inspection', () => {
   });
 
   test('shows the first 1,000 holders and waiters of a name, 20 in a list, and counts the rest', () => {
-    const { bench, a, b } = three();
+    const { fixture, a, b } = three();
     for (let count = 0; count < 1001; count++) {
       a.acquire('x', 0, shared);
       a.acked = a.seq;
@@ -554,7 +554,7 @@ describe('inspection', () => {
       b.acquire('x');
       b.acked = b.seq;
     }
-    const shown = [bench.table.inspect('x'), bench.list('', 1, undefined)[0]];
+    const shown = [fixture.table.inspect('x'), fixture.list('', 1, undefined)[0]];
     const sizes = shown.map((info) => [info?.holders.length, info?.waiters.length]);
     expect(sizes).toEqual([
       [1000, 1000],
@@ -564,12 +564,12 @@ describe('inspection', () => {
   });
 
   test('merges the metadata of a session into that of each of its holds', () => {
-    const bench = new Bench();
-    bench.apply([OP.open, 'a', 15_000, 0, 0, ['host', 'web-1', 'job', 'any']]);
-    const a = new Client(bench, bench.index, 'a');
+    const fixture = new TableFixture();
+    fixture.apply([OP.open, 'a', 15_000, 0, 0, ['host', 'web-1', 'job', 'any']]);
+    const a = new Client(fixture, fixture.index, 'a');
     a.acquire('x');
     a.acquire('y', 0, { metadata: ['job', 'nightly'] });
-    const shown = bench.list('', 1000, undefined).map((row) => row.holders[0]?.metadata);
+    const shown = fixture.list('', 1000, undefined).map((row) => row.holders[0]?.metadata);
     expect(shown).toEqual([
       { host: 'web-1', job: 'any' },
       { host: 'web-1', job: 'nightly' },
@@ -577,14 +577,14 @@ describe('inspection', () => {
   });
 
   test('omits the metadata of holders if the response would exceed a frame', () => {
-    const bench = new Bench();
-    const a = bench.open('a');
+    const fixture = new TableFixture();
+    const a = fixture.open('a');
     const metadata = ['note', 'x'.repeat(4000)];
     for (let i = 0; i < 100; i++) a.acquire(`n${100 + i}`, 0, { metadata });
-    const holders = bench.list('n', 1000, undefined).map((row) => row.holders[0]);
+    const holders = fixture.list('n', 1000, undefined).map((row) => row.holders[0]);
     const shown = holders.filter((holder) => holder?.metadata !== undefined).length;
     expect(holders.filter((holder) => holder !== undefined)).toHaveLength(100);
     expect(shown).toBe(Math.floor(SHOWN_METADATA_LENGTH / 4004));
-    expect(bench.table.inspect('n199')?.holders[0]?.metadata).toEqual({ note: 'x'.repeat(4000) });
+    expect(fixture.table.inspect('n199')?.holders[0]?.metadata).toEqual({ note: 'x'.repeat(4000) });
   });
 });

@@ -8,7 +8,7 @@ import { RECORD, type StateRecord } from '../../src/lock-table/state/records.ts'
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import { isProblem } from '../../src/requests/validation.ts';
 import { toCommand } from '../support/to-command.ts';
-import { chunksOf, restored as fromSnapshot } from './bench-client.ts';
+import { chunksOf, restored as fromSnapshot } from './table-fixture.ts';
 
 const MOST = Number.MAX_SAFE_INTEGER;
 const OPEN: Command = [OP.open, 'n', 15_000, 0, 0, []];

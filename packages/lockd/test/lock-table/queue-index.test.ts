@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Bench, chunksOf, restored } from './bench-client.ts';
+import { chunksOf, restored, TableFixture } from './table-fixture.ts';
 
 const step = fc.record({
   action: fc.constantFrom('wait', 'wait', 'steal', 'cancel', 'cancel run', 'detach', 'attach'),
@@ -11,11 +11,11 @@ const step = fc.record({
 test('a long queue reports the positions of its waiters, and serves the first connected one', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 25 }), (steps) => {
-      const bench = new Bench();
-      bench.checkedCount = 0;
-      const holder = bench.open('holder');
+      const fixture = new TableFixture();
+      fixture.checkedCount = 0;
+      const holder = fixture.open('holder');
       holder.acquire('name');
-      const clients = ['a', 'b', 'c', 'd'].map((nonce) => bench.open(nonce));
+      const clients = ['a', 'b', 'c', 'd'].map((nonce) => fixture.open(nonce));
       const away = new Set<unknown>();
       let queue: { readonly client: (typeof clients)[number]; readonly handle: number }[] = [];
       for (const { action, number, ...chosen } of steps) {
@@ -42,14 +42,14 @@ test('a long queue reports the positions of its waiters, and serves the first co
           }
           queue = queue.filter((waiter) => !cancelled.has(waiter));
         }
-        bench.finishWork();
+        fixture.finishWork();
       }
       const places = queue.map((_, place) => (place === queue.length - 1 ? place : Math.min(place, 1000)) + 1);
-      for (const table of [bench.table, restored(chunksOf(bench.table.beginSnapshot()))])
+      for (const table of [fixture.table, restored(chunksOf(fixture.table.beginSnapshot()))])
         expect(queue.map(({ client, handle }) => table.askRequest(client.id, handle)[2])).toEqual(places);
       holder.release(1);
       const next = queue.find(({ client }) => !away.has(client));
-      expect(bench.holders('name')).toEqual(next === undefined ? [] : [`${next.client.id}/${next.handle}`]);
+      expect(fixture.holders('name')).toEqual(next === undefined ? [] : [`${next.client.id}/${next.handle}`]);
     }),
     { numRuns: 10 },
   );

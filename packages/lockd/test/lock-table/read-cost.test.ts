@@ -3,15 +3,15 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { LockRequest } from '../../src/lock-table/state/lock-request.ts';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
 import { inspection } from '../../src/requests/queries.ts';
-import { GatewayBench } from '../support/gateway-bench.ts';
-import { Bench, type Client, chunksOf, restored } from './bench-client.ts';
+import { GatewayFixture } from '../support/gateway-fixture.ts';
+import { type Client, chunksOf, restored, TableFixture } from './table-fixture.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
-function setUp(): [Bench, Client, Client] {
-  const bench = new Bench();
-  bench.checkedCount = 0;
-  return [bench, bench.open('one'), bench.open('other')];
+function setUp(): [TableFixture, Client, Client] {
+  const fixture = new TableFixture();
+  fixture.checkedCount = 0;
+  return [fixture, fixture.open('one'), fixture.open('other')];
 }
 
 /** Repeats an operation, and acknowledges its answers so that the session's window stays open. */
@@ -37,45 +37,45 @@ test.each(['under another lock', 'under this lock', 'under no lock'])(
   'the work of an inspection does not grow with the waits of its holder %s',
   (where) => {
     const [few, many] = [50, 3000].map((count) => {
-      const [bench, worker, other] = setUp();
+      const [fixture, worker, other] = setUp();
       other.acquire('database');
       const [shard, batch] = [worker.acquire('shard').handle, worker.acquire('import').handle];
       const holding = { 'under another lock': [batch], 'under this lock': [shard] }[where] ?? [];
       repeat(worker, count, () => worker.acquire('database', 1000, { holding }));
-      const { info, rows } = inspection(bench.table, 'shard', 0, 'holder');
+      const { info, rows } = inspection(fixture.table, 'shard', 0, 'holder');
       const waitsFor = info.holders[0]?.waitsFor?.map(({ name, isCertain }) => [name, isCertain]);
       expect(waitsFor).toEqual(
         where === 'under another lock' ? undefined : [['database', where === 'under this lock']],
       );
-      return { rows, visits: visitsOf(() => inspection(bench.table, 'shard', 0, 'holder')) };
+      return { rows, visits: visitsOf(() => inspection(fixture.table, 'shard', 0, 'holder')) };
     });
     expect(many).toEqual(few);
   },
 );
 
 test('the index of waits is counted as memory, rebuilt from a snapshot, and freed', () => {
-  const [bench, worker, other] = setUp();
+  const [fixture, worker, other] = setUp();
   other.acquire('busy');
   const outer = worker.acquire('outer').handle;
   const inner = worker.acquire('outer', 1000, { reenter: [outer] }).handle;
-  const stateBytes = (): number => bench.table.estimatedBytes - bench.table.answerBytes;
+  const stateBytes = (): number => fixture.table.estimatedBytes - fixture.table.answerBytes;
   const before = stateBytes();
   const waits = [
     worker.acquire('busy', 1000, { holding: [inner, inner] }),
     worker.acquire('busy', 1000, { mode: 'shared' }),
     worker.acquire('gate', 1000, { latch: 2 }),
   ];
-  const copy = restored(chunksOf(bench.table.beginSnapshot()));
+  const copy = restored(chunksOf(fixture.table.beginSnapshot()));
   expect(copy.inspect('outer')?.holders[0]?.waitsFor).toMatchObject([
     { name: 'busy', isCertain: true },
     { name: 'busy', isCertain: false },
     { name: 'gate', latchCount: 2 },
   ]);
   expect(copy.inspectJobs('gate', 0).latchWaiterCount).toBe(1);
-  expect(copy.estimatedBytes).toBe(bench.table.estimatedBytes);
+  expect(copy.estimatedBytes).toBe(fixture.table.estimatedBytes);
   for (const { handle } of waits) worker.cancel(handle);
-  expect(bench.table.inspect('outer')?.holders[0]?.waitsFor).toBeUndefined();
-  expect(bench.table.inspectJobs('gate', 0)).toEqual({});
+  expect(fixture.table.inspect('outer')?.holders[0]?.waitsFor).toBeUndefined();
+  expect(fixture.table.inspectJobs('gate', 0)).toEqual({});
   expect(stateBytes()).toBe(before);
 });
 
@@ -85,14 +85,14 @@ test('a turn answers fewer watches if their small answers take much work', () =>
   repeat(reader, 5000, () => reader.acquire('0', 0, { mode: 'shared' }));
   reader.release(reader.acquire('0', 0, { mode: 'shared', minHoldMs: 1000 }).handle);
   expect(inspection(source.table, '0', 0, 'holder').rows).toBeGreaterThan(50);
-  const bench = new GatewayBench();
-  const connection = bench.connect('n1');
-  const { table, gateway } = bench.node('n1');
-  connection.say(['watch', 0, '0', null, 'holder']);
-  bench.turn();
+  const fixture = new GatewayFixture();
+  const connection = fixture.connect('n1');
+  const { table, gateway } = fixture.node('n1');
+  connection.send(['watch', 0, '0', null, 'holder']);
+  fixture.turn();
   const { version } = connection.all('result')[0]![REPLY.result.value] as WatchResult;
-  connection.say(...Array.from({ length: 100 }, (_, id) => ['watch', id + 1, '0', version, 'holder']));
-  bench.turn();
+  connection.send(...Array.from({ length: 100 }, (_, id) => ['watch', id + 1, '0', version, 'holder']));
+  fixture.turn();
   const writer = table.beginRestore();
   for (const chunk of chunksOf(source.table.beginSnapshot())) writer.write(chunk);
   while (!writer.settle());
@@ -103,11 +103,11 @@ test('a turn answers fewer watches if their small answers take much work', () =>
 });
 
 test('a list whose first names are released meanwhile searches again in slices', () => {
-  const [bench, client] = setUp();
+  const [fixture, client] = setUp();
   const handles: number[] = [];
   const nameOf = (place: number): string => String(place).padStart(5, '0');
   repeat(client, 45_000, (place) => handles.push(client.acquire(nameOf(place)).handle));
-  const steps = bench.table.list('', 1, undefined);
+  const steps = fixture.table.list('', 1, undefined);
   const startsWith = vi.spyOn(String.prototype, 'startsWith');
   const slices: number[] = [];
   let step: ReturnType<typeof steps.next>;

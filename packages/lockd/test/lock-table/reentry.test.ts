@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
-import { Bench } from './bench-client.ts';
+import { TableFixture } from './table-fixture.ts';
 
 /** Session a holds x twice: as handle 1, and by re-entry as handle 2. */
 function twice(outer = {}, inner = {}) {
-  const bench = new Bench();
-  const [a, b] = [bench.open('a'), bench.open('b')];
+  const fixture = new TableFixture();
+  const [a, b] = [fixture.open('a'), fixture.open('b')];
   a.acquire('x', 0, outer);
   a.acquire('x', 0, { reenter: [1], ...inner });
-  return { bench, a, b };
+  return { fixture, a, b };
 }
 
 const shared = { mode: 'shared' } as const;
@@ -23,34 +23,34 @@ test('a hold cannot be downgraded while it has a re-entry', () => {
 });
 
 test('releasing an exclusive hold that has only a shared re-entry admits other readers', () => {
-  const { bench, a, b } = twice({}, shared);
+  const { fixture, a, b } = twice({}, shared);
   b.acquire('x', 1000, shared);
-  expect(bench.holders('x')).toEqual([`${a.id}/1`]);
+  expect(fixture.holders('x')).toEqual([`${a.id}/1`]);
   a.release(1);
-  expect(bench.holders('x')).toContain(`${b.id}/1`);
+  expect(fixture.holders('x')).toContain(`${b.id}/1`);
   a.release(2);
-  expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+  expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
 });
 
 test('readers keep waiting while an exclusive re-entry remains', () => {
-  const { bench, a, b } = twice({}, shared);
+  const { fixture, a, b } = twice({}, shared);
   a.acquire('x', 0, { reenter: [1] });
   b.acquire('x', 1000, shared);
   a.release(1);
-  expect(bench.holders('x')).not.toContain(`${b.id}/1`);
+  expect(fixture.holders('x')).not.toContain(`${b.id}/1`);
   a.release(3);
-  expect(bench.holders('x')).toContain(`${b.id}/1`);
+  expect(fixture.holders('x')).toContain(`${b.id}/1`);
 });
 
 test('the longer lockDelay of a hold and its re-entry applies', () => {
-  const { bench, a } = twice({ lockDelayMs: 10 }, { lockDelayMs: 2000 });
+  const { fixture, a } = twice({ lockDelayMs: 10 }, { lockDelayMs: 2000 });
   a.expire();
-  expect(bench.table.inspect('x')?.reservations).toMatchObject([{ why: 'delay', restMs: 2000 }]);
+  expect(fixture.table.inspect('x')?.reservations).toMatchObject([{ why: 'delay', restMs: 2000 }]);
 });
 
 test('minHold of a re-entry counts from the re-entry', () => {
-  const { bench, a, b } = twice({}, { minHoldMs: 20_000 });
-  for (let step = 0; step < 7; step++) bench.apply([OP.countStep]);
+  const { fixture, a, b } = twice({}, { minHoldMs: 20_000 });
+  for (let step = 0; step < 7; step++) fixture.apply([OP.countStep]);
   a.release(1);
   a.release(2);
   expect(b.acquire('x', 0)).toMatchObject({ refused: 'LOCKD_BUSY', refusal: { retryAfterMs: 10_000 } });
@@ -64,8 +64,8 @@ test('an upgraded re-entry stays exclusive when the outer handle is released', (
 });
 
 test('a shared request inside a shared hold bypasses a waiting writer, but a request nested inside it does not', () => {
-  const bench = new Bench();
-  const [a, b] = [bench.open('a'), bench.open('b')];
+  const fixture = new TableFixture();
+  const [a, b] = [fixture.open('a'), fixture.open('b')];
   a.acquire('x', 0, { mode: 'shared' });
   b.acquire('x');
   expect(a.acquire('x', 1000, { mode: 'shared', holding: [1] })).toMatchObject({ detail: null });
@@ -73,5 +73,5 @@ test('a shared request inside a shared hold bypasses a waiting writer, but a req
   a.release(1);
   expect(a.acquire('x', 1000, { mode: 'shared', holding: [2] })).toHaveProperty('refused', 'LOCKD_SELF_DEADLOCK');
   a.release(2);
-  expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+  expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
 });

@@ -7,10 +7,10 @@ import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import type * as Service from '../../src/service.ts';
-import { tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';
 import { recordingSink } from './recording-sink.ts';
 import { script, story } from './scripts.ts';
+import { tableAt } from './table-fixture.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockd-released-'));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

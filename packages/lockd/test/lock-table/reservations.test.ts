@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { STEP_MS } from '../../src/lock-table/state/steps.ts';
-import { Bench, chunksOf, restored } from './bench-client.ts';
+import { chunksOf, restored, TableFixture } from './table-fixture.ts';
 
 function two() {
-  const bench = new Bench();
-  return { bench, a: bench.open('a'), b: bench.open('b') };
+  const fixture = new TableFixture();
+  return { fixture, a: fixture.open('a'), b: fixture.open('b') };
 }
 
 const HOUR_MS = 3_600_000;
@@ -13,9 +13,9 @@ const HOUR_MS = 3_600_000;
 const report = { minHoldMs: HOUR_MS, lockDelayMs: 1000, confirms: true };
 
 /** Returns the deadlines that a new leader would arm, except waits. */
-function deadlines(bench: Bench): [kind: string, lengthMs: number][] {
+function deadlines(fixture: TableFixture): [kind: string, lengthMs: number][] {
   const found: [string, number][] = [];
-  const steps = bench.table.deadlines((kind, _session, _handle, _key, lengthMs) => {
+  const steps = fixture.table.deadlines((kind, _session, _handle, _key, lengthMs) => {
     if (kind !== 'wait') found.push([kind, lengthMs]);
   });
   while (steps.next().done !== true);
@@ -24,11 +24,11 @@ function deadlines(bench: Bench): [kind: string, lengthMs: number][] {
 
 describe('grant confirmation', () => {
   test('an unconfirmed grant leaves no reservation if it is cancelled', () => {
-    const { bench, a, b } = two();
+    const { fixture, a, b } = two();
     expect(a.acquire('x', 0, report).detail).toEqual({ unconfirmed: true });
     a.cancel(1);
     expect(b.acquire('x', 0)).toHaveProperty('granted');
-    expect(deadlines(bench)).toEqual([]);
+    expect(deadlines(fixture)).toEqual([]);
   });
 
   test('an unconfirmed grant leaves no reservation if its session expires', () => {
@@ -48,25 +48,28 @@ describe('grant confirmation', () => {
   });
 
   test('an acquire-all that waited and was then confirmed reserves all its names', () => {
-    const { bench, a, b } = two();
+    const { fixture, a, b } = two();
     b.acquire('y');
     a.acquireAll(['x', 'y'], 1000, report);
     b.release(1);
-    expect(bench.said(a.id, 1)).toMatchObject({ detail: { unconfirmed: true } });
+    expect(fixture.outcomeOf(a.id, 1)).toMatchObject({ detail: { unconfirmed: true } });
     a.confirm(1);
     a.expire();
     for (const name of ['x', 'y']) expect(b.acquire(name, 0)).toHaveProperty('refused', 'LOCKD_BUSY');
   });
 
   test('a grant that was confirmed or released leaves its reservation', () => {
-    const { bench, a, b } = two();
+    const { fixture, a, b } = two();
     a.acquire('x', 0, report);
     expect(a.confirm(1)).toEqual({ ok: null, handle: 2 });
     a.acquire('y', 0, report);
     a.release(3);
     a.expire();
     for (const name of ['x', 'y']) expect(b.acquire(name, 0)).toHaveProperty('refused', 'LOCKD_BUSY');
-    expect(bench.table.inspect('x')).toMatchObject({ holders: [], reservations: [{ why: 'delay', restMs: HOUR_MS }] });
+    expect(fixture.table.inspect('x')).toMatchObject({
+      holders: [],
+      reservations: [{ why: 'delay', restMs: HOUR_MS }],
+    });
   });
 
   test('a client that does not use confirmations, such as 0.1, always leaves its reservation', () => {
@@ -78,98 +81,98 @@ describe('grant confirmation', () => {
 });
 
 test('a new leader subtracts the counted steps, except the last two, from leases and reservations', () => {
-  const { bench, a } = two();
+  const { fixture, a } = two();
   a.acquire('x', 0, { maxHoldMs: 60_000 }, 30_000);
   a.acquire('y', 0, { minHoldMs: HOUR_MS });
   a.release(2);
-  for (let step = 0; step < 12; step++) bench.apply([OP.countStep]);
-  expect(deadlines(bench)).toEqual([
+  for (let step = 0; step < 12; step++) fixture.apply([OP.countStep]);
+  expect(deadlines(fixture)).toEqual([
     // Leases and maxHold are reduced by less, to allow for a fast clock.
     ['lease', 30_000 - Math.floor((60 * STEP_MS) / 7)],
     ['max-hold', 60_000 - Math.floor((60 * STEP_MS) / 7)],
     ['reserve', HOUR_MS - 10 * STEP_MS],
   ]);
   a.extend(1, 30_000);
-  expect(deadlines(bench)[0]).toEqual(['lease', 30_000]);
+  expect(deadlines(fixture)[0]).toEqual(['lease', 30_000]);
 });
 
 test('a re-entry’s minHold requires `countStep` entries until it has passed, also after a restore', () => {
-  const { bench, a } = two();
+  const { fixture, a } = two();
   a.acquire('x', 0);
   a.acquire('x', 0, { reenter: [1], minHoldMs: 3 * STEP_MS });
   const needs: boolean[] = [];
   for (let step = 0; step < 6; step++) {
-    needs.push(bench.table.hasInnerMinHold);
-    expect(restored(chunksOf(bench.table.beginSnapshot())).hasInnerMinHold).toBe(needs.at(-1));
-    bench.apply([OP.countStep]);
+    needs.push(fixture.table.hasInnerMinHold);
+    expect(restored(chunksOf(fixture.table.beginSnapshot())).hasInnerMinHold).toBe(needs.at(-1));
+    fixture.apply([OP.countStep]);
   }
   expect(needs).toEqual([true, true, true, true, true, false]);
 });
 
 describe('stealing one name of an acquire-all', () => {
   function robbed(options = {}) {
-    const bench = new Bench();
-    const [holder, stealer, waiter] = [bench.open('holder'), bench.open('thief'), bench.open('waiter')];
+    const fixture = new TableFixture();
+    const [holder, stealer, waiter] = [fixture.open('holder'), fixture.open('thief'), fixture.open('waiter')];
     holder.acquireAll(['x', 'y', 'z'], 0, options);
     waiter.acquire('y');
     stealer.acquire('x', 0, { steal: true });
-    return { bench, holder, stealer, waiter };
+    return { fixture, holder, stealer, waiter };
   }
 
   test('ends the whole grant, and reserves the other names until the holder releases it', () => {
-    const { bench, holder, stealer, waiter } = robbed();
+    const { fixture, holder, stealer, waiter } = robbed();
     expect(holder.state(1)).toEqual([1, 'ended', 'stolen']);
-    expect(['x', 'y', 'z'].map((name) => bench.holders(name))).toEqual([[`${stealer.id}/1`], [], []]);
-    expect(bench.table.inspect('z')?.reservations).toMatchObject([{ why: 'break', restMs: 17_500 }]);
+    expect(['x', 'y', 'z'].map((name) => fixture.holders(name))).toEqual([[`${stealer.id}/1`], [], []]);
+    expect(fixture.table.inspect('z')?.reservations).toMatchObject([{ why: 'break', restMs: 17_500 }]);
     // The SDK sends this release after it has notified its caller.
     expect(holder.release(1)).toMatchObject({ refused: 'LOCKD_NOT_HELD' });
-    expect(bench.holders('y')).toEqual([`${waiter.id}/1`]);
+    expect(fixture.holders('y')).toEqual([`${waiter.id}/1`]);
     expect(stealer.acquire('z', 0)).toHaveProperty('granted');
   });
 
   test('frees the other names after the session TTL if the holder never releases', () => {
-    const { bench, waiter } = robbed();
-    expect(deadlines(bench)).toEqual([
+    const { fixture, waiter } = robbed();
+    expect(deadlines(fixture)).toEqual([
       ['reserve', 17_500],
       ['reserve', 17_500],
     ]);
     const generations: number[] = [];
-    const steps = bench.table.deadlines((kind, _session, _handle, _key, _lengthMs, generation) => {
+    const steps = fixture.table.deadlines((kind, _session, _handle, _key, _lengthMs, generation) => {
       if (kind === 'reserve') generations.push(generation);
     });
     while (steps.next().done !== true);
-    for (const generation of generations) bench.apply([OP.endReserve, generation, bench.term]);
-    expect(bench.holders('y')).toEqual([`${waiter.id}/1`]);
-    expect(bench.table.inspect('z')).toBeUndefined();
+    for (const generation of generations) fixture.apply([OP.endReserve, generation, fixture.term]);
+    expect(fixture.holders('y')).toEqual([`${waiter.id}/1`]);
+    expect(fixture.table.inspect('z')).toBeUndefined();
   });
 
   test('keeps the other names reserved for their lockDelay even if the holder releases', () => {
-    const { bench, holder } = robbed({ lockDelayMs: 1000 });
+    const { fixture, holder } = robbed({ lockDelayMs: 1000 });
     holder.release(1);
-    expect(bench.holders('y')).toEqual([]);
+    expect(fixture.holders('y')).toEqual([]);
   });
 });
 
 describe('unreserve', () => {
   test('ends the reservation, and grants the lock to the waiter', () => {
-    const { bench, a, b } = two();
+    const { fixture, a, b } = two();
     a.acquire('x', 0, { minHoldMs: HOUR_MS });
     a.release(1);
     b.acquire('x');
     expect(a.unreserve('x')).toMatchObject({ ok: { ended: 1, isMore: false } });
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
     expect(a.unreserve('x')).toMatchObject({ ok: { ended: 0 } });
   });
 
   test('does not affect permits that are held', () => {
-    const { bench, a, b } = two();
+    const { fixture, a, b } = two();
     const rate = { permits: 2, minHoldMs: HOUR_MS };
     a.acquire('x', 0, rate);
     b.acquire('x', 0, rate);
     a.release(1);
-    expect(bench.table.inspect('x')).toMatchObject({ holderCount: 1, reservationCount: 1 });
+    expect(fixture.table.inspect('x')).toMatchObject({ holderCount: 1, reservationCount: 1 });
     a.unreserve('x');
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
     expect(a.acquire('x', 0, rate).detail).toEqual({ slot: 1 });
   });
 });

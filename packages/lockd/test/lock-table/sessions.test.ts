@@ -1,27 +1,27 @@
 import { describe, expect, test, vi } from 'vitest';
 import { OP, OPEN_FLAG } from '../../src/lock-table/commands/definitions.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
-import { Bench } from './bench-client.ts';
+import { TableFixture } from './table-fixture.ts';
 
 function two() {
-  const bench = new Bench();
-  return { bench, a: bench.open('a'), b: bench.open('b') };
+  const fixture = new TableFixture();
+  return { fixture, a: fixture.open('a'), b: fixture.open('b') };
 }
 
 describe('sessions', () => {
   test('get the index of their open entry as ID, and are opened only once per nonce', () => {
-    const bench = new Bench();
-    const a = bench.open('a');
+    const fixture = new TableFixture();
+    const a = fixture.open('a');
     expect(a.id).toBe(1);
-    bench.open('b');
-    expect(bench.open('a', 0, 0).id).toBe(1);
-    expect(bench.table.counters().sessions).toBe(2);
+    fixture.open('b');
+    expect(fixture.open('a', 0, 0).id).toBe(1);
+    expect(fixture.table.counters().sessions).toBe(2);
   });
 
   test('a delayed open of a closed session does not revive it', () => {
-    const { bench, a } = two();
+    const { fixture, a } = two();
     a.close();
-    expect(bench.apply([OP.open, 'a', 15_000, 0, 0, []])[0]).toMatchObject([
+    expect(fixture.apply([OP.open, 'a', 15_000, 0, 0, []])[0]).toMatchObject([
       'openRefused',
       'a',
       'LOCKD_SESSION_EXPIRED',
@@ -30,18 +30,18 @@ describe('sessions', () => {
   });
 
   test('a delayed open does not revive a closed session whose nonce has been evicted', () => {
-    const bench = new Bench({ ...TABLE_LIMITS, maxEndedNonces: 3 });
-    bench.open('old').close();
-    for (let i = 0; i < 5; i++) bench.open(`n${i}`).close();
-    const [[name, , code]] = bench.apply([OP.open, 'old', 15_000, 0, 0, []]) as [[string, string, string]];
+    const fixture = new TableFixture({ ...TABLE_LIMITS, maxEndedNonces: 3 });
+    fixture.open('old').close();
+    for (let i = 0; i < 5; i++) fixture.open(`n${i}`).close();
+    const [[name, , code]] = fixture.apply([OP.open, 'old', 15_000, 0, 0, []]) as [[string, string, string]];
     expect([name, code]).toEqual(['openRefused', 'LOCKD_SESSION_EXPIRED']);
     // An open that carries an index after the evicted nonces is accepted.
-    expect(bench.open('fresh').id).toBe(bench.index);
+    expect(fixture.open('fresh').id).toBe(fixture.index);
   });
 
   test('an open that carries a future log index is refused', () => {
-    const bench = new Bench();
-    expect(bench.apply([OP.open, 'a', 15_000, 99, 0, []])[0]).toMatchObject([
+    const fixture = new TableFixture();
+    expect(fixture.apply([OP.open, 'a', 15_000, 99, 0, []])[0]).toMatchObject([
       'openRefused',
       'a',
       'LOCKD_INVALID',
@@ -50,8 +50,8 @@ describe('sessions', () => {
   });
 
   test('can be attached only with their nonce and a higher epoch', () => {
-    const { bench, a } = two();
-    expect(bench.apply([OP.attach, a.id, 'guess', 2])[0]).toMatchObject([
+    const { fixture, a } = two();
+    expect(fixture.apply([OP.attach, a.id, 'guess', 2])[0]).toMatchObject([
       'attachRefused',
       a.id,
       2,
@@ -60,7 +60,7 @@ describe('sessions', () => {
     ]);
     expect(a.attach(2)).toBe(true);
     expect(a.attach(2)).toBe(false);
-    expect(bench.apply([OP.attach, 99, 'a', 2])[0]).toMatchObject([
+    expect(fixture.apply([OP.attach, 99, 'a', 2])[0]).toMatchObject([
       'attachRefused',
       99,
       2,
@@ -70,58 +70,58 @@ describe('sessions', () => {
   });
 
   test('an operation from a superseded connection has no effect and gets no response', () => {
-    const { bench, a } = two();
+    const { fixture, a } = two();
     a.attach(2);
     a.epoch = 1;
     expect(a.acquire('x')).toEqual({ handle: 1 });
-    expect(bench.calls).toEqual([]);
-    expect(bench.holders('x')).toEqual([]);
+    expect(fixture.calls).toEqual([]);
+    expect(fixture.holders('x')).toEqual([]);
   });
 
   test('a detach from a superseded connection is ignored', () => {
-    const { bench, a } = two();
+    const { fixture, a } = two();
     a.attach(2);
     a.detach(1);
-    expect(bench.calls).toEqual([]);
+    expect(fixture.calls).toEqual([]);
     a.detach(2);
-    expect(bench.calls).toEqual([['sessionDetached', a.id]]);
+    expect(fixture.calls).toEqual([['sessionDetached', a.id]]);
   });
 
   test('a connection-bound session cannot be reattached, and keeps its locks until it expires', () => {
-    const { bench, b } = two();
-    const bound = bench.open('bound', OPEN_FLAG.connectionBound);
+    const { fixture, b } = two();
+    const bound = fixture.open('bound', OPEN_FLAG.connectionBound);
     bound.acquire('x');
     expect(bound.attach(2)).toBe(false);
     bound.detach();
-    expect(bench.table.isRenewable(bound.id)).toBe(false);
+    expect(fixture.table.isRenewable(bound.id)).toBe(false);
     b.acquire('x');
-    expect(bench.holders('x')).toEqual([`${bound.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${bound.id}/1`]);
     bound.expire();
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
   test('a session with releaseOnDisconnect ends as soon as it is detached', () => {
-    const { bench, b } = two();
-    const bound = bench.open('bound', OPEN_FLAG.connectionBound | OPEN_FLAG.releaseOnDisconnect);
+    const { fixture, b } = two();
+    const bound = fixture.open('bound', OPEN_FLAG.connectionBound | OPEN_FLAG.releaseOnDisconnect);
     bound.acquire('x');
     b.acquire('x');
     bound.detach();
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
-    expect(bench.table.isAlive(bound.id)).toBe(false);
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
+    expect(fixture.table.isAlive(bound.id)).toBe(false);
   });
 
   test('an expiry is ignored if it is from an earlier term, or if the session was attached since', () => {
-    const { bench, a } = two();
-    const attachment = bench.table.attachmentOf(a.id) as number;
-    bench.term = 2;
+    const { fixture, a } = two();
+    const attachment = fixture.table.attachmentOf(a.id) as number;
+    fixture.term = 2;
     a.expire(1);
-    expect(bench.table.isAlive(a.id)).toBe(true);
+    expect(fixture.table.isAlive(a.id)).toBe(true);
     a.attach();
     a.expire(2, attachment);
-    expect(bench.table.isAlive(a.id)).toBe(true);
+    expect(fixture.table.isAlive(a.id)).toBe(true);
     a.expire(2);
-    expect(bench.table.isAlive(a.id)).toBe(false);
-    expect(bench.table.counters().refusedEnds).toBe(2);
+    expect(fixture.table.isAlive(a.id)).toBe(false);
+    expect(fixture.table.counters().refusedEnds).toBe(2);
   });
 
   test('an operation of an expired session is refused with LOCKD_SESSION_EXPIRED', () => {
@@ -135,37 +135,37 @@ describe('sessions', () => {
 
 describe('at-most-once operations', () => {
   test('a repeated operation gets the response of the original', () => {
-    const { bench, a, b } = two();
+    const { fixture, a, b } = two();
     a.acquire('x');
     expect(b.acquire('x', 0)).toMatchObject({ refused: 'LOCKD_BUSY' });
     a.release(1);
     // The name is free now, but the client may already have received the refusal.
     expect(b.acquire('x', 0, undefined, 0, 1)).toMatchObject({ refused: 'LOCKD_BUSY' });
     expect(a.release(1, 2)).toEqual({ ok: null, handle: 2 });
-    expect(bench.holders('x')).toEqual([]);
+    expect(fixture.holders('x')).toEqual([]);
   });
 
   test('a repeated acquire gets the current state of its request', () => {
-    const { bench, a, b } = two();
+    const { fixture, a, b } = two();
     a.acquire('x');
     b.acquire('x');
     expect(b.acquire('x', 1000, undefined, 0, 1)).toMatchObject({ waiting: 1 });
     a.release(1);
-    const token = bench.index;
+    const token = fixture.index;
     expect(b.acquire('x', 1000, undefined, 0, 1)).toMatchObject({ granted: token });
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
   test('an acquire that is repeated after its grant ended gets the reason, and acquires nothing', () => {
-    const { bench, a } = two();
+    const { fixture, a } = two();
     a.acquire('x', 0, undefined, 500);
-    bench.apply([OP.endGrant, a.id, 1, bench.term, 0]);
+    fixture.apply([OP.endGrant, a.id, 1, fixture.term, 0]);
     expect(a.acquire('x', 0, undefined, 500, 1)).toMatchObject({ ended: 'lease-expired' });
-    expect(bench.table.inspect('x')).toBeUndefined();
+    expect(fixture.table.inspect('x')).toBeUndefined();
   });
 
   test('a waiting request stays queued after the client acknowledges it, and is granted later', () => {
-    const { bench, a, b } = two();
+    const { fixture, a, b } = two();
     a.acquire('x');
     b.acquire('x');
     b.acked = 1;
@@ -174,20 +174,20 @@ describe('at-most-once operations', () => {
       b.acked = b.seq;
     }
     a.release(1);
-    expect(bench.said(b.id, 1)).toMatchObject({ granted: bench.index });
-    expect(b.state(1)).toEqual([1, 'granted', bench.index, null]);
+    expect(fixture.outcomeOf(b.id, 1)).toMatchObject({ granted: fixture.index });
+    expect(b.state(1)).toEqual([1, 'granted', fixture.index, null]);
     expect(b.release(1)).toMatchObject({ ok: null });
   });
 
   test('a duplicate of an acknowledged operation has no effect and gets no response', () => {
-    const { bench, a } = two();
+    const { fixture, a } = two();
     a.acquire('x');
     a.release(1);
     a.acked = 2;
     a.acquire('y');
-    bench.apply([OP.acquire, a.id, 1, 1, 0, 'x', 0]);
-    expect(bench.calls).toEqual([]);
-    expect(bench.holders('x')).toEqual([]);
+    fixture.apply([OP.acquire, a.id, 1, 1, 0, 'x', 0]);
+    expect(fixture.calls).toEqual([]);
+    expect(fixture.holders('x')).toEqual([]);
   });
 
   test('an operation beyond the sequence window is refused without effect, and can be retried', () => {
@@ -198,38 +198,38 @@ describe('at-most-once operations', () => {
   });
 
   test('a cancel that overtakes its acquire leaves a tombstone', () => {
-    const { bench, a } = two();
+    const { fixture, a } = two();
     expect(a.cancel(1, 2)).toMatchObject({ ok: null });
     expect(a.acquire('x', 1000, undefined, 0, 1)).toMatchObject({ ended: 'cancelled' });
-    expect(bench.table.inspect('x')).toBeUndefined();
+    expect(fixture.table.inspect('x')).toBeUndefined();
   });
 
   test('a cancel that arrives after the grant releases the lock in the same entry', () => {
-    const { bench, a, b } = two();
+    const { fixture, a, b } = two();
     a.acquire('x');
     b.acquire('x');
     expect(a.cancel(1)).toMatchObject({ ok: 'granted' });
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
     expect(a.acquire('x', 1000, undefined, 0, 1)).toMatchObject({ ended: 'cancelled' });
   });
 });
 
 describe('a release affects only its own grant', () => {
   test('a release by another session, of an old handle or of a waiting request fails with LOCKD_NOT_HELD', () => {
-    const { bench, a, b } = two();
+    const { fixture, a, b } = two();
     a.acquire('x');
     expect(b.release(1)).toMatchObject({ refused: 'LOCKD_NOT_HELD' });
     b.acquire('x');
     expect(b.release(2)).toMatchObject({ refused: 'LOCKD_NOT_HELD' });
     a.release(1);
     expect(a.release(1)).toMatchObject({ refused: 'LOCKD_NOT_HELD' });
-    expect(bench.holders('x')).toEqual([`${b.id}/2`]);
+    expect(fixture.holders('x')).toEqual([`${b.id}/2`]);
   });
 });
 
 describe('bounded work', () => {
   test('a session with 100,000 locks ends in pieces of 1,000, and waiters get them in order', () => {
-    const { bench, a, b } = two();
+    const { fixture, a, b } = two();
     for (let i = 0; i < 100_000; i++) {
       a.acquire(`n${i}`);
       a.acked = a.seq;
@@ -240,25 +240,25 @@ describe('bounded work', () => {
     }
     const granted: unknown[] = [];
     const checkEntry = (): void => {
-      expect(bench.count('ended') + bench.count('granted')).toBeLessThanOrEqual(1001);
-      for (const [name, , handle] of bench.calls) if (name === 'granted') granted.push(handle);
+      expect(fixture.count('ended') + fixture.count('granted')).toBeLessThanOrEqual(1001);
+      for (const [name, , handle] of fixture.calls) if (name === 'granted') granted.push(handle);
     };
     a.expire();
-    expect(bench.count('workLeft')).toBe(1);
+    expect(fixture.count('workLeft')).toBe(1);
     checkEntry();
     expect(a.acquire('other')).toMatchObject({ refused: 'LOCKD_SESSION_EXPIRED' });
-    while (bench.table.hasWorkLeft) {
-      bench.apply([OP.continueWork]);
+    while (fixture.table.hasWorkLeft) {
+      fixture.apply([OP.continueWork]);
       checkEntry();
     }
-    expect(bench.count('workLeft')).toBe(0);
+    expect(fixture.count('workLeft')).toBe(0);
     expect(granted).toEqual(Array.from({ length: 20_000 }, (_, position) => position + 1));
-    expect(bench.table.counters()).toMatchObject({ held: 20_000, names: 20_000, waiting: 0 });
+    expect(fixture.table.counters()).toMatchObject({ held: 20_000, names: 20_000, waiting: 0 });
   });
 
   test('the end of a session does not visit all the deferred work of others', () => {
-    const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 1 });
-    const clients = Array.from({ length: 1000 }, (_, place) => bench.open(`client ${place}`));
+    const fixture = new TableFixture({ ...TABLE_LIMITS, maxWorkPerEntry: 1 });
+    const clients = Array.from({ length: 1000 }, (_, place) => fixture.open(`client ${place}`));
     // The others hold nothing.
     for (const client of clients.slice(0, 500)) {
       client.acquire(`${client.id}`);
@@ -273,59 +273,59 @@ describe('bounded work', () => {
     for (const client of clients) client.expire();
     counted.mockRestore();
     expect(looks).toBeLessThan(10_000);
-    bench.finishWork();
-    expect(bench.table.counters()).toMatchObject({ sessions: 0, held: 0, names: 0 });
+    fixture.finishWork();
+    expect(fixture.table.counters()).toMatchObject({ sessions: 0, held: 0, names: 0 });
   });
 
   test('no request overtakes the waiters while many shared requests are granted', () => {
-    const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
-    const [a, b, c] = [bench.open('a'), bench.open('b'), bench.open('c')];
+    const fixture = new TableFixture({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
+    const [a, b, c] = [fixture.open('a'), fixture.open('b'), fixture.open('c')];
     a.acquire('x');
     for (let i = 0; i < 25; i++) b.acquire('x', 1000, { mode: 'shared' });
     a.release(1);
-    expect(bench.holders('x')).toHaveLength(10);
-    const token = bench.index;
+    expect(fixture.holders('x')).toHaveLength(10);
+    const token = fixture.index;
     expect(c.acquire('x', 1000, { mode: 'shared' })).toMatchObject({ waiting: 16 });
-    expect(bench.finishWork()).toBe(2);
-    expect(bench.holders('x')).toHaveLength(26);
-    expect(new Set(bench.table.inspect('x')!.holders.map((holder) => holder.token))).toEqual(new Set([token]));
+    expect(fixture.finishWork()).toBe(2);
+    expect(fixture.holders('x')).toHaveLength(26);
+    expect(new Set(fixture.table.inspect('x')!.holders.map((holder) => holder.token))).toEqual(new Set([token]));
   });
 
   test('a steal from many shared holders is spread over several entries, and is then granted', () => {
-    const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
-    const [a, b] = [bench.open('a'), bench.open('b')];
+    const fixture = new TableFixture({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
+    const [a, b] = [fixture.open('a'), fixture.open('b')];
     for (let i = 0; i < 25; i++) a.acquire('x', 0, { mode: 'shared' });
     expect(b.acquire('x', 0, { steal: true })).toMatchObject({ waiting: 1 });
-    bench.finishWork();
-    expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+    fixture.finishWork();
+    expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   });
 
   test('two steals from many shared holders are granted in sequence, each with its own fencing token', () => {
-    const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
-    const [a, b, c] = [bench.open('a'), bench.open('b'), bench.open('c')];
+    const fixture = new TableFixture({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
+    const [a, b, c] = [fixture.open('a'), fixture.open('b'), fixture.open('c')];
     for (let i = 0; i < 35; i++) a.acquire('x', 0, { mode: 'shared' });
     b.acquire('x', 0, { steal: true });
     c.acquire('x', 0, { steal: true });
     const tokens: unknown[] = [];
-    while (bench.table.hasWorkLeft) {
-      bench.apply([OP.continueWork]);
-      tokens.push(...bench.calls.filter(([name]) => name === 'granted').map((call) => call[3]));
+    while (fixture.table.hasWorkLeft) {
+      fixture.apply([OP.continueWork]);
+      tokens.push(...fixture.calls.filter(([name]) => name === 'granted').map((call) => call[3]));
     }
-    expect(tokens).toEqual([bench.index - 1, bench.index]);
-    expect(bench.holders('x')).toHaveLength(1);
+    expect(tokens).toEqual([fixture.index - 1, fixture.index]);
+    expect(fixture.holders('x')).toHaveLength(1);
   });
 
   test('re-entries count toward the work budget of an entry when a session expires', () => {
-    const bench = new Bench({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
-    const a = bench.open('a');
+    const fixture = new TableFixture({ ...TABLE_LIMITS, maxWorkPerEntry: 10 });
+    const a = fixture.open('a');
     for (const name of ['x', 'y', 'z', 'w']) a.acquire(name);
     for (const [handle, name] of ['x', 'y', 'z', 'w'].entries()) {
       for (let i = 0; i < 6; i++) a.acquire(name, 0, { reenter: [handle + 1] });
     }
     a.expire();
-    expect(bench.count('ended')).toBe(14);
-    bench.finishWork();
-    expect(bench.table.counters()).toMatchObject({ held: 0, names: 0 });
+    expect(fixture.count('ended')).toBe(14);
+    fixture.finishWork();
+    expect(fixture.table.counters()).toMatchObject({ held: 0, names: 0 });
   });
 });
 
@@ -341,9 +341,9 @@ describe('limits', () => {
   };
 
   test('a request that exceeds a table limit is refused with LOCKD_LIMIT, and changes nothing', () => {
-    const bench = new Bench(small);
-    const [a, b] = [bench.open('a'), bench.open('b')];
-    expect(bench.apply([OP.open, 'c', 15_000, 0, 0, []])[0]).toMatchObject([
+    const fixture = new TableFixture(small);
+    const [a, b] = [fixture.open('a'), fixture.open('b')];
+    expect(fixture.apply([OP.open, 'c', 15_000, 0, 0, []])[0]).toMatchObject([
       'openRefused',
       'c',
       'LOCKD_LIMIT',
@@ -363,7 +363,7 @@ describe('limits', () => {
     expect(a.acquire('y', 1000)).toMatchObject(limit);
     expect(a.complete(1, 'k')).toMatchObject({ ok: null });
     expect(a.complete(1, 'k2')).toMatchObject(limit);
-    expect(['k', 'k2'].map((key) => bench.table.hasCompletion('x', key))).toEqual([true, false]);
-    expect(bench.table.counters()).toMatchObject({ names: 3, held: 4, waiting: 1, completions: 1 });
+    expect(['k', 'k2'].map((key) => fixture.table.hasCompletion('x', key))).toEqual([true, false]);
+    expect(fixture.table.counters()).toMatchObject({ names: 3, held: 4, waiting: 1, completions: 1 });
   });
 });

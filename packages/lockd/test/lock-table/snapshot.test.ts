@@ -6,9 +6,9 @@ import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { completionKey } from '../../src/lock-table/state/completions.ts';
 import { TABLE_LIMITS, type TableLimits } from '../../src/lock-table/state/limits.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
-import { restored, tableAt } from './bench-client.ts';
 import { LeaderBooks } from './leader-books.ts';
 import { keyedScript, type Step, script } from './scripts.ts';
+import { restored, tableAt } from './table-fixture.ts';
 
 // The property tests run thousands of cases, possibly on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });

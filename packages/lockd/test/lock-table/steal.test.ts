@@ -1,65 +1,65 @@
 import { expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
-import { Bench } from './bench-client.ts';
+import { TableFixture } from './table-fixture.ts';
 
 function asked() {
-  const bench = new Bench();
-  const [a, b, c] = [bench.open('a'), bench.open('b'), bench.open('c')];
+  const fixture = new TableFixture();
+  const [a, b, c] = [fixture.open('a'), fixture.open('b'), fixture.open('c')];
   a.acquire('x', 0, { mode: 'shared' });
   expect(b.acquire('x', 60_000, { steal: true, stealAfterMs: 30_000 })).toMatchObject({ waiting: 1 });
-  return { bench, a, b, c };
+  return { fixture, a, b, c };
 }
 
 test('a steal with notice notifies the holders, and takes the lock from them later', () => {
-  const { bench, a, b } = asked();
-  expect(bench.calls.filter(([name]) => name === 'wanted')).toEqual([['wanted', a.id, 1]]);
+  const { fixture, a, b } = asked();
+  expect(fixture.calls.filter(([name]) => name === 'wanted')).toEqual([['wanted', a.id, 1]]);
   // A holder that missed the notice gets it with its next status query.
   expect(a.state(1)).toMatchObject([1, 'granted', expect.anything(), { wanted: true }]);
-  bench.apply([OP.endAsking, b.id, 1, bench.term]);
-  expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+  fixture.apply([OP.endAsking, b.id, 1, fixture.term]);
+  expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
   expect(a.state(1)).toEqual([1, 'ended', 'stolen']);
 });
 
 test('a steal with notice is granted as soon as the holder releases', () => {
-  const { bench, a, b, c } = asked();
+  const { fixture, a, b, c } = asked();
   c.acquire('x');
   a.release(1);
-  expect(bench.holders('x')).toEqual([`${b.id}/1`]);
-  bench.apply([OP.endAsking, b.id, 1, bench.term]);
-  expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+  expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
+  fixture.apply([OP.endAsking, b.id, 1, fixture.term]);
+  expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
 });
 
 test('a steal does not revoke a holder that acquired after the notice, or any holder once it is cancelled', () => {
-  const { bench, a, b, c } = asked();
+  const { fixture, a, b, c } = asked();
   b.detach();
   a.release(1);
   c.acquire('x', 0);
   b.attach();
-  bench.finishWork();
-  bench.apply([OP.endAsking, b.id, 1, bench.term]);
-  expect(bench.holders('x')).toEqual([`${c.id}/1`]);
+  fixture.finishWork();
+  fixture.apply([OP.endAsking, b.id, 1, fixture.term]);
+  expect(fixture.holders('x')).toEqual([`${c.id}/1`]);
   b.cancel(1);
-  bench.apply([OP.endAsking, b.id, 1, bench.term]);
-  expect(bench.holders('x')).toEqual([`${c.id}/1`]);
+  fixture.apply([OP.endAsking, b.id, 1, fixture.term]);
+  expect(fixture.holders('x')).toEqual([`${c.id}/1`]);
 });
 
 test('a short notice ends on time although a request with a longer one came later', () => {
-  const { bench, b, c } = asked();
+  const { fixture, b, c } = asked();
   c.acquire('x', 60_000, { steal: true, stealAfterMs: 3_600_000 });
-  bench.apply([OP.endAsking, b.id, 1, bench.term]);
-  expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+  fixture.apply([OP.endAsking, b.id, 1, fixture.term]);
+  expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
 });
 
 test('a nested shared grant that bypasses a waiting steal gets the notice, and is stolen with the outer grant', () => {
-  const { bench, a, b } = asked();
+  const { fixture, a, b } = asked();
   expect(a.acquire('x', 1000, { mode: 'shared', holding: [1] })).toMatchObject({ detail: { wanted: true } });
-  bench.apply([OP.endAsking, b.id, 1, bench.term]);
-  expect(bench.holders('x')).toEqual([`${b.id}/1`]);
+  fixture.apply([OP.endAsking, b.id, 1, fixture.term]);
+  expect(fixture.holders('x')).toEqual([`${b.id}/1`]);
 });
 
 test('after a steal of one name, each other name stays reserved until all handles that hold it are given back', () => {
-  const bench = new Bench();
-  const [a, b] = [bench.open('a'), bench.open('b')];
+  const fixture = new TableFixture();
+  const [a, b] = [fixture.open('a'), fixture.open('b')];
   a.acquireAll(['x', 'y', 'z']);
   a.acquire('y', 0, { reenter: [1] });
   b.acquire('x', 0, { steal: true });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { OP } from '../../src/lock-table/commands/definitions.ts';
 import { TimeNotes } from '../../src/lock-table/state/time-notes.ts';
-import { Bench } from './bench-client.ts';
+import { TableFixture } from './table-fixture.ts';
 
 test('an entry gets the time of the first time note after it, or none if no note follows', () => {
   const notes = new TimeNotes([10, 5000, 20, 9000]);
@@ -21,41 +21,41 @@ test('ages stay accurate to 6 % although fewer than 1,000 of 200,000 time notes 
 });
 
 test('inspect reports since when each holder has held and each waiter has waited', () => {
-  const bench = new Bench();
-  const [a, b] = [bench.open('a'), bench.open('b')];
+  const fixture = new TableFixture();
+  const [a, b] = [fixture.open('a'), fixture.open('b')];
   const shared = { mode: 'shared' } as const;
-  bench.apply([OP.noteTime, 500]);
+  fixture.apply([OP.noteTime, 500]);
   a.acquire('x', 0, shared);
-  bench.apply([OP.noteTime, 1000]);
+  fixture.apply([OP.noteTime, 1000]);
   b.acquire('x', 0, shared);
-  bench.apply([OP.noteTime, 2000]);
+  fixture.apply([OP.noteTime, 2000]);
   a.acquire('x');
-  const info = bench.table.inspect('x', 3000);
+  const info = fixture.table.inspect('x', 3000);
   expect(info?.holders.map(({ since }) => since)).toEqual([1000, 2000]);
   expect(info?.waiters.map(({ since }) => since)).toEqual([3000]);
 });
 
 test('inspect reports no start time for a lock that was acquired before the upgrade to level 2', () => {
-  const bench = new Bench();
-  const client = bench.open('a');
+  const fixture = new TableFixture();
+  const client = fixture.open('a');
   client.acquire('x');
-  bench.table.raiseLevel(2, ++bench.index, 1);
-  bench.apply([OP.noteTime, 1000]);
+  fixture.table.raiseLevel(2, ++fixture.index, 1);
+  fixture.apply([OP.noteTime, 1000]);
   client.acquire('y');
-  const sinceOf = (name: string): unknown => bench.table.inspect(name, 3000)?.holders[0]?.since;
+  const sinceOf = (name: string): unknown => fixture.table.inspect(name, 3000)?.holders[0]?.since;
   expect([sinceOf('x'), sinceOf('y')]).toEqual([undefined, 3000]);
 });
 
 test('inspect reports the names that a holder is itself waiting for', () => {
-  const bench = new Bench();
-  const [a, b] = [bench.open('a'), bench.open('b')];
+  const fixture = new TableFixture();
+  const [a, b] = [fixture.open('a'), fixture.open('b')];
   a.acquire('x');
   b.acquire('y');
   a.acquire('y', 1000, { holding: [1] });
   b.acquire('x', 1000);
   b.detach();
-  expect(bench.table.inspect('x')?.holders).toMatchObject([{ waitsFor: [{ name: 'y', isCertain: true }] }]);
-  expect(bench.table.inspect('y')?.holders).toMatchObject([
+  expect(fixture.table.inspect('x')?.holders).toMatchObject([{ waitsFor: [{ name: 'y', isCertain: true }] }]);
+  expect(fixture.table.inspect('y')?.holders).toMatchObject([
     { isDisconnected: true, waitsFor: [{ name: 'x', isCertain: false }] },
   ]);
 });

@@ -14,7 +14,7 @@ import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
 import { MemoryGuard } from '../../src/requests/memory-guard.ts';
 import { REFUSAL_CAUSES } from '../../src/requests/refusals.ts';
 import { instanceWarnings } from '../../src/support/conditions.ts';
-import { accessText, tokenOf } from '../access/access-bench.ts';
+import { accessText, tokenOf } from '../access/access-fixture.ts';
 import { canSign, TestAuthority } from '../support/certificates.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { lockd } from '../support/processes.ts';

@@ -4,55 +4,55 @@ import { decodeCommand } from '../../src/lock-table/commands/command.ts';
 import { type Command, MODE, OP } from '../../src/lock-table/commands/definitions.ts';
 import { TimeKeeper } from '../../src/node/time-keeper.ts';
 import type { Proposer } from '../../src/support/proposer.ts';
-import { Bench } from '../lock-table/bench-client.ts';
+import { TableFixture } from '../lock-table/table-fixture.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 
 const MINUTE_MS = 60_000;
 
 /** A leader that applies its proposals immediately. `idle` advances a minute, and returns the number of new entries. */
 function leader() {
-  const [bench, clock] = [new Bench(), new FakeClock()];
+  const [fixture, clock] = [new TableFixture(), new FakeClock()];
   const driver: Proposer = {
     status: () => ({ role: 'leader', isReady: true }) as RaftStatus,
     propose: (bytes) => {
-      bench.apply(decodeCommand(bytes, 1, bytes.length) as Command);
+      fixture.apply(decodeCommand(bytes, 1, bytes.length) as Command);
       return { type: 'accepted' } as ReturnType<Proposer['propose']>;
     },
   };
-  const keeper = new TimeKeeper({ clock, table: bench.table, driver });
+  const keeper = new TimeKeeper({ clock, table: fixture.table, driver });
   const idle = (): number => {
-    const before = bench.index;
+    const before = fixture.index;
     for (let second = 0; second < MINUTE_MS / 1000; second++) {
       keeper.tick();
       clock.advance(1000);
     }
-    return bench.index - before;
+    return fixture.index - before;
   };
   // The table reports no age for anything before its first time note.
-  bench.apply([OP.noteTime, clock.wallMs()]);
-  return { bench, clock, idle };
+  fixture.apply([OP.noteTime, clock.wallMs()]);
+  return { fixture, clock, idle };
 }
 
 test.each(['session', 'keyed lock'])(
   'an idle leader adds one time note after an expiry grants a lock to a %s, so that the grant has an age',
   (kind) => {
-    const { bench, clock, idle } = leader();
-    const [dead, next] = [bench.open('dead'), bench.open('next')];
+    const { fixture, clock, idle } = leader();
+    const [dead, next] = [fixture.open('dead'), fixture.open('next')];
     dead.acquire('job');
     if (kind === 'session') next.acquire('job');
-    else bench.apply([OP.keyedAcquire, 'key', 1, ['job'], MINUTE_MS, MINUTE_MS, MODE.exclusive, 0, []]);
+    else fixture.apply([OP.keyedAcquire, 'key', 1, ['job'], MINUTE_MS, MINUTE_MS, MODE.exclusive, 0, []]);
     idle();
     dead.expire();
     const grantedAt = clock.wallMs();
     expect([idle(), idle()]).toEqual([1, 0]);
-    expect(bench.table.firstHolder('job', clock.wallMs())?.since).toBe(grantedAt + 5000);
+    expect(fixture.table.firstHolder('job', clock.wallMs())?.since).toBe(grantedAt + 5000);
   },
 );
 
 test('an idle leader adds one time note after a session opens, so that the session has an age', () => {
-  const { bench, clock, idle } = leader();
-  const { id } = bench.open('idle');
+  const { fixture, clock, idle } = leader();
+  const { id } = fixture.open('idle');
   const openedAt = clock.wallMs();
   expect([idle(), idle()]).toEqual([1, 0]);
-  expect(bench.table.sessionInfo(id, clock.wallMs())?.since).toBe(openedAt + 5000);
+  expect(fixture.table.sessionInfo(id, clock.wallMs())?.since).toBe(openedAt + 5000);
 });

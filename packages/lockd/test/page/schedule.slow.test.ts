@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { why } from '../../src/cli/commands/why.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import type { LockNode } from '../../src/node/lock-node.ts';
-import { accessText, tokenOf } from '../access/access-bench.ts';
+import { accessText, tokenOf } from '../access/access-fixture.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 import { LACKS_CHROMIUM, useBrowser } from './browser.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { accessText, tokenOf } from '../access/access-bench.ts';
+import { accessText, tokenOf } from '../access/access-fixture.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 import { LACKS_CHROMIUM, useBrowser } from './browser.ts';

@@ -30,7 +30,7 @@ class Wire extends EventEmitter {
 }
 
 /** Delivers a hello from the node `name`. `start` identifies the run of its data directory. */
-function say(wire: Wire, name: string, start?: string): void {
+function sendHello(wire: Wire, name: string, start?: string): void {
   const hello = {
     version: PEER_PROTOCOL_VERSION,
     name,
@@ -91,7 +91,7 @@ function linked() {
   const node = transportOf('a', 'b');
   const [wire] = node.wires as [Wire];
   wire.emit('open');
-  say(wire, 'b');
+  sendHello(wire, 'b');
   expect(node.transport.isConnected('b' as NodeId)).toBe(true);
   return { ...node, wire };
 }
@@ -163,7 +163,7 @@ test('a restarted node is admitted although its former process responded when a 
   const arrive = (start: string): Wire => {
     const wire = new Wire();
     transport.accept(wire);
-    say(wire, 'a', start);
+    sendHello(wire, 'a', start);
     return wire;
   };
   const first = arrive('first');

@@ -3,7 +3,7 @@ import { REPLY } from '@lockd/client/protocol';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { realClock } from '../../src/support/clock.ts';
 import { NodeConnection } from '../../src/support/node-connection.ts';
-import { GatewayBench } from '../support/gateway-bench.ts';
+import { GatewayFixture } from '../support/gateway-fixture.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 
@@ -88,18 +88,18 @@ test('an ended session stays marked across a failover, close() frees its leaked 
 });
 
 test('an end-session command is proposed again if the leader has lost it', () => {
-  const bench = new GatewayBench();
-  const [victim, operator] = [bench.connect('n2'), bench.connect('n2')];
-  victim.say(['open', 1, 'nonce', 15_000, 0, null]);
-  bench.turn();
+  const fixture = new GatewayFixture();
+  const [victim, operator] = [fixture.connect('n2'), fixture.connect('n2')];
+  victim.send(['open', 1, 'nonce', 15_000, 0, null]);
+  fixture.turn();
   const session = victim.all('opened')[0]?.[REPLY.opened.session] as number;
-  const lose = vi.spyOn(bench, 'add').mockImplementationOnce(() => {});
-  operator.say(['end-session', 1, session, null]);
-  bench.turn();
-  expect([lose.mock.calls.length, bench.node('n1').table.isRenewable(session)]).toEqual([1, true]);
-  for (let step = 0; step < 4; step++) bench.advance(50);
+  const lose = vi.spyOn(fixture, 'add').mockImplementationOnce(() => {});
+  operator.send(['end-session', 1, session, null]);
+  fixture.turn();
+  expect([lose.mock.calls.length, fixture.node('n1').table.isRenewable(session)]).toEqual([1, true]);
+  for (let step = 0; step < 4; step++) fixture.advance(50);
   expect(operator.all('result')).toMatchObject([{ [REPLY.result.value]: { session } }]);
-  expect(bench.node('n1').table.isRenewable(session)).toBe(false);
+  expect(fixture.node('n1').table.isRenewable(session)).toBe(false);
 });
 
 test('a cluster at level 2 refuses end-session, and the error gives the remedy', async () => {

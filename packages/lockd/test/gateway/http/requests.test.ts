@@ -7,17 +7,17 @@ import type { HttpArrival } from '../../../src/gateway/authentication.ts';
 import { CALLS } from '../../../src/gateway/http/calls.ts';
 import { Listener } from '../../../src/gateway/listener.ts';
 import { GATEWAY_LIMITS } from '../../../src/requests/limits.ts';
-import { GatewayBench } from '../../support/gateway-bench.ts';
+import { GatewayFixture } from '../../support/gateway-fixture.ts';
 import { HttpClient, keyOf } from '../../support/http-client.ts';
 import { conformance, isDocumentedBody, paths } from '../../support/openapi.ts';
 import { until } from '../../support/until.ts';
 
 async function setUp(requestTimeoutMs = 10_000) {
-  const bench = new GatewayBench();
+  const fixture = new GatewayFixture();
   let awaitsFin = false;
   /** Stops all nodes until a client has half-closed, so that no response precedes the FIN. */
   const pauseUntilFin = (): void => void (awaitsFin = true);
-  const turning = setInterval(() => awaitsFin || bench.turn(), 1);
+  const turning = setInterval(() => awaitsFin || fixture.turn(), 1);
   onTestFinished(() => clearInterval(turning));
   const listen = async (node: string, arrival: HttpArrival = {}): Promise<HttpClient> => {
     const listener = await Listener.open({
@@ -28,21 +28,21 @@ async function setUp(requestTimeoutMs = 10_000) {
       onSocket: (socket) => socket.close(),
       onRequest(request, response) {
         if (awaitsFin) request.socket.once('end', () => (awaitsFin = false));
-        bench.node(node).gateway.http.accept(request, response, arrival);
+        fixture.node(node).gateway.http.accept(request, response, arrival);
       },
     });
     onTestFinished(() => listener.close());
     return new HttpClient(`http://127.0.0.1:${listener.address.port}`);
   };
   const pass = (ms: number): void => {
-    for (let left = ms; left > 0; left -= 50) bench.advance(Math.min(left, 50));
+    for (let left = ms; left > 0; left -= 50) fixture.advance(Math.min(left, 50));
   };
   const waiters = (count: number) =>
-    until(`${count} waiters`, () => bench.node('n1').table.inspect('a')?.waiterCount === count);
+    until(`${count} waiters`, () => fixture.node('n1').table.inspect('a')?.waiterCount === count);
   const open = (node: string, count: number) =>
-    until(`${count} open requests`, () => bench.node(node).gateway.http.underWay === count);
+    until(`${count} open requests`, () => fixture.node(node).gateway.http.underWay === count);
   return {
-    bench,
+    fixture,
     pass,
     pauseUntilFin,
     waiters,
@@ -82,7 +82,7 @@ test('the OpenAPI file is valid, and describes exactly the calls that exist', ()
 
 describe('a lock', () => {
   test('is acquired, extended and released at any node, with one log entry for each request', async () => {
-    const { bench, leader, follower } = await setUp();
+    const { fixture, leader, follower } = await setUp();
     const grant = await follower.acquire('a', 'k', { metadata: { job: '7' } });
     expect(grant).toMatchObject({ status: 200, body: { token: '1', validMs: 58_700 } });
     expect((await leader.acquire('a', 'k')).body).toEqual(grant.body);
@@ -97,8 +97,8 @@ describe('a lock', () => {
     expect(await leader.acquire('a', 'k')).toMatchObject({ status: 410, body: { code: 'LOCKD_NOT_HELD' } });
     expect((await leader.extend('a', 'k')).status).toBe(410);
     expect((await leader.inspect('a')).body).toMatchObject({ name: 'a', holders: [] });
-    expect(bench.log).toHaveLength(8);
-    expect(Object.values(bench.node('n2').gateway.underWay()).filter((count) => count > 0)).toEqual([]);
+    expect(fixture.log).toHaveLength(8);
+    expect(Object.values(fixture.node('n2').gateway.underWay()).filter((count) => count > 0)).toEqual([]);
   });
 
   test('cannot be extended after its lease has expired', async () => {
@@ -162,7 +162,7 @@ describe('an HTTP wait', () => {
   });
 
   test('is skipped after a disconnect, and a repeat at another node keeps its position in the queue', async () => {
-    const { bench, waiters, open, leader, follower } = await setUp();
+    const { fixture, waiters, open, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const { socket } = rawConnection(follower);
     // The second request is pipelined, so its response has no socket yet.
@@ -183,23 +183,23 @@ describe('an HTTP wait', () => {
     expect((await repeat).status).toBe(200);
     await leader.release('a', 'first');
     expect((await last).status).toBe(200);
-    expect(bench.node('n2').metrics.render()).toContain('\nlockd_http_waits 0\n');
+    expect(fixture.node('n2').metrics.render()).toContain('\nlockd_http_waits 0\n');
   });
 
   test('continues through a change of leader', async () => {
-    const { bench, waiters, leader, follower } = await setUp();
+    const { fixture, waiters, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const waiting = follower.acquire('a', 'k', { waitMs: 9000 });
     await waiters(1);
-    bench.kill('n1');
-    bench.elect('n2');
+    fixture.kill('n1');
+    fixture.elect('n2');
     await follower.release('a', 'holder');
     expect((await waiting).status).toBe(200);
   });
 
   test('is refused at the limit, while other requests are served', async () => {
     lower('maxHttpWaits', 1);
-    const { bench, waiters, leader } = await setUp();
+    const { fixture, waiters, leader } = await setUp();
     await leader.acquire('a', 'holder');
     const waiting = leader.acquire('a', 'first', { waitMs: 9000 });
     await waiters(1);
@@ -211,28 +211,28 @@ describe('an HTTP wait', () => {
     await leader.release('a', 'holder');
     await waiting;
     expect((await leader.acquire('c', 'k', { waitMs: 9000 })).status).toBe(200);
-    expect(bench.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
+    expect(fixture.node('n1').metrics.render()).toContain('lockd_refused_overloaded_total 1\n');
   });
 });
 
 describe('status 503', () => {
   test('is returned if there is no quorum', async () => {
-    const { bench, pass, open, follower } = await setUp();
-    bench.kill('n1');
+    const { fixture, pass, open, follower } = await setUp();
+    fixture.kill('n1');
     const replies = Promise.all([follower.acquire('a', 'k'), follower.inspect('a')]);
     await open('n2', 2);
-    await until('the acquire', () => bench.node('n2').gateway.keyed.underWay === 1);
+    await until('the acquire', () => fixture.node('n2').gateway.keyed.underWay === 1);
     pass(4000);
     const refusal = { status: 503, body: { code: 'LOCKD_NO_QUORUM', retryable: true } };
     expect(await replies).toMatchObject([refusal, refusal]);
   });
 
   test('is returned by a stopping node, for open waits and for new requests', async () => {
-    const { bench, waiters, leader, follower } = await setUp();
+    const { fixture, waiters, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const waiting = follower.acquire('a', 'k', { waitMs: 9000 });
     await waiters(1);
-    bench.node('n2').gateway.stop('SIGTERM');
+    fixture.node('n2').gateway.stop('SIGTERM');
     expect(await waiting).toMatchObject({ status: 503, body: { outcome: 'unknown', retryable: true } });
     expect(await follower.release('a', 'holder')).toMatchObject({ status: 503, body: { outcome: 'not-applied' } });
     await leader.release('a', 'holder');
@@ -240,16 +240,16 @@ describe('status 503', () => {
   });
 
   test('is returned immediately by a quarantined node', async () => {
-    const { bench, leader } = await setUp();
-    bench.condition = 'quarantined';
+    const { fixture, leader } = await setUp();
+    fixture.condition = 'quarantined';
     expect((await leader.acquire('a', 'k')).body['message']).toContain('quarantined');
-    expect(bench.log).toEqual([]);
+    expect(fixture.log).toEqual([]);
   });
 
   test('is returned for new locks at the memory limit, but not for a repeat, extend or release', async () => {
-    const { bench, leader } = await setUp();
-    bench.budgets.set('n1', 100_000);
-    bench.elect('n1');
+    const { fixture, leader } = await setUp();
+    fixture.budgets.set('n1', 100_000);
+    fixture.elect('n1');
     const metadata = { note: 'x'.repeat(4000) };
     let count = 0;
     while (count < 100 && (await leader.acquire(`${count}`, 'k', { metadata })).status === 200) count++;
@@ -289,7 +289,7 @@ describe('a request', () => {
   const manyKeys = Object.fromEntries(Array.from({ length: 33 }, (_, at) => [`k${at}`, '']));
 
   test('gets 400 with the name of each field that the OpenAPI file forbids', async () => {
-    const { bench, leader } = await setUp();
+    const { fixture, leader } = await setUp();
     const wrong = {
       name: [undefined, null, '', 7, ['a'], 'x'.repeat(513)],
       key: [undefined, 'x'.repeat(15), 'x'.repeat(257), 1e20],
@@ -321,7 +321,7 @@ describe('a request', () => {
       ['/v1/release', valid, 'leaseMs'],
     ] as const)
       expect(await leader.post(path, body)).toMatchObject({ status: 400, body: { field } });
-    expect(bench.log).toEqual([]);
+    expect(fixture.log).toEqual([]);
   });
 
   test('is accepted at every limit, even with all characters escaped', async () => {
@@ -366,7 +366,7 @@ describe('a request', () => {
   });
 
   test('gets 404, 405, 413 or 415 for a wrong path, method, size or type', async () => {
-    const { bench, leader } = await setUp();
+    const { fixture, leader } = await setUp();
     expect(await leader.post('/v1/aquire', valid)).toMatchObject({
       status: 404,
       body: { message: expect.stringContaining('POST /v1/acquire') },
@@ -377,11 +377,11 @@ describe('a request', () => {
       expect((await leader.with({ headers }).send('POST', '/v1/acquire', large)).status).toBe(413);
     for (const type of ['text/plain', 'application/x-www-form-urlencoded', 'text/plain; application/json', ''])
       expect((await leader.with({ headers: { 'content-type': type } }).acquire('a', 'k')).status).toBe(415);
-    expect(bench.log).toEqual([]);
+    expect(fixture.log).toEqual([]);
   });
 
   test('that arrives too slowly gets 408, but a long wait does not', async () => {
-    const { bench, waiters, open, leader } = await setUp(400);
+    const { fixture, waiters, open, leader } = await setUp(400);
     await leader.acquire('a', 'holder');
     const waiting = leader.acquire('a', 'k', { waitMs: 9000 });
     await waiters(1);
@@ -392,7 +392,7 @@ describe('a request', () => {
     await open('n1', 1);
     await leader.release('a', 'holder');
     expect((await waiting).status).toBe(200);
-    expect(bench.node('n1').gateway.http.underWay).toBe(0);
+    expect(fixture.node('n1').gateway.http.underWay).toBe(0);
   });
 });
 

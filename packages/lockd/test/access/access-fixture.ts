@@ -1,7 +1,7 @@
 import { type ClientMessage, REPLY, type ServerMessage, TYPE } from '@lockd/client/protocol';
 import { hashOf } from '../../src/access/parse-access-file.ts';
 import type { TableLimits } from '../../src/lock-table/state/limits.ts';
-import { type BenchConnection, GatewayBench } from '../support/gateway-bench.ts';
+import { type FixtureConnection, GatewayFixture } from '../support/gateway-fixture.ts';
 
 export type Entries = Readonly<Record<string, object>>;
 
@@ -17,7 +17,7 @@ export function accessText(entries: Entries): string {
 }
 
 /** Two gateways in virtual time, of which n1 leads. */
-export class AccessBench extends GatewayBench {
+export class AccessFixture extends GatewayFixture {
   #clients = 0;
 
   constructor(entries: Entries, level?: number, limits?: TableLimits) {
@@ -42,25 +42,25 @@ export class AccessBench extends GatewayBench {
 
 /** A connection with one session. */
 export class Client {
-  connection: BenchConnection;
+  connection: FixtureConnection;
   readonly session: number;
   seq = 0;
-  readonly #bench: AccessBench;
+  readonly #fixture: AccessFixture;
   readonly #nonce: string;
   #epoch = 1;
   #id = 1;
 
   constructor(
-    bench: AccessBench,
+    fixture: AccessFixture,
     name: string,
     node: string,
     nonce: string,
     metadata?: Record<string, string>,
     client = 'test',
   ) {
-    this.#bench = bench;
+    this.#fixture = fixture;
     this.#nonce = nonce;
-    this.connection = bench.connect(node, { address: '10.0.0.9' }, { credentials: tokenOf(name), client });
+    this.connection = fixture.connect(node, { address: '10.0.0.9' }, { credentials: tokenOf(name), client });
     this.send(['open', 1, nonce, 600_000, 0, metadata === undefined ? null : { metadata }]);
     this.session = this.connection.all('opened')[0]?.[REPLY.opened.session] as number;
   }
@@ -68,8 +68,8 @@ export class Client {
   /** Sends one frame, and returns the messages that it causes. */
   send(...messages: (ClientMessage | readonly unknown[])[]): ServerMessage[] {
     const before = this.connection.received.length;
-    this.connection.say(...messages);
-    this.#bench.turn();
+    this.connection.send(...messages);
+    this.#fixture.turn();
     return this.connection.received.slice(before);
   }
 
@@ -95,8 +95,8 @@ export class Client {
   reattach(name: string, node: string): void {
     this.connection.break();
     const sessions = [[this.session, this.#nonce, ++this.#epoch] as const];
-    this.connection = this.#bench.connect(node, { address: '10.0.0.9' }, { credentials: tokenOf(name), sessions });
-    this.#bench.turn();
+    this.connection = this.#fixture.connect(node, { address: '10.0.0.9' }, { credentials: tokenOf(name), sessions });
+    this.#fixture.turn();
   }
 }
 

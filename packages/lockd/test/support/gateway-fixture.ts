@@ -24,17 +24,17 @@ import { NodeSink } from '../../src/node/node-sink.ts';
 import type { GatewayPayload } from '../../src/peers/app-payload.ts';
 import type { FrameSocket } from '../../src/support/frame-socket.ts';
 import { createLogger } from '../../src/support/log.ts';
-import { tableAt } from '../lock-table/bench-client.ts';
+import { tableAt } from '../lock-table/table-fixture.ts';
 import { FakeClock } from './fake-clock.ts';
 
 /** A client connection to a node of the fixture. The test controls both ends. */
-export class BenchConnection {
+export class FixtureConnection {
   readonly received: ServerMessage[] = [];
   /** Whether the node has closed the connection. */
   isCut = false;
   readonly #listeners = new Map<string, (...args: never[]) => void>();
 
-  constructor(node: BenchNode, arrival: Arrival = {}) {
+  constructor(node: FixtureNode, arrival: Arrival = {}) {
     const end = (): void => {
       this.isCut = true;
     };
@@ -52,7 +52,7 @@ export class BenchConnection {
   }
 
   /** Sends the messages in one frame. */
-  say(...messages: (ClientMessage | readonly unknown[])[]): void {
+  send(...messages: (ClientMessage | readonly unknown[])[]): void {
     const frame = Buffer.from(jsonCodec.encode(messages as ClientMessage[]) as string);
     (this.#listeners.get('message') as ((data: Buffer, isBinary: boolean) => void) | undefined)?.(frame, false);
   }
@@ -68,14 +68,14 @@ export class BenchConnection {
 }
 
 /** A gateway with its own table and lease manager. It applies the fixture's log in `turn`. */
-export class BenchNode {
+export class FixtureNode {
   readonly clock = new FakeClock();
   readonly table: LockTable;
   readonly leases = new LeaseManager();
   readonly gateway: Gateway;
   /** Its `reload` reads the fixture's `accessText`. */
   readonly accessFile: AccessFile | undefined;
-  readonly #bench: GatewayBench;
+  readonly #fixture: GatewayFixture;
   readonly #name: NodeId;
   readonly metrics = new MetricsRegistry();
   readonly #sink = new NodeSink(this.leases, this.clock, this.metrics);
@@ -85,25 +85,25 @@ export class BenchNode {
   /** The node's log output. */
   readonly lines: string[] = [];
 
-  constructor(bench: GatewayBench, name: NodeId) {
-    this.#bench = bench;
+  constructor(fixture: GatewayFixture, name: NodeId) {
+    this.#fixture = fixture;
     this.#name = name;
-    this.table = tableAt(bench.level, bench.limits);
+    this.table = tableAt(fixture.level, fixture.limits);
     const { clock, table, leases } = this;
     const log = createLogger({ level: 'info', format: 'human', clock, write: (line) => this.lines.push(line) });
-    const read = (): string | undefined => bench.accessText;
+    const read = (): string | undefined => fixture.accessText;
     if (read() !== undefined)
       this.accessFile = new AccessFile({ path: 'access.json', clock, log, hasClientCa: true, read });
     const turns = new TurnSchedule(clock);
     const driver = {
       // Only the real leader's proposals commit, even if another node has a stale view.
       propose: (bytes: Uint8Array, start: number, ends: Uint32Array) =>
-        bench.propose(bytes, start, bench.leader === name ? ends : new Uint32Array()),
-      requestRead: () => ({ type: 'round', round: bench.round as ReadRound }) as const,
+        fixture.propose(bytes, start, fixture.leader === name ? ends : new Uint32Array()),
+      requestRead: () => ({ type: 'round', round: fixture.round as ReadRound }) as const,
       status: () => this.status(),
-      condition: () => bench.condition,
-      clusterId: () => (bench.isFounded ? bench.clusterId : undefined),
-      succession: () => (bench.isFounded ? bench.succession : undefined),
+      condition: () => fixture.condition,
+      clusterId: () => (fixture.isFounded ? fixture.clusterId : undefined),
+      succession: () => (fixture.isFounded ? fixture.succession : undefined),
     };
     this.gateway = new Gateway({
       reports: {
@@ -113,31 +113,31 @@ export class BenchNode {
       ...{ self: name, clock, table, leases, turns, driver },
       log,
       // Each node has its own range of attempts.
-      random: () => bench.nextRandom++,
+      random: () => fixture.nextRandom++,
       metrics: this.metrics,
       electionTimeoutMs: 500,
       mayGather: false,
       get nextFamily() {
-        return bench.nextFamily;
+        return fixture.nextFamily;
       },
-      tableBudgetOf: (member) => bench.budgets.get(member),
-      clientTokens: ClientTokens.of({ clientToken: bench.clientToken }, clock, log),
+      tableBudgetOf: (member) => fixture.budgets.get(member),
+      clientTokens: ClientTokens.of({ clientToken: fixture.clientToken }, clock, log),
       accessFile: this.accessFile,
       peers: {
         sendApp: (to, payload) => {
-          const peer = bench.nodes.get(to);
-          if (peer === undefined || bench.isCut) return false;
+          const peer = fixture.nodes.get(to);
+          if (peer === undefined || fixture.isCut) return false;
           peer.do(() => peer.gateway.onPayload(name, payload as GatewayPayload));
           return true;
         },
-        givesLeaseGrace: () => bench.givesLeaseGrace,
+        givesLeaseGrace: () => fixture.givesLeaseGrace,
       },
-      addresses: { clientAddressOf: (node) => (bench.hidesAddresses ? undefined : node) },
+      addresses: { clientAddressOf: (node) => (fixture.hidesAddresses ? undefined : node) },
       health: {
         status: () =>
           ({ name, clusterId: driver.clusterId() ?? null, succession: driver.succession() }) as unknown as NodeStatus,
       },
-      operations: { request: (_op, _args, answer) => answer(bench.answer), onPayload: () => {} },
+      operations: { request: (_op, _args, answer) => answer(fixture.answer), onPayload: () => {} },
     });
     this.#leaseDriver = new LeaseDriver({
       clock,
@@ -149,7 +149,7 @@ export class BenchNode {
       metrics: this.metrics,
     });
     // Replays the existing log before the sink has any connection to notify.
-    bench.applyTo(table, this.#sink);
+    fixture.applyTo(table, this.#sink);
     this.#sink.sessions = this.gateway.sessions;
     this.#sink.keyed = this.gateway.keyed;
     turns.start(() => {
@@ -162,8 +162,8 @@ export class BenchNode {
   }
 
   status(): RaftStatus {
-    const { term, lastIndex, uncommitted } = this.#bench;
-    const { leader, members } = this.#bench.viewOf(this.#name);
+    const { term, lastIndex, uncommitted } = this.#fixture;
+    const { leader, members } = this.#fixture.viewOf(this.#name);
     return {
       role: leader === this.#name ? 'leader' : 'follower',
       term,
@@ -220,8 +220,8 @@ export class BenchNode {
     // Messages arrive synchronously here, possibly in the middle of a turn, where they schedule no further turn.
     this.gateway.propose();
     this.#sink.onApply(0, 0);
-    this.#bench.applyTo(this.table, this.#sink);
-    if (this.#bench.leader === this.#name) this.gateway.onReadsConfirmed(this.#bench.round as ReadRound);
+    this.#fixture.applyTo(this.table, this.#sink);
+    if (this.#fixture.leader === this.#name) this.gateway.onReadsConfirmed(this.#fixture.round as ReadRound);
     this.gateway.answer();
     this.#leaseDriver.arm();
   }
@@ -234,17 +234,17 @@ interface View {
 }
 
 /** The gateways of several nodes, sharing one log in which every entry commits immediately. */
-export class GatewayBench {
+export class GatewayFixture {
   /** The entries after `beforeFirst`. */
   log: { readonly bytes: Uint8Array; readonly term: number }[] = [];
   beforeFirst = 0;
-  clusterId = 'bench';
+  clusterId = 'fixture';
   succession: Succession | undefined;
   nextFamily: string | undefined;
   /** While this is false, nodes have no cluster ID. */
   isFounded = true;
   readonly names: readonly string[];
-  readonly nodes = new Map<string, BenchNode>();
+  readonly nodes = new Map<string, FixtureNode>();
   /** Stale views of individual nodes. */
   readonly views = new Map<string, Partial<View>>();
   /** Bytes that each connected node has for the table. Nodes read them in `follow`. */
@@ -291,7 +291,7 @@ export class GatewayBench {
 
   /** Starts or restarts a node, which replays the log. */
   start(name: string): void {
-    this.nodes.set(name, new BenchNode(this, name as NodeId));
+    this.nodes.set(name, new FixtureNode(this, name as NodeId));
   }
 
   /** Stops a node like `kill -9`. The caller must close its connections. */
@@ -301,13 +301,13 @@ export class GatewayBench {
     if (this.leader === name) this.elect(undefined);
   }
 
-  node(name: string): BenchNode {
-    return this.nodes.get(name) as BenchNode;
+  node(name: string): FixtureNode {
+    return this.nodes.get(name) as FixtureNode;
   }
 
-  connect(name: string, arrival?: Arrival, hello: Partial<Hello> = {}): BenchConnection {
-    const connection = new BenchConnection(this.node(name), arrival);
-    connection.say([
+  connect(name: string, arrival?: Arrival, hello: Partial<Hello> = {}): FixtureConnection {
+    const connection = new FixtureConnection(this.node(name), arrival);
+    connection.send([
       'hello',
       { version: 1, client: 'test', credentials: null, clusterId: null, sessions: [], ...hello },
     ]);

@@ -7,7 +7,7 @@ import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import type { LockTable } from '../../src/lock-table/lock-table.ts';
 import type { TableSink } from '../../src/lock-table/state/sink.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
-import { tableAt } from '../lock-table/bench-client.ts';
+import { tableAt } from '../lock-table/table-fixture.ts';
 
 export const TTL_MS = 15_000;
 /** How long the leader keeps a session with that TTL after a renewal. */
@@ -23,10 +23,10 @@ export class LeaseNode {
   readonly table: LockTable = tableAt(LATEST_LEVEL);
   readonly leases: LeaseManager;
   nowMs = 1000;
-  readonly #cluster: LeaseBench;
+  readonly #cluster: LeaseFixture;
   readonly #sink: TableSink;
 
-  constructor(cluster: LeaseBench, maxProposals = 1000) {
+  constructor(cluster: LeaseFixture, maxProposals = 1000) {
     this.#cluster = cluster;
     this.table.raiseLevel(cluster.level, 0, 0);
     const leases = new LeaseManager({ ...DEFAULT_LEASE_OPTIONS, maxProposals });
@@ -81,7 +81,7 @@ export class LeaseNode {
 }
 
 /** A log that the test writes, and nodes that apply it on demand. Each node has its own virtual clock. */
-export class LeaseBench {
+export class LeaseFixture {
   readonly log: Entry[] = [];
   readonly level: number;
   #round = 0;

@@ -11,7 +11,7 @@ import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { SILENT_SINK } from '../../src/lock-table/state/state.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { silentLogger } from '../../src/support/log.ts';
-import { options, tableAt } from '../lock-table/bench-client.ts';
+import { options, tableAt } from '../lock-table/table-fixture.ts';
 
 export const START_MS = 1_800_000_000_000;
 

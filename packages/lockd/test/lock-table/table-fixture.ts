@@ -84,7 +84,7 @@ export function restored(chunks: Iterable<Uint8Array>, limits?: TableLimits): Lo
  * A lock table with helpers that apply one command per call. For each entry, it also checks that a snapshot started
  * before the entry does not include the entry's changes: see the `touch` methods of `TableState`.
  */
-export class Bench {
+export class TableFixture {
   readonly table: LockTable;
   readonly #sink = recordingSink();
   index = 0;
@@ -135,7 +135,7 @@ export class Bench {
   }
 
   /** Returns the outcome that the last entry reported for a request or an operation. */
-  said(session: number, number: number): Outcome {
+  outcomeOf(session: number, number: number): Outcome {
     let outcome: Outcome = {};
     for (const [name, who, which, first, , fifth] of this.calls) {
       if (who !== session || which !== number) continue;
@@ -167,23 +167,23 @@ export class Bench {
 
 /** A session that numbers its operations. It acknowledges responses only when the test sets `acked`. */
 export class Client {
-  readonly bench: Bench;
+  readonly fixture: TableFixture;
   readonly id: number;
   readonly nonce: string;
   seq = 0;
   acked = 0;
   epoch = 1;
 
-  constructor(bench: Bench, id: number, nonce: string) {
-    this.bench = bench;
+  constructor(fixture: TableFixture, id: number, nonce: string) {
+    this.fixture = fixture;
     this.id = id;
     this.nonce = nonce;
   }
 
   /** Applies an operation, and returns the outcome for `seq`. */
   #send(command: Command, seq: number): Outcome & { readonly handle: number } {
-    this.bench.apply(command);
-    return { ...this.bench.said(this.id, seq), handle: seq };
+    this.fixture.apply(command);
+    return { ...this.fixture.outcomeOf(this.id, seq), handle: seq };
   }
 
   acquire(name: string, waitMs = 1000, given?: Parameters<typeof options>[0], leaseMs = 0, seq: number = ++this.seq) {
@@ -244,21 +244,21 @@ export class Client {
   }
 
   detach(epoch = this.epoch): void {
-    this.bench.apply([OP.detach, this.id, epoch]);
+    this.fixture.apply([OP.detach, this.id, epoch]);
   }
 
   attach(epoch = this.epoch + 1): boolean {
-    const calls = this.bench.apply([OP.attach, this.id, this.nonce, epoch]);
+    const calls = this.fixture.apply([OP.attach, this.id, this.nonce, epoch]);
     const isAttached = calls.some(([name]) => name === 'sessionAttached');
     if (isAttached) this.epoch = epoch;
     return isAttached;
   }
 
-  expire(term = this.bench.term, attachment = this.bench.table.attachmentOf(this.id) ?? 0): void {
-    this.bench.apply([OP.endSession, this.id, term, attachment]);
+  expire(term = this.fixture.term, attachment = this.fixture.table.attachmentOf(this.id) ?? 0): void {
+    this.fixture.apply([OP.endSession, this.id, term, attachment]);
   }
 
   state(handle: number) {
-    return this.bench.table.askRequest(this.id, handle);
+    return this.fixture.table.askRequest(this.id, handle);
   }
 }
