@@ -13,7 +13,7 @@ const node = await createNode(configuration);
 const transport = node.localTransport();
 
 const commands = {
-  /** Holds two locks while nothing else runs here, and says what it believes of them at its first look. */
+  /** Holds two locks while it blocks the event loop, and reports their state immediately afterwards. */
   async block() {
     const [brief, patient] = await Promise.all(
       [BLOCKED_MS, '5m'].map((sessionTtl) => connect({ transport, sessionTtl })),
@@ -24,7 +24,7 @@ const commands = {
     process.send(locks.map(({ held, signal }) => ({ held, aborted: signal.aborted })));
   },
 
-  /** Comes to its end by itself. */
+  /** Lets the process exit by itself. */
   async end() {
     const client = await connect({ transport });
     await client.withLock('name', () => {});
@@ -37,7 +37,7 @@ const commands = {
     await node.stop();
   },
 
-  /** In the middle of writes. */
+  /** Exits while writes are in progress. */
   async exit() {
     const client = await connect({ transport });
     let cycles = 0;

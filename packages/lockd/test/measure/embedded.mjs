@@ -1,8 +1,8 @@
 /**
- * Cycles (acquire and release) a second of an application beside the leader, by where its node runs and how its client gets there.
+ * Measures acquire and release cycles per second in an application that hosts the leader, by thread and transport.
  * `npm run setup && node packages/lockd/test/measure/embedded.mjs [ROUNDS]`
- * Two clusters of three, of which the application is one node and the other two are processes of their own; each round
- * measures all ways once, and what counts are the ratios within a round: of cycles a second, and of the application's CPU time a cycle.
+ * It runs two three-node clusters, each with one node in the application and two in separate processes. Each round
+ * measures every variant once. Compare cycles per second and CPU time per cycle only within a round.
  */
 import { execFile, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -83,7 +83,7 @@ async function measure(rounds) {
   rmSync(directory, { recursive: true, force: true });
 }
 
-/** Its first node in an application, which leads. */
+/** The cluster's first node runs in an application, and is the leader. */
 async function startCluster(directory, thread, children) {
   const ports = await freePorts(6);
   const names = ['n1', 'n2', 'n3'];

@@ -1,7 +1,7 @@
 /**
- * What the lock table costs: memory a held lock, time an apply, time a slice of a snapshot.
+ * Measures the lock table: memory per held lock, time per apply, and time per snapshot slice.
  * `npm run setup && node --expose-gc packages/lockd/test/measure/lock-table.mjs`
- * Times are CPU time of the whole process, garbage collection included, because the machine is rarely alone.
+ * Times are CPU time of the whole process, garbage collection included, because other processes may be running.
  */
 import { encodeCommand } from '../../dist/lock-table/commands/command.js';
 import { LockTable } from '../../dist/lock-table/lock-table.js';
@@ -24,7 +24,7 @@ function report(what, value) {
   console.log(`${what.padEnd(58)} ${value}`);
 }
 
-/** `base`: indices of a restored cluster begin with microseconds since 1970, which no small integer holds. */
+/** `base` is the first index. In a restored cluster it is microseconds since 1970, too large for V8's small integers. */
 function filled(base) {
   const table = new LockTable();
   let index = base;
