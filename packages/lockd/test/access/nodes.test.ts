@@ -69,7 +69,7 @@ test('a schedule needs only the right to use its name, and reports a missing rig
   expect(errors[0]).toMatchObject({ code: 'LOCKD_UNAUTHORIZED', message: expect.stringContaining('secret:invoices') });
 });
 
-test("a refusal has the lock's name with the client's prefix, as the access file needs it", async () => {
+test('a refusal includes the client’s prefix in the lock name, as the access file requires it', async () => {
   const billing = await (await setUp(1)).client('billing', { prefix: 'app:' });
   await expect(billing.acquire('secret:1')).rejects.toThrow('"app:secret:1"');
 });

@@ -287,20 +287,26 @@ describe('a lock of the Redis adapter', () => {
   const deletions = (fixture: AccessFixture): string[] =>
     fixture.node('n2').lines.filter((line) => line.includes('deletes'));
 
-  test.each(['a', ROOT])('of %s cannot be deleted or read by another credential with the right "use"', (owner) => {
-    const fixture = new AccessFixture(SHARING);
-    const [b, sibling] = [fixture.client('b', 'n2'), fixture.client(owner, 'n2')];
-    fixture.client(owner).operate('redis-acquire', [NAME], 'secret', 5000);
-    b.operate('redis-acquire', [FREE], 'own', 5000);
-    const refusal = b.operate('redis-delete', [FREE, NAME]);
-    expect(kindOf(refusal)).toBe('LOCKD_UNAUTHORIZED');
-    expect(messageOf(refusal)).toMatch(/credential "b" did not acquire lock "a\/lock": .* "force"/);
-    expect([FREE, NAME].map((name) => b.result('redis-get', name))).toMatchObject([{ value: 'own' }, { value: null }]);
-    expect(sibling.result('redis-get', NAME)).toMatchObject({ value: 'secret' });
-    expect(sibling.operate('redis-delete', [NAME])?.at(-1)).toEqual({ count: 1 });
-    expect(b.operate('redis-delete', [FREE, NAME])?.at(-1)).toEqual({ count: 1 });
-    expect(deletions(fixture)).toEqual([]);
-  });
+  test.each(['a', ROOT])(
+    'a lock of %s cannot be deleted or read by another credential with the right "use"',
+    (owner) => {
+      const fixture = new AccessFixture(SHARING);
+      const [b, sibling] = [fixture.client('b', 'n2'), fixture.client(owner, 'n2')];
+      fixture.client(owner).operate('redis-acquire', [NAME], 'secret', 5000);
+      b.operate('redis-acquire', [FREE], 'own', 5000);
+      const refusal = b.operate('redis-delete', [FREE, NAME]);
+      expect(kindOf(refusal)).toBe('LOCKD_UNAUTHORIZED');
+      expect(messageOf(refusal)).toMatch(/credential "b" did not acquire lock "a\/lock": .* "force"/);
+      expect([FREE, NAME].map((name) => b.result('redis-get', name))).toMatchObject([
+        { value: 'own' },
+        { value: null },
+      ]);
+      expect(sibling.result('redis-get', NAME)).toMatchObject({ value: 'secret' });
+      expect(sibling.operate('redis-delete', [NAME])?.at(-1)).toEqual({ count: 1 });
+      expect(b.operate('redis-delete', [FREE, NAME])?.at(-1)).toEqual({ count: 1 });
+      expect(deletions(fixture)).toEqual([]);
+    },
+  );
 
   test('is not deleted through a node that has not applied its acquire yet', () => {
     const fixture = new AccessFixture(SHARING);
