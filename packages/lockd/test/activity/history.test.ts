@@ -224,7 +224,7 @@ describe('a busy credential', () => {
   const gapsOf = async ({ history }: ReturnType<typeof node>, name: string) =>
     (await history(name))?.gaps.filter(({ until }) => until > START_MS);
 
-  test('that exceeds its rate limit causes no dropped holds and no gap for another credential', async () => {
+  test('exceeding the rate limit causes no dropped holds and no gap for another credential', async () => {
     const path = directory();
     const fixture = node(undefined, new HistoryFiles(path));
     const [search, billing] = [fixture.open('search'), fixture.open('billing')];
