@@ -40,7 +40,7 @@ const RIGHT = [
 ];
 
 describe('an address', () => {
-  test.each(WRONG)('with the host %j is refused, with the reason', (host, named) => {
+  test.each(WRONG)('the host %j is refused, with the reason', (host, named) => {
     expect(hostPortProblem(`${host}:7101`)).toMatch(named);
     // In a URL, some of these characters end the host before the port.
     expect(clientUrlProblem(`ws://${host}:7101`)).toMatch(
@@ -48,7 +48,7 @@ describe('an address', () => {
     );
   });
 
-  test.each(RIGHT)('with the host %s is accepted', (host) => {
+  test.each(RIGHT)('the host %s is accepted', (host) => {
     expect(hostPortProblem(`${host}:7101`)).toBeUndefined();
     for (const url of [`ws://${host}:7101`, `wss://${host}`, `ws://${host}:7101/`, `wss://user:pw@${host}/lockd?a=b`])
       expect(clientUrlProblem(url)).toBeUndefined();
@@ -61,7 +61,7 @@ describe('an address', () => {
     },
   );
 
-  test('with an IPv6 host requires brackets', () => {
+  test('an IPv6 host requires brackets', () => {
     expect(hostPortProblem('fd00::1:7101')).toMatch(/\[HOST\]:PORT/);
     expect(hostPortProblem('::1')).toMatch(/\[HOST\]:PORT/);
   });
@@ -81,7 +81,7 @@ describe('an address', () => {
     expect(clientUrlProblem(text)).toMatch(/ws:\/\/|not an IPv6/);
   });
 
-  test('to listen on may be `node.1`, but none of the other invalid hosts', () => {
+  test('a listen address may be `node.1`, but none of the other invalid hosts', () => {
     expect(hostPortProblem('node.1:7101', 'listen')).toBeUndefined();
     for (const [host] of WRONG.filter(([wrong]) => wrong !== 'node.1' && !wrong.startsWith('[')))
       expect(hostPortProblem(`${host}:7101`, 'listen')).toBeDefined();
