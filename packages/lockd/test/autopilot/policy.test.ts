@@ -105,7 +105,7 @@ describe('embedded instances, with A as the leader', () => {
     expect(shown(nextChange({ ...view, ledMs: 500 }))).toBe(expected);
   });
 
-  test('a new leader promotes nobody until leaving members have had time to announce it, but admits newcomers', () => {
+  test('a new leader admits new instances, but promotes none until leaving members have had time to announce it', () => {
     const view = { mode: 'seats', leader: nodeId('A'), ledMs: 499, members: members('A b c') } as const;
     expect(shown(nextChange({ ...view, applicants: [] }))).toBe('nothing');
     expect(shown(nextChange({ ...view, applicants: applying('x') }))).toBe('add x');
