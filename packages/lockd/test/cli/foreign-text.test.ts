@@ -150,7 +150,7 @@ describe('a server that is not a node', () => {
 
 describe('the password of an endpoint', () => {
   test.each(['ws://user:SECRET@', 'user:SECRET@', 'ws://user:SECRET%40@'])(
-    'in %s does not appear in the output of any command',
+    'the password in %s does not appear in the output of any command',
     async (login) => {
       const address = await stranger(['error', 0, 0, 'LOCKD_UNAUTHORIZED', 'no', 'not-applied', false, null]);
       const settings = new Settings({ endpoints: `${login}${address}` }, {});

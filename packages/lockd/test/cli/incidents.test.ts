@@ -54,7 +54,7 @@ async function json<Row>(...args: string[]): Promise<Row[]> {
     .map((line) => JSON.parse(line) as Row);
 }
 
-test('sessions shows who leaks locks, and sessions end frees them', async () => {
+test('sessions shows the client that leaks locks, and sessions end frees them', async () => {
   const [quiet, leaker] = [await client('quiet', { identity: false }), await client('leaker', { sessionTtl: '8s' })];
   await quiet.acquire('one');
   const leaked = await Promise.all(Array.from({ length: 300 }, (_, place) => leaker.acquire(`leak:${place}`)));

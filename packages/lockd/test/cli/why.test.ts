@@ -93,7 +93,7 @@ describe('lockd why', () => {
   });
 });
 
-describe('with a cluster', () => {
+describe('lockd why and ls on a running cluster', () => {
   let cluster: TestNodes | undefined;
   let client: LockClient | undefined;
   afterEach(async () => {
