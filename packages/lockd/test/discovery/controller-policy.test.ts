@@ -121,7 +121,7 @@ describe('the leader’s response', () => {
     expect([change?.type, delayMs]).toEqual([type, delay]);
   });
 
-  test('that the peer port is reachable is retained for later leaders', () => {
+  test('a successful check of the peer port is retained for later leaders', () => {
     const after = (given: Given, more: object) =>
       afterAnswer(...instance(given), { op: 'join', target }, { ...answerOf('waiting'), ...more }).state.isReached;
     expect([after({}, {}), after({}, { isReached: true }), after({ isReached: true }, {})]).toEqual([

@@ -101,7 +101,7 @@ test.each([
   expect(line).toContain(`from the log of ${other}.`);
 });
 
-describe('with an unreachable instance', () => {
+describe('init with an unreachable instance', () => {
   function init(request: InitRequest, more: Partial<InitEnvironment> = {}) {
     return initCluster(request, {
       clock: new FakeClock(),
@@ -134,7 +134,7 @@ describe('with an unreachable instance', () => {
   });
 });
 
-describe('with instances that remember a cluster', () => {
+describe('init with instances that have a record of a cluster', () => {
   const remembers = (id: string) => ({
     cluster: { id, family: id, firstIndex: 1, replaces: null },
     isRemembered: true,

@@ -71,7 +71,7 @@ test.each([
   },
 );
 
-describe('of two members of one cluster', () => {
+describe('the split-brain check between two members of one cluster', () => {
   test.each([
     ['a sole copy', 'b leads t=3', 'first'],
     ['a sole leads', 'b leads t=3', 'first'],
@@ -82,7 +82,7 @@ describe('of two members of one cluster', () => {
     ['a sole leads copy t=3', 'b leads t=3', 'neither'],
     ['a sole leads t=4', 'b leads t=3', 'neither'],
     ['a sole leads', 'b follows t=3', 'neither'],
-  ])('"%s" and "%s", the one that is quarantined immediately is: %s', (first, second, expected) => {
+  ])('between "%s" and "%s", the one that is quarantined immediately is: %s', (first, second, expected) => {
     expect(loser(first, second)).toBe(expected);
   });
 
@@ -95,7 +95,7 @@ describe('of two members of one cluster', () => {
     ['a leads', 'b leads i=51', 'first'],
     ['a sole leads copy i=90', 'b sole leads', 'first'],
     ['a follows', 'b leads', 'neither'],
-  ])('"%s" and "%s", the one that is quarantined after 5 s is: %s', (first, second, expected) => {
+  ])('between "%s" and "%s", the one that is quarantined after 5 s is: %s', (first, second, expected) => {
     expect(loser(first, second, SECONDS)).toBe(expected);
   });
 
