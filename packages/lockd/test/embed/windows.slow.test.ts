@@ -23,7 +23,7 @@ beforeEach(() => {
   return () => rmSync(home, { recursive: true, force: true, maxRetries: 5 });
 });
 
-describe('with the restrictions of Windows simulated', () => {
+describe('lockd under the simulated restrictions of Windows', () => {
   test("'this-machine' starts, writes a snapshot, and keeps its locks when the host is killed", async () => {
     for (const [name, value] of Object.entries(environment)) if (name !== 'NODE_OPTIONS') vi.stubEnv(name, value);
     const options = { peers: 'this-machine', port: await neighbouringPorts(1) };
