@@ -64,7 +64,7 @@ describe('the thread of embed()', () => {
   });
 });
 
-describe('where embed() cannot run', () => {
+describe('environments in which embed() cannot run', () => {
   test.each([
     ['cjs', 'bundle.cjs'],
     ['esm', 'bundle.mjs'],
