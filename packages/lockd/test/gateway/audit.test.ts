@@ -32,7 +32,7 @@ test('resets and revoked permits are logged with their author and reason', () =>
   ]);
 });
 
-test('a reset that finds its target has one line, and one without a result has a second one at the stop', () => {
+test('a reset is logged once, with a second line if the node stops before its result is known', () => {
   const fixture = new GatewayFixture();
   const { lines, gateway } = fixture.node('n1');
   const operator = fixture.connect('n1', OPERATOR);
@@ -48,7 +48,7 @@ test('a reset that finds its target has one line, and one without a result has a
   expect(lines).toEqual([expect.stringContaining('resets a latch'), expect.stringContaining('a reset is not known')]);
 });
 
-test.each(['the end of the minute', 'the stop'])('the number of dropped lines is logged once, at %s', (event) => {
+test.each(['the end of the minute', 'the stop'])('the number of dropped audit lines is logged once, at %s', (event) => {
   const fixture = new GatewayFixture();
   const { lines, gateway, clock } = fixture.node('n1');
   for (let count = 0; count < 150; count++) gateway.audit.unreserved('a', { client: 'test' }, {});

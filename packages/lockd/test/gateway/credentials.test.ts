@@ -151,7 +151,7 @@ describe('the auth tokens of a node', () => {
     expect(lines.filter((line) => line.includes('ERROR'))).toHaveLength(1);
   });
 
-  test('that are the path of a file cause a warning', () => {
+  test('an auth token that is the path of a file causes a warning', () => {
     const clientToken = write('secret', 'hunter2');
     expect(tokensOf({ clientToken }).lines).toEqual([expect.stringMatching(/WARN .*use --client-token-file/)]);
     expect(tokensOf({ clientToken: `${clientToken}x` }).lines).toEqual([]);

@@ -75,7 +75,7 @@ describe('when the table is at the budget of the smallest member', () => {
     expect(fixture.node('n1').table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
   });
 
-  test('that member’s budget applies while it is down, until it is removed', () => {
+  test('the budget of the smallest member applies while that member is down, until it is removed', () => {
     const { fixture, greedy } = full();
     fixture.budgets.delete('n2');
     fixture.node('n1').follow();
@@ -86,7 +86,7 @@ describe('when the table is at the budget of the smallest member', () => {
   });
 });
 
-describe('a raw protocol client cannot push the table far beyond the budget', () => {
+describe('the memory budget, against a misbehaving client of the raw protocol', () => {
   function full() {
     const fixture = fixtureWith({ n1: BUDGET });
     const [bystander, greedy] = [new Caller(fixture, 'bystander'), new Caller(fixture, 'greedy')];
@@ -101,7 +101,7 @@ describe('a raw protocol client cannot push the table far beyond the budget', ()
     ['confirm', 1],
     ['extend', 1, 1000],
     ['set-limit', 'x'.repeat(500), 1],
-  ])('with responses to %s that it never acknowledges', (type, ...args) => {
+  ])('the table stays near the budget if responses to %s are never acknowledged', (type, ...args) => {
     const { fixture, bystander, others, table } = full();
     table.raiseLevel(2, fixture.lastIndex, fixture.term);
     for (const other of others) for (let count = 0; count < 200; count++) other.send(type, ...args);
@@ -110,7 +110,7 @@ describe('a raw protocol client cannot push the table far beyond the budget', ()
     expect(bystander.call('release', 1)).toBe('ok');
   });
 
-  test('with acquires in descending order of sequence number', () => {
+  test('the table stays near the budget if acquires arrive in descending order of sequence number', () => {
     const { fixture, greedy, table } = full();
     greedy.seq = 999;
     greedy.call('confirm', 1);
@@ -124,7 +124,7 @@ describe('a raw protocol client cannot push the table far beyond the budget', ()
     expect(greedy.connection.all('error').at(-1)).toMatchObject({ 3: 'LOCKD_OVERLOADED', 5: 'unknown' });
   });
 
-  test('with completions of keys that its acquire did not name', () => {
+  test('the table stays near the budget if a job completes keys that its acquire did not name', () => {
     const { fixture, greedy, table } = full();
     for (let count = 0; count < 500; count++) {
       greedy.connection.send([
@@ -142,7 +142,7 @@ describe('a raw protocol client cannot push the table far beyond the budget', ()
     expect(table.estimatedBytes).toBeLessThan(1.1 * BUDGET);
   });
 
-  test('with a resent acquire, which gets a final refusal once it blocks the sequence window', () => {
+  test('a resent acquire gets a final refusal once it blocks the sequence window', () => {
     const { fixture, bystander } = full();
     const isRetryable = (seq: number): unknown => {
       bystander.connection.send(['acquire', bystander.session, seq, 1, 'more', 0, null, OPTIONS]);

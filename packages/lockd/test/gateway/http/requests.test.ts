@@ -140,7 +140,7 @@ describe('a lock', () => {
 });
 
 describe('an HTTP wait', () => {
-  test('that is longer than the lease is granted with a full lease', async () => {
+  test('a wait that is longer than the lease is granted with a full lease', async () => {
     const { pass, waiters, leader, follower } = await setUp();
     await leader.acquire('a', 'holder');
     const waiting = follower.acquire('a', 'k', { leaseMs: 1000, waitMs: 30_000 });
@@ -380,7 +380,7 @@ describe('a request', () => {
     expect(fixture.log).toEqual([]);
   });
 
-  test('that arrives too slowly gets 408, but a long wait does not', async () => {
+  test('a slowly arriving request gets 408, but a long wait does not', async () => {
     const { fixture, waiters, open, leader } = await setUp(400);
     await leader.acquire('a', 'holder');
     const waiting = leader.acquire('a', 'k', { waitMs: 9000 });
