@@ -109,7 +109,7 @@ describe('lockd init in pods', () => {
     expect(world.bootstrap).toMatchObject({ atMs, args: { family, replaces } });
   });
 
-  it('with --replaces pauses for a session TTL that no surviving log has', async () => {
+  it('--replaces pauses for a session TTL that no surviving log has', async () => {
     const world = new World(voter('a', 5000), report('d', {}, { sessionTtlMs: 120_000 }));
     await Promise.all([init(world, { force: true, replaces: OLD.id }), world.pass(140_000)]);
     expect(world.bootstrap).toMatchObject({ atMs: 140_000, args: { family: OLD.family } });
