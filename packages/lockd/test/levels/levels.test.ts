@@ -19,7 +19,7 @@ const levels = (nodes: TestNodes): (number | undefined)[] =>
   [...nodes.nodes.values()].map((node) => node.status().level);
 
 describe('the cluster level', () => {
-  test('of a new cluster is the latest that all initial members support', async () => {
+  test('a new cluster gets the latest level that all initial members support', async () => {
     cluster = await TestNodes.start(3);
     const nodes = cluster;
     await until('the latest level', () => levels(nodes).every((level) => level === LATEST_LEVEL) || undefined);
