@@ -211,7 +211,7 @@ describe('requests from the wire', () => {
     expect(problem(message)).toContain(expected);
   });
 
-  test('with arbitrary fields yield either an error or a command that round-trips through the log', () => {
+  test('arbitrary fields yield either an error or a command that round-trips through the log', () => {
     const name = fc.constantFrom(
       'acquire',
       'acquire-all',

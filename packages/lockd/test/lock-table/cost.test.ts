@@ -29,14 +29,14 @@ function stepsOf(action: () => void, properties: readonly (keyof LockRequest)[] 
 
 vi.setConfig({ testTimeout: 120_000 });
 
-describe.each([2, 3])('at level %i, the cost is linear in the number of names', (level) => {
+describe.each([2, 3])('the cost of operations on many names at level %i', (level) => {
   function start() {
     const fixture = new TableFixture(undefined, level);
     fixture.checkedCount = 0;
     return { fixture, a: fixture.open('a'), b: fixture.open('b'), c: fixture.open('c') };
   }
 
-  test('for a nested acquire-all that overtakes another one', () => {
+  test('a nested acquire-all that overtakes another one takes linear time', () => {
     const { fixture, a, b } = start();
     const [users, items] = [namesOf('user', 1000), namesOf('item', 999)];
     a.acquireAll(users);
@@ -45,7 +45,7 @@ describe.each([2, 3])('at level %i, the cost is linear in the number of names', 
     expect(fixture.holders('item0')).toEqual([`${a.id}/2`]);
   });
 
-  test('for a release that leaves each waiter blocked by its last name', () => {
+  test('a release that leaves each waiter blocked by its last name takes linear time', () => {
     const { a, b, c } = start();
     const names = namesOf('n', 999);
     a.acquireAll(names);
@@ -54,29 +54,32 @@ describe.each([2, 3])('at level %i, the cost is linear in the number of names', 
     expect(stepsOf(() => a.release(1))).toBeLessThan(30_000);
   });
 
-  test('for a deadlock search among acquire-all waits of callers that hold nothing', () => {
+  test('acquire-all waits of callers that hold nothing need no deadlock search', () => {
     const { fixture, a, b } = start();
     a.acquireAll(namesOf('n', 64));
     for (let count = 0; count < 1000; count++) b.acquireAll(namesOf('n', 64), 60_000);
     expect(fixture.table.mayDeadlock).toBe(false);
   });
 
-  test.each(['detach', 'close'] as const)('for the %s of a session with many waiting acquire-alls', (action) => {
-    const { fixture, a, b, c } = start();
-    const names = namesOf('n', 50);
-    a.acquire('n49');
-    for (let count = 0; count < 1000; count++) b.acquireAll(names, 60_000);
-    c.acquire('n0', 60_000);
-    const steps = stepsOf(() => {
-      b[action]();
-      c.acquireAll(names, 0);
-    }, ['session']);
-    expect(steps).toBeLessThan(10_000);
-    fixture.finishWork();
-    expect(fixture.holders('n0')).toEqual([`${c.id}/1`]);
-  });
+  test.each(['detach', 'close'] as const)(
+    'the %s of a session with many waiting acquire-alls takes linear time',
+    (action) => {
+      const { fixture, a, b, c } = start();
+      const names = namesOf('n', 50);
+      a.acquire('n49');
+      for (let count = 0; count < 1000; count++) b.acquireAll(names, 60_000);
+      c.acquire('n0', 60_000);
+      const steps = stepsOf(() => {
+        b[action]();
+        c.acquireAll(names, 0);
+      }, ['session']);
+      expect(steps).toBeLessThan(10_000);
+      fixture.finishWork();
+      expect(fixture.holders('n0')).toEqual([`${c.id}/1`]);
+    },
+  );
 
-  test('for a deadlock search under 400 re-entries with 400 waits', () => {
+  test('a deadlock search over 400 re-entries with 400 waits takes fewer than 100 slices', () => {
     const { fixture, a, b } = start();
     b.acquire('busy');
     const holding = [a.acquire('tree').handle];

@@ -97,8 +97,8 @@ test('a queued request overtakes an acquire-all that is blocked by its caller, o
   expect(fixture.holders('y')).toEqual([`${a.id}/2`]);
 });
 
-describe('programs that lock in the same order are never refused', () => {
-  test('if an acquire-all is queued behind another acquire-all', () => {
+describe('callers that lock in the same order', () => {
+  test('no caller is refused if an acquire-all is queued behind another acquire-all', () => {
     const { fixture, a, b, c } = three();
     a.acquire('x');
     b.acquireAll(['x', 'z'], 60_000);
@@ -109,7 +109,7 @@ describe('programs that lock in the same order are never refused', () => {
     expect(breakUp(fixture)).toBe(false);
   });
 
-  test('if an acquire-all needs a lock whose holder is queued behind another acquire-all', () => {
+  test('no caller is refused if an acquire-all needs a lock whose holder is queued behind another acquire-all', () => {
     const { fixture, a, b, c } = three();
     const d = fixture.open('d');
     a.acquire('w');
@@ -135,7 +135,7 @@ test('a deadlock is resolved by letting a reader overtake a waiting writer that 
   expect(fixture.holders('a')).toEqual([`${a.id}/1`, `${c.id}/2`]);
 });
 
-describe('with several permits', () => {
+describe('deadlocks over several permits', () => {
   test('a wait is deadlocked if the callers that are not blocked hold too few permits', () => {
     const { fixture, a, b, c } = three();
     a.acquire('x');
@@ -158,8 +158,8 @@ describe('with several permits', () => {
   });
 });
 
-describe.each([2, 3])('at level %i, no deadlock is reported', (level) => {
-  test('if a reservation will free a permit', () => {
+describe.each([2, 3])('cycles that resolve by themselves, at level %i', (level) => {
+  test('no deadlock is reported if a reservation will free a permit', () => {
     const fixture = new TableFixture(undefined, level);
     const [a, b, c] = [fixture.open('a'), fixture.open('b'), fixture.open('c')];
     c.release(c.acquire('jobs', 0, { permits: 2, minHoldMs: 8000 }).handle);
@@ -170,19 +170,22 @@ describe.each([2, 3])('at level %i, no deadlock is reported', (level) => {
     expect(breakUp(fixture)).toBe(false);
   });
 
-  test.each(['a waiter in the cycle', 'another client'])('if %s will steal a lock of the cycle', (who) => {
-    const fixture = new TableFixture(undefined, level);
-    const [a, b, c] = [fixture.open('a'), fixture.open('b'), fixture.open('c')];
-    const steal = { steal: true, stealAfterMs: 8000 };
-    a.acquire('x');
-    b.acquire('y');
-    a.acquire('y', 60_000, { ...holding(1), ...(who === 'another client' ? {} : steal) });
-    b.acquire('x', 60_000, holding(1));
-    if (who === 'another client') c.acquire('y', 60_000, steal);
-    expect(breakUp(fixture)).toBe(false);
-  });
+  test.each(['a waiter in the cycle', 'another client'])(
+    'no deadlock is reported if %s will steal a lock of the cycle',
+    (who) => {
+      const fixture = new TableFixture(undefined, level);
+      const [a, b, c] = [fixture.open('a'), fixture.open('b'), fixture.open('c')];
+      const steal = { steal: true, stealAfterMs: 8000 };
+      a.acquire('x');
+      b.acquire('y');
+      a.acquire('y', 60_000, { ...holding(1), ...(who === 'another client' ? {} : steal) });
+      b.acquire('x', 60_000, holding(1));
+      if (who === 'another client') c.acquire('y', 60_000, steal);
+      expect(breakUp(fixture)).toBe(false);
+    },
+  );
 
-  test('if the waiting caller needs only a shared re-entry of an exclusive hold', () => {
+  test('no deadlock is reported if the waiting caller needs only a shared re-entry of an exclusive hold', () => {
     const fixture = new TableFixture(undefined, level);
     const [a, b] = [fixture.open('a'), fixture.open('b')];
     a.acquire('x');

@@ -8,8 +8,8 @@ function three() {
 
 const of = (permits: number) => ({ permits });
 
-describe('the smallest limit among the holders and the requester applies', () => {
-  test('if the requester has a larger limit than a holder', () => {
+describe('different limits on one semaphore', () => {
+  test('a holder’s smaller limit applies to a requester with a larger one', () => {
     const { fixture, a, b, c } = three();
     a.acquire('jobs', 0, of(2));
     expect(b.acquire('jobs', 0, of(3))).toHaveProperty('granted');
@@ -22,14 +22,14 @@ describe('the smallest limit among the holders and the requester applies', () =>
     expect(a.acquire('jobs', 0, of(5))).toHaveProperty('refused', 'LOCKD_BUSY');
   });
 
-  test('if the requester has a smaller limit than the holders', () => {
+  test('a requester’s smaller limit applies although the holders have a larger one', () => {
     const { a, b } = three();
     for (let count = 0; count < 3; count++) a.acquire('jobs', 0, of(5));
     expect(b.acquire('jobs', 0, of(3))).toHaveProperty('refused', 'LOCKD_BUSY');
     expect(b.acquire('jobs', 0, of(5))).toHaveProperty('granted');
   });
 
-  test('if lock requests and semaphore requests use the same name', () => {
+  test('lock requests and semaphore requests for the same name exclude each other', () => {
     const { fixture, a, b, c } = three();
     a.acquire('jobs');
     expect(b.acquire('jobs', 1000, of(2))).toMatchObject({ waiting: 1 });
@@ -42,7 +42,7 @@ describe('the smallest limit among the holders and the requester applies', () =>
     expect(a.acquireAll(['jobs', 'mails'])).toMatchObject({ waiting: 1 });
   });
 
-  test('if the permit with the smaller limit is only reserved', () => {
+  test('the smaller limit of a permit still applies while its slot is only reserved', () => {
     const { a, b } = three();
     a.acquire('api', 0, { ...of(1), minHoldMs: 1000 });
     a.release(1);

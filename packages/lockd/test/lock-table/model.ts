@@ -455,7 +455,7 @@ export class Model {
     if (mode === LATCH) {
       if (this.isOpen(request)) return 'ok:{"done":true}';
       if (waitMs === 0) return 'LOCKD_BUSY';
-      // A request that waits for a latch blocks nobody.
+      // A wait for a latch blocks no other request.
       this.requests.push({ ...request, names: [] });
       this.latchNames.set(this.requests.at(-1)!, names[0]!);
       return undefined;

@@ -79,9 +79,9 @@ test('the index of waits is counted as memory, rebuilt from a snapshot, and free
   expect(stateBytes()).toBe(before);
 });
 
-test('a turn answers fewer watches if their small answers take much work', () => {
+test('a turn answers fewer watches if their small responses are expensive to compute', () => {
   const [source, reader] = setUp();
-  // The search for the one reservation of a name passes all its holders.
+  // Finding the only reservation of a name requires a scan of all its holders.
   repeat(reader, 5000, () => reader.acquire('0', 0, { mode: 'shared' }));
   reader.release(reader.acquire('0', 0, { mode: 'shared', minHoldMs: 1000 }).handle);
   expect(inspection(source.table, '0', 0, 'holder').rows).toBeGreaterThan(50);

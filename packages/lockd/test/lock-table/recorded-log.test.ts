@@ -70,7 +70,7 @@ describe('a recorded log replays to the same state', () => {
     expect(files).toContain('log-v1.txt');
   });
 
-  test.each(files)('%s', (file) => {
+  test.each(files)('replaying %s gives the recorded state hashes', (file) => {
     const table = new LockTable();
     let index = 0;
     let hashes = 0;
