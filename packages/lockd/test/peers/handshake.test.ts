@@ -30,7 +30,7 @@ describe('a hello', () => {
     });
   });
 
-  test('with an invalid `earlierStarts` is decoded without that field', () => {
+  test('an invalid `earlierStarts` is dropped when the hello is decoded', () => {
     for (const earlierStarts of ['b', 7, {}, [7], ['b', null], ['x'.repeat(256)]]) {
       const fields = { ...(JSON.parse(encodeText({ type: 'hello', hello })) as object), earlierStarts };
       expect(decodeText(JSON.stringify(fields))).toMatchObject({ hello: { identity: { earlierStarts: undefined } } });
@@ -83,7 +83,7 @@ describe('a hello of an unknown node, or of an older node', () => {
     });
   });
 
-  test('with an invalid node name is refused without a `member add` command to copy', () => {
+  test('an invalid node name is refused without a `member add` command to copy', () => {
     const reasonFor = (name: string): string | undefined =>
       refusalOf(
         own,

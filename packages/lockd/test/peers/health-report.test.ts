@@ -5,7 +5,7 @@ import { condition } from '../../src/support/conditions.ts';
 
 const REST = { refusedCount: 7, accessFileHash: null };
 
-test('a report keeps its first conditions, also those of a later version, and has a bounded size', () => {
+test('a health report is bounded in size, and keeps its first conditions, including those of a later version', () => {
   const first = [{ code: 'new', effect: 'new', message: 'text' }, condition('quota', 'used up', 'billing')];
   const conditions = [...first, ...Array(1000).fill(condition('connectivity', 'x'.repeat(10_000)))];
   const json = encodeHealthReport({ conditions, ...REST });

@@ -234,7 +234,7 @@ describe('a link between two nodes', () => {
     expect(b.messages[0]?.type).toBe('heartbeat');
   });
 
-  test('that is cut is re-established, and a peer that still responds is not reported as crashed', async () => {
+  test('a cut link is re-established, and a peer that still responds is not reported as crashed', async () => {
     const { a, b, proxy } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     proxy.cut();
@@ -243,7 +243,7 @@ describe('a link between two nodes', () => {
     expect([...a.heard, ...b.heard].filter((word) => word.startsWith('closed'))).toEqual([]);
   });
 
-  test('that is cut makes the dialling end report the peer as crashed if its port is closed', async () => {
+  test('after a cut, the dialling end reports the peer as crashed if its port is closed', async () => {
     const { a, b, proxy } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     proxy.isOpen = false;
@@ -253,7 +253,7 @@ describe('a link between two nodes', () => {
     expect(a.heard).toContain('down b');
   });
 
-  test('that is cut makes the accepting end report the peer as crashed if its port is closed', async () => {
+  test('after a cut, the accepting end reports the peer as crashed if its port is closed', async () => {
     const { a, b, proxy } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     proxy.isOpen = false;
@@ -262,7 +262,7 @@ describe('a link between two nodes', () => {
     await until('evidence', () => b.heard.includes('closed a'));
   });
 
-  test('that is closed gracefully does not report the peer as crashed', async () => {
+  test('a graceful close does not report the peer as crashed', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     await b.stop();
@@ -292,7 +292,7 @@ describe('a link between two nodes', () => {
     expect(a.transport.dialingWrongAddress()).toEqual([]);
   });
 
-  test('to a removed member is reported to Raft as unreachable', async () => {
+  test('a removed member is reported to Raft as unreachable', async () => {
     const { a, b } = await pair();
     await until('both ends up', () => a.isUp('b') && b.isUp('a'));
     a.transport.setPeers(new Map());
@@ -328,7 +328,7 @@ describe('a link between two nodes', () => {
     expect([...a.heard, ...b.heard].filter((word) => word.startsWith('down'))).toEqual([]);
   });
 
-  test('that is down refuses a forwarded command without notifying Raft', async () => {
+  test('a forwarded command is refused while the link is down, without notifying Raft', async () => {
     const [portA, portB] = (await freePorts(2)) as [number, number];
     const a = new End('a', { b: portB });
     await a.start(portA);
@@ -356,10 +356,10 @@ describe('a link between two nodes', () => {
   });
 });
 
-describe('an unreachable peer is logged once, with the reason', () => {
+describe('the log of unreachable peers', () => {
   const complaints = ({ logged }: End): string[] => logged.filter((line) => line.startsWith('cannot reach a peer'));
 
-  test.each(['a', 'c'])('if its port is closed (own name: %s)', async (name) => {
+  test.each(['a', 'c'])('a closed peer port is logged once, with the connection error (own name: %s)', async (name) => {
     const [own, nobody] = (await freePorts(2)) as [number, number];
     const end = new End(name, { b: nobody });
     await end.start(own);
@@ -372,7 +372,7 @@ describe('an unreachable peer is logged once, with the reason', () => {
     expect(complaints(end)).toEqual([`cannot reach a peer: connect ECONNREFUSED 127.0.0.1:${nobody}`]);
   });
 
-  test('if another service, such as the client port, is at its address', async () => {
+  test('another service at the peer’s address, such as the client port, is logged once with a hint', async () => {
     const [own, other] = (await freePorts(2)) as [number, number];
     const forClients = new WebSocketServer({ port: other, host: '127.0.0.1' });
     forClients.on('connection', (socket) => socket.close(1002));
@@ -426,7 +426,7 @@ describe('a second process with a member’s data directory', () => {
     expect(again.heard.filter((word) => word.startsWith('refused'))).toEqual([]);
   });
 
-  test('that starts isolated makes no link until a peer dials the member at its address', async () => {
+  test('an isolated copy makes no link until a peer dials the member at its address', async () => {
     const [portPeer, portMember, portCopy] = (await freePorts(3)) as [number, number, number];
     const other = start('b', { a: portMember }, 'only');
     await other.start(portPeer);

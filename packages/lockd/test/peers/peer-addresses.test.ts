@@ -119,7 +119,7 @@ describe('the set of peers', () => {
     expect([...peers.keys()]).toEqual(['n2']);
   });
 
-  test('of a node without a log consists of the nodes in its settings and those that they report', () => {
+  test('a node without a log uses the nodes in its settings, and those that they report', () => {
     voters = [];
     leader = undefined;
     const addresses = addressesFor('a1', { n1: 'one:1' });
