@@ -47,7 +47,7 @@ describe('a stream between two simulated processes', () => {
     expect(heard.client).toEqual(['closed']);
   });
 
-  test('that was terminated during a partition closes at the other end when that end next sends', async () => {
+  test('a termination during a partition is detected by the other end when it next sends', async () => {
     const { world, internet, client, server, heard } = await connected();
     const mend = internet.cut('n', 'c');
     server.terminate();

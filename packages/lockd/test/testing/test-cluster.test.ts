@@ -378,7 +378,7 @@ describe('a seed', () => {
     expect(await story(7)).toEqual(await story(7));
   });
 
-  test.each([1, 4, 5, 8])('%i starts at the latest level, and at the same date', async (seed) => {
+  test.each([1, 4, 5, 8])('the seed %i gives a cluster at the latest level, with the same start date', async (seed) => {
     const cluster = await testCluster({ seed });
     const client = await cluster.connect();
     const { level, latestLevel } = await client.status();
