@@ -346,7 +346,7 @@ describe("passing an option's default equals omitting it", () => {
     return sleep(100);
   }
 
-  test.each(SITUATIONS)('if %s', async (situation, surround) => {
+  test.each(SITUATIONS)('the results are the same if %s', async (situation, surround) => {
     const scene = await open();
     sleep = (ms) => scene.cluster.sleep(ms);
     const pairs: { title: string; results: Result[]; names: string[] }[] = [];

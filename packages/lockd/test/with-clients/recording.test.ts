@@ -242,13 +242,13 @@ describe.each([
       expect(atAbort).toEqual(['short', 'nested']);
     });
 
-    test.runIf(trackHolding)("of another client waits for this client's job", async () => {
+    test.runIf(trackHolding)('a drain of another client waits for this client’s job', async () => {
       const leader = await cluster.connect();
       const program = leader.election('x').run(({ signal }) => job(() => work(signal)));
       expect(await run(program, () => leader.close({ drain: '20s' }))).toEqual({ job: 'recorded' });
     });
 
-    test('with `force` records a job only if it ends in time', async () => {
+    test('a drain with `force` records a job only if it ends in time', async () => {
       const program = lead(({ signal }) =>
         Promise.all([job(() => cluster.sleep('1s'), 'short'), job(() => work(signal))]),
       );
@@ -317,7 +317,7 @@ describe.each([
     test.runIf(trackHolding).each([
       ['20s', 'recorded'],
       ['1s', 'client-closed'],
-    ] as const)('of %s rejects a new job only when the signal aborts', async (time, outcome) => {
+    ] as const)('a drain of %s rejects a new job only when the signal aborts', async (time, outcome) => {
       let wasAborted: boolean | undefined;
       const program = lead(({ signal }) => {
         const late = cluster.sleep('1s').then(() => job(() => work(), 'late'));

@@ -88,15 +88,18 @@ describe('the `minHold` of a re-entry counts from that re-entry', () => {
     return outer;
   }
 
-  test.each([false, true])('if the outer lock outlasts it (failover: %s)', async (hasFailover) => {
-    const outer = await reenter();
-    if (hasFailover) await cluster.killLeader();
-    await cluster.advance('70s');
-    await outer.release();
-    expect(await client.tryAcquire('x')).toMatchObject({ ok: true });
-  });
+  test.each([false, true])(
+    'the lock is free at its release if the outer lock outlasts the minHold (failover: %s)',
+    async (hasFailover) => {
+      const outer = await reenter();
+      if (hasFailover) await cluster.killLeader();
+      await cluster.advance('70s');
+      await outer.release();
+      expect(await client.tryAcquire('x')).toMatchObject({ ok: true });
+    },
+  );
 
-  test('if the outer lock is released sooner', async () => {
+  test('the lock stays reserved for the rest of the minHold if the outer lock is released sooner', async () => {
     const outer = await reenter();
     await cluster.advance('40s');
     await outer.release();

@@ -40,8 +40,8 @@ describe('an operation', () => {
   });
 });
 
-describe.each([1, 15, 75])('with hops of %i ms, when the leader', (hopMs) => {
-  test('crashes, a new leader serves after a single election round', async () => {
+describe.each([1, 15, 75])('leader changes with hops of %i ms', (hopMs) => {
+  test('after a crash, a new leader serves after a single election round', async () => {
     for (const seed of SEEDS) {
       const nodes = await DistantNodes.start(hopMs, seed);
       nodes.kill(nodes.leader as string);
@@ -50,7 +50,7 @@ describe.each([1, 15, 75])('with hops of %i ms, when the leader', (hopMs) => {
     }
   });
 
-  test('crashes, a client at the next leader is attached together with that leader’s first entry', async () => {
+  test('after a crash, a client at the next leader is attached together with that leader’s first entry', async () => {
     let fewest = Number.POSITIVE_INFINITY;
     for (const seed of SEEDS) {
       const nodes = await DistantNodes.start(hopMs, seed);
@@ -62,7 +62,7 @@ describe.each([1, 15, 75])('with hops of %i ms, when the leader', (hopMs) => {
     expect(fewest).toBeLessThanOrEqual(14 + LONGEST_PAUSE_MS / hopMs);
   });
 
-  test('is stopped gracefully, its clients connect directly to the next leader', async () => {
+  test('after a graceful stop, clients connect directly to the next leader', async () => {
     for (const seed of SEEDS) {
       const nodes = await DistantNodes.start(hopMs, seed);
       const client = await nodes.connect();
