@@ -79,7 +79,7 @@ describe('the report of a schedule', () => {
     expect(told(held, 2.5)).toMatch(/latest run, due at 00:02 .* is running on .* next tick is due at 00:03/);
   });
 
-  test('has failures from hundreds of records ago, in an answer of bounded size, also after a restore', () => {
+  test('includes failures from hundreds of records ago in a response of bounded size, also after a restore', () => {
     const job = new Minutely().run(300, [1, 2, 3, 4, 5, 6, 40]);
     const { free } = job;
     expect(told(free, 299.5)).toMatch(/7 recorded ticks have failed\. .* due at 00:40 .* threw an error on web-40 /);
@@ -96,13 +96,16 @@ describe('the report of a schedule', () => {
     expect(told(job.free, 49.5)).toMatch(/1 recorded tick has failed\. .* The latest failure, due at 00:01/);
   });
 
-  test.each([0, 1, 2])('never shows a failed tick as another outcome where the records are cut off (%i)', (extra) => {
-    const all = Array.from({ length: 20 }, (_, minute) => minute);
-    const job = new Minutely().run(20, all);
-    for (let minute = 20; minute < 20 + extra; minute++) job.record(minute, { type: 'skipped' });
-    const ticks = scheduleOf(job.free, 0)?.ticks.slice(extra);
-    expect(ticks?.map(({ outcome, runs }) => `${outcome} ${runs.length}`)).toEqual(Array(6).fill('failed 1'));
-  });
+  test.each([0, 1, 2])(
+    'never shows a failed tick as another outcome, wherever the records are truncated (%i)',
+    (extra) => {
+      const all = Array.from({ length: 20 }, (_, minute) => minute);
+      const job = new Minutely().run(20, all);
+      for (let minute = 20; minute < 20 + extra; minute++) job.record(minute, { type: 'skipped' });
+      const ticks = scheduleOf(job.free, 0)?.ticks.slice(extra);
+      expect(ticks?.map(({ outcome, runs }) => `${outcome} ${runs.length}`)).toEqual(Array(6).fill('failed 1'));
+    },
+  );
 
   test('from a node of 0.3 states that earlier failures are unknown, unless it has all records', () => {
     const old = (info: NameInfo): NameInfo =>
