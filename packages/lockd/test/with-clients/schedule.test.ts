@@ -51,7 +51,7 @@ function untilAborted({ signal }: Tick): Promise<never> {
 }
 
 describe('ticks', () => {
-  test('each tick runs on one instance, with its instant as the key, whatever the clocks show', async () => {
+  test('each tick runs on one instance despite clock skew, with its scheduled time as the key', async () => {
     const { cluster, connect, a, starts, schedule, states } = await setUp();
     const tokens: number[] = [];
     for (const client of [a, await connect({ clockOffset: '1s' }), await connect({ clockOffset: '-20s' })])
@@ -124,7 +124,7 @@ describe('ticks', () => {
     expect([seconds.map((second) => second - (seconds[0] as number)), errors]).toEqual([[0, 201, 202], []]);
   });
 
-  test('a tick runs outside the async context and the locks of the caller', async () => {
+  test('a tick runs outside the async context and the locks of the caller of schedule()', async () => {
     const { cluster, a, errors, schedule } = await setUp();
     const request = new AsyncLocalStorage<string>();
     const seen: unknown[] = [];
@@ -144,7 +144,7 @@ describe('ticks', () => {
     expect((await a.inspect('x:job')).completionCount).toBe(2);
   });
 
-  test('a cronJob with the instant as its key shares its ticks with a schedule', async () => {
+  test('a cronJob with the scheduled time as its key shares its ticks with a schedule', async () => {
     const { cluster, a, b, starts, schedule, jumpTo } = await setUp();
     schedule(a, DAILY);
     await b.cronJob('job', { key: '2027-03-01T03:00:00.000Z' }, () => {});
@@ -167,7 +167,7 @@ describe('ticks', () => {
 });
 
 describe('failures', () => {
-  test('a throw ends the tick, and goes to onError once, after it is recorded', async () => {
+  test('an error ends the tick, and is passed to onError once, after the failure is recorded', async () => {
     const { cluster, a, b, starts, schedule, jumpTo } = await setUp();
     const failure = new Error('no database');
     const seen: unknown[] = [];
@@ -278,7 +278,7 @@ describe('failures', () => {
 });
 
 describe.each([true, false])('close(), with trackHolding: %s', (trackHolding) => {
-  test('any number of shutdowns hand a tick on', async () => {
+  test('leaves an interrupted tick to another instance, after any number of shutdowns', async () => {
     const { cluster, connect, b, starts, errors, schedule, states } = await setUp();
     for (let deploy = 0; deploy < 12; deploy++) {
       const client = await connect({ trackHolding });
@@ -305,7 +305,7 @@ describe.each([true, false])('close(), with trackHolding: %s', (trackHolding) =>
     expect(() => schedule(client, DAILY)).toThrow(expect.objectContaining({ code: 'LOCKD_CLOSED' }));
   });
 
-  test('a tick whose watch is ended within the drain is handed on', async () => {
+  test('leaves a tick to another instance if the drain ends its watch', async () => {
     const { cluster, connect, errors, schedule, states } = await setUp();
     const client = await connect({ trackHolding });
     schedule(client, DAILY, async () => {
@@ -365,7 +365,7 @@ describe('missed ticks', () => {
     expect([starts, errors]).toEqual([['01T03:02'], []]);
   });
 
-  test('a first deploy, a changed pattern and a changed zone fire nothing', async () => {
+  test('a first deploy, a changed pattern and a changed time zone cause no catch-up run', async () => {
     const { cluster, a, starts, schedule, jumpTo } = await setUp();
     schedule(a, '59 2 * * *');
     await cluster.advance(100);
@@ -381,7 +381,7 @@ describe('missed ticks', () => {
   });
 });
 
-describe('the job', () => {
+describe('the handle of a schedule', () => {
   test('stop() resolves when the running tick has ended, and other instances continue', async () => {
     const { cluster, a, b, starts, schedule, states, jumpTo } = await setUp();
     const job = schedule(a, DAILY, () => cluster.sleep('5s'));
@@ -428,7 +428,7 @@ describe('the job', () => {
   });
 });
 
-describe('arguments', () => {
+describe('the arguments of schedule()', () => {
   const fn = (): void => {};
   test.each([
     [[DAILY, fn], /needs a name and then a cron pattern/],
