@@ -74,7 +74,7 @@ describe('the report of a schedule', () => {
     expect(told(free, 5.5)).toMatch(/^job is a schedule. Its latest run, due at 00:05 .* was missed: .* catchUp/);
   });
 
-  test('is not misled by a tick that a wrong clock has recorded in the future', () => {
+  test('ignores a tick that a wrong clock has recorded in the future', () => {
     const { held } = new Minutely().record(600, started(600), { type: 'finished' }).record(2, started(2));
     expect(told(held, 2.5)).toMatch(/latest run, due at 00:02 .* is running on .* next tick is due at 00:03/);
   });
