@@ -100,7 +100,7 @@ describe('ticks', () => {
     expect(starts).toEqual(['01T03:00', '01T03:01']);
   });
 
-  test('a clock that jumps a day ahead during a run, and returns, costs no tick', async () => {
+  test('no tick is missed if a clock jumps a day ahead during a run, and then returns', async () => {
     const { cluster, a, starts, schedule, jumpTo } = await setUp();
     schedule(a, DAILY, () => cluster.sleep('3s'));
     await cluster.advance('3s');
@@ -333,7 +333,7 @@ describe('missed ticks', () => {
     expect(starts).toEqual(expected);
   });
 
-  test('a tick that is too late is reported once, and a longer catchUp still makes it up', async () => {
+  test('a tick beyond catchUp is reported once, and still runs with a longer catchUp', async () => {
     const { cluster, a, b, starts, errors, schedule, states, jumpTo } = await setUp();
     for (const client of [a, b]) schedule(client, DAILY);
     await cluster.advance('3s');
@@ -346,7 +346,7 @@ describe('missed ticks', () => {
     expect([starts, errors.length]).toEqual([['01T03:00', '02T03:00'], 1]);
   });
 
-  test('a deploy from a daily to an hourly pattern fires nothing', async () => {
+  test('a deploy from a daily to an hourly pattern causes no catch-up run', async () => {
     const { cluster, a, starts, errors, schedule, jumpTo } = await setUp();
     schedule(a, DAILY);
     await cluster.advance('3s');
