@@ -72,7 +72,7 @@ function readList(reader: Reader): readonly NodeId[] {
   return list;
 }
 
-/** Reads numbers. At the first one that does not fit it sets `failed` for good, and returns 0 from then on. */
+/** Reads LEB128 numbers. After the first invalid one, `failed` stays set and every read returns 0. */
 class Reader {
   failed = false;
   readonly #bytes: Uint8Array;
@@ -94,7 +94,7 @@ class Reader {
       this.#offset += 1;
       value |= (byte & 0x7f) << shift;
       if (byte < 0x80) {
-        // Refuse padded forms and numbers that are no code unit, so that each configuration has one encoding.
+        // Reject padded encodings and values above a UTF-16 code unit, so that each configuration has one encoding.
         if ((byte === 0 && shift > 0) || value > 0xffff) break;
         return value;
       }

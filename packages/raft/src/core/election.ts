@@ -3,14 +3,14 @@ import type { NodeId } from './ids.ts';
 import type { Random } from './options.ts';
 import { quorumVote, type VoteResult } from './quorum.ts';
 
-/** Bounds of the fast time-out. It applies after the leader's link has closed. */
+/** Bounds of the fast timeout. It applies after the leader's link has closed. */
 const FAST_MIN_MS = 10;
 export const FAST_MAX_MS = 80;
 /** Number of fast attempts: the first one, and three more in case the votes split. */
 const FAST_ATTEMPTS = 4;
 
 /**
- * Decides when this node stops waiting, either for a leader or for the votes of its own campaign. The time-out is drawn
+ * Decides when this node stops waiting, either for a leader or for the votes of its own campaign. The timeout is drawn
  * from [T, 2T) (§5.2). While a closed link suggests that the leader is gone, it is 80 ms at most.
  */
 export class ElectionTimer {
@@ -19,11 +19,11 @@ export class ElectionTimer {
   #startedMs: number;
   #timeoutMs = 0;
   #isFast = false;
-  /** Fast attempts that are left. After the last one, time-outs are normal again. */
+  /** Fast attempts that are left. After the last one, timeouts are normal again. */
   #fastAttempts = 0;
-  /** When the others were first asked for the pre-votes that are out. Undefined if none are. */
+  /** When the pending pre-vote requests were first sent. Undefined if there are none. */
   #askedMs: number | undefined;
-  /** How long the last pre-vote took that was won. */
+  /** Duration of the last successful pre-vote. */
   #preVoteMs = 0;
 
   constructor(electionTimeoutMs: number, random: Random, nowMs: number) {
@@ -38,7 +38,7 @@ export class ElectionTimer {
   }
 
   /**
-   * Restarts the time-out after a message from the leader. Keeps its length, unless it was a fast one: drawing a new
+   * Restarts the timeout after a message from the leader. Keeps its length, unless it was a fast one: drawing a new
    * one at each heartbeat would only cost time.
    */
   heardFromLeader(nowMs: number): void {
@@ -47,16 +47,16 @@ export class ElectionTimer {
     else this.#startedMs = nowMs;
   }
 
-  /** Draws a new time-out because another candidate got this node's vote. That candidate needs time to win. */
+  /** Draws a new timeout because another candidate got this node's vote. That candidate needs time to win. */
   granted(nowMs: number): void {
     this.#fastAttempts = 0;
     this.redraw(nowMs);
   }
 
   /**
-   * Starts a fast time-out after the leader's link has closed. Two nodes that campaign at the same time split the
-   * votes. So the first of the `survivors` campaigns at once, and each of the others has its own part of the range, by
-   * its `rank` (from 0), of which it uses the first half. Waits `backlogMs` in addition.
+   * Starts a fast timeout after the leader's link has closed. Two nodes that campaign at the same time split the votes.
+   * So the first of the `survivors` campaigns at once, and each other one draws from the first half of its own slot in
+   * the range, chosen by its `rank` (from 0). `backlogMs` is added to the wait.
    */
   hurry(nowMs: number, rank: number, survivors: number, backlogMs: number): void {
     this.#fastAttempts = FAST_ATTEMPTS;
@@ -68,7 +68,7 @@ export class ElectionTimer {
   }
 
   /**
-   * Draws the time-out of a pre-vote that begins now. If the others did not answer the last one in time, their answers
+   * Draws the timeout of a pre-vote that begins now. If the others did not answer the last one in time, their answers
    * still count.
    */
   startAttempt(nowMs: number): void {
@@ -79,7 +79,7 @@ export class ElectionTimer {
   }
 
   /**
-   * Draws the time-out of a vote that begins now. If the voters are far away, a fast time-out would be over before they
+   * Draws the timeout of a vote that begins now. If the voters are far away, a fast timeout would be over before they
    * can answer. So it is longer by twice the time that the pre-vote took.
    */
   startVote(nowMs: number): void {
@@ -88,7 +88,7 @@ export class ElectionTimer {
     if (this.#isFast) this.#timeoutMs += Math.min(2 * this.#preVoteMs, this.#electionTimeoutMs);
   }
 
-  /** Draws a new time-out that starts now. Uses up no fast attempt. */
+  /** Draws a new timeout that starts now. Uses up no fast attempt. */
   redraw(nowMs: number): void {
     this.#startedMs = nowMs;
     this.#askedMs = undefined;
@@ -98,14 +98,14 @@ export class ElectionTimer {
       : this.#electionTimeoutMs + this.#random(this.#electionTimeoutMs);
   }
 
-  /** For tests: sets the time-out until the next draw. */
+  /** For tests: sets the timeout until the next draw. */
   set(timeoutMs: number): void {
     this.#timeoutMs = timeoutMs;
     this.#isFast = false;
   }
 }
 
-/** Counts the votes of one campaign. Each voter counts once, even if its answer arrives twice (row 4). */
+/** Counts the votes of one campaign. Each voter counts once, even if its answer arrives twice (known bug 4). */
 export class Tally {
   readonly #votes = new Map<NodeId, boolean>();
 

@@ -5,7 +5,7 @@ import { invariant } from './invariant.ts';
 export const FIRST_FORMAT = 1;
 const FORMAT_MAX = 255;
 
-/** Returns the whole entry (kind byte and format byte) from which on the log uses a data format. */
+/** Returns the entry (kind byte and format byte) that switches the log to a data format. */
 export function formatEntry(format: number): Uint8Array {
   invariant(
     Number.isInteger(format) && format > FIRST_FORMAT && format <= FORMAT_MAX,

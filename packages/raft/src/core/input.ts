@@ -2,7 +2,7 @@ import type { LogIndex, NodeId, Term } from './ids.ts';
 import type { Message, SnapshotMetadata } from './message.ts';
 
 /**
- * Everything that can happen to a node, except for requests that need an answer at once (`RaftNode.propose`,
+ * Every event that a node can receive, except for requests that return a result at once (`RaftNode.propose`,
  * `proposeConfiguration` and `requestRead`).
  */
 export type Input =
@@ -16,7 +16,7 @@ export type Input =
   | { readonly type: 'applied'; readonly lastIndex: LogIndex }
   /** Messages to this peer may be lost. The leader goes back to probing. */
   | { readonly type: 'unreachable'; readonly peer: NodeId }
-  /** The peer's link closed without a goodbye, and dialling again failed at once. The peer is probably down. */
+  /** The peer's link closed unexpectedly, and an immediate reconnect failed. The peer is probably down. */
   | { readonly type: 'link-closed'; readonly peer: NodeId }
   /**
    * The peer may have lost entries that it acknowledged. The leader forgets the acknowledgements and probes the peer

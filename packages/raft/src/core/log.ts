@@ -18,7 +18,7 @@ const JOINED_RUN_BYTES = 16 * 1024;
 /**
  * The log in memory: the runs of entries after a base point. Everything up to the base point is compacted.
  *
- * The log also knows how far its entries were handed to storage, and how far they are durable: `baseIndex <=
+ * The log also tracks how far its entries were handed to storage, and how far they are durable: `baseIndex <=
  * stableIndex <= lastIndex` and `stableIndex < unwrittenFrom <= lastIndex + 1`.
  */
 export class RaftLog {
@@ -211,9 +211,9 @@ export class RaftLog {
   }
 
   /**
-   * Returns the largest point at or before `index` with a term of at most `term`. A log that has `term` at `index` can
-   * share no point between the two, so the search skips whole terms (§5.3). The returned term is 0 if the point is in
-   * the compacted part.
+   * Returns the last point at or before `index` whose term is at most `term`. Another log that has `term` at `index`
+   * cannot match any later point up to `index`, so the search skips whole terms (§5.3). The returned term is 0 if the
+   * point is in the compacted part.
    */
   lastPointWithin(index: LogIndex, term: Term): LogPoint {
     const from = index < this.#lastIndex ? index : this.#lastIndex;
@@ -233,8 +233,8 @@ export class RaftLog {
   }
 
   /**
-   * Records that a write is durable, after which the log on disk ended at this point. Does nothing if that entry was
-   * replaced in the meantime, which its term shows. The write with the replacement will report its own end.
+   * Records that a write is durable, and that the log on disk ended at this point after it. Does nothing if that entry
+   * has been replaced since, which its term shows. The write of the replacement reports its own end.
    */
   markStable(index: LogIndex, term: Term): void {
     if (index > this.#stableIndex && index < this.#unwrittenFrom && this.hasPoint(index, term))
@@ -281,9 +281,9 @@ export class RaftLog {
   }
 
   /**
-   * Index of the last configuration entry but one, or of the base if there are fewer than two. This entry is certainly
-   * committed, even if this node has not learned that. A leader appends a configuration only after it has applied the
-   * one before, and every log that has the later entry has the earlier one too.
+   * Index of the second-to-last configuration entry, or of the base if there are fewer than two. This entry is
+   * certainly committed, even if this node has not learned that. A leader appends a configuration only after it has
+   * applied the one before, and every log that has the later entry has the earlier one too.
    */
   get supersededConfigurationIndex(): LogIndex {
     return this.#configurationIndexes.at(-2) ?? this.#baseIndex;

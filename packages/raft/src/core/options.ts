@@ -13,7 +13,7 @@ export type Random = (bound: number) => number;
 
 export interface RaftOptions {
   readonly id: NodeId;
-  /** T, in milliseconds. The election time-out is drawn from [T, 2T). Default 500. */
+  /** T, in milliseconds. The election timeout is drawn from [T, 2T). Default 500. */
   readonly electionTimeoutMs: number;
   /** Time between two heartbeats, in milliseconds. At most T / 5. Default 100. */
   readonly heartbeatMs: number;

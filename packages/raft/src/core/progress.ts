@@ -22,9 +22,9 @@ export class Progress {
   /** Everything up to this index is durable at the member and equals the leader's log. */
   match: LogIndex = 0 as LogIndex;
   next: LogIndex;
-  /** In state `probe`: an append is out and not answered yet. */
+  /** In state `probe`: an append is in flight and not answered yet. */
   isPaused = false;
-  /** Whether an append is due even if there are no new entries, to probe or to send the commit index. */
+  /** Whether to send an append even without new entries, as a probe or to carry the commit index. */
   wantsEmptyAppend = true;
   /** In state `replicate`: the commit index that was last sent to the member. */
   sentCommit: LogIndex = 0 as LogIndex;
@@ -40,7 +40,7 @@ export class Progress {
   lastHeardMs: number;
   /** Time at which the member last had the whole log, or made progress towards it. */
   lastGainMs: number;
-  /** Time at which the member last answered with nothing left to store, or for the first time after silence. */
+  /** When the member last responded while it lacked no entries, or responded for the first time after a silence. */
   lastIdleMs: number;
   /**
    * In state `replicate`: time at which the member last acknowledged entries, or was last asked whether any were lost.
@@ -95,8 +95,8 @@ export class Progress {
     if (this.state === 'snapshot') return;
     if (this.state === 'replicate' ? refused <= this.match : refused !== this.next - 1) return;
     this.#enter('probe');
-    // The hint can skip many steps back. But everything up to `match` is certain, so never go back before that (row
-    // 21).
+    // The hint can skip many steps back. But everything up to `match` is certain, so never go back before that (known
+    // bug 21).
     this.next = Math.max(this.match + 1, Math.min(refused, hint + 1)) as LogIndex;
   }
 

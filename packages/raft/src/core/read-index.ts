@@ -9,8 +9,8 @@ export interface ConfirmedReads {
 /**
  * Confirms reads in rounds (ReadIndex, thesis §6.4). Heartbeats carry the number of the newest round. An answer
  * confirms that its sender was still in this term when it got the heartbeat, and so confirms every round up to that
- * number. At most one round is under way. It serves all reads that were requested before it started. The numbers rise
- * over all terms of the process, so a late answer never confirms a later round (row 32).
+ * number. At most one round is in progress. It serves all reads that were requested before it started. The numbers rise
+ * over all terms of the process, so a late answer never confirms a later round (known bug 32).
  */
 export class ReadRounds {
   #started = 0 as ReadRound;
@@ -35,9 +35,9 @@ export class ReadRounds {
   }
 
   /**
-   * Starts the next round if one was requested and none is under way. Its reads must see everything up to
-   * `commitIndex`, and at least the first entry of this term: before that is committed, the leader may not know what is
-   * (§8, row 31).
+   * Starts the next round if one was requested and none is in progress. Its reads must see everything up to
+   * `commitIndex`, and at least the first entry of this term: before that is committed, the leader may not know the
+   * true commit index (§8, known bug 31).
    */
   start(commitIndex: LogIndex, termStartIndex: LogIndex): boolean {
     if (!this.#isWanted || this.#isUnderWay) return false;
@@ -63,8 +63,8 @@ export class ReadRounds {
   }
 
   /**
-   * Gives up the round under way and the one that was requested, because leadership ended. Their numbers are never used
-   * again.
+   * Gives up the round in progress and the one that was requested, because leadership ended. Their numbers are never
+   * used again.
    */
   abandon(): void {
     this.#started = (this.#started + 1) as ReadRound;

@@ -26,14 +26,14 @@ export interface PersistDuty {
 }
 
 /**
- * The duties of the driver after a turn. They do not depend on each other, so several may be under way at once. The
+ * The duties of the driver after a turn. They do not depend on each other, so several may be in progress at once. The
  * driver answers each with an input. `messages` may be sent at once: the node itself holds back every message that
  * promises something durable until that write is `persisted`.
  */
 export interface Ready {
   /** Send these now, in order, each to `message.to`. */
   readonly messages: readonly Message[];
-  /** At most one write is out at a time. Whatever arrives in the meantime goes into the next one. */
+  /** At most one write is in flight at a time. Whatever arrives in the meantime goes into the next one. */
   readonly persist: PersistDuty | undefined;
   /** Apply these in order, then answer with `applied`. They are committed, but may not be durable on this node yet. */
   readonly committed: readonly EntryRun[];

@@ -21,7 +21,7 @@ export function receiveAppend(state: NodeState, message: AppendRequest): void {
     return;
   }
   // The leader has every committed entry (§5.4), so the logs match up to the commit index. This also holds if this log
-  // has compacted that point: neither a late append nor a compacted point is a conflict (rows 16, 19).
+  // has compacted that point: neither a late append nor a compacted point is a conflict (known bugs 16, 19).
   const isShared =
     message.previousIndex <= state.commitIndex || log.hasPoint(message.previousIndex, message.previousTerm);
   if (!isShared) {
@@ -31,22 +31,22 @@ export function receiveAppend(state: NodeState, message: AppendRequest): void {
   const runs = after(message.runs, state.commitIndex);
   const conflict = log.findConflict(runs);
   if (conflict !== undefined) {
-    // Truncate only at a real conflict. An append that ends early implies nothing about the entries after it (§5.3, row
-    // 16).
+    // Truncate only at a real conflict. An append that ends early implies nothing about the entries after it (§5.3,
+    // known bug 16).
     const added = after(runs, (conflict - 1) as LogIndex);
     if (!added.every(hasReadableConfigurations)) return;
     for (const run of added) state.append(run);
   }
   const lastOfMessage = message.runs.at(-1)?.lastIndex ?? message.previousIndex;
   const matchIndex = lastOfMessage > state.commitIndex ? lastOfMessage : state.commitIndex;
-  // Commit only what this message verified. Later entries in this log may be another leader's (row 18).
+  // Commit only what this message verified. Later entries in this log may be another leader's (known bug 18).
   state.commitTo(min(message.commitIndex, lastOfMessage));
   acknowledge(state, message.from, matchIndex);
 }
 
 /**
  * Finds an entry that is committed here but has another term at the leader. Raft excludes this (§5.4.3), unless a copy
- * of a member's directory has voted. Without this check the logs would stay different for ever, because committed
+ * of a member's directory has voted. Without this check the logs would stay different forever, because committed
  * entries are not compared again.
  */
 function findContradiction(state: NodeState, message: AppendRequest): ForgottenLog['conflict'] {
@@ -69,8 +69,8 @@ function findContradiction(state: NodeState, message: AppendRequest): ForgottenL
 export function receiveHeartbeat(state: NodeState, message: Heartbeat): void {
   const { lastIndex } = state.log;
   if (message.commitIndex > lastIndex) {
-    // The leader knows that this node had more entries. Within a term only this leader changes this log, and it never
-    // removes entries. So the disk lost them (row 24).
+    // The leader has a record of this node acknowledging more entries. Within a term only this leader changes this log,
+    // and it never removes entries. So the disk has lost them (known bug 24).
     state.forgot({ leader: message.from, acknowledgedIndex: message.commitIndex, lastIndex });
     return;
   }

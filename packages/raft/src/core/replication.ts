@@ -9,8 +9,8 @@ import type { Ready } from './ready.ts';
 
 const NO_RUNS: readonly EntryRun[] = [];
 /**
- * After this many election time-outs without taking entries that it lacks, a member no longer counts as heard, even if
- * it answers.
+ * A member that lacks entries and stores none for this many election timeouts no longer counts toward CheckQuorum, even
+ * if it responds.
  */
 const STALL_TIMEOUTS = 10;
 
@@ -60,8 +60,8 @@ export class Replication {
   }
 
   /**
-   * Returns the latest time since which a quorum has been heard and takes entries. A member whose disk is stuck answers
-   * heartbeats but takes no entries, so the quorum could not commit with it.
+   * Returns the latest time at which a quorum was both responding and storing entries. A member with a stuck disk
+   * answers heartbeats but stores nothing, so it cannot help to commit.
    */
   quorumHeardMs(): number {
     return quorumIndex(this.#state.configuration, this.#heardOf);
@@ -100,7 +100,7 @@ export class Replication {
     if (isNew) progress.lastGainMs = nowMs;
     if (progress.state === 'replicate') progress.window.freeUpTo(message.matchIndex);
     else if (progress.state === 'probe') {
-      // An old acknowledgement does not answer the append that is out.
+      // An old acknowledgement does not answer the append in flight.
       if (isNew || message.matchIndex === progress.next - 1) progress.replicate();
     } else if (progress.match >= log.baseIndex) progress.replicate();
     return isNew;
@@ -121,8 +121,8 @@ export class Replication {
       progress.match < log.lastIndex &&
       nowMs - progress.lastAskedMs >= options.heartbeatMs
     ) {
-      // The member is alive, but has acknowledged nothing for a while. It refuses an empty append at the end of what
-      // was sent if any entries were lost.
+      // The member responds, but has acknowledged nothing for a while. Send an empty append after the last entry sent:
+      // the member rejects it if any entries were lost.
       progress.lastAskedMs = nowMs;
       progress.wantsEmptyAppend = true;
     }
@@ -146,7 +146,7 @@ export class Replication {
 
   /**
    * Records that the driver has sent the snapshot (`ok`) or has given up. The leader probes the peer again, but only
-   * after the next sign of life.
+   * after its next response.
    */
   snapshotSent(peer: NodeId, ok: boolean): void {
     const progress = this.#peers.get(peer);
@@ -157,7 +157,7 @@ export class Replication {
     progress.isPaused = true;
   }
 
-  /** Makes an append due for each member that keeps up and does not know the current commit index. */
+  /** Schedules an append for each replicating member that has not been sent the current commit index. */
   sendCommit(): void {
     const { commitIndex } = this.#state;
     for (const progress of this.#peers.values()) {
@@ -182,7 +182,7 @@ export class Replication {
     }
   }
 
-  /** Whether a member that keeps up does not know the current commit index. */
+  /** Whether a replicating member has not been sent the current commit index. */
   get hasUnsentCommit(): boolean {
     for (const progress of this.#peers.values()) {
       if (progress.state === 'replicate' && progress.sentCommit < this.#state.commitIndex) return true;
@@ -193,7 +193,7 @@ export class Replication {
   heartbeat(): void {
     const { id, term, commitIndex, reads } = this.#state;
     for (const [to, progress] of this.#peers) {
-      // Send no commit index beyond `match`: later entries of this member may differ (row 18).
+      // Send no commit index beyond `match`: later entries of this member may differ (known bug 18).
       const known = progress.match < commitIndex ? progress.match : commitIndex;
       this.#state.send({ type: 'heartbeat', from: id, to, term, commitIndex: known, round: reads.newest });
     }
@@ -257,7 +257,7 @@ export class Replication {
   #needSnapshot(to: NodeId, progress: Progress): void {
     const { nowMs, options, log } = this.#state;
     progress.wantsEmptyAppend = false;
-    // The member seems to be down. Wait for a sign of life before sending a snapshot.
+    // The member seems to be down. Wait for a response before sending a snapshot.
     if (nowMs - progress.lastHeardMs >= options.electionTimeoutMs) return;
     progress.snapshot(log.baseIndex);
     this.#snapshots.push({ to, atLeast: log.baseIndex });

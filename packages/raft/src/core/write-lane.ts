@@ -13,8 +13,8 @@ interface HeldMessage {
 const NO_RUNS: readonly EntryRun[] = [];
 
 /**
- * The order of the node's writes to stable storage. At most one write is out. Whatever is decided in the meantime goes
- * into the next one. Installing a snapshot counts as a write, so the two never overtake each other.
+ * The order of the node's writes to stable storage. At most one write is in flight. Whatever is decided in the meantime
+ * goes into the next one. Installing a snapshot counts as a write, so the two never overtake each other.
  *
  * Votes, acknowledgements and vote requests are promises about stable state (§5, figure 2: "updated on stable storage
  * before responding"). They are held here until the write that makes them true is durable.
@@ -25,7 +25,7 @@ export class WriteLane {
   #overdueWrite = 0;
   #isInFlight = false;
   #durableHardState: HardState;
-  /** Hard state in the write that is out, if it has one. */
+  /** Hard state in the write in flight, if it has one. */
   #writingHardState: HardState | undefined;
   #isHardStateDirty = false;
   #install: SnapshotMetadata | undefined;
@@ -65,7 +65,7 @@ export class WriteLane {
     this.#isHardStateDirty = true;
   }
 
-  /** Installs a snapshot as soon as the write that is out is done. */
+  /** Installs a snapshot as soon as the write in flight is done. */
   install(metadata: SnapshotMetadata): void {
     invariant(this.#install === undefined, 'a snapshot is being installed');
     // The installation takes the number of the next write, but stores neither term nor vote. So messages that wait for
@@ -98,12 +98,12 @@ export class WriteLane {
     this.#held.push({ write, message });
   }
 
-  /** Whether a write or an installation is due and none is out. */
+  /** Whether a write or an installation is due and none is in flight. */
   isDue(log: RaftLog): boolean {
     return !this.#isInFlight && (this.#install !== undefined || this.#isHardStateDirty || log.hasUnwritten);
   }
 
-  /** Returns the next write if one is due and none is out. */
+  /** Returns the next write if one is due and none is in flight. */
   takeWrite(log: RaftLog, source: { hardState(): HardState }): PersistDuty | undefined {
     if (!this.isDue(log) || this.#install !== undefined) return undefined;
     const duty: PersistDuty = {
@@ -119,7 +119,7 @@ export class WriteLane {
     return duty;
   }
 
-  /** Returns the snapshot to install, if no write is out. It goes before any write that is due. */
+  /** Returns the snapshot to install, if no write is in flight. It goes before any write that is due. */
   takeInstall(): SnapshotMetadata | undefined {
     if (this.#isInFlight || this.#install === undefined) return undefined;
     this.#begin();
@@ -135,7 +135,8 @@ export class WriteLane {
   }
 
   /**
-   * Records that the snapshot is installed, and returns it. Returns undefined if no installation at this index is out.
+   * Records that the snapshot is installed, and returns it. Returns undefined if no installation at this index is in
+   * flight.
    */
   installed(index: LogIndex): SnapshotMetadata | undefined {
     const metadata = this.#install;
@@ -147,8 +148,8 @@ export class WriteLane {
   }
 
   /**
-   * Sends the held messages that have become true. Drops those of an older term: the new term's leader may have
-   * replaced the entries that they acknowledge before these were durable (row 22).
+   * Sends the held messages whose write is now durable. Drops those of an older term: the new leader may have replaced
+   * the entries that they acknowledge before those became durable (known bug 22).
    */
   release(term: Term, send: (message: Message) => void): void {
     let released = 0;

@@ -6,12 +6,12 @@ import { DIGEST_BYTES, equalBytes, NO_DIGEST } from './digest.ts';
 import type { DatabaseOperation } from './disk.ts';
 import { blockKey, firstIndexOfKey } from './log-records.ts';
 
-/** Runs handed out by recovery are joined up to this size. */
+/** Recovery merges runs up to this size. */
 const JOINED_RUN_BYTES = 256 * 1024;
 
 /**
- * Which blocks the database holds, in order. A block ends where the next begins; a write at `i` deletes, in the same
- * batch, every block key above `i`. Kept as parallel arrays: about 40 bytes a block.
+ * The blocks in the database, in order. A block ends where the next one begins. A write at index `i` deletes every
+ * block above `i` in the same batch. Stored as parallel arrays, about 40 bytes per block.
  */
 export class BlockList {
   #firsts: number[] = [];
@@ -60,8 +60,8 @@ export class BlockList {
   }
 
   /**
-   * The operations that append `runs`, replacing everything from the first one's index on; the list changes at once.
-   * `termBefore` is the term of the entry before the first.
+   * Returns the database operations that append `runs`, replacing all entries from the first run's index on. The list
+   * is updated at once. `termBefore` is the term of the entry before the first.
    */
   write(runs: readonly EntryRun[], termBefore: Term, maxBlockBytes: number): DatabaseOperation[] {
     const first = runs[0];
@@ -182,7 +182,7 @@ export interface RecoveredBlocks {
   readonly list: BlockList;
   /** The entries after the snapshot. */
   readonly runs: readonly EntryRun[];
-  /** Blocks that the log no longer has, and the database still does. */
+  /** Deletions of blocks that are still in the database, but no longer part of the log. */
   readonly leftovers: readonly DatabaseOperation[];
 }
 
@@ -243,8 +243,7 @@ export class BlockReader {
     const list = this.#list;
     const last = this.#last?.run;
     if (last !== undefined && list.lastIndex < this.#snapshotIndex) {
-      // The snapshot has replaced this part of the log, which had been deleted. The marker shows whether more is
-      // missing.
+      // These blocks were deleted, and the snapshot covers them. The marker check detects whether more is missing.
       this.#forget();
     } else if (last !== undefined) {
       this.#keep(last, last.lastIndex);

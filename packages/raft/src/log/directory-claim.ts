@@ -26,14 +26,14 @@ function claimed(): Set<string> {
  */
 export async function claimDirectory(directory: string): Promise<() => void> {
   const found = await statOf(directory);
-  // Nobody can use what is not there.
+  // A directory that does not exist cannot be in use.
   if (found === undefined) return () => undefined;
   const name = identityOf(found);
   const claims = claimed();
   if (claims.has(name)) throw inUse(directory);
   claims.add(name);
   try {
-    // Other threads have claims of their own. Their open files are those of the process.
+    // Other threads have their own set of claims, but share this process's open files.
     if (await isLockedHere(path.join(directory, DATABASE_DIRECTORY, 'LOCK'))) throw inUse(directory);
   } catch (error) {
     claims.delete(name);

@@ -4,11 +4,11 @@ import type { LogStorage } from './storage.ts';
 import { StorageError } from './storage-error.ts';
 
 const MIB = 1024 * 1024;
-/** Below this share of `minFreeBytes` nothing at all is proposed. */
+/** Below this fraction of `minFreeBytes`, all proposals are refused. */
 const HARD_RESERVE_SHARE = 0.25;
 /**
- * After `disk-full`, this share of `minFreeBytes` must be free again. Otherwise a node at the limit would send its
- * clients away every second.
+ * To leave `disk-full`, this multiple of `minFreeBytes` must be free. Otherwise a node at the limit would disconnect
+ * its clients every second.
  */
 const ROOM_AGAIN_SHARE = 1.25;
 

@@ -1,9 +1,9 @@
 /**
- * The device under the log's layout: an ordered database with atomic synced batches, small files, one file of
- * fixed-size slots, and streamed files. `LogStore` puts blocks, marker, recovery and snapshots on top of it, so the
- * shipped layout runs on real files (level-disk.ts) and on a disk with faults (../testing/simulated-disk.ts).
+ * The storage primitives that `LogStore` builds on: an ordered database with atomic synced batches, small files, one
+ * file of fixed-size slots, and streamed files. So the same blocks, marker, recovery and snapshot code runs on real
+ * files (level-disk.ts) and on a disk with injected faults (../testing/simulated-disk.ts).
  *
- * File names are flat. Every rejection means "unknown whether written".
+ * File names have no directories. After any rejection, it is unknown whether the data was written.
  */
 export interface Disk {
   /**
@@ -13,8 +13,8 @@ export interface Disk {
   openDatabase(options: { readonly create: boolean }): Promise<LogDatabase>;
   hasDatabase(): Promise<boolean>;
   /**
-   * Lines in which the database itself has logged, now or at earlier openings, that it dropped data or found corruption. The newest openings only: whoever
-   * finds one must remember it.
+   * Lines of the database's own log that report dropped data or corruption. Only the latest openings are covered, so
+   * the caller must persist any finding.
    */
   databaseComplaints(): Promise<readonly string[]>;
 

@@ -22,7 +22,7 @@ import { LogRoom } from './log-room.ts';
 import { StorageError, toStorageError } from './storage-error.ts';
 import { replaceFile, syncDirectory, syncFile, withoutPreloads } from './system.ts';
 
-/** Rights of a new directory: only its owner may read the log, which has what clients prove their sessions with. */
+/** Mode of a new directory. Only its owner may read it, because the log contains the clients' session secrets. */
 const PRIVATE_DIRECTORY = { recursive: true, mode: 0o700 } as const;
 const PRIVATE_FILE = 0o600;
 const TEMPORARY_SUFFIX = '.tmp';
@@ -40,7 +40,7 @@ const SMALL_FILE_BYTES_MAX = 1024 * 1024;
 const LOG_PIECE_BYTES = 1024 * 1024;
 /** This file is in the directory from before LevelDB opens it until the database has been read once. */
 const OPENING_FILE = 'opening';
-/** Signals of a process that crashed by itself. Any other signal comes from outside: a stop, or the kernel for want of memory. */
+/** Signals that indicate a crash. Any other signal comes from outside, such as a shutdown or the OOM killer. */
 const CRASH_SIGNALS: ReadonlySet<string> = new Set(['SIGABRT', 'SIGSEGV', 'SIGBUS', 'SIGILL', 'SIGFPE', 'SIGTRAP']);
 /** The same as exit codes of Windows: `abort`, access violation, illegal instruction, division by zero and fail-fast. */
 const CRASH_EXIT_CODES: ReadonlySet<unknown> = new Set([3, 0xc0000005, 0xc000001d, 0xc0000094, 0xc0000409]);
@@ -55,9 +55,9 @@ const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'view' } as const;
 const SYNCED_PUT = { ...ENCODINGS, sync: true } as const;
 const UNSYNCED_PUT = { ...ENCODINGS, sync: false } as const;
 /**
- * With this flag a write returns when it is on the device. This needs one job in the thread pool instead of two, and
- * waking a pool thread is the main cost of a marker for this thread. Other systems than Linux promise less than
- * `datasync` does (macOS keeps the data in the drive's cache).
+ * With this flag, a write returns only when it is durable. That needs one thread pool job instead of two, and waking a
+ * pool thread is the main cost of a marker write. Linux only: on other systems it guarantees less than `datasync`
+ * (macOS keeps the data in the drive's cache).
  */
 const SYNCED_WRITES = process.platform === 'linux' ? constants.O_DSYNC : 0;
 
@@ -121,9 +121,9 @@ export class LevelDisk implements Disk {
   }
 
   /**
-   * Cuts off what a crash has left of a write that was never acknowledged. The marker and the blocks show later whether more is missing. The files are listed
-   * before `#refuseIfInUse` and read again after it. A process that opens the database in between does no harm: LevelDB never appends to files of an earlier
-   * opening.
+   * Truncates the remains of an unacknowledged write that a crash interrupted. The marker and block checks detect later
+   * whether more is missing. The files are listed before `#refuseIfInUse` and read again after it. A process that opens
+   * the database in between does no harm: LevelDB never appends to the files of an earlier opening.
    */
   async #dropUnfinished(isCreation: boolean): Promise<void> {
     const files = (await this.#namesIn(this.#databasePath))
@@ -180,8 +180,8 @@ export class LevelDisk implements Disk {
   }
 
   /**
-   * LevelDB ends the whole process on some kinds of damage (a failed assertion). Where the last opening did not get to
-   * its end, for that reason or because the process was killed, another process tries first.
+   * Some kinds of corruption fail an assertion in LevelDB, which aborts the process. So if the last opening did not
+   * complete, whether from a crash or a kill, a child process tries to open the database first.
    */
   async #checkedOpening(): Promise<void> {
     if ((await readIfThere(this.#pathOf(OPENING_FILE))) !== undefined) await openElsewhere(this.#databasePath);
@@ -204,7 +204,7 @@ export class LevelDisk implements Disk {
         ...(await attempt(`reading ${name}`, () => corruptionLinesOf(path.join(this.#databasePath, name)))),
       );
     }
-    // Repairing moves what it cannot read to `lost`: nobody but a person does that.
+    // A LevelDB repair moves unreadable files to `lost`. lockd never repairs, so an operator must have done it.
     if ((await this.#namesIn(path.join(this.#databasePath, 'lost'))).length > 0)
       corruptionLines.push('the database has been repaired by hand');
     return corruptionLines;
@@ -333,7 +333,8 @@ class LevelDatabase implements LogDatabase {
     const isPut = operations.length === 1 && only?.type === 'put';
     try {
       await this.#room.write(isPut ? only.value.byteLength : 0, () =>
-        // A group commit is one record: the same bytes in LevelDB's file, for two thirds of this thread's time.
+        // A group commit is a single record. `put` writes the same bytes as a batch, in two thirds of the time on this
+        // thread.
         isPut
           ? this.#level.put(only.key, only.value, options.sync ? SYNCED_PUT : UNSYNCED_PUT)
           : this.#level.batch(operations as DatabaseOperation[], options),
@@ -576,13 +577,13 @@ function isMissing(error: unknown): boolean {
 const LINE_LENGTH_MAX = 65_536;
 
 /**
- * LevelDB forgets silently: a record of its write-ahead file that fails its checksum is left out, and the next
- * opening rewrites the files, so that a later one finds nothing wrong. Its only trace is a line in its own `LOG`
- * ("dropping 1234 bytes; Corruption: checksum mismatch"). Opening renames `LOG` to `LOG.old`.
+ * Returns the lines of LevelDB's `LOG` that report corruption. LevelDB silently drops a write-ahead record with a bad
+ * checksum, and the next opening rewrites the files, so a later one finds nothing wrong. The only trace is a line in
+ * `LOG` ("dropping 1234 bytes; Corruption: checksum mismatch"). Opening renames `LOG` to `LOG.old`.
  *
  * A torn record at the very end, which a crash leaves behind, is dropped without such a line.
  *
- * `pieces` of that file: after months without a restart it is larger than one text may be.
+ * The file is read in `pieces`, because after months without a restart it exceeds the maximum string length.
  */
 async function corruptionLinesIn(pieces: AsyncIterable<string>): Promise<string[]> {
   const corruptionLines: string[] = [];

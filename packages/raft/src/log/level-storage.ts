@@ -5,8 +5,8 @@ import { LogStore, type LogStoreOptions } from './log-store.ts';
 import type { LogStorage } from './storage.ts';
 
 /**
- * On macOS a write that LevelDB has synced may still be in the drive's cache. The marker is synced by Node.js, which empties that cache, so
- * there it follows each write instead of every tenth millisecond.
+ * On macOS, a write that LevelDB has synced may still be in the drive's cache. Node.js flushes that cache when it syncs
+ * the marker, so on macOS the marker is written after every write instead of every 10 ms.
  */
 const PLATFORM_OPTIONS: Partial<LogStoreOptions> = process.platform === 'darwin' ? { markerLagMs: 0 } : {};
 

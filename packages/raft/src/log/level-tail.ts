@@ -2,8 +2,8 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { unseal } from './digest.ts';
 
 /*
- * LevelDB writes its write-ahead files and its MANIFEST in one format: blocks of 32 KiB with records in them, each with checksum, length
- * and type; a record that does not fit into the rest of a block goes on in the next one.
+ * LevelDB writes its write-ahead files and its MANIFEST in one format: blocks of 32 KiB with records in them, each with
+ * checksum, length and type; a record that does not fit into the rest of a block continues in the next one.
  */
 const BLOCK_BYTES = 32_768;
 const HEADER_BYTES = 7;
@@ -13,7 +13,7 @@ const MIDDLE = 3;
 const LAST = 4;
 /** A record of a write-ahead file begins with the number of its first operation. Six of its eight bytes are enough. */
 const SEQUENCE_BYTES = 6;
-/** Sizes of what a disk and a file system write as a whole. Larger ones are multiples of these. */
+/** The units in which disks and file systems write atomically. Larger units are multiples of these. */
 const SECTOR_BYTES = 512;
 const PAGE_BYTES = 4096;
 const READ_BYTES = 32 * BLOCK_BYTES;
@@ -95,7 +95,7 @@ class RecordScan {
       const type = block[at + 6];
       if (type !== FULL) this.#pieces.push(Buffer.from(block.subarray(at + HEADER_BYTES, end)));
       if (type === FULL || type === LAST) {
-        // Each piece is whole, and yet the last ones may be those of a file that was deleted long ago.
+        // Each fragment has a valid checksum, but the last ones may be stale data from a deleted file.
         if (type === LAST && this.#isWriteAhead && !isWholeBatch(Buffer.concat(this.#pieces))) return 'unfinished';
         this.#pieces = [];
         this.wholeBytes = this.#blockStart + end;
@@ -135,7 +135,7 @@ function isTorn(block: Buffer, from: number, to: number): boolean {
   return false;
 }
 
-/** CRC-32C, turned as LevelDB stores it. */
+/** CRC-32C, masked as LevelDB stores it. */
 function maskedCrcOf(bytes: Buffer, from: number, to: number): number {
   let crc = -1;
   for (let at = from; at < to; at++) crc = (crc >>> 8) ^ (CRC_TABLE[(crc ^ (bytes[at] as number)) & 255] as number);

@@ -7,10 +7,10 @@ import type { SnapshotReader } from '../node/state-machine.ts';
 import type { LogStorage } from './storage.ts';
 import { StorageError } from './storage-error.ts';
 
-/** How a log begins that does not begin at entry 1: with a snapshot, as if everything up to `index` had been applied. */
+/** The start of a log that does not begin at entry 1: a snapshot, as if everything up to `index` had been applied. */
 export interface LogBeginning {
   readonly clusterId: string;
-  /** Id of the first cluster of the line that this one continues. Undefined: it begins a line of its own. */
+  /** ID of the first cluster of the family that this cluster succeeds. Undefined if it starts a new family. */
   readonly family: string | undefined;
   /**
    * Set if the state was recovered from another cluster: its ID, or empty if that is unknown. The configuration then has
@@ -27,9 +27,9 @@ export interface LogBeginning {
 }
 
 /**
- * Writes the beginning of a log into a storage that was never used, and closes it. Exactly one member of a cluster may have it from
- * here: all others receive it from the leader, because two beginnings are two different logs. Rejects with a `StorageError`; the
- * storage is of no use then.
+ * Writes the initial snapshot of a log into an unused storage, and closes the storage. Call this for exactly one member
+ * of a cluster. All others receive the snapshot from the leader, because two initial snapshots are two different logs.
+ * Rejects with a `StorageError`, after which the storage is unusable.
  */
 export async function beginLog(storage: LogStorage, beginning: LogBeginning): Promise<void> {
   const recovered = await storage.recover();

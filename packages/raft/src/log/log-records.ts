@@ -54,7 +54,7 @@ export function decodeHardState(record: Uint8Array): HardState | undefined {
   };
 }
 
-/** A snapshot as the database names it. */
+/** The database's record of a snapshot file. */
 export interface NamedSnapshot {
   readonly metadata: SnapshotMetadata;
   readonly file: string;
@@ -111,8 +111,8 @@ export function decodeIdentity(bytes: Uint8Array, latestFormat: number): Identit
   const text = Buffer.from(bytes).toString();
   const format = Number(/^lockd raft data, format (\d+)\n/.exec(text)?.[1]);
   if (format > latestFormat) {
-    // Perhaps only the format number is damaged. Later versions may keep only the first line, but if the checksum fits
-    // with a format that this version knows, the file is ours.
+    // The format number itself may be corrupt. Later versions may change everything after the first line, so if the
+    // checksum matches a known format, this is a corrupt file of that format.
     const known = Array.from({ length: latestFormat }, (_, position) => position + 1);
     const isOurs = known.some((other) => sealedBody(text.replace(/\d+/, String(other))) !== undefined);
     return isOurs ? { type: 'bad' } : { type: 'newer', format };

@@ -3,20 +3,20 @@ import path from 'node:path';
 
 /** The file grows by this much at a time. */
 const STEP_BYTES = 1024 * 1024;
-/** What a record takes in the file besides its value, about. */
+/** Approximate overhead of a record in the file. */
 const RECORD_OVERHEAD_BYTES = 40;
 
 /**
- * Keeps the file to which LevelDB appends longer than its content. If a synced write changes the length of a file, the
- * file system must write its own journal too, which takes a fifth of the time on ext4. LevelDB skips zeros at the end.
+ * Preallocates space at the end of LevelDB's write-ahead file. If a synced write changes a file's length, the file
+ * system must also write its journal, which takes a fifth of the time on ext4. LevelDB skips trailing zeros.
  */
 export class LogRoom {
   readonly #directory: string;
   readonly #namesIn: (directory: string) => Promise<readonly string[]>;
   #leftBytes = 0;
-  /** Number of writes that are under way. */
+  /** Number of writes that are in progress. */
   #writing = 0;
-  /** The room that is being made. Writes wait for it, because `truncate` would cut off what has come since `stat`. */
+  /** The preallocation in progress. Writes wait for it, because `truncate` would cut off data written since `stat`. */
   #extending: Promise<void> | undefined;
 
   constructor(directory: string, namesIn: (directory: string) => Promise<readonly string[]>) {
@@ -24,10 +24,12 @@ export class LogRoom {
     this.#namesIn = namesIn;
   }
 
-  /** Runs a write of about so many bytes. If no room is left, makes some before. All writes must go through here. */
+  /**
+   * Runs a write of about this many bytes, after preallocating more space if needed. All writes must go through here.
+   */
   async write(valueBytes: number, write: () => Promise<void>): Promise<void> {
     this.#leftBytes -= valueBytes + RECORD_OVERHEAD_BYTES;
-    // It only saves time, so a failure does not matter. If the disk is at fault, the write fails.
+    // Preallocation is only an optimization, so errors are ignored. A real disk fault also fails the write.
     if (this.#leftBytes < 0 && this.#writing === 0) this.#extending ??= this.#extend().catch(() => undefined);
     if (this.#extending !== undefined) await this.#extending;
     this.#extending = undefined;

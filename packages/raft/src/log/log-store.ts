@@ -49,7 +49,7 @@ const DEFAULT_MARKER_LAG_MS = 10;
 /** Blocks dropped in one batch by compaction: about 2 ms of work. */
 const COMPACTION_STEP_BLOCKS = 256;
 
-/** What exists while the directory is open. */
+/** The state that exists only while the directory is open. */
 interface OpenStore {
   readonly database: LogDatabase;
   readonly marker: MarkerWriter;
@@ -74,7 +74,7 @@ export class LogStore implements LogStorage {
   readonly #formats = new LogFormats();
   #open: OpenStore | undefined;
   #failure: StorageError | undefined;
-  /** Resolves when the last change to the database is done. Undefined if no change is under way. */
+  /** Resolves when the last change to the database is done. Undefined if no change is in progress. */
   #lastChange: Promise<void> | undefined;
   #snapshotAttempts = 0;
   #isReclaiming = false;
@@ -113,7 +113,7 @@ export class LogStore implements LogStorage {
       const isEmpty = list.lastIndex === 0 && hardState.term === 0;
       const { home } = directory.marker;
       const place = await this.#disk.identify?.(FILES.marker);
-      // A directory that has promised nothing may be copied.
+      // A copy of an empty directory is harmless, because it has never voted or acknowledged anything.
       const isInDoubt = !isEmpty && (directory.isCalledDamaged || !isAtHome(home, place));
       marker = new MarkerWriter({
         file: await this.#disk.openSlots(FILES.marker),
@@ -124,12 +124,12 @@ export class LogStore implements LogStorage {
         current: { ...directory.marker, incarnation, starts, home: isInDoubt ? (home ?? ELSEWHERE) : place },
         onFailure: (error) => this.#fail(error, 'writing the marker'),
       });
-      // From here on, peers may have seen this start. Also claim entries in the log that the old marker does not claim.
+      // From here on, peers may have seen this start. Also record the log entries that the old marker does not cover.
       marker.claim(list.lastIndex, list.lastTerm, hardState);
       await marker.flush();
       const open: OpenStore = { database, marker, list, incarnation, instanceId, format, place, snapshot };
       for (const run of runs) this.#formats.write(run);
-      // An earlier version took the entry without knowing it.
+      // An earlier version stored a format entry without updating the identity file.
       if (this.formatInUse > format) await this.#stamp(open, this.formatInUse);
       this.#open = open;
       const log = { hardState, runs, snapshot: snapshot?.metadata, isEmpty };
@@ -165,8 +165,8 @@ export class LogStore implements LogStorage {
         const before = (firstIndex - 1) as LogIndex;
         const termBefore = termBeforeWrite(list, snapshot, before);
         if (marker.current.lastIndex > before) {
-          // The marker claims entries that this write replaces. Lower it first: at every moment the claim must be true
-          // of the log as it was and as it will be, whichever of the two a crash leaves behind.
+          // The marker covers entries that this write replaces, so lower it first. It must be valid for both the old
+          // and the new log, because a crash may leave either.
           marker.claim(before, termBefore);
           await marker.flush();
         }
@@ -199,7 +199,7 @@ export class LogStore implements LogStorage {
   }
 
   /**
-   * Frees the space of deleted blocks. By itself LevelDB would keep much of it for ever, because new blocks always have
+   * Frees the space of deleted blocks. By itself LevelDB would keep much of it forever, because new blocks always have
    * larger keys. If an earlier call is still running, this one does nothing, and the next one does the rest: each call
    * occupies one of the threads that write.
    */
@@ -251,7 +251,7 @@ export class LogStore implements LogStorage {
     await this.#change('writing the marker', async ({ marker, place }) => {
       marker.moveTo(isInDoubt ? ELSEWHERE : place);
       await marker.flush();
-      // Only now: until then an earlier version must not start here.
+      // Remove the file only when the doubt has ended. Until then, it keeps earlier versions from starting here.
       if (!isInDoubt) await this.#disk.removeFile(FILES.damaged);
     });
   }
@@ -268,7 +268,7 @@ export class LogStore implements LogStorage {
     const failure = this.#failure;
     let markerFailure: unknown;
     try {
-      // After a failure nothing more is claimed.
+      // After a failure, do not advance the marker.
       if (failure === undefined) await open.marker.close();
       else await open.marker.discard();
     } catch (error) {
@@ -303,7 +303,7 @@ export class LogStore implements LogStorage {
         this.#formats.clear();
         const format = await this.#formatOf(next);
         if (format > open.format) await this.#stamp(open, format);
-        // As with a write that replaces entries: claim only what holds before and after.
+        // As when entries are replaced, the marker must be valid both before and after this change.
         marker.claim(snapshot?.metadata.index ?? ZERO_INDEX, snapshot?.metadata.term ?? ZERO_TERM);
         await marker.flush();
         await database.largeBatch(followedBy(list.clear(index, term), naming), () => this.#pause());

@@ -6,10 +6,13 @@ import { DIGEST_BYTES, sealInPlace, unseal } from './digest.ts';
 import type { SlotFile } from './disk.ts';
 import { StorageError } from './storage-error.ts';
 
-/** What the data directory has promised: its log holds at least this entry, and its hard state is no older. */
+/**
+ * A lower bound on the directory's contents, stored apart from the database to detect data loss: the log has at least
+ * this entry, and the hard state is no older.
+ */
 export interface Marker {
   readonly incarnation: number;
-  /** Random names of the latest starts, this one first, at most `STARTS_KEPT`. Markers of the first version have none. */
+  /** Random IDs of the latest starts, newest first, at most `STARTS_KEPT`. Markers of the first format have none. */
   readonly starts: readonly string[];
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
@@ -24,7 +27,7 @@ export interface Marker {
 /** Value of `Marker.home` for a directory in doubt. `Disk.identify` never returns it. */
 export const ELSEWHERE = 'elsewhere';
 
-/** Two slots, in sectors and pages of their own: a torn write spoils one of them. */
+/** The two slots are in separate sectors and pages, so a torn write corrupts only one of them. */
 const SLOT_BYTES = 4096;
 const FORMAT = 2;
 /** Format of markers that do not name their starts. */
@@ -45,7 +48,7 @@ function encodeSlot(sequence: number, marker: Marker, slot: Buffer): Buffer {
     hardState.votedFor ?? null,
     hardState.commitIndex,
     starts,
-    // Versions that do not know it read the elements before it, and write a marker without it.
+    // Older versions ignore this field, and omit it when they write the marker.
     home ?? null,
   ];
   // Writes less if the text does not fit. Then there is no room for the digest either.
@@ -57,14 +60,14 @@ function encodeSlot(sequence: number, marker: Marker, slot: Buffer): Buffer {
   return slot.fill(0, end);
 }
 
-/** Decodes a slot. Returns undefined if it is spoilt. Throws `STORAGE_FORMAT_NEWER` if a later version wrote it. */
+/** Decodes a slot. Returns undefined if it is corrupt. Throws `STORAGE_FORMAT_NEWER` if a later version wrote it. */
 function decodeSlot(slot: Buffer): { readonly sequence: number; readonly marker: Marker } | undefined {
   if (slot.length < 2) return undefined;
   const length = slot.readUInt16LE(0);
   if (2 + length > slot.length) return undefined;
   const bytes = unseal(slot.subarray(2, 2 + length));
   if (bytes === undefined) return undefined;
-  // The checksum is right, so whatever is not known here was written on purpose.
+  // The checksum is valid, so unknown content comes from a later version, not from corruption.
   const fields = fieldsIn(Buffer.from(bytes).toString());
   if (fields[0] !== FORMAT && fields[0] !== FIRST_FORMAT) {
     const format = typeof fields[0] === 'number' ? `format ${fields[0]}` : 'an unknown format';
@@ -103,7 +106,9 @@ function fieldsIn(json: string): readonly unknown[] {
   }
 }
 
-/** Whether a marker that names `home` is at home in `place` (see `Disk.identify`), as far as that is known. */
+/**
+ * Whether the marker is still in its original file: `home` equals `place` (see `Disk.identify`), or either is unknown.
+ */
 export function isAtHome(home: string | undefined, place: string | undefined): boolean {
   if (home === undefined) return true;
   if (home === ELSEWHERE) return false;
@@ -131,8 +136,8 @@ export function decodeMarkerFile(
 }
 
 /**
- * Writes the marker, one write at a time, slots in turn. The marker must follow the data: claim only
- * what is durable in the log. Rejects as the file does; after that nothing is written any more.
+ * Writes the marker, one write at a time, alternating between the slots. The marker must never be ahead of the durable
+ * log. After a write has failed, nothing more is written.
  */
 export class MarkerWriter {
   readonly #file: SlotFile;

@@ -30,7 +30,7 @@ export function snapshotFileName(index: number, term: number, incarnation: numbe
   return `${SNAPSHOT_PREFIX}${index}-${term}-${incarnation}-${attempt}`;
 }
 
-/** A data directory that was found whole; the database is open. */
+/** An intact data directory, with its database open. */
 export interface OpenDirectory {
   readonly database: LogDatabase;
   readonly instanceId: string;
@@ -54,7 +54,7 @@ export interface OpenDirectory {
 const PEER_REASONS =
   /^(\S+ says that this data directory was rolled back to an older copy: |the log ends at index \d+, but \S+ knows that \d+ was acknowledged$)/;
 
-/** Files that are copied one by one while a node writes to them do not fit together. */
+/** Files that are copied one by one while a node writes to them are inconsistent. */
 const TORN_COPY = 'this data directory was copied or moved here, and is incomplete';
 
 /** Thrown if recovery finds that the directory is damaged. The message is the reason. */
@@ -69,9 +69,9 @@ class Damaged extends Error {
 }
 
 /**
- * Opens a data directory, or makes a new one, and checks that it holds everything it has ever promised. The answer
- * 'damage' is remembered in the directory, which is closed again. Rejects with a `StorageError` where the directory
- * cannot be judged now: in use, of a newer format than `latestFormat`, or an error of the device.
+ * Opens or creates a data directory, and checks that it still has every vote and entry that it acknowledged. If it is
+ * damaged, records that in the directory and closes it. Rejects with a `StorageError` if the check is impossible: the
+ * directory is in use, its format is newer than `latestFormat`, or the device fails.
  */
 export async function openDirectory(
   disk: Disk,
@@ -140,7 +140,7 @@ export async function readQuarantine(disk: Disk): Promise<Quarantine | undefined
   return { cause, reason: lines.join(' ') || `the data directory contains the file ${FILES.quarantine}` };
 }
 
-/** Whether the file is unfinished, or a snapshot that was never named or no longer is. */
+/** Whether the file is unfinished, or is a snapshot that the database does not refer to. */
 export function isLeftover(name: string, snapshot: NamedSnapshot | undefined): boolean {
   return name.endsWith('.tmp') || (name.startsWith(SNAPSHOT_PREFIX) && name !== snapshot?.file);
 }
@@ -171,8 +171,8 @@ async function readIdentity(
       `the data directory is from a later version: it has format ${identity.format}, which this version does not know`,
     );
   }
-  // The identity file is written last. Without it nothing was ever promised, unless the file was lost and other traces
-  // are left.
+  // The identity file is written last. Without it the directory was never used, unless other files show that it was
+  // lost.
   const missing = 'the directory has data, but its identity file is missing';
   if ((await disk.listFiles()).some((name) => name.startsWith(SNAPSHOT_PREFIX) && !name.endsWith('.tmp'))) {
     throw new Damaged(missing, true);
@@ -231,7 +231,7 @@ async function readDatabase(
   marker: Marker,
 ): Promise<Omit<OpenDirectory, 'format' | 'markerSequence' | 'isCalledDamaged'>> {
   const records = new Map<string, Uint8Array>();
-  // Blocks sort before the other records, and cannot be judged without them.
+  // Blocks sort before the other records, but can be checked only after those are read.
   await database.scan((key, value) => records.set(key, value), RECORDS_FROM);
   const take = <Value>(key: string, decode: (record: Uint8Array) => Value | undefined): Value | undefined => {
     const record = records.get(key);
@@ -269,7 +269,7 @@ async function readDatabase(
   return { database, instanceId, clusterId, hardState, list, runs, snapshot, marker };
 }
 
-/** Checks that the database has all that the marker claims. If it has less, it has forgotten something durable. */
+/** Checks that the database has everything that the marker records. If it has less, it has lost durable data. */
 function compareWithMarker(list: BlockList, snapshotIndex: LogIndex, hardState: HardState, marker: Marker): void {
   const { lastIndex, lastTerm } = marker;
   if (lastIndex > list.lastIndex) {

@@ -65,7 +65,7 @@ function codeOf(error: unknown): StorageErrorCode {
   return 'STORAGE_IO';
 }
 
-/** Any failure of the device as a `StorageError`; one that is already is returned as it is. */
+/** Converts any device error to a `StorageError`. Returns a `StorageError` unchanged. */
 export function toStorageError(error: unknown, what: string): StorageError {
   if (error instanceof StorageError) return error;
   const text = error instanceof Error ? error.message : String(error);

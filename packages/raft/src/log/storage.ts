@@ -12,7 +12,7 @@ export interface Damage {
 
 /** Why a node with intact data must not serve: its cluster would compete with another one. */
 export interface Quarantine {
-  /** A word for programs, chosen by the caller of `quarantine`. */
+  /** A machine-readable code, chosen by the caller of `quarantine`. */
   readonly cause: string;
   /** The evidence, for the operator. */
   readonly reason: string;
@@ -29,7 +29,7 @@ export interface Recovered {
   readonly incarnation: number;
   /** Random ids of this start and of earlier ones, newest first. They distinguish the directory from an older copy of it. */
   readonly starts: readonly string[];
-  /** Whether log and state were empty, so that nothing was ever promised from this directory. */
+  /** Whether the log and the hard state were empty, so that this directory has never voted or acknowledged anything. */
   readonly isEmpty: boolean;
   /** The cluster id that `rememberClusterId` was last given. */
   readonly clusterId: string | undefined;
@@ -50,7 +50,7 @@ export interface Recovered {
 export interface LogStorage {
   /** The newest data format that this storage can keep. */
   readonly latestFormat: number;
-  /** The newest data format that an entry of the log begins, committed or not; 1 where none does. */
+  /** The newest data format that any log entry introduces, committed or not. 1 if none does. */
   readonly formatInUse: number;
   /** Bytes of the log's records, without what the database needs for itself. 0 while the storage is closed. */
   readonly logBytes?: number;
@@ -63,15 +63,15 @@ export interface LogStorage {
    * resolved; otherwise the marker may lag by up to 10 ms. Called again only after the last call has resolved.
    */
   persist(duty: PersistDuty): Promise<void>;
-  /** Drops entries up to `index`, keeping what a block boundary needs. In the background; not awaited for safety. */
+  /** Drops the blocks that end at or before `index`. Safety does not depend on when this completes. */
   compact(index: LogIndex, term: Term): Promise<void>;
   /** A sink for the state machine's snapshot, or for one received from the leader. */
   createSnapshot(metadata: SnapshotMetadata): Promise<SnapshotSink>;
   /** The content of the newest snapshot. */
   openSnapshot(): Promise<SnapshotSource | undefined>;
-  /** Keeps the cluster id for the next start. Durable with the next write at the latest. The log has the truth. */
+  /** Caches the cluster ID for the next start. Durable with the next write at the latest. The log is authoritative. */
   rememberClusterId(clusterId: string): Promise<void>;
-  /** Durably marks the directory as damaged, for reasons that only others can see. Closes the storage. */
+  /** Durably marks the directory as damaged, for a cause that its own checks cannot detect. Closes the storage. */
   markDamaged(reason: string): Promise<void>;
   /** Sets `quarantine` for every later `recover`, and changes no data. Durable when resolved. */
   markQuarantined?(quarantine: Quarantine): Promise<void>;
@@ -79,13 +79,16 @@ export interface LogStorage {
   setDoubt?(isInDoubt: boolean): Promise<void>;
   /** Space left on the device, in bytes. Rejects with `STORAGE_DAMAGED` where the data directory was removed or replaced meanwhile. */
   freeBytes(): Promise<number>;
-  /** Everything claimed is durable when resolved. `recover` may be called again afterwards. Rejects if something could not be written. */
+  /** Flushes the marker and closes the storage. `recover` may be called again afterwards. Rejects if a write fails. */
   close(): Promise<void>;
 }
 
 export interface SnapshotSink {
   write(chunk: Uint8Array): Promise<void>;
-  /** Syncs the file, then names it in the log's database as the newest snapshot. With `replaceLog` the same batch drops the whole log. */
+  /**
+   * Syncs the file, then records it in the database as the newest snapshot. With `replaceLog`, the same batch drops the
+   * whole log.
+   */
   commit(options: { readonly replaceLog: boolean }): Promise<void>;
   abort(): Promise<void>;
   /** Hash of everything written so far, as in `SnapshotSource.contentHash`. */

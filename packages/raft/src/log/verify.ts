@@ -36,9 +36,8 @@ export type Verdict =
   | { readonly type: 'unknown'; readonly code: string; readonly reason: string };
 
 /**
- * Reads a data directory of a stopped node and checks everything that a start would check; no more is changed than a
- * start would change first: damage that was found is remembered there, so that it is found again. A directory of a
- * newer data format than `latestFormat` is `unknown`.
+ * Runs all startup checks on the data directory of a stopped node. Like a start, it records any damage in the
+ * directory, so that it is reported again. A directory with a data format newer than `latestFormat` is `unknown`.
  */
 export async function verifyDirectory(directory: string, latestFormat: number = FIRST_FORMAT): Promise<Verdict> {
   const disk = new LevelDisk(directory);

@@ -3,11 +3,11 @@ import type { Message } from '../core/message.ts';
 import type { RaftStatus } from '../core/options.ts';
 import type { JoinProbe } from '../node/transport.ts';
 
-/** How long an answer counts, in milliseconds. */
+/** How long a peer's answer stays valid, in milliseconds. */
 const ANSWER_VALID_MS = 2000;
 /**
- * How long an objection counts, in milliseconds. Longer than an answer, because a peer that refuses this node is asked
- * less often.
+ * How long a peer's objection stays valid, in milliseconds. Longer than an answer, because a peer that refuses this
+ * node is asked less often.
  */
 const OBJECTION_VALID_MS = 8000;
 /** If all members have answered and none has led for this long, no other node can have what this one lacks. */
@@ -55,7 +55,10 @@ export class CopyDetector {
   #admission: { readonly by: NodeId; readonly lastIndex: LogIndex } | undefined;
   /** The last answer of each peer. Versions before 0.3.0 do not report the `end` of their log. */
   readonly #answers = new Map<NodeId, { readonly atMs: number; readonly end: LogEnd | undefined }>();
-  /** The best log that a voter had when the doubt timed out, as long as this node's log is behind it. */
+  /**
+   * The most up-to-date log that a voter reported when the doubt timed out. Cleared once this node has caught up with
+   * it.
+   */
   #best: (LogEnd & { readonly of: NodeId }) | undefined;
   #objection: { readonly reason: string; readonly atMs: number } | undefined;
   #agreedSinceMs: number | undefined;
@@ -87,8 +90,8 @@ export class CopyDetector {
   }
 
   /**
-   * Whether to handle this message. Messages of a leader count only after it has admitted this node. Before that, it
-   * may take entries for acknowledged that are lost here. Vote requests and `timeout-now` are ignored, because this
+   * Whether to handle this message. A leader's messages are accepted only after it has admitted this node: until then,
+   * it may count entries as acknowledged that are lost here. Vote requests and `timeout-now` are ignored, because this
    * node neither votes nor campaigns.
    */
   accepts(message: Message): boolean {
@@ -114,7 +117,10 @@ export class CopyDetector {
     this.#best = undefined;
   }
 
-  /** A peer dials this member at this node's address, so no other node can be running there. */
+  /**
+   * Called when a peer connects to this node's address to reach this member, which shows that this node is not a stray
+   * copy.
+   */
   onSought(): void {
     this.#isApart = false;
   }

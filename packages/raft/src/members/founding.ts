@@ -10,7 +10,10 @@ import { writeBeginning } from '../log/log-beginning.ts';
 import type { LogStorage, Recovered } from '../log/storage.ts';
 import type { StateMachine } from '../node/state-machine.ts';
 
-/** How the log of a new cluster begins. One founder chooses it, and all others take it over: two beginnings are two logs. */
+/**
+ * The starting point of a new cluster's log. One initial member chooses it and all others adopt it, because two
+ * starting points would be two different logs.
+ */
 export interface Beginning {
   readonly clusterId: string;
   readonly index: LogIndex;
@@ -36,7 +39,7 @@ export async function foundAt(
     clusterId,
     family: undefined,
     index,
-    // Leaders have later terms. So a log of this term has nothing but its beginning.
+    // Every leader has a later term, so a log whose last term is 1 has no entries from a leader.
     term: term(1),
     configuration: { ...NO_MEMBERS, voters },
     format: FIRST_FORMAT,
@@ -46,7 +49,7 @@ export async function foundAt(
   return { ...empty, isEmpty: false, hardState, snapshot };
 }
 
-/** Like `foundAt`, for a log that begins with its configuration as entry 1, in which all clusters are equal. */
+/** Like `foundAt`, for a log whose entry 1 is the bootstrap configuration. */
 export async function foundAtEntry1(
   voters: readonly NodeId[],
   empty: Recovered,

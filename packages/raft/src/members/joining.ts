@@ -6,25 +6,26 @@ import { type Beginning, bootstrapHash } from './founding.ts';
 type JoiningOptions = Pick<CompleteDriverOptions, 'id' | 'initialCluster' | 'found' | 'firstIndex' | 'newClusterId'>;
 
 type JoinDecision =
-  /** The node has to wait. `isFounding` means that it waits for other members to found the cluster with. */
+  /** The node has to wait. `isFounding` means that it waits for other members to bootstrap the cluster with. */
   | { readonly type: 'wait'; readonly reason: string; readonly isFounding?: boolean }
-  /** Found the cluster: write the bootstrap configuration as entry 1. */
+  /** Bootstrap the cluster: write the bootstrap configuration as entry 1. */
   | { readonly type: 'bootstrap' }
-  /** Found the cluster: write this beginning, which this node or another founder has chosen. */
+  /** Bootstrap the cluster: write this starting point, which this node or another initial member has chosen. */
   | { readonly type: 'receive'; readonly beginning: Beginning }
   /** The cluster exists and its leader has registered this directory. */
   | { readonly type: 'admitted' };
 
 /**
- * If a majority may found the cluster, a member that has not answered by then counts as absent. A member that refused
- * this node before, or did not find it, tries again within three seconds. It may hold data that the others have lost.
+ * If a majority may bootstrap the cluster, a member that has not answered by then counts as absent. A member that
+ * refused this node before, or did not find it, tries again within three seconds. It may hold data that the others have
+ * lost.
  */
 const ABSENT_AFTER_MS = 5000;
-/** How long an answer counts, in milliseconds. */
+/** How long a peer's answer stays valid, in milliseconds. */
 const ANSWER_VALID_MS = 2000;
 /**
- * How long a refusal counts, in milliseconds. Longer than an answer, because a peer that refuses this node is asked
- * less often.
+ * How long a peer's refusal stays valid, in milliseconds. Longer than an answer, because a peer that refuses this node
+ * is asked less often.
  */
 const REFUSAL_VALID_MS = 6000;
 
@@ -34,10 +35,11 @@ interface Answer {
   readonly verdict: JoinProbe['verdict'];
   readonly atMs: number;
   /**
-   * Whether this node would found a cluster with a majority of the initial members. True for the first versions, and if an operator forced the bootstrap.
+   * Whether this node would bootstrap a cluster with a majority of the initial members. True for the first versions,
+   * and if an operator forced the bootstrap.
    */
   readonly needsMajorityOnly: boolean;
-  /** Whether this node can take a beginning from another one. False for the first versions. */
+  /** Whether this node can adopt a log's starting point from another node. False for the first versions. */
   readonly takesBeginnings: boolean;
   readonly beginning: Beginning | undefined;
 }
@@ -60,7 +62,7 @@ interface Answer {
 export class Joining {
   readonly #options: JoiningOptions;
   readonly #hash: string | undefined;
-  /** Without an answer from everybody, a decision to found the cluster waits this long at least. Milliseconds. */
+  /** The minimum wait, in milliseconds, before a bootstrap without an answer from every initial member. */
   readonly #timeoutMs: number;
   /** Undefined unless this node is joining. */
   #startedMs: number | undefined;
@@ -112,7 +114,7 @@ export class Joining {
     });
   }
 
-  /** Records that a peer closed its link to this node, because it knows another data directory under this name. */
+  /** Records that a peer closed its link to this node, because another data directory is registered under this name. */
   disowned(by: NodeId, nowMs: number): void {
     // Count this longer than an answer, because that peer is asked less often.
     const atMs = nowMs + REFUSAL_VALID_MS - ANSWER_VALID_MS;
@@ -130,13 +132,15 @@ export class Joining {
     this.#holders.add(by);
   }
 
-  /** Records that a peer closed its link to this node. That is no answer, but may be why none comes. */
+  /**
+   * Records that a peer refused this node's link. That does not count as an answer, but may explain why none arrives.
+   */
   refused(by: NodeId, reason: string, nowMs: number): void {
     this.#refusals.set(by, { reason, atMs: nowMs });
     this.#holders.add(by);
   }
 
-  /** Whether a peer knows another data directory under this node's name. */
+  /** Whether a peer has another data directory registered under this node's name. */
   isDisowned(nowMs: number): boolean {
     return [...this.#answers.values()].some(
       ({ verdict, atMs }) => verdict === 'another-instance' && nowMs - atMs <= ANSWER_VALID_MS,
@@ -144,8 +148,8 @@ export class Joining {
   }
 
   /**
-   * Whether this node waits for other members of its initial cluster to found the cluster with, and they had time to answer. Before that, the cluster may
-   * be there already, and know this node.
+   * Whether this node waits for other initial members in order to bootstrap, and they have had time to answer. Before
+   * that, the cluster may already exist, with this node as a member.
    */
   isFounding(nowMs: number): boolean {
     if (!this.#hadTime(nowMs)) return false;
@@ -182,7 +186,7 @@ export class Joining {
   #judge(nowMs: number, hadTime: boolean): JoinDecision | { readonly type: 'begin' } {
     const { id, initialCluster, found } = this.#options;
     const others = initialCluster.filter((node) => node !== id);
-    /** Other initial members that hold nothing but, perhaps, how the log of the new cluster begins. */
+    /** The other initial members that have no data, except perhaps the new log's starting point. */
     const founders = new Map<NodeId, Answer>();
     let otherCluster: NodeId | undefined;
     let used: NodeId | undefined;
@@ -236,10 +240,7 @@ export class Joining {
     };
   }
 
-  /**
-   * Decides how the cluster begins, now that it is to be founded together with `others`. `begin` means that this node is
-   * to choose.
-   */
+  /** Decides where the log starts, for a bootstrap together with `others`. `begin` means that this node chooses. */
   #found(others: ReadonlyMap<NodeId, Answer>): JoinDecision | { readonly type: 'begin' } {
     const { id } = this.#options;
     const answers = [...others.values()];

@@ -21,12 +21,15 @@ export interface MembersOptions {
   readonly storageFailed: (error: Error) => void;
 }
 
-/** The data directory with which a node came last. */
+/** The data directory that a node reported in its last handshake. */
 interface Shown {
   readonly instanceId: string;
-  /** As the node last reported it. A link may be older than both clusters, so its handshake could not detect this. */
+  /**
+   * The cluster ID that the node last reported. A link may predate both clusters, so its handshake cannot detect a
+   * mismatch.
+   */
   readonly clusterId: string | undefined;
-  /** Whether the node was missed, and has not been heard since. It may have another directory by now. */
+  /** Whether the node became unreachable and has not connected since. It may have another directory by now. */
   readonly isMissed: boolean;
 }
 
@@ -37,9 +40,8 @@ type RefusalCode = Extract<PeerVerdict, { readonly accept: false }>['code'];
 const DIRECTORIES_MAX = 1000;
 
 /**
- * Who the nodes of the cluster are, and which data directory each of them has. Compares what the log records
- * (`registry`) with what the nodes report, this node included. If this node leads, it writes into the log what is
- * missing there.
+ * Tracks the cluster's nodes and their data directories. Compares what the log records (`registry`) with what the nodes
+ * report, including this node. On the leader, it proposes the registrations that the log lacks.
  */
 export class Members {
   /** What the log records, as far as it is applied here. */
@@ -51,7 +53,10 @@ export class Members {
   readonly #starts = new Map<string, Start>();
   /** The term in which this node last proposed to register the directory of each member. */
   readonly #proposed = new Map<NodeId, Term>();
-  /** The configuration of which the log names all directories. Every turn of a leader asks. */
+  /**
+   * The last configuration whose members all have a registered directory. A cache, because a leader checks this in
+   * every turn.
+   */
   #registered: Configuration | undefined;
   #own: Recovered | undefined;
   #clusterId: string | undefined;
@@ -68,7 +73,7 @@ export class Members {
     return this.#own;
   }
 
-  /** Id of the cluster. Undefined until this node has learnt it. */
+  /** Id of the cluster. Undefined until this node has learned it. */
   get clusterId(): string | undefined {
     return this.#clusterId;
   }
@@ -116,7 +121,10 @@ export class Members {
     if (this.#own !== undefined) this.#own = { ...this.#own, isEmpty: false };
   }
 
-  /** Returns an error if the log gives this node's directory to another member. With it, that member would act twice. */
+  /**
+   * Returns an error if the log registers this node's directory to another member. That member would otherwise count
+   * twice.
+   */
   misplacedBy(registry: Registry): StorageError | undefined {
     const { id } = this.#options;
     const owner = this.#own === undefined ? undefined : registry.nameOf(this.#own.instanceId);
@@ -132,7 +140,7 @@ export class Members {
     this.#registered = undefined;
     for (const node of this.registry.takeDeparted()) {
       this.#proposed.delete(node);
-      // The name may come back with another directory.
+      // The member may rejoin with another directory.
       if (node !== this.#options.id) this.#shown.delete(node);
     }
     this.learnClusterId();
@@ -190,8 +198,8 @@ export class Members {
   }
 
   /**
-   * Whether the log, as far as it is applied here, names another directory than the node's, which has replaced it. Also
-   * true for this node while it is pending, or its directory is in doubt.
+   * Whether the node has replaced the directory that the applied log registers under its name. Also true for this node
+   * while it is pending, or its directory is in doubt.
    */
   isReplaced(node: NodeId): boolean {
     const { id, copyDetector } = this.#options;
@@ -206,7 +214,7 @@ export class Members {
     return clusterId !== undefined && this.#clusterId !== undefined && clusterId !== this.#clusterId;
   }
 
-  /** Remembers the directory with which the peer has come. */
+  /** Records the directory that the peer reported in its handshake. */
   remember(peer: NodeId, { instanceId, incarnation, start, clusterId, isInDoubt }: PeerIdentity): void {
     this.#shown.set(peer, { instanceId, clusterId, isMissed: false });
     // The peer may have an older copy, and be brought up to date. From then on, this start is the latest.
@@ -222,7 +230,7 @@ export class Members {
     }
   }
 
-  /** Whether the peer's directory is the one that the cluster knows. `node` is undefined while this node runs none. */
+  /** Checks whether the peer's directory is the registered one. `node` is undefined while no Raft node runs here. */
   judge(peer: NodeId, identity: PeerIdentity, node: RaftNode | undefined): PeerVerdict {
     const { clusterId, instanceId, incarnation } = identity;
     if (clusterId !== undefined && this.#clusterId !== undefined && clusterId !== this.#clusterId) {
@@ -232,11 +240,10 @@ export class Members {
     const leader = status?.leader;
     const configuration = status?.configuration ?? NO_MEMBERS;
     const registered = this.registry.instanceOf(peer);
-    // If this node has no leader, or only this peer leads, it may be behind.
+    // If this node has no leader, or its leader is this peer, its registry may be stale.
     const isLedByOthers = leader !== undefined && leader !== peer;
-    // In that case the directory may have replaced the registered one in the meantime. It may even be the leader's own.
-    // It has this cluster's log, so it was admitted once. It has not been removed, so that was not before the
-    // registered one.
+    // Then the peer's directory may have replaced the registered one meanwhile. It has this cluster's log, so it was
+    // admitted at some time. It was never removed, so it is not older than the registered one.
     const mayBeLater = !isLedByOthers && clusterId !== undefined && !this.registry.hasRemoved(instanceId);
     if (this.registry.knowsAnother(peer, instanceId) && !mayBeLater) {
       return refuse(
@@ -260,8 +267,8 @@ export class Members {
       );
     }
     const known = this.#shown.get(peer)?.instanceId;
-    // The cluster was founded, and this member is not registered yet. If it comes with another directory, it may have
-    // lost a vote that it gave.
+    // The cluster has bootstrapped, but this member is not registered yet. If it returns with another directory, it may
+    // have lost a vote that it cast.
     if (
       registered === undefined &&
       known !== undefined &&
@@ -270,7 +277,7 @@ export class Members {
     ) {
       return refuse('another-instance', `${peer} has a new data directory (ID ${instanceId}, was ${known})`);
     }
-    // If this node may be behind, the two may need each other.
+    // Do not refuse a removed peer if this node's registry may be stale: they may need each other for a quorum.
     const isRemoved = this.registry.hasRemoved(instanceId) && !isMember(configuration, peer);
     if (isLedByOthers && isRemoved && node?.isConfigurationConfirmed === true) {
       return refuse('removed', `${peer} was removed from the cluster`);
@@ -284,8 +291,8 @@ function refuse(code: RefusalCode, reason: string): PeerVerdict {
 }
 
 /**
- * Whether the directory had another start with the number of the start that was seen. Then it is an older copy, which
- * was started again once or more often.
+ * Whether the directory's history has a different start ID under the start number that was seen. Then it is an older
+ * copy that has been started again.
  */
 function isOfAnotherCopy(seen: Start, { incarnation, start, earlierStarts }: PeerIdentity): boolean {
   const age = incarnation - seen.incarnation;

@@ -21,7 +21,10 @@ export interface ProbesOptions {
   readonly loop: TurnLoop;
 }
 
-/** Sends probes. A node that is empty, or in doubt, asks what the others hold and whether they know it. All answer. */
+/**
+ * Sends and answers probes. A node that is empty or in doubt asks its peers what data they have, and whether it is
+ * registered.
+ */
 export class Probes {
   readonly #parts: ProbesOptions;
   readonly #bootstrapHash: string | undefined;
@@ -43,7 +46,7 @@ export class Probes {
     if ((!joining.isUnderWay && !copyDetector.isOpen) || nowMs - this.#lastAskedMs < ASK_INTERVAL_MS) return;
     this.#lastAskedMs = nowMs;
     const voters = copyDetector.isOpen ? (loop.node?.possibleVoters ?? []) : [];
-    // Also those who came by themselves: the leader may be none of those this node was started with.
+    // Also probe the peers that connected by themselves, because the leader may not be in this node's configured list.
     this.#send([...options.initialCluster, ...options.seeds, ...members.names(), ...voters], 'join-request');
     loop.wake();
   }
@@ -86,7 +89,7 @@ export class Probes {
     };
   }
 
-  /** Returns the index at which the log begins if it has only the beginning that a founder wrote, and otherwise 0. */
+  /** Returns the log's first index if the log has nothing but its bootstrap snapshot, and otherwise 0. */
   #beginningIn(status: RaftStatus | undefined): number {
     if (status === undefined || !hasOnlyBeginning(status) || status.lastIndex === 1) return 0;
     // A cluster that was recovered begins with one voter.
@@ -103,7 +106,7 @@ function phaseOf(status: RaftStatus | undefined, isEmpty: boolean): JoinPhase {
   return status.lastIndex === 1 && hasOnlyBeginning(status) ? 'fresh' : 'used';
 }
 
-/** Whether the node has promised nothing yet: no vote, and no entry of a leader, all of which have later terms than the beginning. */
+/** Whether the node has never voted and has no entry from a leader. Either would have raised its term above 1. */
 function hasOnlyBeginning({ term, lastIndex, votedFor }: RaftStatus): boolean {
   return lastIndex > 0 && term <= 1 && votedFor === undefined;
 }

@@ -7,7 +7,7 @@ import { seal, unseal } from '../log/digest.ts';
 
 /** Content of the first entry of a term (`RaftOptions.termStartPayload`). */
 export interface TermStart {
-  /** The name the leader proposes for the cluster, or knows already. The first one in the log wins. */
+  /** The cluster ID that the leader proposes, or the existing one. The first one in the log wins. */
   readonly clusterId: string;
 }
 
@@ -21,7 +21,7 @@ export function decodeTermStart(body: Uint8Array): TermStart | undefined {
   return typeof fields?.['clusterId'] === 'string' ? { clusterId: fields['clusterId'] } : undefined;
 }
 
-/** Where a member is reached. What is absent is not known. */
+/** A member's addresses. An undefined address is unknown. */
 export interface MemberAddress {
   /** Address for the other nodes, `host:port`. */
   readonly peer: string | undefined;
@@ -33,7 +33,7 @@ export interface MemberAddress {
 
 /** Records that a cluster replaces another one that was lost. */
 export interface Succession {
-  /** Id of the first cluster of the line. All that were recovered from it, or from one another, share it. */
+  /** ID of the first cluster of the family. All its direct and indirect successors share it. */
   readonly family: string;
   /** Where the log of this cluster begins. */
   readonly firstIndex: number;
@@ -88,7 +88,7 @@ export class Registry {
   #succession: Succession | undefined;
   #origin: Origin | undefined;
 
-  /** Returns the registry of a cluster that nobody is a member of yet. */
+  /** Returns the registry of a cluster without members. */
   static of(clusterId: string, format: number, succession: Succession | undefined): Registry {
     const registry = new Registry();
     registry.#clusterId = clusterId;
@@ -204,7 +204,7 @@ export class Registry {
     return preamble;
   }
 
-  /** Takes over the registry at the head of a snapshot's content, read by `read`; resolves to where the rest begins. */
+  /** Loads the registry from the head of a snapshot, using `read`. Resolves to the offset of the remaining content. */
   async restore(read: (offset: number, length: number) => Promise<Uint8Array>): Promise<number> {
     const head = Buffer.from(await read(0, LENGTH_BYTES));
     const length = head.length === LENGTH_BYTES ? head.readUInt32LE(0) : 0;

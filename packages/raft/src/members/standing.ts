@@ -2,7 +2,7 @@ import type { RaftNode } from '../core/raft-node.ts';
 import type { StallMonitor } from '../node/stall-monitor.ts';
 import type { Members } from './members.ts';
 
-/** The facts by which two clusters that meet decide which of them stops. */
+/** The facts that decide which of two conflicting clusters stops when they detect each other. */
 export interface Standing {
   /** Number of voters, including those in configurations that are not applied yet. */
   readonly voters: number;

@@ -113,7 +113,7 @@ class ApplyQueue {
       this.#runs.shift();
       return run;
     }
-    // The last entry that ends within the piece, by halving.
+    // Binary search for the last entry that ends within the piece.
     const limit = run.start + this.#pieceBytes;
     let low = 0;
     let high = Math.min(run.count, PIECE_ENTRIES) - 1;

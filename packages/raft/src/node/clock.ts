@@ -1,6 +1,6 @@
 /**
- * Time and turns of the event loop, as the driver sees them. The simulator has its own; the real one is
- * `realClock`, the only place in this package that touches them.
+ * The driver's source of time and event loop turns. The simulator has its own. `realClock` is the only code in this
+ * package that uses the real ones.
  */
 export interface Clock {
   /** Monotonic time in whole milliseconds. */

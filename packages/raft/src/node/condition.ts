@@ -20,7 +20,7 @@ export class Condition {
     return this.#reason;
   }
 
-  /** Whether the node takes no more part, whatever happens. */
+  /** Whether the node has stopped serving permanently. */
   get isFinal(): boolean {
     return this.#current === 'stopped' || this.#current === 'damaged' || this.#current === 'quarantined';
   }

@@ -12,7 +12,10 @@ export type NodeCondition = 'serving' | 'joining' | 'damaged' | 'disk-full' | 'r
 /** A disk is reported as stalled after this many milliseconds at the earliest. Busy disks pause for less. */
 export const STALL_REPORT_MS = 2000;
 
-/** Called in the driver's turn, after the turn's inputs were stepped. Must not throw; must not call back into `step`. */
+/**
+ * Callbacks from the driver's turn, after the turn's inputs were processed. They must not throw, or call back into
+ * `step`.
+ */
 export interface DriverEvents {
   /** Reads and renewals up to `round` are confirmed, and the state machine has applied `index`. Only on a ready leader. */
   onReadsConfirmed(round: ReadRound): void;
@@ -26,7 +29,9 @@ export interface DriverEvents {
    * follows, so messages that can wait for it need no flush of their own.
    */
   onTurnBegin?(): void;
-  /** The last call of every turn: flush frames to clients here. Also once where the storage fails outside of a turn. */
+  /**
+   * The last call of every turn: flush frames to clients here. Also called once if the storage fails outside a turn.
+   */
   onTurnEnd(): void;
 }
 
@@ -73,7 +78,7 @@ export interface RaftDriver {
   instanceOf(node: NodeId): string | undefined;
   /** Whether this data directory belonged to a member that has left the cluster. */
   hasRemoved(instanceId: string): boolean;
-  /** Returns how far the member has the log. Returns undefined if this node does not lead. */
+  /** Returns the member's replication progress, or undefined if this node is not the leader. */
   progressOf(node: NodeId): MemberProgress | undefined;
   /**
    * Whether the configuration in force can no longer be taken back. Then members that it leaves out are not needed any
@@ -104,8 +109,8 @@ export interface RaftDriver {
   /** Length of the last stall of the event loop in milliseconds, and when it ended. */
   lastStall(): { readonly lengthMs: number; readonly endedAtMs: number } | undefined;
   /**
-   * Hands leadership over if it leads (bounded), finishes the write in flight, closes the storage. A disk that does not
-   * answer for `stopTimeoutMs` is left as it is: the next start recovers as after a crash.
+   * Transfers leadership if this node leads (with a timeout), finishes the write in flight, and closes the storage. If
+   * the disk hangs for `stopTimeoutMs`, the storage is left open, and the next start recovers as after a crash.
    */
   stop(): Promise<void>;
 }

@@ -11,12 +11,16 @@ import type { TurnReport } from './turn-report.ts';
 
 export interface DriverOptions {
   readonly id: NodeId;
-  /** Members of the cluster this node may found (with itself). Empty: it waits until a leader admits it. */
+  /**
+   * The initial members, including this node, with which it may bootstrap a cluster. If empty, it waits until a leader
+   * admits it.
+   */
   readonly initialCluster: readonly NodeId[];
   /** Names of nodes that an empty node asks besides `initialCluster`. Default none. */
   readonly seeds?: readonly NodeId[];
   /**
-   * Forces the bootstrap although some of `initialCluster` do not answer: a majority of them is enough. Default: all have to be there, and hold nothing.
+   * Forces the bootstrap with only a majority of `initialCluster`. By default, all initial members must answer and have
+   * no data.
    */
   readonly found?: boolean;
   /**
@@ -46,7 +50,7 @@ export interface DriverOptions {
   readonly snapshotSliceBytes?: number;
   /** Bytes of log kept before a snapshot for slow followers. Default 16 MiB. */
   readonly keepLogBytes?: number;
-  /** Apply at most this long in one turn before others get theirs, in milliseconds. Default 5. */
+  /** The longest time spent applying entries in one turn, in milliseconds. Default 5. */
   readonly applyTurnMs?: number;
   /** Apply at most this many bytes between two readings of the clock. Default 64 KiB. */
   readonly applySliceBytes?: number;
@@ -97,7 +101,7 @@ export interface OpenDriver extends RaftDriver {
   clusterId(): string | undefined;
   /** How this cluster continues a lost one. Undefined if it does not, and whenever `clusterId` is. */
   succession(): Succession | undefined;
-  /** The newest data format that an entry of the log begins, committed or not. 1 if none does. */
+  /** The newest data format that any log entry introduces, committed or not. 1 if none does. */
   formatInUse(): number;
   /** Term of the log's last entry, committed or not. Undefined while no Raft node runs. */
   lastTerm(): number | undefined;
@@ -105,17 +109,25 @@ export interface OpenDriver extends RaftDriver {
   hasNewProposals(): boolean;
   /** Index of the newest snapshot on the disk, after which a start replays the log. 0 if there is none. */
   snapshotIndex(): number;
-  /** Whether this node waits to join under a name that has another data directory. An operator must replace the member. */
+  /**
+   * Whether this node cannot join because another data directory is registered under its name. An operator must replace
+   * the member.
+   */
   isDisowned(): boolean;
-  /** Whether this node is empty and waits for other members of `initialCluster` to found the cluster with, and they had time to answer. */
+  /**
+   * Whether this node is empty and waits for other members of `initialCluster` in order to bootstrap, and they have had
+   * time to answer.
+   */
   isFounding(): boolean;
-  /** Whether others must not take this node for the member yet, because its directory may be a copy. */
+  /** Whether peers must not treat this node as the member yet, because its directory may be a copy. */
   isApart(): boolean;
   /** Why the node is in its `condition()`, for the operator. */
   conditionReason(): string | undefined;
   /** Ends the node, because its state differs from the others'. It does not serve until an operator has intervened. */
   endDiffering(reason: string): void;
-  /** This node's evidence for the case that two clusters meet. Undefined while it is empty, and after it has ended. */
+  /**
+   * The facts that this node reports if two clusters conflict. Undefined while it is empty, and after it has stopped.
+   */
   standing(): Standing | undefined;
   /**
    * Lets a pending node serve. The only voter of a recovered cluster (`LogBeginning.source`) is pending until its first campaign, so that the owner can first

@@ -38,7 +38,10 @@ export async function openManualDriver(
   return driver;
 }
 
-/** Puts the parts of a node together, and is what the outside sees of them: `TurnLoop` runs the node, `Lifecycle` starts and ends it. */
+/**
+ * Wires the parts of a node together, and implements their public interface. `TurnLoop` runs the node, and `Lifecycle`
+ * starts and stops it.
+ */
 class Driver implements ManualDriver {
   readonly handler: TransportHandler;
   readonly writeCounters: Readonly<WriteCounters>;
@@ -372,7 +375,7 @@ class Driver implements ManualDriver {
     return false;
   }
 
-  /** Checks what neither messages nor deadlines report. */
+  /** Periodic checks for conditions that no message or deadline signals. */
   #tick(nowMs: number): void {
     this.#probes.probePeers(nowMs);
     this.#lifecycle.checkDoubt();

@@ -1,4 +1,4 @@
-/** Rises when a node is replaced or stopped: what was begun in an earlier epoch and calls back late is dropped. */
+/** A counter that increases when a node is replaced or stopped. Late callbacks from an earlier epoch are dropped. */
 export class Epoch {
   #current = 0;
 

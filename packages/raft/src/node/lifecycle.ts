@@ -50,7 +50,7 @@ export interface LifecycleOptions {
   readonly loop: TurnLoop;
 }
 
-/** From a data directory to a running node and back: recovers, joins or founds a cluster, stops, and fails with its storage. */
+/** Manages a node's lifecycle: recovery, joining or bootstrapping a cluster, stopping, and storage failures. */
 export class Lifecycle {
   readonly #parts: LifecycleOptions;
   #recovering: Promise<void> = Promise.resolve();
@@ -70,7 +70,7 @@ export class Lifecycle {
     try {
       await this.#recover();
     } catch (error) {
-      // The caller gets no node that it could stop, so close the storage here.
+      // The caller never receives a node that it could stop, so close the storage here.
       await this.#parts.dependencies.storage.close().catch(() => undefined);
       throw error;
     }
@@ -191,8 +191,8 @@ export class Lifecycle {
   }
 
   /**
-   * The leader knows that this node acknowledged more than its log has. It begins again with what there is, in doubt, so that the
-   * leader brings it up to date.
+   * Restarts the node in doubt, because the leader reports that it acknowledged more entries than its log has. The
+   * leader then brings it up to date.
    */
   beginAgain(reason: string): void {
     const { dependencies, epoch } = this.#parts;
@@ -213,7 +213,7 @@ export class Lifecycle {
     });
   }
 
-  /** Ends the node, because what it holds as committed differs from the leader's. It cannot mend that by itself. */
+  /** Stops the node, because its committed entries differ from the leader's. It cannot repair that by itself. */
   endDiffering(reason: string): void {
     this.#endInDoubt('damaged', reason);
   }
@@ -361,7 +361,7 @@ export class Lifecycle {
     loop.wake();
   }
 
-  /** Writes the beginning of the log and takes over its state. Resolves to undefined if the node was stopped meanwhile. */
+  /** Writes the log's initial snapshot and loads its state. Resolves to undefined if the node was stopped meanwhile. */
   async #receiveBeginning(
     recovered: Recovered,
     beginning: Beginning,
@@ -402,7 +402,10 @@ export class Lifecycle {
     });
   }
 
-  /** Campaigns until the new cluster has had a candidate. The first attempts may come before the others have the beginning. */
+  /**
+   * Campaigns until the new cluster has had a candidate. The first attempts may come before the other nodes have
+   * bootstrapped.
+   */
   #campaignFirst(delayMs: number): void {
     const { raftOptions, dependencies, epoch, loop } = this.#parts;
     const begun = epoch.current;
@@ -468,7 +471,7 @@ export class Lifecycle {
     }
   }
 
-  /** Ends the node's part in the cluster. Nothing that was begun calls back. */
+  /** Halts the node. No callback of pending work runs afterwards. */
   #halt(): void {
     const { epoch, joining, copyDetector, stallMonitor, loop } = this.#parts;
     epoch.advance();

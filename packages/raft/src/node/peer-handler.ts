@@ -23,7 +23,7 @@ export interface PeerHandlerOptions {
   readonly lifecycle: Lifecycle;
 }
 
-/** Takes what the transport brings from the other nodes. The methods are bound, so they can be passed on one by one. */
+/** Handles what the transport receives from other nodes. The methods are bound, so they can be passed as callbacks. */
 export class PeerHandler implements TransportHandler {
   readonly #parts: PeerHandlerOptions;
   /** The peer whose refusal of a link is given as the condition's reason. */
@@ -38,7 +38,7 @@ export class PeerHandler implements TransportHandler {
   readonly onMessage = (message: Message): void => {
     const { condition, members, copyDetector, loop } = this.#parts;
     if (!copyDetector.accepts(message) || members.isForeign(message.from)) return;
-    // This node makes these messages itself when it has the whole content. One from another node would have nothing to
+    // The driver creates this message locally once it has a whole snapshot. One from a peer would have no content to
     // install.
     if (message.type === 'snapshot-request') return;
     // If a leader sends to this node, it is a member after all.
@@ -94,9 +94,9 @@ export class PeerHandler implements TransportHandler {
     const nowMs = dependencies.clock.nowMs();
     const { role, leader, configuration } = loop.status();
     if (code === 'removed') {
-      // The peer may be behind: if a member was removed and added again, some nodes have heard only of the removal. It
-      // is behind if another node leads this one. Otherwise set only the condition, for the operator. This node
-      // continues to receive messages, and clears the condition when a leader sends to it.
+      // The peer's configuration may be stale: if a member was removed and added again, some nodes have seen only the
+      // removal. So ignore the peer if this node follows another leader. Otherwise only set the condition, for the
+      // operator. This node keeps receiving messages, and clears the condition when a leader contacts it.
       if (loop.node !== undefined && (leader === undefined || leader === peer))
         condition.set('removed', `${peer} reports: ${reason}`);
       return;
@@ -117,8 +117,8 @@ export class PeerHandler implements TransportHandler {
       : isOlder
         ? `${peer} has been in contact with a newer copy of this data directory: ${reason}`
         : `${peer} refuses this node: ${reason}`;
-    // A leader has a majority. And if this node is in contact with a leader, most others accept it as the member. Then
-    // the refusing peer has met a copy.
+    // If this node leads, or is in contact with a leader, a majority accepts it as the member. Then the refusing peer
+    // must have seen a copy.
     const isCertain = role === 'leader' || (isElsewhere ? leader !== undefined : copyDetector.isProven);
     if ((isElsewhere || isOlder) && !copyDetector.isOpen && !isCertain) lifecycle.putInDoubt(objection);
     if (copyDetector.isOpen) {
@@ -129,14 +129,17 @@ export class PeerHandler implements TransportHandler {
     condition.set(condition.current, objection);
   };
 
-  /** A peer dials this member at this node's address, so no other node can be running there. */
+  /**
+   * Called when a peer connects to this node's address to reach this member, which shows that this node is not a stray
+   * copy.
+   */
   readonly onSought = (): void => {
     this.#parts.copyDetector.onSought();
   };
 
   #remember(peer: NodeId, identity: PeerIdentity): void {
     const { members, loop } = this.#parts;
-    // Do this once for each start of the peer. What it acknowledges afterwards is true.
+    // Do this once per start of the peer. Its later acknowledgements are reliable.
     if (identity.isInDoubt === true && this.#startsInDoubt.get(peer) !== identity.start) {
       this.#startsInDoubt.set(peer, identity.start);
       loop.input({ type: 'peer-doubted', peer });

@@ -6,7 +6,7 @@ const TICK_INTERVAL_MS = 50;
 /** A gap of at least this length between two ticks is a stall. */
 const STALL_MIN_MS = 100;
 
-/** Checks regularly what neither messages nor deadlines report, and notices when the event loop stood still. */
+/** Runs the periodic checks that no message or deadline triggers, and detects stalls of the event loop. */
 export class StallMonitor {
   readonly #clock: Clock;
   readonly #epoch: Epoch;

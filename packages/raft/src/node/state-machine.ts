@@ -1,8 +1,8 @@
 import type { EntryRun } from '../core/entry-run.ts';
 
 /**
- * What the log drives. All calls are synchronous, in log order, in the driver's turn. `apply` gets every committed
- * entry, whatever its kind (see ENTRY_KIND), and must not throw on any bytes.
+ * The state machine that the log is applied to. All calls are synchronous, in log order, in the driver's turn. `apply`
+ * receives every committed entry of any kind (see ENTRY_KIND), and must not throw on any input.
  */
 export interface StateMachine {
   apply(run: EntryRun): void;

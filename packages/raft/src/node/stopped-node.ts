@@ -32,7 +32,7 @@ export async function replayLog(
     storage: { openSnapshot: async () => snapshot },
     registry,
     stateMachine,
-    // Nobody else wants a turn.
+    // No other work is waiting, so there is no need to yield.
     turnMs: Number.POSITIVE_INFINITY,
     nowMs: () => 0,
     nextTurn: async () => undefined,
@@ -53,9 +53,9 @@ export async function replayLog(
 }
 
 /**
- * Replays the whole log of a stopped node, also what it does not know to be committed: a majority may have it. No more is changed in
- * the directory than `verifyDirectory` changes. Rejects with a `StorageError` if it is damaged, in use, or of a newer data format
- * than `latestFormat`. Resolves to undefined if nothing was ever kept there.
+ * Replays the whole log of a stopped node, including entries not known to be committed, because a majority may have
+ * them. It changes no more in the directory than `verifyDirectory` does. Rejects with a `StorageError` if the directory
+ * is damaged, in use, or of a format newer than `latestFormat`. Resolves to undefined if it was never used.
  */
 export function replayStoppedNode(
   directory: string,

@@ -33,7 +33,7 @@ export class TurnSchedule {
     if (!this.#isDue && !this.#isRunning) this.#schedule();
   }
 
-  /** Called by the turn that is running, before it lets Raft step. What wakes the node from here on needs another turn. */
+  /** Called by the running turn before it steps Raft. A wake-up after this call schedules another turn. */
   begun(): void {
     this.#isDue = false;
   }

@@ -38,7 +38,7 @@ export class SnapshotInstallation {
   begin(metadata: SnapshotMetadata): void {
     const { epoch, applyLoop, storageFailed } = this.#options;
     const begun = epoch.current;
-    // All of it is covered by the snapshot.
+    // The snapshot covers all entries that wait to be applied.
     applyLoop.clear();
     this.#underWay = this.#install(metadata).then(
       () => {

@@ -22,7 +22,7 @@ export interface SnapshotIntakeOptions {
   readonly storageFailed: (error: Error) => void;
 }
 
-/** What comes from other nodes about snapshots: chunks of a leader's, and answers to this node's own. */
+/** Handles incoming snapshot traffic: chunks from the leader, and acknowledgements of this node's own chunks. */
 export class SnapshotIntake {
   readonly #options: SnapshotIntakeOptions;
   #waiting: { readonly from: NodeId; readonly transfer: SnapshotTransfer }[] = [];
@@ -70,7 +70,8 @@ export class SnapshotIntake {
       } else if (transfer.term < term) {
         send(from, progress(transfer, 0, true));
       } else if (transfer.index <= commitIndex) {
-        // All of it is here already, perhaps through an installation whose end the leader has not heard of.
+        // This node already has all these entries, perhaps from an installation whose acknowledgement the leader
+        // missed.
         send(from, progress(transfer, transfer.byteLength, false));
         const metadata = metadataOf(transfer);
         if (metadata === undefined) continue;
@@ -81,7 +82,7 @@ export class SnapshotIntake {
     }
   }
 
-  /** The sink with exactly this content, if it is whole; the caller commits it. */
+  /** Returns the sink of this snapshot if it is complete. The caller commits it. */
   sinkOf(metadata: SnapshotMetadata): SnapshotSink | undefined {
     return this.#receiver?.take(metadata);
   }

@@ -6,7 +6,7 @@ import type { LogStorage, SnapshotSink } from '../log/storage.ts';
 import { StorageError } from '../log/storage-error.ts';
 import type { SnapshotReader } from '../node/state-machine.ts';
 
-/** The log is remembered at one point for each of these many bytes, to find where it can be cut. */
+/** A possible compaction point is recorded once per this many applied bytes. */
 const POINT_BYTES = 64 * 1024;
 /** The longest time that one slice reads. It still finishes its last chunk. */
 const SLICE_MS = 3;
@@ -26,7 +26,7 @@ interface SnapshotJob {
   isWriting: boolean;
   /** Whether the reader has come to its end. */
   isRead: boolean;
-  /** Resolves when the snapshot is named. Undefined until all of it is written. */
+  /** Resolves when the snapshot is committed. Undefined until all of it is written. */
   naming: Promise<void> | undefined;
 }
 
@@ -48,18 +48,20 @@ interface SnapshotMakerOptions {
 }
 
 /**
- * Decides when a snapshot is due, and writes it slice by slice: one slice a turn, the next when the disk has taken the
- * last. Due means: as much log since the last snapshot as `minBytes`, and as `ratio` times that snapshot.
+ * Decides when a snapshot is due, and writes it in slices: one per turn, each after the previous write has completed. A
+ * snapshot is due when the log since the last one exceeds both `minBytes` and `ratio` times that snapshot's size.
  */
 export class SnapshotMaker {
   readonly #options: SnapshotMakerOptions;
   #lastSnapshotBytes: number;
   #snapshotIndex: LogIndex = ZERO_INDEX;
   #compactedTo: LogIndex = ZERO_INDEX;
-  /** Bytes applied in all, and as of the last snapshot. */
+  /** Total bytes applied: now, and at the last snapshot. */
   #appliedBytes = 0;
   #snapshotAtBytes = 0;
-  /** Applied positions with the bytes up to them, ascending; those before the last cut are dropped. */
+  /**
+   * Possible compaction points with their applied byte counts, ascending. Those before the last compaction are dropped.
+   */
   #points: (LogPoint & { readonly bytes: number })[] = [];
   #job: SnapshotJob | undefined;
   /**
@@ -101,7 +103,7 @@ export class SnapshotMaker {
     this.#appliedBytes += run.byteLength;
     const last = this.#points[this.#points.length - 1];
     const point = { index: run.lastIndex, term: run.term, bytes: this.#appliedBytes };
-    // A point moves along until it is far enough from the one before it.
+    // Keep moving the last point forward until it is far enough from the previous one.
     const before = this.#points[this.#points.length - 2];
     if (last !== undefined && last.bytes - (before?.bytes ?? 0) < POINT_BYTES)
       this.#points[this.#points.length - 1] = point;
@@ -171,7 +173,7 @@ export class SnapshotMaker {
     if (job === undefined) return;
     job.reader.cancel();
     const sink = await job.sink.catch(() => undefined);
-    // Naming cannot be called back, and the caller may be about to name a later snapshot.
+    // A commit in progress cannot be canceled, and the caller may be about to commit a later snapshot.
     const isNamed = await job.naming?.then(
       () => true,
       () => false,
@@ -251,8 +253,8 @@ export class SnapshotMaker {
   }
 
   /**
-   * Gives up a snapshot because there is no room for it. The node continues, because the log still has room. Otherwise
-   * it would end again and again, and so would the other nodes, whose disks are no larger.
+   * Aborts a snapshot for lack of disk space. The node keeps running, because the log still has room. Stopping would
+   * not help: it would fail again, and so would the other nodes, whose disks are no larger.
    */
   #abort(job: SnapshotJob): void {
     this.#job = undefined;

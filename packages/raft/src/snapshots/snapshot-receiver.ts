@@ -7,7 +7,7 @@ import type { SnapshotTransfer } from '../node/transport.ts';
 
 type Chunk = Extract<SnapshotTransfer, { readonly type: 'snapshot-chunk' }>;
 
-/** Chunks that wait for the disk at most; a sender keeps fewer under way. */
+/** The most chunks that may wait for the disk. A sender keeps fewer in flight. */
 const WAITING_CHUNKS_MAX = 8;
 const MIB = 1024 * 1024;
 
@@ -21,7 +21,7 @@ interface Receiving {
 
 interface SnapshotReceiverOptions {
   readonly storage: LogStorage;
-  /** Whether so many bytes of a snapshot leave the log some room on the device. */
+  /** Whether a snapshot of this size leaves enough disk space for the log. */
   readonly hasRoomFor: (bytes: number) => Promise<boolean>;
   readonly answer: (to: NodeId, transfer: SnapshotTransfer) => void;
   /** Called when the whole content is here and checked. Called again if the sender repeats itself. */
@@ -77,7 +77,7 @@ export class SnapshotReceiver {
     this.#abort().catch(() => undefined);
   }
 
-  /** The sink with exactly this content, if it is whole; the caller commits it. */
+  /** Returns the sink of this snapshot if it is complete. The caller commits it. */
   take(metadata: SnapshotMetadata): SnapshotSink | undefined {
     const receiving = this.#receiving;
     if (receiving === undefined || receiving.nextOffset !== receiving.byteLength) return undefined;
@@ -133,13 +133,12 @@ export class SnapshotReceiver {
       const isTooLarge = !(await this.#options.hasRoomFor(byteLength - nextOffset));
       this.#tooLarge = isTooLarge ? { index: chunk.index, byteLength } : undefined;
       if (isTooLarge) {
-        // Do not answer. A sender that is refused begins again at once, but one without an answer asks only every few
-        // seconds.
+        // Do not respond. A refused sender restarts at once, but one without a response retries only every few seconds.
         await this.#abort();
         return;
       }
       await receiving.sink.write(chunk.bytes);
-      // Taken or dropped meanwhile.
+      // The snapshot was committed or aborted meanwhile.
       if (this.#receiving !== receiving) return;
       receiving.nextOffset += chunk.bytes.length;
     }

@@ -8,7 +8,9 @@ import { SNAPSHOT_CHUNK_BYTES } from './snapshot-sender.ts';
 /** Number of bytes that the state machine gets between two readings of the clock. */
 const RESTORE_PIECE_BYTES = 8 * 1024;
 
-/** Puts registry and state machine into the state of the stored snapshot. Resolves to its size, 0 without one. */
+/**
+ * Restores the registry and the state machine from the stored snapshot. Resolves to its size, or 0 if there is none.
+ */
 export async function restoreSnapshot(parts: {
   readonly storage: Pick<LogStorage, 'openSnapshot'>;
   readonly registry: Registry;
@@ -23,7 +25,7 @@ export async function restoreSnapshot(parts: {
   const source = await storage.openSnapshot();
   if (source === undefined) return 0;
   let turnStartedMs = nowMs();
-  // A follower that installs one keeps receiving its leader's heartbeats meanwhile.
+  // Yield regularly, so that a follower keeps receiving heartbeats during an installation.
   const inTurn = async <Result>(piece: () => Result): Promise<Result> => {
     if (nowMs() - turnStartedMs >= turnMs) {
       await nextTurn();

@@ -4,10 +4,10 @@ import type { NodeId, Term } from '../core/ids.ts';
 import type { SnapshotSource } from '../log/storage.ts';
 import type { SnapshotTransfer } from '../node/transport.ts';
 
-/** Bytes in one chunk, and chunks under way to one peer at most. */
+/** The size of a chunk, and the most chunks in flight to one peer. */
 export const SNAPSHOT_CHUNK_BYTES: number = 256 * 1024;
 const WINDOW_CHUNKS = 4;
-/** The longest wait for an answer, in times of `resendMs`. */
+/** The longest wait for a response, as a multiple of `resendMs`. */
 const TIMEOUT_FACTOR_MAX = 4;
 
 type Progress = Extract<SnapshotTransfer, { readonly type: 'snapshot-progress' }>;
@@ -22,14 +22,14 @@ interface Sending {
   /** The largest offset the peer has ever asked for. */
   furthest: number;
   isReading: boolean;
-  /** Chunks that have no answer yet, as far as they are not taken for lost. */
+  /** The number of unacknowledged chunks that are not yet considered lost. */
   unanswered: number;
   lastProgressMs: number;
   lastAnswerMs: number;
   lastSentMs: number;
-  /** Milliseconds without an answer after which the chunks on their way count as lost. */
+  /** Milliseconds without an answer after which the chunks in flight count as lost. */
   timeoutMs: number;
-  /** Whether any chunk was taken for lost since the last answer. */
+  /** Whether any chunk was resent since the last response. */
   isAskedAgain: boolean;
 }
 
@@ -43,7 +43,10 @@ interface SnapshotSenderOptions {
   readonly resendMs: number;
 }
 
-/** Sends the newest snapshot to followers that are too far behind for the log: chunk by chunk, resumed where the peer is. */
+/**
+ * Sends the newest snapshot, in chunks, to followers that need compacted entries. A transfer resumes at the offset that
+ * the follower reports.
+ */
 export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
   readonly #sendings = new Map<NodeId, Sending>();
@@ -105,15 +108,15 @@ export class SnapshotSender {
     this.#pump(from, sending, nowMs);
   }
 
-  /** Sends again what is taken for lost, and gives up silent peers. Call this about every heartbeat. */
+  /** Resends chunks that are considered lost, and abandons silent peers. Call this about once per heartbeat. */
   tick(nowMs: number): void {
     for (const [to, sending] of this.#sendings) {
       if (nowMs - sending.lastProgressMs > 10 * sending.timeoutMs) {
         this.#end(to);
         this.#options.onDone(to, sending.source.metadata.index, false);
       } else if (!sending.isReading && nowMs - Math.max(sending.lastAnswerMs, sending.lastSentMs) > sending.timeoutMs) {
-        // Ask again where the peer is, with a single chunk. On a slow link all chunks may still be on their way.
-        // Sending more and more copies would keep new ones from arriving.
+        // Ask for the peer's offset with a single chunk. On a slow link, all chunks may still be in flight, and more
+        // copies would only delay new ones.
         sending.unanswered = 0;
         sending.isAskedAgain = true;
         this.#updateTimeout(sending, 2 * sending.timeoutMs);

@@ -25,7 +25,7 @@ export interface SnapshotContext {
   readonly stateMachine: StateMachine;
   readonly registry: Registry;
   readonly epoch: Epoch;
-  /** Whether so many bytes of a snapshot leave the log some room on the device. */
+  /** Whether a snapshot of this size leaves enough disk space for the log. */
   readonly hasRoomFor: (bytes: number) => Promise<boolean>;
   readonly nowMs: () => number;
   readonly nextTurn: () => Promise<void>;
@@ -50,7 +50,7 @@ export class Snapshots {
   readonly #context: SnapshotContext;
   readonly #sender: SnapshotSender;
   #maker: SnapshotMaker;
-  /** Followers that need a snapshot newer than the one there is, or the one being opened for them. */
+  /** Followers that wait for a snapshot to be created or opened, with the lowest index that it must cover. */
   readonly #wanted = new Map<NodeId, LogIndex>();
   #isAsked = false;
   #startedMs = 0;
@@ -93,7 +93,7 @@ export class Snapshots {
     this.#sender.progress(from, progress, nowMs);
   }
 
-  /** Sends again what is taken for lost. Call this about every heartbeat. */
+  /** Resends chunks that are considered lost. Call this about once per heartbeat. */
   tick(nowMs: number): void {
     if (!this.#sender.isIdle) this.#sender.tick(nowMs);
   }

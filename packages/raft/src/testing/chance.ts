@@ -1,8 +1,8 @@
 import { seededRandom } from './seeded-random.ts';
 
 /**
- * A source of whole numbers for one concern of a simulation. One master seed is split by name, so that a fault which
- * draws more numbers does not reshuffle the network or the workload. Integers only: the same on every machine.
+ * A stream of random integers for one part of a simulation. The master seed is split by name, so that extra draws by a
+ * fault do not change the network or the workload. It uses only integer arithmetic, so it is the same on every machine.
  */
 export class Chance {
   /** Returns a whole number in [0, bound), uniformly distributed. */
@@ -22,8 +22,8 @@ export class Chance {
   }
 
   /**
-   * A source of its own for a part of this concern: one node, one strike. Nothing is drawn from this one, so what one
-   * part draws, and whether it is there at all, changes nothing for the others.
+   * Returns an independent stream for a sub-part, such as one node or one fault. It draws nothing from this stream, so
+   * one part's draws, or its absence, do not affect the others.
    */
   split(part: string): Chance {
     return new Chance(mix(Math.imul(this.#seed ^ 0x9e3779b9, 0x85ebca6b), part));

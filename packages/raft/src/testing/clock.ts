@@ -7,8 +7,8 @@ interface Timer {
 }
 
 /**
- * A clock that the test advances. Timers run in the order of their time, then of their making; after each, and after
- * each turn's end, everything that promises have to do is done first.
+ * A clock that the test advances. Timers run in order of due time, then of creation. All pending promise callbacks run
+ * after each timer and each end-of-turn callback.
  */
 export class ManualClock implements Clock {
   #nowMs = 0;
@@ -42,7 +42,7 @@ export class ManualClock implements Clock {
     } while (this.#turnEnds.length > 0);
   }
 
-  /** Lets so much time pass, running on the way what falls due. */
+  /** Advances the time, and runs the timers that become due. */
   async advance(milliseconds: number): Promise<void> {
     const untilMs = this.#nowMs + milliseconds;
     await this.settle();
@@ -92,12 +92,12 @@ interface FakeMethod {
 }
 
 /**
- * The real one. Tests may put a fake in its place later, or have done so before this is loaded, as with Jest's
- * `enableGlobally`. The fake timers of Jest, Vitest and Sinon keep the real method here.
+ * The real `setImmediate`. Tests may replace it later, or already have, as with Jest's `enableGlobally`. The fake
+ * timers of Jest, Vitest and Sinon keep the original in this property.
  */
 const afterPromises = (setImmediate as FakeMethod).clock?._setImmediate ?? setImmediate;
 
-/** Resolves when no promise has anything left to do; what waits for real IO is not waited for. */
+/** Resolves when no promise callbacks are pending. It does not wait for real I/O. */
 export function drainPromises(): Promise<void> {
   return new Promise((resolve) => {
     afterPromises(resolve);

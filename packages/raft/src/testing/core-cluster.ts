@@ -28,8 +28,8 @@ export const DEFAULT_RAFT_OPTIONS: Omit<RaftOptions, 'id' | 'random'> = {
 };
 
 /**
- * Members of the core, a network without delays, and a clock that the test moves: for scenarios that a person
- * can follow. Messages, writes and applies happen at once unless the test holds them. Safety is checked throughout.
+ * A cluster of Raft cores with an instant network and a manual clock, for step-by-step scenarios. Messages, writes and
+ * applies complete at once unless the test holds them. Safety is checked throughout.
  */
 export class CoreCluster {
   nowMs = 0;

@@ -1,4 +1,4 @@
-/** Which directions between two hosts are cut, and by which faults. */
+/** Tracks which directions between hosts are cut, and by which faults. */
 export class Cuts {
   readonly #cuts = new Map<string, Set<object>>();
 

@@ -6,8 +6,8 @@ import { decodeHardState, decodeNamedSnapshot, firstIndexOfKey, KEYS } from '../
 import type { SimulatedDisk } from './simulated-disk.ts';
 
 /**
- * The log that would be found on a simulated disk after a loss of power: follows every batch as it becomes durable.
- * Use it to check what is durable without trusting the code under test.
+ * The log that a simulated disk would hold after a power failure. It tracks each batch as it becomes durable, so that
+ * durability can be checked without trusting the code under test.
  */
 export class DurableLog {
   readonly #disk: SimulatedDisk;

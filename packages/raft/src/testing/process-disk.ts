@@ -5,8 +5,8 @@ import type { SimulatedProcess } from './simulated-process.ts';
 import type { World } from './world.ts';
 
 /**
- * A disk as one process sees it: what the device answers reaches the process through its event loop, so a stalled
- * process learns late that its write is durable, and a dead one never.
+ * A disk as one process sees it. Completions arrive through the process's event loop, so a stalled process receives
+ * them late, and a dead one never.
  */
 export function diskOf(process: SimulatedProcess, disk: Disk, world: World): Disk {
   const pass = <Result>(call: () => Promise<Result>): Promise<Result> =>

@@ -4,7 +4,7 @@ import { quorumVote } from '../core/quorum.ts';
 import type { TraceEvent, TraceState } from '../core/trace.ts';
 import type { CoreMember, StoredEntry } from './core-member.ts';
 
-/** A promise of Raft (figure 3) was broken. */
+/** A safety property of Raft (figure 3) was violated. */
 export class SafetyViolation extends Error {
   override readonly name = 'SafetyViolation';
 }
@@ -21,7 +21,7 @@ interface Committed extends StoredEntry {
 export class SafetyChecker {
   readonly #memberOf: (id: string) => CoreMember | undefined;
   readonly #leaders = new Map<number, NodeId>();
-  /** Every entry ever seen: its bytes and the term before it are a function of index and term. */
+  /** Every entry ever seen. Index and term must determine its bytes and the previous entry's term. */
   readonly #entries = new Map<string, { readonly bytes: Uint8Array; readonly previousTerm: number }>();
   readonly #committed: (Committed | undefined)[] = [];
   readonly #votes = new Map<string, NodeId>();
@@ -66,7 +66,7 @@ export class SafetyChecker {
     }
   }
 
-  /** Forgets nothing: what was seen from a member before it crashed must hold after it. */
+  /** Records a crash. What the member sent before it must still hold afterwards. */
   crashed(member: CoreMember): void {
     this.#checkedTo.delete(member.id);
     for (let index = this.#pending.length - 1; index >= 0; index -= 1)

@@ -3,12 +3,12 @@ import type { DatabaseOperation, Disk, FileSink, FileSource, LogDatabase, SlotFi
 import { StorageError } from '../log/storage-error.ts';
 import type { Clock } from '../node/clock.ts';
 
-/** Where a fault can strike. */
+/** The operations into which a fault can be injected. */
 export type DiskOperation = 'batch' | 'slot' | 'file';
 
 export interface SimulatedDiskOptions {
   readonly clock: Clock;
-  /** Decides what of the unsynced a loss of power leaves behind. */
+  /** Decides which unsynced data survives a power failure. */
   readonly random: Random;
   /** How long a sync takes, in milliseconds; asked once for each. Default 0. */
   readonly syncDelayMs?: () => number;
@@ -21,16 +21,16 @@ export interface SimulatedDiskOptions {
   readonly identity?: string;
 }
 
-/** Bugs that a test may switch on, to show that it would notice them. */
+/** Bugs that a test may enable, to show that it would detect them. */
 export interface DiskSabotage {
   /** Acknowledges a batch before it is durable. */
   readonly acknowledgesBeforeSync: boolean;
 }
 
 /**
- * A disk that lives through the processes that use it. `mount` gives a process its view; `kill` ends the process and
- * keeps what it wrote, `losePower` keeps what was synced and a random part of the rest: batches in order up to some
- * point of each file, slots whole, torn or not at all, and files with their names or without.
+ * A disk that outlives the processes that use it. `mount` returns a process's view of it. `kill` ends the process and
+ * keeps all that it wrote. `losePower` keeps the synced data and a random part of the rest: a prefix of the batches in
+ * each file, slots that are complete, torn or unwritten, and files with or without their directory entries.
  */
 export class SimulatedDisk {
   readonly #clock: Clock;
@@ -74,7 +74,7 @@ export class SimulatedDisk {
     return new Mount(this, this.#generation);
   }
 
-  /** Ends the process without a word. What it wrote stays, as it does in an operating system's cache. */
+  /** Kills the process. Its writes survive, as they do in the operating system's cache. */
   kill(): void {
     this.#endProcess();
     for (const batch of [...this.#left, ...this.#unsynced]) this.#applyDurably(batch);
@@ -119,7 +119,7 @@ export class SimulatedDisk {
     for (const resume of waiting) resume();
   }
 
-  /** The database forgets its last durable batches, as LevelDB does; with a line in its own log or without. */
+  /** Drops the last durable batches, as LevelDB can after corruption, with or without a line in its own log. */
   forgetBatches(count: number, options: { readonly complains: boolean }): void {
     const kept = this.#history.slice(0, Math.max(0, this.#history.length - count));
     this.#database = new Map();
@@ -158,7 +158,7 @@ export class SimulatedDisk {
     return [...(this.#database ?? [])].sort(([left], [right]) => (left < right ? -1 : 1));
   }
 
-  /** Names and keys of everything durable, for choosing what to spoil. */
+  /** The keys and file names of all durable data, so that a test can choose what to corrupt. */
   names(): { readonly keys: readonly string[]; readonly files: readonly string[] } {
     return { keys: [...(this.#database?.keys() ?? [])].sort(), files: [...this.#files.keys()].sort() };
   }
@@ -180,7 +180,7 @@ export class SimulatedDisk {
     else this.#files.delete(target.file);
   }
 
-  /** For `Mount`: calls that belong to an ended process stay unanswered for ever. */
+  /** For `Mount`: calls that belong to an ended process stay unanswered forever. */
   async guard<Result>(generation: number, action: () => Promise<Result> | Result): Promise<Result> {
     if (generation !== this.#generation) return new Promise(() => undefined);
     const result = await action();
@@ -256,7 +256,8 @@ export class SimulatedDisk {
 
   async writeSlot(name: string, offset: number, bytes: Uint8Array): Promise<void> {
     const write = { name, offset, bytes: new Uint8Array(bytes) };
-    // One that failed there before is overwritten: a crash brings back this one or what was durable, nothing older.
+    // Drop an earlier failed write of this slot. After a crash the slot has this write or the durable content, never
+    // the failed one.
     this.#pendingSlots = this.#pendingSlots.filter((pending) => pending.name !== name || pending.offset !== offset);
     this.#pendingSlots.push(write);
     await this.#sync('slot');

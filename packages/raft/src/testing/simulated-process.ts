@@ -15,9 +15,9 @@ interface DueTimer {
 }
 
 /**
- * One process and its event loop, as libuv has it: timers that are due, then what arrived from outside, then what
- * waits for the turn's end. A stalled process does none of it; afterwards its timers run before it reads what
- * arrived meanwhile. A dead one never does anything again.
+ * One process and its event loop, in libuv's order: due timers, then I/O events, then end-of-turn callbacks. A stalled
+ * process runs none of them, and afterwards runs its timers before the events that arrived meanwhile. A dead process
+ * never runs again.
  */
 export class SimulatedProcess {
   readonly name: string;
@@ -52,7 +52,7 @@ export class SimulatedProcess {
       endOfTurn: (callback) => {
         this.#turnEnds.push(() => {
           callback();
-          // What a turn begins may wait for nothing but promises.
+          // The turn may have started work that waits only for promises, so let those run.
           this.#world.touch();
         });
         this.#loop();
@@ -73,7 +73,7 @@ export class SimulatedProcess {
     return this.#originMs + Math.floor(this.#shownUs() / 1000);
   }
 
-  /** From now on the clock runs fast by so many parts in a million, as while a time service corrects it. */
+  /** From now on the clock runs fast by this many parts in a million, as while a time service corrects it. */
   setRate(ratePpm: number): void {
     if (ratePpm === this.#ratePpm) return;
     this.#ranUs = { truly: this.#awakeUs(), shown: this.#shownUs() };
@@ -88,7 +88,7 @@ export class SimulatedProcess {
     this.#loop();
   }
 
-  /** Stops the event loop from now on, for so long. */
+  /** Stalls the event loop for this long, starting now. */
   stall(durationUs: number): void {
     this.#stalledUntilUs = Math.max(this.#stalledUntilUs, this.#world.nowUs + durationUs);
   }
@@ -188,7 +188,7 @@ export class SimulatedProcess {
 
   #iterate(): void {
     if (!this.#isAlive) return;
-    // Stalled meanwhile.
+    // The process has been stalled since this was scheduled.
     if (this.isStalled) {
       this.#loop();
       return;

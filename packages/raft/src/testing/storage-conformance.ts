@@ -61,7 +61,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       const third = await scene.restartAfterCrash();
       equal(third.instanceId, first.instanceId);
       equal(third.incarnation, 3);
-      // Each start has a name of its own, and knows those before it.
+      // Each start has its own ID, and lists the IDs of the earlier starts.
       equal(new Set(third.starts).size, 3);
       equal(third.starts.slice(1).join(), second.starts.join());
       equal(second.starts.slice(1).join(), first.starts.join());
@@ -80,7 +80,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
     });
 
     for (const ending of ['close', 'crash'] as const) {
-      test(`what was persisted is there after a ${ending}`, async (scene) => {
+      test(`persisted data is recovered after a ${ending}`, async (scene) => {
         await scene.start();
         await scene.persist([run(1, 1, 'a', 'bb', '')], { term: 1, vote: 'n2', commit: 0 });
         await scene.persist([run(4, 1, 'c'), run(5, 2, 'd', 'e')]);
@@ -123,7 +123,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
         equal(recovered.isEmpty, false);
       });
 
-      test(`a snapshot is there with its content after a ${ending}, and so is the log after it`, async (scene) => {
+      test(`a snapshot and the log after it are recovered after a ${ending}`, async (scene) => {
         await scene.start();
         await scene.persist([run(1, 1, 'a', 'b', 'c', 'd')]);
         await scene.snapshot(3, 1, 'three', { replaceLog: false });
@@ -184,7 +184,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       equal(size(), 0);
     });
 
-    test('a write larger than a block comes back whole', async (scene) => {
+    test('a write larger than a block is recovered completely', async (scene) => {
       await scene.start();
       const texts = Array.from({ length: 40 }, (_, number) => String(number).repeat(50_000));
       await scene.persist([run(1, 1, ...texts)]);
@@ -222,7 +222,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       await sink.abort().catch(() => undefined);
     });
 
-    test('a snapshot being read stays readable when a newer one takes its place', async (scene) => {
+    test('an open snapshot stays readable when a newer one replaces it', async (scene) => {
       await scene.start();
       await scene.persist([run(1, 1, 'a', 'b')]);
       await scene.snapshot(1, 1, 'one', { replaceLog: false });
@@ -249,7 +249,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       equal(code, 'STORAGE_LOCKED');
     });
 
-    test('a directory marked as damaged says so at every later start', async (scene) => {
+    test('a directory marked as damaged is reported as damaged at every later start', async (scene) => {
       await scene.start();
       await scene.storage.markDamaged('rolled back');
       for (let attempt = 0; attempt < 2; attempt++) {
@@ -258,7 +258,7 @@ export function storageConformance(name: string, newFixture: () => Promise<Stora
       }
     });
 
-    test('nothing is accepted after close', async (scene) => {
+    test('writes are rejected after close', async (scene) => {
       await scene.start();
       await scene.storage.close();
       const code = await scene.persist([run(1, 1, 'a')]).then(

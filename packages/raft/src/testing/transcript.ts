@@ -1,6 +1,6 @@
 import type { Message } from '../core/message.ts';
 
-/** A message in a few words: `a>b append 3/2 +2 commit 3`, for transcripts that a person compares. */
+/** A short text for a message, such as `a>b append 3/2 +2 commit 3`, for transcripts in tests. */
 export function describeMessage(message: Message): string {
   return `${message.from}>${message.to} t${message.term} ${describeContent(message)}`;
 }

@@ -65,7 +65,7 @@ export class Candidate implements RoleBehaviour {
     const state = this.#state;
     if (this.#isOwnVoteCounted || !state.lane.isDurable(this.#ownVoteWrite)) return;
     this.#isOwnVoteCounted = true;
-    // Start the time-out when the voters are asked. A slow disk must not use it up (row 13).
+    // Start the timeout when the voters are asked. A slow disk must not use it up (known bug 13).
     state.timer.startVote(state.nowMs);
     this.#tally.record(state.id, true);
     this.#decide();

@@ -6,14 +6,14 @@ import type { NodeState } from '../node-state.ts';
 import { receiveAppend, receiveHeartbeat, receiveSnapshot } from '../replica.ts';
 import type { RoleBehaviour, Transitions } from './role.ts';
 
-/** Nodes apply about so many entries in a millisecond, or fewer. */
+/** A rough upper bound on the entries that a node applies per millisecond. */
 const APPLIED_PER_MS = 1000;
 
 /** Replicates a leader's log, and campaigns after an election timeout without one (§5.2). Learners are followers that may not campaign. */
 export class Follower implements RoleBehaviour {
   readonly #state: NodeState;
   readonly #transitions: Transitions;
-  /** A `timeout-now` that had to wait for committed entries to be applied counts until this time. */
+  /** A `timeout-now` that waits for committed entries to be applied stays valid until this time. */
   #transferUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(state: NodeState, transitions: Transitions) {
@@ -24,7 +24,7 @@ export class Follower implements RoleBehaviour {
   receive(message: Message): void {
     switch (message.type) {
       case 'append-request':
-        // A refused append also restarts the time-out, because catching up may take long (row 12).
+        // A refused append also restarts the timeout, because catching up may take long (known bug 12).
         this.#heardFrom(message.from);
         receiveAppend(this.#state, message);
         return;
@@ -78,13 +78,15 @@ export class Follower implements RoleBehaviour {
     if (peer !== leader) return;
     this.#state.leader = undefined;
     const survivors = votersOf(configuration).filter((voter) => voter !== peer);
-    // A node that has just started may still be applying its log, and could not serve before the end of that. So it loses
-    // nothing by waiting, and others can be first.
+    // A node that is still applying its log could not serve as leader yet. So it waits longer, and lets other nodes
+    // campaign first.
     const backlogMs = Math.floor((commitIndex - appliedIndex) / APPLIED_PER_MS);
     timer.hurry(nowMs, Math.max(0, survivors.indexOf(id)), Math.max(1, survivors.length), backlogMs);
   }
 
-  /** A leader that has lost its vote sends this directly after the commit of a configuration, which must be applied first. */
+  /**
+   * A demoted leader sends `timeout-now` right after it commits the configuration, which this node must apply first.
+   */
   #onTimeoutNow(): void {
     const { canCampaign, appliedIndex, commitIndex, nowMs, options } = this.#state;
     if (canCampaign) this.#transitions.becomeCandidate({ isTransfer: true });

@@ -23,7 +23,10 @@ export class Leader implements RoleBehaviour {
   readonly #transitions: Transitions;
   readonly #replication: Replication;
   readonly #transfer: Transfer;
-  /** The first entry of this leader's term. Until it is committed, the leader may not know which entries are (§8). */
+  /**
+   * The first entry of this leader's term. Until it is committed, the leader may not know which earlier entries are
+   * committed (§8).
+   */
   readonly #termStartIndex: LogIndex;
   #heartbeatDueMs: number;
   #commitNoticeDueMs = Infinity;
@@ -93,7 +96,7 @@ export class Leader implements RoleBehaviour {
     const { commitIndex, configuration, isChangePending } = this.#state;
     if (this.#transfer.target !== undefined || this.#isRetiring) return this.#refusal('transferring');
     // Another leader's change may be committed and unknown here until an entry of this term is committed. Two leaders
-    // that each change one voter could then have majorities without a common node (row 25).
+    // that each change one voter could then have majorities without a common node (known bug 25).
     if (commitIndex < this.#termStartIndex) return this.#refusal('not-ready');
     if (isChangePending) return this.#refusal('change-pending');
     const result = changeConfiguration(configuration, changes);
@@ -121,8 +124,8 @@ export class Leader implements RoleBehaviour {
     if (nowMs >= this.#commitNoticeDueMs) this.#replication.sendCommit();
     if (nowMs < this.#heartbeatDueMs) return;
     // CheckQuorum (thesis §6.2): a leader without a quorum must step down. Otherwise its clients would wait for it, and
-    // followers that still receive its heartbeats would elect no other leader (rows 9, 11). Members that answer but
-    // take no entries do not count for this quorum.
+    // followers that still receive its heartbeats would elect no other leader (known bugs 9, 11). Members that answer
+    // but take no entries do not count for this quorum.
     if (nowMs - this.#replication.quorumHeardMs() >= options.electionTimeoutMs) {
       this.#transitions.becomeFollower(this.#state.term, undefined);
       return;
@@ -251,7 +254,7 @@ export class Leader implements RoleBehaviour {
   /**
    * Takes the next step after a change is applied. First it leaves a joint configuration. Then it confirms the
    * configuration by appending it once more: with that entry, a quorum of the new voters has proof that the change is
-   * committed. Until then the old voters are still needed. At last, a leader that is no voter any more steps down
+   * committed. Until then the old voters are still needed. At last, a leader that is no longer a voter steps down
    * (thesis §4.2.2). It makes a voter campaign first, so that no election timeout passes without a leader.
    */
   #settleChange(): void {

@@ -14,7 +14,7 @@ export interface RoleBehaviour {
 
 /** How a role changes to another one. After the call the old role must return at once. */
 export interface Transitions {
-  /** If the term stays the same, the node keeps its vote (row 3). */
+  /** If the term stays the same, the node keeps its vote (known bug 3). */
   becomeFollower(term: Term, leader: NodeId | undefined): void;
   /** Starts a pre-vote. A node that may not campaign becomes a follower instead. */
   preCampaign(): void;

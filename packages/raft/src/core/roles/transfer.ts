@@ -5,8 +5,8 @@ import type { Replication } from '../replication.ts';
 
 /**
  * Hands leadership over (thesis §3.10). The leader refuses proposals until the target has the whole log, and then makes
- * it campaign at once. If that has not succeeded after an election time-out, the leader gives the transfer up and
- * continues (row 38).
+ * it campaign at once. If that has not succeeded after an election timeout, the leader gives the transfer up and
+ * continues (known bug 38).
  */
 export class Transfer {
   readonly #state: NodeState;
@@ -72,7 +72,7 @@ export class Transfer {
   }
 
   /**
-   * Returns the voter with the longest log, among those heard within an election time-out. If there are several,
+   * Returns the voter with the longest log, among those heard within an election timeout. If there are several,
    * returns the first by id.
    */
   #mostAdvanced(): NodeId | undefined {
