@@ -1,5 +1,5 @@
-// Packs the packages as for a release and checks the archives: their entry points and files, and that they run.
-// `npm run installs:check` also looks whether every kind of project finds their types.
+// Packs the packages as for a release and checks the archives: their entry points and files, and that they run. `npm
+// run installs:check` also checks whether every kind of project finds their types.
 import { execFileSync } from 'node:child_process';
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -24,7 +24,7 @@ const colors = process.stdout.isTTY ? [] : ['--colors=off'];
 
 const checks = [
   [
-    // Those that take longer begin first.
+    // Longer steps start first.
     { name: 'architecture', run: (options) => vitest('architecture', ['--project=repository'], options) },
     { name: 'dead code', run: (options) => tool('knip', [], options) },
     { name: 'lint', run: (options) => tool('oxlint', process.stdout.isTTY ? [] : ['--format=unix'], options) },
@@ -133,7 +133,8 @@ function report() {
   if (slow.length > 0) lines.push('', 'slowest test files');
   for (const file of slow.slice(0, 10)) lines.push(`${`${file.seconds.toFixed(1)} s`.padStart(9)}  ${file.name}`);
   if (process.env.FC_SEED) lines.push('', `property tests: FC_SEED=${process.env.FC_SEED}`);
-  // If no test failed, the failed step counts as one test: it was no test run, or a test file could not be loaded.
+  // If a step failed but no test did, count the step as one failed test: it was not a test run, or a test file failed
+  // to load.
   if (failedStep !== undefined) {
     lines.push('', `failed: ${failedStep.name}`);
     if (tests.failed === 0) tests.failed = 1;

@@ -1,4 +1,4 @@
-// `npm run release`: checks everything, packs, and says what would be published. It publishes nothing. --repository
+// `npm run release`: checks everything, packs, and prints what would be published. It publishes nothing. --repository
 // URL, --bugs URL and --homepage URL set these fields of package.json. The site of a registry needs `repository` to
 // resolve the links of the README.
 import { execFileSync } from 'node:child_process';

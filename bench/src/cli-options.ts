@@ -8,14 +8,14 @@ export function positiveNumber(text: string): number {
   return value;
 }
 
-/** For what may be left out with 0. */
+/** Parses a whole number, where 0 means "skip this". */
 export function count(text: string): number {
   const value = text.trim() === '' ? Number.NaN : Number(text);
   if (!Number.isSafeInteger(value) || value < 0) throw new InvalidArgumentError('a whole number is expected.');
   return value;
 }
 
-/** For what a report would be empty without. */
+/** Parses a whole number above 0. */
 export function wholeNumber(text: string): number {
   const value = Number(text);
   if (!Number.isSafeInteger(value) || value < 1) throw new InvalidArgumentError('a whole number above 0 is expected.');

@@ -16,7 +16,7 @@ const FLAGS = [
 /** The file of Chromium, if it is on PATH. */
 export const chromium = onPath('chromium') ?? onPath('google-chrome');
 
-/** Opens a page in a Chromium that has its data in the folder `profile`. Returns what ends it. */
+/** Opens a page in Chromium, with its profile in the folder `profile`. Returns a function that closes it. */
 export function openPage(address, profile) {
   // Chromium does not start as root without this flag.
   const asRoot = process.getuid?.() === 0 ? ['--no-sandbox'] : [];

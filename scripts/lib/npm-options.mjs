@@ -1,6 +1,8 @@
 import { spawnSync } from 'node:child_process';
 
-/** Options that npm or node-gyp have, too. People set them in their environment, and npm always passes on the others. */
+/**
+ * Options that npm or node-gyp also have. Users set some of them in their environment, and npm always sets the others.
+ */
 const OF_NPM = new Set([
   ...['help', 'jobs', 'node-options', 'only', 'save'],
   ...['cache', 'global-prefix', 'globalconfig', 'init-module', 'local-prefix', 'node-gyp', 'noproxy', 'npm-version'],
@@ -9,9 +11,9 @@ const OF_NPM = new Set([
 const PREFIX = 'npm_config_';
 
 /**
- * npm keeps each option that does not stand behind `--` for itself, and tells its scripts only through a variable. The
- * program would run without the option, with another seed for example. Returns what to say about that, or undefined.
- * `program` and `args` are the program and what npm has passed on to it.
+ * npm consumes every option before `--`, and passes it to scripts only as an environment variable. The program would
+ * silently run without the option, for example with another seed. Returns an error message for that case, or undefined.
+ * `program` and `args` are the program and the arguments that npm passed to it.
  */
 export function optionsKeptByNpm(program, args, env = process.env) {
   const { npm_lifecycle_event: script } = env;
@@ -19,7 +21,7 @@ export function optionsKeptByNpm(program, args, env = process.env) {
   const settings = Object.keys(env).filter((name) => name.startsWith(PREFIX));
   const given = new Set(settings.map((name) => name.slice(PREFIX.length).replaceAll('_', '-')));
   for (const name of OF_NPM) given.delete(name);
-  // Mostly, the program need not be asked for its options.
+  // Usually no option was consumed, so the program's help text need not be read.
   if (given.size === 0) return undefined;
   const { stdout } = spawnSync(process.execPath, [...program, ...args, '--help'], { encoding: 'utf8' });
   const names = new Set([...stdout.matchAll(/--([a-z][a-z-]+)/g)].map(([, name]) => name));

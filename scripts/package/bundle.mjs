@@ -44,7 +44,8 @@ export async function bundle(description, folder) {
       plugins: [embedOutsideWebpack, ...forNode.plugins],
       entryPoints: { ...entries, ...description.programs },
     }),
-    // Built apart, a thread loads a few files instead of dozens of shared ones, which a short script would wait for.
+    // Bundled separately, a thread loads a few files instead of dozens of shared chunks, which would slow down short
+    // scripts.
     ...Object.entries(description.threads ?? {}).map(([name, file]) =>
       build({ ...asModules, entryPoints: { [name]: file }, chunkNames: `${name}-[hash]` }),
     ),

@@ -32,7 +32,7 @@ export async function prepareCommand() {
   return join(folder, 'bin', 'lockd.js');
 }
 
-/** Calls `make`, unless `stamp` says that it was done for the same sources. */
+/** Calls `make`, unless `stamp` records that it ran for the same sources. */
 async function unlessMade(stamp, make) {
   const state = stateOfSources();
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === state) return;

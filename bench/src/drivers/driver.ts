@@ -22,8 +22,8 @@ export interface DriverSpec {
     | 'proper-lockfile';
   readonly endpoints: readonly string[];
   /**
-   * Shorter ways to some servers, by the address that the servers name for them. Only for lockd, whose clients follow
-   * these addresses.
+   * Direct addresses of some servers, by the address that they advertise. Only for lockd, whose clients follow
+   * advertised addresses.
    */
   readonly shortcuts?: Readonly<Record<string, string>>;
   /** The directory of another build of lockd, whose SDK is used. */
@@ -37,8 +37,8 @@ export interface ConnectOptions {
   readonly connections: number;
   readonly workers: number;
   /**
-   * `uncontended`: nobody else wants the names, so the driver may use the service's shortest way to take a lock.
-   * `contended`: the driver uses the way that waits, in the service's own queue if there is one.
+   * `uncontended`: no other client wants the names, so the driver may use the service's cheapest way to take a lock.
+   * `contended`: the driver waits for the lock, in the service's own queue if there is one.
    */
   readonly usage: 'uncontended' | 'contended';
   /** How long the service keeps a lock after its client has gone, in milliseconds. */
@@ -46,8 +46,8 @@ export interface ConnectOptions {
 }
 
 /**
- * The least that a workload needs of a lock service. A cycle costs two promises and no closures, so that the load
- * generator stays cheap beside the service. `worker` counts from 0 and decides which connection is used.
+ * The minimal interface to a lock service. A cycle costs two promises and no closures, so that the load generator stays
+ * cheap compared with the service. `worker` counts from 0 and selects the connection.
  */
 export interface LockDriver<Handle = unknown> {
   /** Waits until the lock is held. Rejects if the service refuses, or after the driver's limit of 30 s. */

@@ -59,7 +59,7 @@ export class GrpcConnection {
     if (current !== undefined && !current.closed && !current.destroyed) return current;
     const endpoint = this.#endpoints[this.#turn++ % this.#endpoints.length] as string;
     const session = connect(endpoint);
-    // The streams of the open calls reject them.
+    // Pending calls are rejected through their own streams.
     session.on('error', () => session.destroy());
     session.on('goaway', () => session.destroy());
     this.#session = session;

@@ -67,7 +67,7 @@ export class RedisConnection {
       else request?.resolve(reply.value);
     }
     this.#received = this.#received.slice(offset);
-    // The head of the queue moves. To shift an array of hundreds of requests would cost more than the requests.
+    // Advance a head index, because `shift` on an array of hundreds of requests would cost more than the requests.
     if (this.#head === this.#pending.length) {
       this.#pending.length = 0;
       this.#head = 0;

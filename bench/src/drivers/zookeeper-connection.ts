@@ -32,7 +32,7 @@ export class ZooKeeperError extends Error {
 
 /**
  * One session with ZooKeeper. All requests of a turn leave in one write. If the connection breaks, open requests are
- * rejected, and the session goes on at the next of `endpoints`.
+ * rejected, and the session continues at the next of `endpoints`.
  */
 export class ZooKeeperConnection {
   readonly #endpoints: readonly string[];
@@ -144,7 +144,7 @@ export class ZooKeeperConnection {
         this.#connected = undefined;
         reject(error);
         for (const request of this.#pending.splice(0)) request.reject(error);
-        // The watches ended with the connection, so everybody who waits for an event must look again.
+        // The watches ended with the connection, so every waiter must check its node again.
         for (const path of this.#watches.keys()) this.#fire(path);
         if (!this.#closed && !welcomed) this.#session = 0n;
       });

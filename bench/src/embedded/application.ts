@@ -15,7 +15,7 @@ export interface ApplicationSettings {
   /** Whether the process calls `embed`, and not `connect`. */
   readonly isEmbedded: boolean;
   readonly isLoaded: boolean;
-  /** Whether it holds one lock throughout. */
+  /** Whether it is the witness: the process that holds one lock throughout. */
   readonly isWitness: boolean;
   /** A file with the addresses of the instances. Undefined for `'this-machine'`. */
   readonly peersFile?: string;
@@ -90,7 +90,7 @@ export class Application {
     const sinceMs = sharedNowMs();
     await event();
     await pause(MARGIN_MS);
-    // It first completes its cycles, so a gap that is still open ends up in the history.
+    // The witness completes its cycles before it exits, so a gap that is still open is recorded in the history.
     witness.signal('SIGINT');
     const isDone = (): boolean => !witness.isRunning() || readHistory(this.history, 'verified').length > 0;
     await waitUntil('the witness to verify its lock', isDone, DEADLINE_MS, 200);

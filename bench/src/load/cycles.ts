@@ -6,7 +6,7 @@ import { MeasuredTime, type PhaseListener } from './measured-time.ts';
 import type { CyclesWorkload, WorkloadResult } from './workload.ts';
 
 /**
- * How long a worker pauses after a failure. Without a pause a service that refuses at once would be measured refusing.
+ * How long a worker pauses after a failure. Without a pause, the benchmark would measure how fast a service refuses.
  */
 const PAUSE_AFTER_ERROR_MS = 10;
 

@@ -49,9 +49,7 @@ export class GapMonitor {
     }
   }
 
-  /**
-   * Runs one cycle, and gives up after `patienceMs`. If the lock is granted later, it is released in the background.
-   */
+  /** Runs one cycle, and gives up after `timeoutMs`. If the lock is granted later, it is released in the background. */
   #cycle(worker: number, name: string): Promise<'granted' | 'failed'> {
     return new Promise((resolve) => {
       const timer = setTimeout(() => resolve('failed'), this.#workload.timeoutMs);

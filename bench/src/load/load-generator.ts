@@ -38,8 +38,8 @@ export class LoadGenerator {
   }
 
   /**
-   * Runs a workload. `onPhase` is called when the measured time begins and ends. `watch-gaps` resolves at once and goes
-   * on.
+   * Runs a workload. `onPhase` is called when the measured time begins and ends. `watch-gaps` resolves at once and
+   * continues.
    */
   async run(workload: Workload, onPhase?: (phase: 'measuring' | 'measured') => void): Promise<WorkloadResult> {
     this.#onPhase = onPhase;

@@ -81,5 +81,5 @@ process.on('message', ({ id, request }: RequestMessage) => {
   );
 });
 process.on('disconnect', () => process.exit(0));
-// Some workloads include faults. Requests that fail by them are counted where they are awaited.
+// Some workloads inject faults. The requests that fail as a result are counted where they are awaited.
 process.on('unhandledRejection', () => undefined);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pause } from '../processes/children.ts';
 import { median } from './statistics.ts';
 
-/** The machine on which the figures were taken. Without it they say nothing. */
+/** The machine on which the figures were measured. They are meaningless without it. */
 export interface Machine {
   readonly cores: number;
   readonly cpuModel: string;

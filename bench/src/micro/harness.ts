@@ -1,6 +1,6 @@
 import { median } from '../measure/statistics.ts';
 
-/** A piece of busy code that is measured by itself, in this process. */
+/** A hot code path that is measured in isolation, in this process. */
 export interface MicroCase {
   /** Names the code and one operation of it, such as `codec: encode a frame of 64 acquires, per message`. */
   readonly name: string;

@@ -10,13 +10,13 @@ export interface Scratch {
   remove(): void;
 }
 
-/** For so long a server may write after this process has killed it or its parent. */
+/** How long a server may keep writing after this process has killed it or its parent. */
 const WRITING_MS = 5000;
 const PAUSE_MS = 100;
 
 /**
- * Removes a directory in which processes that are about to end may still make files. With `maxRetries` alone `rmSync`
- * does not remove what is new.
+ * Removes a directory in which dying processes may still create files. `rmSync` with `maxRetries` alone does not remove
+ * new files.
  */
 function removeWhileWritten(directory: string): void {
   const pause = new Int32Array(new SharedArrayBuffer(4));

@@ -11,8 +11,8 @@ export interface AlarmMemory {
 }
 
 /**
- * A clock for distances below a millisecond. Node's timers count whole ones. To look at the time again and again would
- * be exact on an idle machine only: on a busy one, the system soon gives the processor to others.
+ * A timer with sub-millisecond precision, which Node's timers lack. Busy-waiting would be exact only on an idle
+ * machine, because a busy one preempts the process.
  */
 export class Alarm implements PreciseClock {
   readonly #memory: AlarmMemory = {

@@ -7,7 +7,7 @@ export interface PreciseClock {
   at(dueMs: number, callback: () => void): void;
 }
 
-/** The stream to read is paused while this many bytes are under way, like a sender whose window is full. */
+/** The stream to read is paused while this many bytes are in progress, like a sender whose window is full. */
 export const MAX_BYTES_UNDER_WAY: number = 4 * 1024 * 1024;
 
 interface Underway {

@@ -1,5 +1,5 @@
 /**
- * Entry point of the process that makes distances. The arguments are the round trip in milliseconds, and then
+ * Entry point of the relay process, which adds network latency. The arguments are the round trip in milliseconds, then
  * LISTEN:TARGET for each relay. It prints a line when all of them listen.
  */
 import { Alarm } from './alarm.ts';

@@ -4,8 +4,8 @@ import { DelayLine, type PreciseClock } from './delay-line.ts';
 const HOST = '127.0.0.1';
 
 /**
- * Listens on one port of loopback and passes everything on to another one, as if that were `roundTripMs` away. To open a
- * connection takes one round trip, as with TCP, and so does the answer that nobody listens there.
+ * Forwards one loopback port to another, with a round trip of `roundTripMs`. As with TCP, opening a connection takes
+ * one round trip, and so does a refusal.
  */
 export function startRelay(
   clock: PreciseClock,

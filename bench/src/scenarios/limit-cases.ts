@@ -316,7 +316,7 @@ export const LIMIT_CASES: readonly LimitCase[] = [
   },
   {
     name: 'messages in one frame',
-    // The answers to more would exceed what a client may leave unread.
+    // The responses to more requests would exceed the limit on a client's unread output.
     maximum: 150_000,
     grow: async (client, maximum) => ({ count: maximum, use: () => client.read(['inspect', 'name'], maximum) }),
   },

@@ -80,7 +80,7 @@ export async function measureInTurns(
     ]),
   );
   for (let round = 1; round <= repeats; round++) {
-    // The order alternates, so that a machine that gets slower or faster favours nobody.
+    // The order alternates, so that drift in the machine's speed favors no contender.
     for (const [{ system, load }, { name, workers, samples }] of round % 2 === 1 ? cells : cells.toReversed()) {
       const prefix = freshPrefix('paired');
       const sample = await measure(system, load, { type: 'cycles', prefix, workers, warmUpMs, measureMs });

@@ -17,7 +17,7 @@ export interface StabilityOptions {
   readonly stops: number;
   /** How many workers make the full load. During the faults there are at most 64. */
   readonly workers: number;
-  /** How many locks are held all the time, so that the garbage collector has a heap to go through. */
+  /** How many locks are held all the time, so that the garbage collector has a large heap to traverse. */
   readonly held: number;
   readonly garbageMbPerSecond: number;
 }

@@ -137,13 +137,14 @@ export async function runW4(context: Context, options: W4Options): Promise<Findi
 interface MeasuredNode extends NodeMemory {
   readonly name: string;
   readonly role: string;
-  /** Heap and external memory together: what the process's objects need, without what it keeps for later ones. */
+  /** Heap and external memory together: the memory of live objects, without reserved free space. */
   readonly liveBytes: number;
 }
 
 export async function readMemories(cluster: RunningLockd): Promise<readonly MeasuredNode[]> {
   const nodes: MeasuredNode[] = [];
-  // The nodes take turns, because a full garbage collection stops a node. The cluster can do without one node of three.
+  // The nodes take turns, because a full garbage collection pauses a node. The cluster tolerates one paused node of
+  // three.
   for (const { name, role, pid } of await cluster.processes()) {
     const memory = await readNodeMemory(cluster.probeDirectory, pid);
     nodes.push({ name, role, ...memory, liveBytes: memory.heapUsed + memory.external });

@@ -18,7 +18,7 @@ export interface W8Options {
   readonly faults: number;
 }
 
-/** What is measured, in the order of the columns, with the round trips that a replicated log needs at least. */
+/** The measured steps, in column order, each with the minimum number of round trips for a replicated log. */
 const STEPS = {
   acquireAtLeader: { column: 'acquire', needs: 1 },
   releaseAtLeader: { column: 'release', needs: 1 },
@@ -38,13 +38,13 @@ interface W8Cell {
   readonly timesMs: Readonly<Partial<Record<Step, readonly number[]>>>;
 }
 
-/** How long a killed or stopped leader's clients have been quiet before. */
+/** How long the cluster is idle before its leader is killed or stopped. */
 const CALM_MS = 1500;
 const RECOVERY_DEADLINE_MS = 60_000;
 
 /**
- * Runs servers in three places, and clients beside them. A relay delays everything between two places, so the number of
- * round trips decides. One system runs at a time.
+ * Runs three servers, each with its own clients, as if in three locations. A relay delays all traffic between
+ * locations, so the number of round trips dominates the times. One system runs at a time.
  */
 export async function runW8(context: Context, systems: readonly LockSystem[], options: W8Options): Promise<Findings> {
   const cells: W8Cell[] = [];
@@ -144,7 +144,7 @@ async function measureSystem(
   return { system: system.name, roundTripMs, timesMs };
 }
 
-/** How a client reaches the servers that is in the same place as one of them. */
+/** The driver spec of a client in the same location as one of the servers. */
 async function specBeside(
   system: RunningSystem,
   servers: readonly ServerProcess[],
@@ -180,7 +180,7 @@ async function cycles(
   note: (acquireMs: number, releaseMs: number) => void,
 ): Promise<void> {
   const prefix = freshPrefix('w8');
-  // The first one opens connections.
+  // The first cycle is not measured, because it opens connections.
   for (let cycle = 0; cycle <= count; cycle++) {
     const begun = performance.now();
     const handle = await driver.acquire(0, `${prefix}/${cycle}`);
@@ -190,7 +190,9 @@ async function cycles(
   }
 }
 
-/** Passes one name to and fro between two clients. Each waits for `queueMs` before the other one releases. */
+/**
+ * Hands one lock back and forth between two clients. Each waits in the queue for `queueMs` before the other releases.
+ */
 async function handOffs(
   drivers: readonly [LockDriver, LockDriver],
   count: number,
@@ -213,8 +215,8 @@ async function handOffs(
 }
 
 /**
- * How long it takes until a lock is granted that was asked for after this call. If there is no answer for a while, or
- * the request fails, another one is made beside it.
+ * The time until a lock that is requested after this call is granted. If a request fails or gets no response for a
+ * while, another one is started in parallel.
  */
 async function firstGrant(driver: LockDriver): Promise<number> {
   const begun = performance.now();

@@ -17,7 +17,7 @@ export function loadBinding(prebuilds) {
     .toSorted((one, other) => Number(one.includes('.musl.') !== isMusl) - Number(other.includes('.musl.') !== isMusl))
     // A CommonJS bundle has no `import.meta.url`.
     .flatMap((name) => (import.meta.url === undefined ? [] : [prebuilds[name]]))
-    // webpack turns them into paths on a web server.
+    // webpack rewrites these URLs as paths on a web server.
     .flatMap((url) => (url.protocol === 'file:' ? [fileURLToPath(url.href)] : []))
     .filter((file) => existsSync(file));
   let cause;
