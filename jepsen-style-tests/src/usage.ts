@@ -20,7 +20,7 @@ export function readArguments(args: readonly string[], options: NonNullable<Pars
     });
     return { values: values as Arguments['values'], words: positionals };
   } catch (error) {
-    // Node.js goes on with advice about options that begin with a dash.
+    // Drop the advice about options that begin with a dash, which Node.js appends to its message.
     throw new UsageError((error as Error).message.replace(/\. To specify a positional.*/s, ''));
   }
 }

@@ -13,7 +13,7 @@ export interface CheckOptions extends LinearizabilityOptions {
   readonly settleNs?: number;
 }
 
-/** Every check of a history. The verdicts come in the order in which they are worth reading. */
+/** Runs all checks on a history. Returns the verdicts, most important first. */
 export function checkHistory(lines: readonly HistoryLine[], options: CheckOptions = {}): readonly Verdict[] {
   return [
     checkLinearizability(lines, options),

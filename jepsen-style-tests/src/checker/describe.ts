@@ -1,7 +1,7 @@
 import { type HistoryLine, modeOf } from '../history/history-line.ts';
 import type { Failure } from './verdict.ts';
 
-/** The first call of a history. Its instants are told from there on. */
+/** The time of a history's first call. Reports show times relative to it. */
 export function originOf(lines: readonly HistoryLine[]): number {
   return lines.reduce((first, line) => Math.min(first, line.call), Infinity);
 }
@@ -11,7 +11,7 @@ export function seconds(instantNs: number, originNs: number): string {
   return `${((instantNs - originNs) / 1e9).toFixed(6)} s`;
 }
 
-/** One operation in words. */
+/** Describes one operation in a sentence. */
 export function describeLine(line: HistoryLine, originNs: number): string {
   const at = (instantNs: number): string => seconds(instantNs, originNs);
   const when =
@@ -63,7 +63,7 @@ function queueNote(line: HistoryLine, at: (instantNs: number) => string): string
   return line.until === undefined ? queued : `${queued}; would have waited until ${at(line.until)}`;
 }
 
-/** A failure. Its window is told in the order of time. */
+/** Builds a failure, with the operations of its window described in time order. */
 export function failure(key: string, what: string, window: readonly HistoryLine[], originNs: number): Failure {
   const inOrder = [...window].sort((a, b) => a.call - b.call);
   return { key, what, story: inOrder.map((line) => describeLine(line, originNs)), window: inOrder };

@@ -22,8 +22,8 @@ export function mayEndNs(owner: string, endings: Endings): number {
 }
 
 /**
- * The lines that show how these grants ended. The window of a failure needs them: without them a hold looks as if it
- * had lasted.
+ * The lines that show how these grants ended. A counterexample needs them, because otherwise the holds appear to
+ * continue.
  */
 export function pendingNotifications(owners: readonly string[], endings: Endings): readonly HistoryLine[] {
   return owners.flatMap((owner) => {

@@ -1,6 +1,6 @@
 /**
- * A time in which a fault was active. `client` is the only client that the fault concerned. Without `client` the fault
- * concerned everybody.
+ * A period in which a fault was active, so that time bounds are relaxed. `client` is the only client affected. Without
+ * `client`, the fault affected all of them.
  */
 export interface Excuse {
   readonly fromNs: number;
@@ -9,8 +9,8 @@ export interface Excuse {
 }
 
 /**
- * How much later than usual `client` may get what it waits for between the two instants: 0 without a fault, `byNodesNs`
- * if a fault concerned everybody. `undefined` if a fault concerned the client itself: then nobody can say.
+ * The extra delay allowed for `client` between the two instants: 0 without a fault, or `byNodesNs` if a fault affected
+ * all clients. `undefined` if a fault affected this client itself, in which case there is no bound.
  */
 export function delayNs(
   excuses: readonly Excuse[],

@@ -7,7 +7,7 @@ import type { Verdict } from './verdict.ts';
 
 export interface ExpiryBoundOptions {
   readonly ttlNs: number;
-  /** When each leader was first seen to lead. A new leader restarts every deadline at full length. */
+  /** When each leader was first observed. A new leader restarts every deadline at its full length. */
   readonly leadersSinceNs: readonly number[];
   /** Faults that may delay the service, or the answer to a client. */
   readonly excuses: readonly Excuse[];
@@ -16,11 +16,11 @@ export interface ExpiryBoundOptions {
 }
 
 /**
- * How much longer a wait may take while nodes are broken. Changes of leader are counted apart: this is for slow
- * commits, and for a leader that is stopped several times for a moment.
+ * Extra time allowed during node faults. Leader changes are accounted for separately: this covers slow commits, and a
+ * leader that is paused briefly several times.
  */
 const BY_BROKEN_NODES_NS = 5e9;
-/** A request without an answer counts as over after this time: its client has died. */
+/** A request without a response counts as ended after this time, because its client has died. */
 const UNANSWERED_NS = 30e9;
 
 type Grant = ReturnType<typeof grantsOf>[number];

@@ -6,7 +6,7 @@ import type { Verdict } from './verdict.ts';
 
 /**
  * Checks that waiters are granted a name in the order of the log. If a request was told that it is queued (`queued`)
- * before another request was sent, the other one must not be granted first. The check excuses
+ * before another request was sent, the other one must not be granted first. The check exempts
  * - a waiter whose connection was closed while it waited,
  * - a waiter whose wait or connection may have ended by then (`until`, `heard`),
  * - two requests that do not exclude each other,
@@ -17,8 +17,8 @@ export function checkFifo(lines: readonly HistoryLine[]): Verdict {
   for (const [key, ofKey] of groupBy(lines, (line) => line.key)) {
     const endings = endingsOf(ofKey);
     const requests = ofKey.filter((line) => line.op === 'acquire' && line.owner !== null);
-    // If the answer to a waiter was lost, it may have been granted the name and robbed of it since. Then it waits no
-    // more.
+    // A waiter whose response was lost may have been granted the lock, and have lost it to a steal. Then it is no
+    // longer waiting.
     const mayBeStolen = requests.some(({ steal }) => steal === true);
     const waiters = requests
       .filter(
@@ -30,8 +30,7 @@ export function checkFifo(lines: readonly HistoryLine[]): Verdict {
       (line): line is HistoryLine & { readonly return: number; readonly token: number } =>
         line.result === 'ok' && line.token !== null && line.steal !== true,
     );
-    // `granted` is in the order of calls, so the waiters that were queued before each call are a growing front of
-    // `waiters`.
+    // `granted` is sorted by call time, so the waiters queued before each call are a growing prefix of `waiters`.
     let front = 0;
     const live: (typeof waiters)[number][] = [];
     for (const later of granted.sort((a, b) => a.call - b.call)) {

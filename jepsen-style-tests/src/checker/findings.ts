@@ -2,9 +2,9 @@ import type { HistoryLine } from '../history/history-line.ts';
 import { failure, originOf } from './describe.ts';
 import { type Failure, MAX_FAILURES_KEPT, type Verdict } from './verdict.ts';
 
-/** Collects what one check finds in a history, and says the verdict. */
+/** Collects the violations that one check finds in a history, and produces its verdict. */
 export class Findings {
-  /** How many operations or pairs were judged. */
+  /** How many operations or pairs were checked. */
   judged = 0;
   readonly #originNs: number;
   readonly #failures: Failure[] = [];
@@ -18,7 +18,7 @@ export class Findings {
     this.#failures.push(failure(key, what, window, this.#originNs));
   }
 
-  /** `unit` names what was judged, in the plural. */
+  /** `unit` names what was checked, in the plural. */
   verdict(check: string, unit: string): Verdict {
     const { judged } = this;
     const [first] = this.#failures;

@@ -24,7 +24,8 @@ export function checkLeaseBounds(lines: readonly HistoryLine[]): Verdict {
     const grants = grantsOf(ofKey)
       .filter((grant) => modeOf(grant) !== 'permit')
       .sort((a, b) => a.token - b.token);
-    // Grants with the same token are one phase. The next phase must wait until the last of them has ended.
+    // Grants with the same token form one phase of overlapping shared holds. The next phase must wait until all of them
+    // have ended.
     let phase: typeof grants = [];
     let before: typeof grants = [];
     for (const grant of grants) {

@@ -99,9 +99,9 @@ type Operation = {
   readonly callNs: number;
   /** When the answer came. Infinity if there was none. */
   readonly returnNs: number;
-  /** The search tries this operation only at its answer: to try it earlier cannot help. */
+  /** The search tries this operation only at its response, because trying it earlier cannot help. */
   isLazy: boolean;
-  /** The search lets this operation take effect at its call: nothing is lost by that. */
+  /** The search applies this operation at its call, which excludes no valid order. */
   isEager: boolean;
 } & (
   | { readonly type: 'grant'; readonly owner: number; readonly steals: boolean }
@@ -208,8 +208,8 @@ export function checkKey(lines: readonly HistoryLine[], options: Linearizability
   let steps = 0;
 
   /**
-   * Adds every observer that the state satisfies to `done`. Observers change nothing, so to wait longer would not help
-   * them.
+   * Adds to `done` every read-only operation that this state satisfies. These change nothing, so delaying them cannot
+   * help.
    */
   const settle = (holders: readonly number[], done: readonly number[]): Configuration => {
     let settled: number[] | undefined;
@@ -230,8 +230,8 @@ export function checkKey(lines: readonly HistoryLine[], options: Linearizability
     return true;
   };
   /**
-   * Whether this configuration can be dropped. An unanswered acquire came and went in it, and `map` has the same state
-   * with that acquire still to come, which allows at least as much.
+   * Whether this configuration is redundant: an unanswered acquire has started and ended in it, and `map` has the same
+   * state with that acquire still pending, which allows at least the same orders.
    */
   const isDominated = (map: ReadonlyMap<string, Configuration>, { holders, done }: Configuration): boolean => {
     for (const unanswered of openUnanswered) {
@@ -359,8 +359,8 @@ function operationsOf(lines: readonly HistoryLine[]): Parsed {
   const unansweredNs = lines.flatMap(({ op, result, call }) =>
     op === 'acquire' && result === 'unknown' ? [call] : [],
   );
-  // A thief that got its answer took the key in one instant. The history also has lines that end the robbed grant: they
-  // are needed only for thieves without an answer.
+  // A steal that got its response took the key atomically. The synthetic lines that end the stolen grant are needed
+  // only for steals without a response.
   const thieves = new Set(
     lines.flatMap((line) => (line.op === 'acquire' && line.result === 'ok' && line.steal === true ? [line.owner] : [])),
   );
@@ -393,8 +393,8 @@ function operationsOf(lines: readonly HistoryLine[]): Parsed {
     if (line.op === 'upgrade' || line.op === 'downgrade') {
       if (line.result === 'fail') {
         if (line.op === 'downgrade') continue;
-        // The refusal does not name who else shares the lock. It may be an owner whose answer was lost, and to try all
-        // of them takes too long.
+        // The refusal does not name the other holders. One may be an owner whose response was lost, and trying all of
+        // those takes too long.
         if (unansweredNs.some((callNs) => callNs <= base.returnNs && callNs > base.callNs - LONGEST_UNANSWERED_NS))
           continue;
         observe(owner, base.returnNs);
@@ -552,7 +552,7 @@ function overlaps(operations: readonly Operation[]): (fromNs: number, toNs: numb
 function explain(key: string, lines: readonly HistoryLine[], atNs: number, originNs: number): Failure {
   const window = shrinkWindow(lines, atNs, (part) => checkKey(part, { maxSteps: 2_000_000 }).outcome === 'fail');
   const what = clashOf(window) ?? contradictionOf(window, atNs, originNs);
-  // The contradiction does not need these lines, but a reader wants to know what became of the owners in the window.
+  // The contradiction does not need these lines, but they show the reader how the holds in the window ended.
   const involved = new Set(
     window.flatMap((line) => (line.op === 'acquire' && line.result !== 'fail' ? [line.owner] : [])),
   );

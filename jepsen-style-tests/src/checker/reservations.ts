@@ -7,8 +7,8 @@ import type { Verdict } from './verdict.ts';
 /**
  * Checks that a name stays reserved: for `minHold` after a grant, however soon it is released, and for `lockDelay`
  * after a grant that its holder did not release. Each grant counts from the earliest instant at which it can have been
- * made: after its request, and after the grant before it can have ended. So a late answer excuses nothing. A steal need
- * not respect a reservation.
+ * made: after its request, and after the grant before it can have ended. So a late response does not relax the check. A
+ * steal need not respect a reservation.
  */
 export function checkReservations(lines: readonly HistoryLine[]): Verdict {
   const findings = new Findings(lines);
@@ -16,7 +16,7 @@ export function checkReservations(lines: readonly HistoryLine[]): Verdict {
     const grants = grantsOf(ofKey).sort((a, b) => a.token - b.token);
     if (!grants.some(({ minHold, lockDelay }) => minHold !== undefined || lockDelay !== undefined)) continue;
     const ends = endsOf(ofKey);
-    // Shared grants and permits may hold the name together, so a reservation says nothing about the next grant.
+    // Shared grants and permits can hold the name together, so a reservation does not constrain the next grant.
     if (grants.some((grant) => modeOf(grant) !== 'exclusive')) continue;
     let grantedNs = -Infinity;
     grants.forEach((grant, at) => {
@@ -28,7 +28,7 @@ export function checkReservations(lines: readonly HistoryLine[]): Verdict {
       findings.judged++;
       const freeNs = freeFrom(grant, grantedNs, ends);
       if (next.return >= freeNs) return;
-      // The next grants are judged without this broken reservation.
+      // The next grants are checked without this broken reservation.
       grantedNs = -Infinity;
       const end = ends.get(grant.owner);
       findings.add(
@@ -74,7 +74,7 @@ function endsOf(ofKey: readonly HistoryLine[]): ReadonlyMap<string, End> {
     end.earliestNs = Math.min(end.earliestNs, line.call);
     end.lines.push(line);
     if (line.op !== 'release') continue;
-    // If the holder was told of the loss first, its SDK only tidies up: that is no release by the holder.
+    // If the holder was notified of the loss first, the release is only the SDK's cleanup, and does not count.
     const told = expires.get(line.owner)?.told;
     if (line.result === 'ok' || told === undefined || line.call < told) end.isRelease = true;
   }

@@ -12,7 +12,7 @@ export function shrinkWindow(
 ): readonly HistoryLine[] {
   const originals = new Map<HistoryLine, HistoryLine>();
   const until = knownBy(atNs, lines, originals);
-  // Few failures need refusals that name nobody. If one does, it is mostly the last answer.
+  // Few failures need refusals that name no holder. If one does, it is usually the last response.
   const part = [
     until.filter((line) => !isAboutSomebody(line)),
     until.filter((line) => !isAboutSomebody(line) || line.return === atNs),
@@ -53,7 +53,7 @@ function shrink(
     const kept = new Set(owners);
     const keptExtra = new Set(extra);
     return until.filter((line) => {
-      // A refusal needs everybody who may have been in the way. Without one of them a right answer could look wrong.
+      // Keep every owner that may have caused a refusal. Without one of them, a correct refusal could look wrong.
       if (meant.get(line)?.some((owner) => !kept.has(owner)) === true) return false;
       const named = ownersOf(line);
       return named.length === 0 ? keptExtra.has(line) : named.every((owner) => kept.has(owner));
@@ -102,12 +102,12 @@ function isChange(line: HistoryLine): boolean {
   return line.op !== 'read' && line.result !== 'fail';
 }
 
-/** Whether the line is a refusal that does not say who was in the way. */
+/** Whether the line is a refusal that does not name the holder. */
 function isAboutSomebody({ op, result, holder, because }: HistoryLine): boolean {
   return result === 'fail' && (op === 'upgrade' || (op === 'acquire' && holder === null && because === undefined));
 }
 
-/** For each refusal that names nobody: everybody who may have held the lock then. */
+/** For each refusal that names no holder: all owners that may have held the lock at that time. */
 function somebodyIn(lines: readonly HistoryLine[]): ReadonlyMap<HistoryLine, readonly string[]> {
   const refusals = lines.filter(isAboutSomebody);
   if (refusals.length === 0) return new Map();

@@ -6,9 +6,9 @@ import { grantsOf } from './tokens.ts';
 import type { Verdict } from './verdict.ts';
 
 /**
- * Checks that a holder learns that its lock was stolen: `withinNs` after the thief's answer, its handle no longer says
- * `held`. While nodes are broken this may take the TTL longer: a client that hears of no node for that time has lost
- * its session, and knows it.
+ * Checks that a holder is notified when its lock is stolen: `withinNs` after the steal's response, its `held` must be
+ * false. During node faults this may take one TTL longer, after which a client that reaches no node treats its session
+ * as lost.
  */
 export function checkStolenTold(
   lines: readonly HistoryLine[],
@@ -24,14 +24,14 @@ export function checkStolenTold(
     for (const [at, thief] of grants.entries()) {
       const victim = grants[at - 1];
       const expire = victim === undefined ? undefined : expires.get(victim.owner);
-      // If the holder had lost the lock before the steal, it was not robbed.
+      // If the holder had lost the lock before the steal, the steal did not affect it.
       if (thief.steal !== true || victim === undefined || expire?.told === undefined || expire.told < thief.call)
         continue;
       const putOffNs = delayNs(options.excuses, thief.call, expire.told, victim.client, options.ttlNs);
       if (putOffNs === undefined) continue;
       const heldForNs = (expire.lastHeld ?? 0) - thief.return;
       const isLate = heldForNs > options.withinNs + putOffNs;
-      // The holder gave the lock back before it was told, so this does not show whether it would have been told in
+      // The holder released the lock before it was told, so this does not show whether it would have been told in
       // time.
       if (!isLate && (released.get(victim.owner)?.call ?? Infinity) < expire.told) continue;
       findings.judged++;

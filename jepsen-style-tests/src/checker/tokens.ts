@@ -18,9 +18,9 @@ export function grantsOf(lines: readonly HistoryLine[]): Grant[] {
 }
 
 /**
- * Whether the grant with the larger token came first. The calls alone do not always show that, because a waiter asks
- * long before its turn. In that case the larger one came first if it was answered before the smaller one can have
- * ended, and may have ended before the smaller one was answered.
+ * Whether the grant with the larger token came first. Call times do not always show that, because a waiter calls long
+ * before its grant. In that case, the larger one came first if it was answered before the smaller one can have ended,
+ * and may have ended before the smaller one was answered.
  */
 export function wentBack(smaller: Grant, larger: Grant, endings: Endings): boolean {
   if (smaller.op !== 'acquire' || larger.op !== 'acquire' || smaller.owner === larger.owner) return false;

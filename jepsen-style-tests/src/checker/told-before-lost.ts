@@ -6,9 +6,9 @@ import { grantsOf, wentBack } from './tokens.ts';
 import type { Verdict } from './verdict.ts';
 
 /**
- * Checks that a holder knows that its lock is lost before the service gives it to somebody else. The check uses what
- * the holder saw, not the tokens. After the next grant was answered, the earlier handle must not say `held`, not even
- * right after its process was frozen. If the process ran freely, the handle's signal must have told it by then.
+ * Checks that a holder is notified of a lost lock before the service grants it to another client. The check uses what
+ * the holder observed, not the tokens. After the next grant's response, the earlier handle's `held` must be false, even
+ * right after its process was frozen. If the process was not frozen, the handle's signal must have aborted by then.
  */
 export function checkToldBeforeLost(lines: readonly HistoryLine[]): Verdict {
   const findings = new Findings(lines);
@@ -35,7 +35,7 @@ export function checkToldBeforeLost(lines: readonly HistoryLine[]): Verdict {
       // The owner left this phase by an upgrade and has another token since.
       if ((newestToken.get(grant.owner) ?? 0) > grant.token) continue;
       const ends = releases.get(grant.owner) ?? [];
-      // Somebody else ended the grant on purpose (a steal, an administrator). The promise does not cover that.
+      // A steal or an administrator ended the grant on purpose. The guarantee does not cover that.
       if (ends.some((line) => !isBy(line, grant) && line.result !== 'fail' && line.call <= next.return)) continue;
       findings.judged++;
       // A holder that asked to release the lock no longer relies on it, whatever became of the request.

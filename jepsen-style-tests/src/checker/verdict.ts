@@ -1,13 +1,13 @@
 import type { HistoryLine } from '../history/history-line.ts';
 
-/** What one check says about one history. */
+/** The result of one check on one history. */
 export interface Verdict {
   readonly check: string;
-  /** `undecided`: the check exceeded its budget. `nothing`: the history has nothing that this check could judge. */
+  /** `undecided`: the check exceeded its budget. `nothing`: the history has nothing that this check could check. */
   readonly outcome: 'pass' | 'fail' | 'undecided' | 'nothing';
   /** The result in one sentence. */
   readonly summary: string;
-  /** How many operations or pairs were judged. */
+  /** How many operations or pairs were checked. */
   readonly judged: number;
   readonly failures: readonly Failure[];
 }
@@ -17,7 +17,7 @@ export interface Failure {
   readonly key: string;
   /** What is wrong, in one sentence. */
   readonly what: string;
-  /** The window in words, one line for each operation, in the order of time. */
+  /** The window as text: one sentence per operation, in time order. */
   readonly story: readonly string[];
   readonly window: readonly HistoryLine[];
 }

@@ -3,8 +3,8 @@ import { type AdminAnswer, jsonCodec, PROTOCOL_VERSION, REPLY, TYPE } from '@loc
 import { after } from '../clock.ts';
 
 /**
- * Sends an administrator's request to one node, and to no other. Resolves to `undefined` if the node does not answer
- * within `timeoutMs` or closes the connection first. Then nobody knows whether the request was carried out.
+ * Sends an admin request to one node only. Resolves to `undefined` if the node does not respond within `timeoutMs`, or
+ * closes the connection first. The request may then have been executed or not.
  */
 export function askAdmin(
   url: string,

@@ -39,9 +39,9 @@ export function namespaceProblem(): string | undefined {
 }
 
 /**
- * Gives each node its own network. Two virtual cables connect it to ours: one for all traffic, one for the status
- * pollers. A fault drops packets at an end of the first cable, and neither side is told. That is a partition between
- * kernels; the proxies of `Network` only hold bytes back.
+ * Gives each node its own network namespace, connected by two veth pairs: one for all traffic, one for the status
+ * pollers. A fault silently drops packets at one end of the first pair. That is a real packet-level partition, whereas
+ * the proxies of `Network` only hold bytes back.
  */
 export class Namespaces {
   readonly #tag: string;
@@ -140,8 +140,8 @@ export class Namespaces {
   }
 
   /**
-   * A queue drops only what leaves. So packets to the node are dropped at our end of the cable, and packets from it at
-   * the node's end.
+   * A qdisc drops only outgoing packets. So packets to the node are dropped at our end of the veth pair, and packets
+   * from it at the node's end.
    */
   #at(name: string, direction: PacketDirection, object: string, verb: string, rest: readonly string[]): string[] {
     const { prefix, device } = this.#host(name);

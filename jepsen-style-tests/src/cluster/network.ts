@@ -5,7 +5,7 @@ import type { Random } from '../random.ts';
 /**
  * What a directed link does with bytes.
  * - `open`: passes them on in order, after `delayMs` plus up to `jitterMs`.
- * - `silence`: holds them back until the link opens again, as in a partition that is shorter than TCP's time-outs.
+ * - `silence`: holds them back until the link opens again, as in a partition that is shorter than TCP's timeouts.
  * - `reset`: ends its connections with RST, and new ones at once.
  */
 export interface LinkState {
@@ -53,8 +53,8 @@ export class Network {
   }
 
   /**
-   * Opens a port at which everybody reaches `target`, for an address that all nodes are told, such as one in the log.
-   * `dialerOf` names the dialer of a connection. If it returns `undefined`, the connection is refused.
+   * Opens one port at which all nodes reach `target`, for an address that they share, such as one in the log.
+   * `dialerOf` identifies who opened a connection. If it returns `undefined`, the connection is refused.
    */
   listenForAll(
     dialerOf: (socket: Socket) => string | undefined,
@@ -312,7 +312,7 @@ class ProxiedConnection {
   }
 }
 
-/** Passes bytes from one socket to the other. It holds, delays or cuts them as the link says. */
+/** Forwards bytes from one socket to the other, and holds, delays or cuts them according to the link's state. */
 class Direction {
   readonly #network: Network;
   readonly #from: string;

@@ -31,7 +31,7 @@ export class NodeProcess {
   readonly spec: NodeSpec;
   /** How often the node was started. */
   starts = 0;
-  /** How often the process ended although nobody ended it. */
+  /** How often the process exited without being stopped by the harness. */
   unexpectedExits = 0;
   /** How far the time in the node's newest log line differed from ours, and when that line came. */
   reportedWall: { readonly skewMs: number; readonly atNs: number } | undefined;
@@ -59,7 +59,7 @@ export class NodeProcess {
     return this.#isPaused ? 'stopped' : 'running';
   }
 
-  /** Resolves when the node says that it is ready. If it ends before that, rejects with what it said. */
+  /** Resolves when the node reports that it is ready. Rejects with its output if it exits before that. */
   async start(timeoutMs = 60_000): Promise<void> {
     if (this.#child !== undefined) throw new Error(`${this.spec.name} is running already`);
     this.starts++;
@@ -133,7 +133,7 @@ export class NodeProcess {
     return ended === true;
   }
 
-  /** Says that the next end of the process is on purpose: a fault makes it stop itself. */
+  /** Marks the next exit of the process as expected, because a fault makes it stop itself. */
   expectEnd(): void {
     this.#isEndExpected = true;
   }
@@ -147,7 +147,7 @@ export class NodeProcess {
     );
   }
 
-  /** Sends SIGSTOP. Resolves when the kernel says that every thread has stopped. */
+  /** Sends SIGSTOP. Resolves when the kernel reports that every thread has stopped. */
   async pause(): Promise<boolean> {
     const child = this.#child;
     if (child?.pid === undefined) return false;

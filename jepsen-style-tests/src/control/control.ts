@@ -13,7 +13,10 @@ import { Random } from '../random.ts';
 import { EtcdCluster, etcdVersion } from './etcd-cluster.ts';
 
 const TTL_MS = 2000;
-/** A verdict needs this many holders that were frozen at work. The run waits up to `OVERTIME_S` longer for them. */
+/**
+ * A verdict needs this many holders that were frozen inside their critical section. The run waits up to `OVERTIME_S`
+ * longer for them.
+ */
 const FROZEN_MIN = 4;
 const OVERTIME_S = 45;
 const WORKER = fileURLToPath(new URL('./etcd-worker.js', import.meta.url));
@@ -25,10 +28,9 @@ export interface ControlResult {
 }
 
 /**
- * A test of the harness itself. It runs the same store, the same freezing of holders and the same checkers with the
- * locks of etcd, for which the result is known. A lock alone does not keep out a holder that was frozen between reading
- * and writing. A holder that learns of its loss only from the service still believes in its lock after somebody else
- * was granted it.
+ * A positive control for the harness. It runs the same store, holder freezes and checkers against etcd's locks, for
+ * which the result is known. A lock alone does not stop a holder that was frozen between its read and its write. And a
+ * holder that relies on the service to report a loss still uses its lock after another client was granted it.
  */
 export async function runEtcdControl(
   options: { readonly seconds: number; readonly seed: number; readonly out: string | undefined },
@@ -105,7 +107,7 @@ export async function runEtcdControl(
   return { ...judgeControl(verdicts, frozen), verdicts };
 }
 
-/** Decides whether the harness saw what it had to see. */
+/** Decides whether the harness detected the expected violations. */
 export function judgeControl(verdicts: readonly Verdict[], frozen: number): Omit<ControlResult, 'verdicts'> {
   const of = (check: string): Verdict | undefined => verdicts.find((verdict) => verdict.check === check);
   if (frozen < FROZEN_MIN) return { outcome: 'too-little', text: `only ${frozen} holders were frozen at work` };

@@ -13,7 +13,7 @@ export function etcdVersion(): string | undefined {
   return /etcd Version: (\S+)/.exec(probe.stdout ?? '')?.[1];
 }
 
-/** Three etcd processes on loopback. They use etcd's defaults, but lockd's election time-out. */
+/** Three etcd processes on loopback. They use etcd's defaults, but lockd's election timeout. */
 export class EtcdCluster {
   readonly endpoints: readonly string[];
   readonly #children: readonly ChildProcess[];

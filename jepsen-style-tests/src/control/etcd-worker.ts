@@ -7,8 +7,8 @@ import { StoreClient } from '../workload/store-client.ts';
 import { EtcdClient } from './etcd-client.ts';
 
 /**
- * Keeps a lease alive in the background, as etcd's own clients do. The lease counts as lost only when a keep-alive says
- * so.
+ * Keeps a lease alive in the background, as etcd's own clients do. The lease counts as lost only when a keep-alive
+ * reports that.
  */
 class EtcdSession {
   readonly id: string;
@@ -40,7 +40,7 @@ class EtcdSession {
       if (await this.#client.keepAlive(this.id, this.#ttlMs)) this.#sinceNs = Math.max(this.#sinceNs, sentNs);
       else this.isLost = true;
     } catch {
-      // A missing answer says nothing about the lease. The next one will.
+      // A missing response does not show whether the lease exists. The next one will.
     }
     if (this.isLost) this.close();
   }
@@ -125,8 +125,7 @@ async function main(spec: WorkerSpec): Promise<void> {
           ...base,
           op: 'release',
           call: releaseNs,
-          // etcd answers an unlock in the same way if the lock is already gone, so the answer says nothing about the
-          // lock.
+          // etcd's response to an unlock is the same if the lock was already lost, so it proves nothing about the lock.
           return: null,
           result: 'unknown',
         },

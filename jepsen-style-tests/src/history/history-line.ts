@@ -1,5 +1,5 @@
 /**
- * One line of a history: what a client asked for, what it was told, and when. Outside checkers rely on the first nine
+ * One line of a history: a client's request, its response, and their times. External checkers rely on the first nine
  * fields and may ignore the optional ones.
  *
  * All instants are nanoseconds of one monotonic clock.
@@ -25,7 +25,7 @@ export interface HistoryLine {
   readonly because?: 'waiter' | 'delay' | 'break' | 'minHold';
   /** The kind of lock. Default: exclusive. */
   readonly mode?: 'exclusive' | 'shared' | 'permit';
-  /** For a semaphore: how many permits may be out at once. */
+  /** For a semaphore: how many permits may be held at once. */
   readonly limit?: number;
   /** For a read of a shared lock or a semaphore: everybody who holds it. */
   readonly holders?: readonly string[];
@@ -39,7 +39,10 @@ export interface HistoryLine {
   readonly until?: number;
   /** Acquire: whether the client's connection was closed during the wait. Others may then have overtaken it. */
   readonly disconnected?: boolean;
-  /** Acquire without an answer: the client had a connection at least until then. Later others may have overtaken it. */
+  /**
+   * Acquire without a response: the client was connected at least until this time. Afterwards, others may have
+   * overtaken it.
+   */
   readonly heard?: number;
   /** Acquire: the length of the grant's own lease, in nanoseconds. */
   readonly lease?: number;
@@ -57,9 +60,9 @@ export interface HistoryLine {
   /** A release that a steal caused: the owner that stole the lock. */
   readonly thief?: string;
 
-  /** Expire: when the handle last said that it holds the lock. The instant was taken before the handle was asked. */
+  /** Expire: the last time at which the handle's `held` was true. The time was taken before `held` was read. */
   readonly lastHeld?: number;
-  /** Expire: when the handle's signal told the holder of the loss. */
+  /** Expire: when the handle's signal aborted. */
   readonly told?: number;
   /** Expire: the instant until which an extension without an answer may keep the grant. */
   readonly latest?: number;

@@ -72,8 +72,8 @@ export function parseHistoryLine(text: string, where = 'history'): HistoryLine {
     const field = fields[name] ?? null;
     return field === null || typeof field === 'string' ? field : reject(`"${name}" must be a string or null`);
   };
-  // After 104 days a clock is beyond 2^53 ns, and its instants are rounded. That keeps their order. Instants that
-  // differ by less than a microsecond may become equal, which contradicts nothing.
+  // After 104 days of uptime, a clock exceeds 2^53 ns and its instants are rounded. That preserves their order.
+  // Instants less than a microsecond apart may become equal, which causes no false violation.
   const instantOrNull = (name: string): number | null => {
     const field = fields[name] ?? null;
     if (field === null) return null;

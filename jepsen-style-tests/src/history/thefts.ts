@@ -2,9 +2,9 @@ import { groupBy } from '../group-by.ts';
 import type { HistoryLine } from './history-line.ts';
 
 /**
- * The `release` lines that tell the checkers whose grants the thieves may have ended. The thief is not told whom it
- * robbed. So every grant that it may have taken gets a release by the thief without an answer: it may have ended the
- * grant at any time after its call, or not at all.
+ * Returns synthetic `release` lines for the grants that steals may have ended. A steal's response does not name the
+ * former holder. So every grant that it may have ended gets a release with an unknown result, which may take effect at
+ * any time after the steal's call, or never.
  */
 export function thefts(lines: readonly HistoryLine[]): readonly HistoryLine[] {
   const releases: HistoryLine[] = [];
@@ -21,7 +21,7 @@ export function thefts(lines: readonly HistoryLine[]): readonly HistoryLine[] {
           continue;
         const isOver = (endNs.get(line.owner) ?? Infinity) < thief.call;
         const isLater = line.call > (thief.return ?? Infinity);
-        // An answered thief cannot have taken a grant with a larger token.
+        // A steal that got a response cannot have ended a grant with a larger token.
         const isYounger = line.token !== null && thief.token !== null && line.token > thief.token;
         // This grant ended long before the steal.
         const isOld = line.call < thief.call - LONGEST_HOLD_NS;

@@ -58,7 +58,8 @@ export class ClientPool {
 
   async start(): Promise<void> {
     const mixed = this.#options.workloads.filter((name) => !this.#sets.includes(name));
-    // The plain lock gets two lanes in each client, because it should be most of what happens.
+    // The exclusive workload gets two lanes (concurrent loops) in each client, so that it makes up most of the
+    // operations.
     const lanes: ProcessWorkload[] = mixed.flatMap((name) => (name === 'exclusive' ? [name, name] : [name]));
     const starting: Promise<void>[] = [];
     if (lanes.length > 0) for (let i = 0; i < this.#options.clients; i++) starting.push(this.#add(lanes));
@@ -70,8 +71,8 @@ export class ClientPool {
   }
 
   /**
-   * Waits for a client that works on a protected set. It alternates between the sets. The unfenced one comes first,
-   * because it has to show its anomaly.
+   * Waits for a client that is inside the critical section of a protected set. It alternates between the sets, and
+   * starts with the unfenced one, which must show lost updates.
    */
   async holderAtWork(timeoutMs: number, signal: AbortSignal): Promise<ClientProcess | undefined> {
     const sets = [...this.#sets].sort().toReversed();

@@ -118,7 +118,7 @@ export class Collector {
   died(client: string): void {
     for (const lines of this.#begun.get(client)?.values() ?? []) {
       for (const line of lines) {
-        // A permit without an answer has no slot, and the checkers judge slots.
+        // A permit request without a response has no slot, and the checkers work per slot.
         if (line.mode === 'permit') continue;
         this.#write(line);
         if (line.op === 'acquire') this.#write({ ...line, op: 'expire' });

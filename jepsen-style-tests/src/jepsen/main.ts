@@ -24,7 +24,7 @@ function printVerdict({ check, outcome, summary, failures }: Verdict): void {
   const mark = { pass: 'ok  ', fail: 'FAIL', undecided: '??  ', nothing: '-   ' }[outcome];
   print(`${mark}  ${check}: ${summary}`);
   for (const failure of failures.slice(0, 3)) {
-    // Most summaries end with the first failure.
+    // Most summaries already end with the first failure's text.
     if (!summary.endsWith(failure.what)) print(`      ${failure.what}`);
     for (const line of failure.story.slice(0, 40)) print(`        ${line}`);
   }
@@ -54,7 +54,7 @@ async function main(args: readonly string[]): Promise<number> {
         try {
           verdicts = checkHistory(await readHistory(file));
         } catch (error) {
-          // The other files are still judged.
+          // The other files are still checked.
           process.stderr.write(`could not be read: ${(error as Error).message}\n`);
           isUnsure = true;
           continue;

@@ -19,16 +19,16 @@ export interface RunFacts {
    * not be read.
    */
   readonly leftovers: readonly string[] | undefined;
-  /** Clients that got no answer in the calm at the end. */
+  /** Clients that got no response in the recovery phase at the end of the run. */
   readonly silentClients: readonly string[];
   /** What went wrong with nodes: unexpected exits, no recovery. */
   readonly troubles: readonly string[];
 }
 
-/** How soon a holder must learn of a theft. This allows for a push, a busy machine and a reconnection. */
+/** How soon a holder must be notified of a steal. This allows for a push message, a busy machine and a reconnect. */
 const THEFT_NOTIFIED_WITHIN_NS = 3e9;
 
-/** All verdicts on a run, in the order in which they are worth reading. */
+/** Returns all verdicts on a run, most important first. */
 export function judgeRun(facts: RunFacts): readonly Verdict[] {
   const { collector, settleNs } = facts;
   const verdicts = [

@@ -22,14 +22,17 @@ import { judgeRun } from './run-checks.ts';
 import { Store } from './store.ts';
 import { type Enough, isEnough, judgedTooLittle } from './thresholds.ts';
 
-/** The time without faults at the end of a run. It lasts until every client was served, within these bounds. */
+/**
+ * Bounds of the recovery phase: the time without faults at the end of a run. It lasts until every client has been
+ * served.
+ */
 const CALM_MIN_MS = 3000;
 const CALM_MAX_MS = 15_000;
 /** How long a fault may disturb clients after it was healed. */
 const AFTERMATH_MS = 1000;
 /**
- * If something is missing at the end, the run goes on for at most this part of its length, or for `OVERTIME_MIN_MS` if
- * that is longer: on a busy machine faults take longer.
+ * If a run has too little activity at its end, it continues for at most this fraction of its length, or for
+ * `OVERTIME_MIN_MS` if that is longer. Faults take longer on a busy machine.
  */
 const OVERTIME = 0.25;
 const OVERTIME_MIN_MS = 30_000;
@@ -39,9 +42,9 @@ export interface RunResult {
   readonly command: string;
   readonly directory: string;
   readonly verdicts: readonly Verdict[];
-  /** What is missing to judge the run. Empty if enough happened. */
+  /** The activity thresholds that the run missed. Empty if it is valid. */
   readonly missing: readonly string[];
-  /** Faults that cannot be made on this machine, with the reason. */
+  /** Faults that cannot be injected on this machine, with the reason. */
   readonly skipped: readonly { readonly kind: string; readonly why: string }[];
   readonly collector: Collector;
   readonly faults: readonly FaultRecord[];
@@ -282,8 +285,8 @@ export function commandOf(options: JepsenOptions): string {
 }
 
 /**
- * Kills one client and freezes another one while all nodes are well, so that the check of expiry can be strict: their
- * locks must come free in time. Resolves to the excuses for the frozen client.
+ * Kills one client and freezes another while all nodes are healthy, so that the expiry check can be strict: their locks
+ * must be freed in time. Resolves to the exemptions for the frozen client.
  */
 async function leaveHoldersBehind(clients: ClientPool, random: Random, ttlMs: number): Promise<readonly Excuse[]> {
   // Their last renewals must also be in this time without faults.

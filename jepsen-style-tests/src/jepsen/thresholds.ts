@@ -6,7 +6,7 @@ import type { JepsenOptions } from './options.ts';
 /** How many answered operations a run of ten minutes needs. Other runs need a share of it. */
 const OPERATIONS_IN_600_S = 20_000;
 const EACH_FAULT_IN_600_S = 5;
-/** How many cases each workload must give to a check of something rare, with four clients. */
+/** For checks of rare events: the cases that each workload must produce in ten minutes, with four clients. */
 const JUDGED_IN_600_S: readonly {
   readonly check: string;
   readonly workloads: readonly ProcessWorkload[];
@@ -18,12 +18,12 @@ const JUDGED_IN_600_S: readonly {
 
 export interface Enough {
   readonly isEnough: boolean;
-  /** What is missing, in words. */
+  /** Descriptions of the missed thresholds. */
   readonly missing: readonly string[];
 }
 
 /**
- * What a run needs to be judged: answered operations, and how often each chosen fault must have worked. `share`: how
+ * What a run needs to be checked: answered operations, and how often each chosen fault must have worked. `share`: how
  * much of the default workload was chosen.
  */
 export function thresholdsFor(
@@ -55,7 +55,7 @@ export function isEnough(
   return { isEnough: missing.length === 0, missing };
 }
 
-/** Names the checks that judged too few cases to say anything. In a short run that is normal. */
+/** Lists the checks that saw too few cases to be meaningful. That is normal in a short run. */
 export function judgedTooLittle(
   { seconds, clients, workloads }: Pick<JepsenOptions, 'seconds' | 'clients' | 'workloads'>,
   verdicts: readonly Verdict[],

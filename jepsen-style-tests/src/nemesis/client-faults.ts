@@ -49,7 +49,7 @@ const killClient: Fault = {
 };
 
 /**
- * Freezes a client between reading and writing what its lock protects. The client goes on when another client has
+ * Freezes a client between reading and writing what its lock protects. The client continues when another client has
  * written.
  */
 export async function freezeAtWork(
@@ -70,7 +70,7 @@ export async function freezeAtWork(
     const stopped = await victim.pause();
     const written = await waitFor(() => writesByOthers(victim.name) > before, ttlMs * 3 + 6000, 20, signal);
     const writtenAfterMs = (monotonicNs() - startNs) / 1e6;
-    // The client had just written when it was stopped, so the freeze shows nothing.
+    // The client had already written when it was frozen, so this freeze proves nothing.
     const wasLate = written === true && !isAtWork(victim.name);
     if (!wasLate) await sleep(random.between(0, 300), signal);
     victim.resume();

@@ -23,7 +23,7 @@ export interface Victim {
 export interface FaultContext {
   readonly cluster: Cluster;
   readonly ttlMs: number;
-  /** Clients that a fault may strike now. */
+  /** Clients that a fault may target now. */
   readonly victims: () => readonly Victim[];
   /** Waits up to `timeoutMs` for a client that is between reading and writing what a lock protects. */
   readonly holderAtWork: (timeoutMs: number) => Promise<Victim | undefined>;
@@ -43,9 +43,9 @@ export interface FaultContext {
 
 export interface FaultOutcome {
   readonly target: string;
-  /** Whether the fault had the effect that it is for. To have ordered it is not enough. */
+  /** Whether the fault had its intended effect. Injecting it is not enough. */
   readonly worked: boolean;
-  /** What shows the effect, in words. */
+  /** A description of the observed effect. */
   readonly evidence: string;
 }
 
@@ -59,7 +59,7 @@ export const NOBODY_LEADS: FaultOutcome = {
   evidence: 'there was no leader when it was due',
 };
 
-/** A fault takes every choice from `random`, and heals what it broke and nothing else. */
+/** A fault draws every choice from `random`, and heals only what it broke. */
 export interface Fault {
   readonly kind: string;
   /** Server faults run one after another. Meanwhile one client fault may run at a time. */

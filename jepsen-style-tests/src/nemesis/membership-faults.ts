@@ -8,7 +8,7 @@ import { type Fault, type FaultContext, type FaultOutcome, LEADER_WITHIN_MS, NOB
 /** How long one change of members may take, with everything that it waits for. */
 const STEP_WITHIN_MS = 20_000;
 
-/** Ends a membership fault early. What it has changed is still put back. */
+/** Ends a membership fault early. Its changes are still reverted. */
 class StepFailed extends Error {
   override readonly name = 'StepFailed';
 }
@@ -69,7 +69,7 @@ class Membership {
     if (done !== true) throw new StepFailed(`${op} ${String(args['name'])}: ${last}`);
   }
 
-  /** Waits until a majority of the founding members have applied a configuration with these roles. */
+  /** Waits until a majority of the initial members have applied a configuration with these roles. */
   async #committed(what: string, roles: Readonly<Record<string, string | undefined>>): Promise<void> {
     const { names } = this.#cluster;
     await this.#until(what, () => {
@@ -93,7 +93,7 @@ class Membership {
   }
 }
 
-/** Makes every founding member a voter again, and removes the spare node. */
+/** Makes every initial member a voter again, and removes the spare node. */
 async function restore(cluster: Cluster): Promise<void> {
   const spare = cluster.spare.spec.name;
   const membership = new Membership(cluster);
@@ -199,7 +199,7 @@ const memberReplace: Fault = {
         await node.kill();
         cluster.wipe(target);
         await node.start();
-        // The emptied node has forgotten its promises, so it must not take part under its old name.
+        // The wiped node has lost its votes and entries, so it must not participate under its old name.
         await membership.role(target, 'joining');
         await membership.remove(target);
       }

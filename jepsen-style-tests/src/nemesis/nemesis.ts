@@ -56,9 +56,9 @@ export function chooseFaults(names: readonly string[], isEmbedded = false): read
 }
 
 /**
- * The endless schedule of one track. In each round every fault comes once, in random order. If `next` is told that a
- * fault did not work, it comes once more: a run has time for few more rounds than its thresholds need. Each fault of a
- * round has its own random numbers, so it is the same whatever happened before it.
+ * The endless schedule of one track. Each round has every fault once, in random order. A fault that `next` reports as
+ * ineffective is retried once, because a run has few rounds to spare. Each fault has its own random stream, so it does
+ * not depend on earlier faults.
  */
 export function* scheduleOf(
   faults: readonly Fault[],
@@ -87,7 +87,9 @@ export interface NemesisOptions {
   readonly onTrouble: (text: string) => void;
 }
 
-/** How long to wait for a client that a fault can strike. A cluster whose nodes were all killed serves again sooner. */
+/**
+ * How long to wait for a client that a fault can target. Even a cluster whose nodes were all killed recovers sooner.
+ */
 const VICTIM_WITHIN_MS = 30_000;
 
 /** Runs both tracks until the context's signal aborts. Then repairs the cluster. */

@@ -31,8 +31,8 @@ function commits(cluster: Cluster, names: readonly string[]): number[] {
 }
 
 /**
- * Cuts directed links, waits, and says what that did. `cutOff`: nodes that reach no majority. Their commit index must
- * not rise meanwhile.
+ * Cuts directed links, waits, and reports the effect. `cutOff` are the nodes that reach no majority: their commit index
+ * must not rise meanwhile.
  */
 async function partition(
   { cluster, signal }: FaultContext,
@@ -51,7 +51,7 @@ async function partition(
   const old = cluster.leader();
   const startNs = monotonicNs();
   for (const [from, to] of pairs) cluster.network.set(from, to, { mode });
-  // Entries that were on their way may still be committed at first. So only the rest of the time counts.
+  // Entries that were in flight may still be committed at first. So only the rest of the time counts.
   await sleep(Math.min(700, options.forMs / 3), signal);
   const before = commits(cluster, options.cutOff);
   const majority = cluster.names.filter((name) => !options.cutOff.includes(name));
@@ -159,7 +159,8 @@ const oneWay: Fault = {
     const outcome = await partition(context, random, pairs, {
       target: leader,
       forMs: random.between(1800, 3200),
-      // A leader that nobody hears still receives. It may commit what was acknowledged before, but nothing new.
+      // A leader whose outgoing links are cut still receives. It may commit entries that were acknowledged before, but
+      // no new ones.
       cutOff: [leader],
       oneWay: true,
     });

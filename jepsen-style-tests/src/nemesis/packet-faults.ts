@@ -16,7 +16,7 @@ const packetLoss: Fault = {
     const directions = random.pick<readonly PacketDirection[]>([['to', 'from'], ['to', 'from'], ['to'], ['from']]);
     const startNs = monotonicNs();
     for (const direction of directions) packets.drop(target, direction);
-    // By then the packets that were on their way have arrived.
+    // By then the packets that were in flight have arrived.
     await sleep(200, signal);
     const passedBefore = directions.map((direction) => packets.passed(target, direction));
     await sleep(ttlMs + random.between(0, 1000), signal);

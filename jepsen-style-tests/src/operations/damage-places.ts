@@ -97,7 +97,7 @@ async function filesBelow(
   );
 }
 
-/** Without the zeros at the end: most of a write-ahead file may be room for what comes next. */
+/** The length without trailing zeros, because most of a write-ahead file may be preallocated space. */
 function contentLength(bytes: Buffer): number {
   let length = bytes.length;
   while (length > 0 && bytes[length - 1] === 0) length--;

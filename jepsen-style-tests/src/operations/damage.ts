@@ -23,7 +23,7 @@ const LOCKS = 400;
  */
 const MARKER_LAG_MS = 4000;
 
-/** Counts what became of damaged directories, for each kind of damage. */
+/** Counts the outcomes of opening damaged directories, by kind of damage. */
 class Tally {
   readonly problems: string[] = [];
   readonly #table = new Map<string, Record<Outcome, number>>();
@@ -215,7 +215,7 @@ class Opener {
   }
 }
 
-/** Judges one copy. A start that dies of the damage does no harm, but the next start must refuse the directory. */
+/** Checks one damaged copy. A start may crash on the damage, but the next start must then refuse the directory. */
 async function judge(opener: Opener, directory: string, expected: Content): Promise<readonly [Outcome, string]> {
   const first = await opener.open(directory);
   if (first?.type === 'whole') {

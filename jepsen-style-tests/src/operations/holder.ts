@@ -96,7 +96,7 @@ export class Holder {
               const again = session === 0 ? open() : attach();
               after(RETRY_MS, () => send([again]));
             } else if (message[REPLY.error.retryable] && message[REPLY.error.number] === answered + 1) {
-              // The operation was not done, but its number is used up.
+              // The operation was refused, but its sequence number is consumed.
               answered++;
               total++;
               fill();

@@ -26,7 +26,7 @@ export interface ProbeLine {
   readonly longestCollectionMs: number;
   /** The longest write to the log, until it was durable. */
   readonly longestWriteMs: number;
-  /** How long the main thread was ready to run but had no processor. 0 if the system does not tell it. */
+  /** How long the main thread was ready to run but had no processor. 0 if the system does not report it. */
   readonly waitedMs: number;
   readonly pieces: readonly Piece[];
 }
@@ -39,7 +39,7 @@ const RESOLUTION_MS = 2;
 const PIECE_MIN_MS = 0.05;
 
 /**
- * Returns a function that reads how long this thread has used and waited for a processor. If the system does not tell
+ * Returns a function that reads how long this thread has used and waited for a processor. If the system does not report
  * that, it returns the time of the whole process.
  */
 function threadTimes(): () => { readonly usedMs: number; readonly waitedMs: number } {

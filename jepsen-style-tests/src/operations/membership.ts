@@ -93,8 +93,8 @@ export async function runMembership(
       problems.push(`${former} does not report that it was removed: ${JSON.stringify(await set.statusOf(former))}`);
     await set.node(former).terminate();
     set.nodes.delete(former);
-    // The removed node is not asked. It may close the connection first, and then the repeated request would count as a
-    // repetition.
+    // Do not send the request to the removed node. It may close the connection before it responds, and the CLI would
+    // then retry.
     const again = await lockd('member', 'remove', former, ...set.flags);
     if (again.exitCode !== 1)
       problems.push(`removing ${former} twice exited with ${again.exitCode}, not with a refusal`);

@@ -117,7 +117,7 @@ export async function runSnapshots(
       `${follower} killed: ms until it listens again / has caught up`,
       `${Math.round(listening)} / ${Math.round(elapsedMs(startNs))}`,
     ]);
-    // Nobody waits for the node before it listens, so long pieces are allowed there.
+    // A node serves no client before it listens, so long pauses are allowed while it restores.
     judge(follower, 'restoring', set.node(follower).pid, false);
     const end = await set.status();
     if (end.leader !== leader || end.term !== term)

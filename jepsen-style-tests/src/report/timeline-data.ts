@@ -85,7 +85,7 @@ export function timelineData({ lines, faults, events, startNs, endNs }: Timeline
   };
 }
 
-/** Why a grant ended whose holder was notified of the loss. */
+/** Returns why a grant ended, for a holder that was notified of its loss. */
 function lossOf(grant: HistoryLine, expire: HistoryLine, isStolen: boolean): End {
   const ownNs = Math.min(grant.lease ?? Infinity, grant.maxHold ?? Infinity);
   // The SDK counts from before the grant, and gives up a little before the full length.

@@ -2,7 +2,10 @@ import type { Print } from './simulation.ts';
 
 /** How many of the last events are shown, whatever they are. */
 const TAIL = 15;
-/** How many of the last events are shown if clients or the log mention what failed. Their lines then say more. */
+/**
+ * How many of the last events are shown if there are client or log events about the failure, which are more
+ * informative.
+ */
 const TAIL_OF_STORY = 3;
 /** At most this many important events before the last ones are shown. */
 const TELLING = 60;
@@ -11,7 +14,7 @@ const DETAILS = 12;
 /** How many lines of clients and the log are kept until the failure shows which of them matter. */
 const DETAILS_KEPT = 5_000;
 
-/** Events that the outline shows, besides faults and roles: nodes that come and go, and changes of members. */
+/** Events that the outline shows besides faults and role changes: nodes that start and stop, and membership changes. */
 const TELLING_EVENTS: ReadonlySet<string> = new Set([
   'recovers',
   'is',
@@ -97,7 +100,7 @@ export class Outline {
     return TELLING_EVENTS.has(what) && !ORDINARY.test(text);
   }
 
-  /** Whether the event tells that somebody stands for election, leads, or leads no more. */
+  /** Whether the event shows a node becoming candidate or leader, or stepping down. */
   #isTellingRole(who: string, text: string): boolean {
     const hasLed = this.#leaders.delete(who);
     if (text.startsWith('becomes leader')) this.#leaders.add(who);

@@ -85,7 +85,7 @@ export async function runRange(
       worker.on('error', reject);
       worker.on('exit', (code, signal) => {
         workers.delete(worker);
-        // Ctrl-C reaches the workers too, and may end them before this process hears of it.
+        // Ctrl-C also reaches the workers, and may end them before this process receives it.
         if (signal === 'SIGINT' || signal === 'SIGTERM') interrupt();
         if (code === 0 || outcome.isInterrupted) resolve();
         else reject(new Error(`a worker exited with code ${code}`));
@@ -102,7 +102,7 @@ export async function runRange(
   return outcome;
 }
 
-/** The seeds from the beginning of the range on that have run without a failure, in words. */
+/** Describes the unbroken range of seeds, from the first one on, that have passed. */
 export function cleanSeeds({ from, hashes, failed }: RangeOutcome, worlds: readonly WorldName[]): string {
   let next = from;
   while (next !== failed?.result.seed && worlds.every((_, at) => hashes.get(next)?.[at] !== undefined)) next += 1;

@@ -36,7 +36,9 @@ export async function run(asked: Options): Promise<number> {
   return code;
 }
 
-/** Says which kind of fault there is not. The service's world is only loaded to name its kinds. */
+/**
+ * Returns an error message if a fault name is unknown. The service simulation is loaded only for its list of faults.
+ */
 async function complaintAbout(faults: readonly string[]): Promise<string | undefined> {
   if (faults.every((fault) => FAULTS.includes(fault))) return undefined;
   const { SERVICE_FAULTS } = await import('./service/nemesis.ts');

@@ -1,6 +1,6 @@
 import type { Failure, Limits, SimulationRequest, SimulationResult } from './simulation.ts';
 
-/** A smaller run that breaks the same promise. */
+/** A smaller run that violates the same guarantee. */
 export interface Shrunk {
   readonly request: SimulationRequest;
   readonly result: SimulationResult;
@@ -10,16 +10,16 @@ export interface Shrunk {
   readonly isMinimal: boolean;
 }
 
-/** The longest times between strikes that are tried, in milliseconds. */
+/** Values of `gapMs` to try: the longest pause between two faults. */
 const GAPS_MS = [100, 300, 1_000, 3_000];
-/** The ends of the faults that are tried, in thousandths of the time until they end now. */
+/** Shorter lengths of the fault phase to try, in thousandths of its current length. */
 const SHARES = [0, 125, 250, 500, 750, 900];
 const FEWEST_NODES = 3;
 
 /**
- * Leaves out of a failing run what it does not need to break the same promise: strikes, clients, nodes, time, and
- * unrest of the surroundings. It knows nothing of the world, but changes the request and looks whether `simulate` still
- * fails. `isOver` is asked before each run.
+ * Shrinks a failing run by removing what it does not need to violate the same guarantee: faults, clients, nodes, time
+ * and background noise. It treats the simulation as a black box: it changes the request, and checks whether `simulate`
+ * still fails. `isOver` is called before each run.
  */
 export async function shrink(
   simulate: (request: SimulationRequest) => Promise<SimulationResult>,
@@ -56,13 +56,13 @@ class Search {
 
   found(): Shrunk {
     const { untilMs, ...limits } = this.#limits;
-    // A bound on the faults means nothing if the run fails before it.
+    // A limit on the fault phase has no effect if the run fails before it.
     const isBounded = this.#result.faultsEndedMs !== undefined && untilMs !== undefined;
     const request = { ...this.#request, limits: isBounded ? { ...limits, untilMs } : limits };
     return { request, result: this.#result, runs: this.#runs, isMinimal: this.#isMinimal };
   }
 
-  /** Repeats all steps: what could not be left out before may go after something else has gone. */
+  /** Repeats all steps, because one removal may make another possible. */
   async run(): Promise<void> {
     await this.#lastStrikes();
     let before: SimulationRequest | undefined;
@@ -82,14 +82,14 @@ class Search {
     return this.#result.strikes.map(({ name }) => name);
   }
 
-  /** A broken promise mostly depends on what happened last. */
+  /** A violation usually depends on the last faults. */
   async #lastStrikes(): Promise<void> {
     const strikes = this.#strikes;
     for (let kept = 0; kept < strikes.length; kept = 2 * kept + 1)
       if (await this.#fails({ only: kept === 0 ? [] : strikes.slice(-kept) })) return;
   }
 
-  /** Delta debugging: leaves out large parts of the list first, then smaller ones, down to single strikes. */
+  /** Delta debugging: removes large parts of the list first, then smaller ones, down to single faults. */
   async #fewerStrikes(): Promise<void> {
     let size = Math.max(1, this.#strikes.length >> 1);
     for (;;) {
@@ -97,14 +97,14 @@ class Search {
       while (at < this.#strikes.length) {
         const strikes = this.#strikes;
         const rest = [...strikes.slice(0, at), ...strikes.slice(at + size)];
-        // If a part can go, the next part is now at its place.
+        // If this part can be removed, the next part moves into its position.
         if (!(await this.#fails({ only: rest }))) at += size;
         if (this.#isOver()) return;
       }
       if (size === 1) break;
       size >>= 1;
     }
-    // This leaves out strikes that had no effect.
+    // This removes the faults that had no effect.
     const { only } = this.#limits;
     if (only === undefined || only.length > this.#strikes.length) await this.#fails({ only: this.#strikes });
   }
@@ -139,7 +139,7 @@ class Search {
     return this.#request.limits ?? {};
   }
 
-  /** Tries a smaller run. If it breaks the same promise, the search goes on from it. */
+  /** Tries a smaller run. If it violates the same guarantee, the search continues from it. */
   async #fails(smaller: Limits, nodes = this.#request.nodes): Promise<boolean> {
     if (this.#isOver()) return false;
     this.#runs += 1;
@@ -156,9 +156,9 @@ class Search {
 }
 
 /**
- * The kind of a failure. Failures are of one kind if they break the same promise and their messages begin with the same
- * words: "no service" and "not everyone has caught up" are different. Unforeseen errors are compared by their whole
- * text. Numbers do not matter.
+ * The kind of a failure. Failures are of one kind if they violate the same guarantee and their messages begin with the
+ * same words: "no service" and "not everyone has caught up" are different. Unforeseen errors are compared by their
+ * whole text. Numbers do not matter.
  */
 function kindOf(failure: Failure | undefined): string {
   if (failure === undefined) return 'none';

@@ -1,17 +1,17 @@
 /**
- * What is left out of a run. Everything else draws the same numbers as in the whole run, so the failure can happen
- * again.
+ * Limits that omit parts of a run. Everything else draws the same random numbers as in the full run, so a failure can
+ * recur.
  */
 export interface Limits {
-  /** The names of the only strikes that may happen. `undefined`: all that the seed draws. */
+  /** The names of the only faults that may be injected. `undefined`: all that the seed draws. */
   readonly only?: readonly string[] | undefined;
   /** Simulated time at which the faults end at the latest. */
   readonly untilMs?: number | undefined;
-  /** The longest time between two strikes that happen. The rest of a longer pause is skipped. */
+  /** The longest time between two injected faults. The rest of a longer pause is skipped. */
   readonly gapMs?: number | undefined;
   /** The highest number of clients. */
   readonly clients?: number | undefined;
-  /** Parts of the surroundings that are calm. The names are those in `SimulationResult.restless`. */
+  /** The sources of background noise to disable (`--calm`). The names are those in `SimulationResult.restless`. */
   readonly calm?: readonly string[] | undefined;
 }
 
@@ -29,7 +29,7 @@ export interface SimulationRequest {
   readonly seed: number;
   /** The world to run. Default: raft. */
   readonly world?: WorldName | undefined;
-  /** How many founding members there are. Default: drawn from the seed. */
+  /** How many initial members there are. Default: drawn from the seed. */
   readonly nodes?: number | undefined;
   /** The kinds of faults to draw. Default: those that the seed chooses. */
   readonly faults?: readonly string[] | undefined;
@@ -70,7 +70,7 @@ export interface SimulationResult {
   readonly counts: Readonly<Record<string, number>>;
   /** The faults that happened, in order. */
   readonly strikes: readonly Strike[];
-  /** Parts of the surroundings that were not calm in this run, but could be. */
+  /** The sources of background noise that were active in this run. */
   readonly restless: readonly string[];
   readonly failure: Failure | undefined;
 }

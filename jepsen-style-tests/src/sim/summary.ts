@@ -111,7 +111,7 @@ const FAULTS_OF: Readonly<Record<WorldName, readonly string[]>> = {
 /** From this many seeds on, a range fails if a fault or situation never happened. */
 const LONG_RANGE = 2_000;
 /**
- * A long range fails if the liveness of a larger share of its runs could not be judged. Then the faults are too hard,
+ * A long range fails if the liveness of a larger share of its runs could not be checked. Then the faults are too hard,
  * or the code loses members.
  */
 const MAX_NOT_JUDGED_SHARE = 0.05;

@@ -16,7 +16,7 @@ export interface LaneContext {
   readonly stop: AbortSignal;
 }
 
-/** The work that a client repeats. Resolves when `stop` aborts, and holds nothing then. */
+/** One workload loop of a client. Resolves when `stop` aborts, and holds no lock then. */
 type Lane = (context: LaneContext) => Promise<void>;
 
 /** Waits for `ms`, or until `stop` aborts or the lock is lost. */
@@ -256,7 +256,10 @@ const convert: Lane = async ({ recorder, time, random, stop }) => {
   }
 };
 
-/** Some requests steal the lock. A few holders keep it for so long that no fault can hide a theft from them. */
+/**
+ * Some requests steal the lock. A few holders keep it long enough that they must be notified of a steal under any
+ * fault.
+ */
 const steal: Lane = async ({ recorder, time, random, ttlMs, stop }) => {
   while (!stop.aborted) {
     const key = `steal:${random.between(1, 2)}`;

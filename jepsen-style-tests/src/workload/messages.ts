@@ -5,7 +5,7 @@ export interface WorkerSpec {
   readonly name: string;
   readonly seed: number;
   readonly ttlMs: number;
-  /** The endpoints that the client gets: those of the founding members, as they advertise them. */
+  /** The endpoints that the client gets: those of the initial members, as they advertise them. */
   readonly endpoints: readonly string[];
   /** The client's own links, by the URL that a node advertises. */
   readonly links: Readonly<Record<string, string>>;
@@ -73,7 +73,7 @@ export type WorkerReport =
   /** A release is about to be sent. */
   | { readonly type: 'releasing'; readonly owner: string; readonly at: number }
   | { readonly type: 'error'; readonly code: string; readonly message: string }
-  /** The last messages before something odd happened. */
+  /** The last messages before an anomaly. */
   | { readonly type: 'trace'; readonly owner: string; readonly why: string; readonly messages: readonly string[] }
   | { readonly type: 'stall'; readonly from: number; readonly to: number }
   | { readonly type: 'blocked'; readonly ms: number }
@@ -90,5 +90,5 @@ export type WorkerReport =
       readonly end: number;
       readonly completed: number | null;
     }
-  /** The client itself noticed something that must not happen. */
+  /** The client itself detected a violation. */
   | { readonly type: 'violation'; readonly check: string; readonly what: string };

@@ -197,15 +197,15 @@ export class Recorder {
     };
     this.#updateMayEnd(hold);
     const told = (): void => {
-      // In simulated time both may have the same instant. Their order decides whether a lock-delay is due, so the loss
-      // counts as later.
+      // In simulated time, the loss and a release may have the same instant. Their order decides whether a lock delay
+      // applies, so the loss is recorded as later.
       hold.notifiedNs ??= Math.max(this.#time.nowNs(), (hold.releasedNs ?? -Infinity) + 1);
     };
     if (lock.signal.aborted) told();
     else lock.signal.addEventListener('abort', told, { once: true });
     for (const [index, line] of lines.entries()) {
-      // Each slot is a lock of its own. But requests wait for the semaphore as a whole, so a permit has no times of its
-      // wait.
+      // Each slot is checked as a separate lock. Requests wait for the semaphore as a whole, so a permit's line has no
+      // queue times.
       const { limit: _, mode: __, ...slotLine } = line;
       const granted = mode === 'permit' ? slotLine : { ...line, ...waitNote() };
       this.#line({
@@ -275,8 +275,8 @@ export class Recorder {
     } catch (error) {
       const code = error instanceof LockdError ? error.code : 'not a LockdError';
       if (code === 'LOCKD_NOT_HELD') {
-        // The service no longer had the lock, although the SDK believed so. That is a loss, and an answer about the
-        // state.
+        // The SDK considered the lock held, but the service no longer had it. Record both the loss and the refused
+        // release.
         line = { ...base, call, return: this.#time.nowNs(), result: 'fail' };
         hold.notifiedNs ??= this.#time.nowNs();
         this.#report({
@@ -344,7 +344,7 @@ export class Recorder {
     }
     for (const line of lines) {
       if (code === 'LOCKD_WAIT_TIMEOUT' && hadNoEffect) {
-        // The request was queued to the end, so a request before it was in its way.
+        // The request stayed queued until its wait ended, so an earlier request blocked it.
         this.#line({ ...line, call, return: returned, result: 'fail', because: 'waiter', ...note });
       } else if (hadNoEffect) {
         this.#report({ type: 'drop', owner });
@@ -391,7 +391,7 @@ export class Recorder {
   }
 
   #check(hold: Hold): void {
-    // The instant is taken before the handle is asked, so it is never too late.
+    // Take the time before reading `held`, so that it is never too late.
     const atNs = this.#time.nowNs();
     if (hold.lock.held) hold.lastHeldNs = atNs;
     this.#updateMayEnd(hold);
@@ -417,7 +417,7 @@ export class Recorder {
   }
 
   #line(line: HistoryLine): void {
-    // If a permit was refused or lost, its slot is not known. The checkers judge slots.
+    // A permit that was refused or lost has no known slot, and the checkers work per slot.
     if (line.mode === 'permit' && line.result !== 'ok') this.#report({ type: 'drop', owner: line.owner as string });
     else this.#report({ type: 'line', line });
   }

@@ -37,9 +37,8 @@ export interface MessageObserver {
 }
 
 /**
- * Sits between the SDK and its transport. It connects the client through its own links, and records when requests
- * were sent and answered. From that follow the bounds of the service's promises, without asking the SDK, which is also
- * under test.
+ * Wraps the SDK's transport. It routes the client through its own links, and records when requests were sent and
+ * answered. The checkers derive lease bounds from these times, instead of trusting the SDK, which is also under test.
  */
 export class TransportTap implements Transport {
   readonly #inner: Transport;
@@ -78,8 +77,8 @@ export class TransportTap implements Transport {
   }
 
   /**
-   * Until this instant the client certainly had a connection: a request that was sent then has been answered. What the
-   * other end did since is not known.
+   * The client was certainly connected until this instant, because a request sent then was answered. Its state
+   * afterwards is unknown.
    */
   get connectedUntilNs(): number {
     return this.#connectedUntilNs;

@@ -29,7 +29,7 @@ export function zoneOf({ domain, host }: Pod): string {
   return domain?.split('/')[0] ?? host;
 }
 
-/** What happens to a healthy cluster. Afterwards the cluster must heal by itself. */
+/** An event applied to a healthy cluster. Afterwards the cluster must heal by itself. */
 export interface Scenario<Subject extends Fleet = Fleet> {
   /** Number of instances at the start. Undefined if the scenario chooses it. */
   readonly instances?: number;
@@ -102,7 +102,7 @@ export class Fleet {
   /** The running instances that vote. */
   get voters(): Pod[] {
     const voters = this.context.judge.newest?.configuration.voters ?? [];
-    // A copy whose node has stopped for good keeps the member's name until it can join under another one.
+    // A copy whose node has stopped permanently keeps the member's name until it can join under another one.
     const members = this.pods.filter(
       ({ volume, controller }) => volume.copy === undefined || controller?.service !== undefined,
     );

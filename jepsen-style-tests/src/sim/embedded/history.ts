@@ -31,7 +31,8 @@ export class History {
     if (!lock.held || judge.isForked) return;
     const cluster = judge.clusterAt(lock.token);
     for (const other of this.#latest) {
-      // A cluster does not know the locks of another one, so it would also grant them under any other name.
+      // Clusters do not share locks, so two active clusters could grant any name twice. So grants of different clusters
+      // are compared whatever their names.
       const isRelated = other.lock.name === lock.name || (other.cluster !== cluster && other.lock.held);
       if (!isRelated || other.lock === lock || (!other.lock.held && other.lock.token < lock.token)) continue;
       if (judge.mayOverlap(cluster, other.cluster)) this.#counters.add('conflicting grant by a replaced cluster');

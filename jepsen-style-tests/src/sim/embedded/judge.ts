@@ -7,7 +7,7 @@ import { Violation } from '../world/violation.ts';
 
 type Voters = Pick<Configuration, 'voters' | 'outgoing'>;
 
-/** What is true of one cluster, whatever its instances report. */
+/** The true state of one cluster, whatever its instances report. */
 export interface Cluster {
   readonly record: MemberRecord['cluster'];
   /** The log that it was recovered from, and the end of that log. */
@@ -19,7 +19,9 @@ export interface Cluster {
   configurationIndex: number;
   /** When it last had a leader. */
   ledUs: number;
-  /** Set once a later cluster exists. `confirmedUs`: when a person declared its voters lost, rightly or not. */
+  /**
+   * Set once a later cluster exists. `confirmedUs` is when an operator declared this one's voters lost, rightly or not.
+   */
   replaced: { readonly confirmedUs: number | undefined } | undefined;
 }
 
@@ -31,7 +33,7 @@ export interface Cluster {
 export class Judge {
   readonly #parts: RunParts;
   readonly #world: World;
-  /** What the first node had at each index. Clusters begin at different indexes. */
+  /** The term that the first node applied at each index. Clusters begin at different indexes. */
   readonly #terms = new Map<number, number>();
   readonly #hashes = new Map<number, number>();
   /** Oldest first. */
@@ -138,7 +140,7 @@ export class Judge {
     Object.assign(this.clusterAt(commitIndex), { configuration, configurationIndex: commitIndex });
   }
 
-  /** Ends the run, and not the node that shows the violation. */
+  /** Fails the run without throwing inside the node that showed the violation. */
   fail(promise: string, what: string): void {
     this.#world.fail(new Violation(promise, what));
   }

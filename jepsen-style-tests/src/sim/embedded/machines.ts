@@ -40,7 +40,10 @@ class Machines {
     this.all.push(this.fleet.start());
   }
 
-  /** Copies a disk, unless a copy exists: copies of a quorum cannot be distinguished from a cluster that has moved. */
+  /**
+   * Copies a disk, unless a copy already exists: copies of a whole quorum would be indistinguishable from a moved
+   * cluster.
+   */
   takeImage({ volume }: Pod): void {
     if (this.all.every((machine) => machine.volume.copy === undefined))
       this.#image ??= volume.duplicate(this.fleet.chance.oneIn(3));
@@ -110,7 +113,7 @@ class Machines {
     );
   }
 
-  /** The clients of the side of a fork that has stopped may have seen higher tokens than the other side has issued. */
+  /** Clients of the fork's losing side may have seen higher tokens than the surviving side has issued. */
   #restartAfterRollback(): void {
     for (const pod of this.fleet.pods.filter(({ sawRollback }) => sawRollback)) {
       this.fleet.context.counters.add('client refused the other side of a fork');
@@ -188,7 +191,7 @@ async function runRandomSteps(fleet: Fleet): Promise<void> {
   await machines.recover();
 }
 
-/** Calls the operator when the instances have had time to give advice, and waits for the command. */
+/** Waits until the instances have logged their advice, runs the operator's command, and waits for it. */
 async function repair(machines: Machines): Promise<void> {
   const { fleet } = machines;
   await fleet.pass(fleet.chance.between(3000, 6000));

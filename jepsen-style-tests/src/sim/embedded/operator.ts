@@ -5,7 +5,7 @@ import type { Fleet } from './fleet.ts';
 import { dialerOf, POD_TTL_MS, type Pod } from './pod.ts';
 import type { Volume } from './volume.ts';
 
-/** Covers the sessions of the instances, but not the witness's, whose locks are not part of the history. */
+/** Longer than the instances' session TTL, but not the witness's, whose locks are not part of the history. */
 export const SHORT_PAUSE_MS: number = POD_TTL_MS + 1000;
 const MAX_ATTEMPTS = 12;
 
@@ -17,7 +17,7 @@ export interface InitRun {
   interrupt(): void;
 }
 
-/** A person who runs `lockd init`. */
+/** A simulated operator who runs `lockd init`. */
 export class Operator {
   readonly #fleet: Fleet;
   #runs = 0;
@@ -67,7 +67,7 @@ export class Operator {
     return run;
   }
 
-  /** Runs `lockd init` until it succeeds, as an operator does whose DNS lags or whose last command was interrupted. */
+  /** Runs `lockd init` until it succeeds, as an operator would after stale DNS answers or an interrupted command. */
   async init(request: InitRequest): Promise<InitResult> {
     for (let attempt = 1; ; attempt++) {
       const run = this.beginInit(request);

@@ -69,7 +69,9 @@ export class Pod {
   controller: Controller | undefined;
   isStopping = false;
   grants = 0;
-  /** Whether its client refuses the cluster for good, because that lacks an entry which the client has seen. */
+  /**
+   * Whether its client permanently rejects the cluster, because the cluster lacks an entry that the client has seen.
+   */
   sawRollback = false;
   /** The last answer of discovery. */
   discovered: readonly string[] = [];
@@ -120,7 +122,7 @@ export class Pod {
 
   /**
    * Sends SIGTERM, on which the application calls `close()` and exits. With `killAfterMs`, it only calls `leave()`, and
-   * goes on using locks until it is killed.
+   * continues using locks until it is killed.
    */
   terminate(killAfterMs?: number): void {
     const { world, judge } = this.#context;
@@ -148,7 +150,7 @@ export class Pod {
     this.#end(isDark ? 'loses power' : 'is killed', isDark);
   }
 
-  /** Ends the process, while its machine goes on running. */
+  /** Ends the process, while its machine continues running. */
   crash(): void {
     if (!this.process.isAlive) return;
     this.#end('is killed', false);

@@ -200,7 +200,8 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     },
   },
 
-  // In these two, the leader still answers requests for a seat, but its quorum needs a log whose node has stopped.
+  // In these two scenarios, the leader still answers join requests, but its quorum needs a voter whose node has
+  // stopped.
   'one write fails while a voter dies': {
     instances: 3,
     async run(fleet) {

@@ -10,7 +10,7 @@ const PROBE_US = 100_000;
 export class SplitMonitor {
   readonly #context: PodContext;
   readonly #pods: () => readonly Pod[];
-  /** Since when each leader that must not stay beside another one has been able to reach it. */
+  /** For each leader that conflicts with another one: since when it has been able to reach the other. */
   #contactSinceUs = new Map<Pod, number>();
   /** The clusters whose successor each instance could reach when it started. */
   readonly #knownReplaced = new WeakMap<Pod, readonly (string | null | undefined)[]>();

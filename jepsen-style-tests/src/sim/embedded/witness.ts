@@ -15,7 +15,7 @@ interface WitnessContext extends LoneContext {
   readonly history: History | undefined;
 }
 
-/** A client that no fault strikes. It holds one lock throughout, and measures how long another one takes to get. */
+/** A client that no fault affects. It holds one lock throughout, and measures how long it takes to acquire another. */
 export class Witness extends LoneClient<WitnessContext> {
   /** The lock that must survive. The witness takes it again if it is lost. */
   anchor: HeldLock | undefined;

@@ -92,7 +92,7 @@ export class PodWorker {
     this.#end();
   }
 
-  /** Removes the pod from the API. Its kubelet does not act for this long, so the container goes on running. */
+  /** Removes the pod from the API. Its kubelet does not act for this long, so the container continues running. */
   forceDelete(frozenMs: number): void {
     const { api, world, context } = this.#kubelet;
     context.judge.confirmedUs ??= world.nowUs;

@@ -13,7 +13,9 @@ import { SDK_BUGS } from './bugs/sdk.ts';
 import { SNAPSHOTS_BUGS } from './bugs/snapshots.ts';
 import type { PlantedBug } from './planted-bug.ts';
 
-/** Mistakes that others have made, planted in the shipped code. They go from the log outwards to the client. */
+/**
+ * Bugs known from other systems, planted in the shipped code. They are ordered by layer, from the log to the client.
+ */
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...ELECTIONS_BUGS,
   ...REPLICATION_BUGS,

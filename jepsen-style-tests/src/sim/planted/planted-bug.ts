@@ -2,12 +2,12 @@ import type { Limits, WorldName } from '../simulation.ts';
 import type { Edit } from './edit.ts';
 
 /**
- * A mistake that others have made. The simulator must find it. Its edits replace texts that occur once in built modules,
- * while one process loads them, so shipped code has no switches for tests.
+ * A bug known from other systems, which the simulator must find. Its edits replace text in built modules while one
+ * process loads them, so shipped code needs no test switches. Each edit must match exactly once.
  */
 export interface PlantedBug {
   readonly name: string;
-  /** The row of test/faults.test.ts that lists this fault, if one does. */
+  /** The number of this bug in test/faults.test.ts, if it is listed there. */
   readonly row?: number;
   readonly what: string;
   readonly edits: readonly Edit[];
@@ -20,6 +20,6 @@ export interface Showing {
   readonly seed: number;
   /** The kinds of faults to draw. Default: each seed chooses its own. */
   readonly faults?: readonly string[];
-  /** What this seed does not need to show it. */
+  /** The parts of the run that this seed does not need to expose the bug. */
   readonly limits?: Limits;
 }

@@ -12,7 +12,7 @@ interface Row {
 }
 
 /**
- * Plants each bug in turn, and prints which seed shows it and which promise it breaks. Then it runs the same seeds
+ * Plants each bug in turn, and prints which seed shows it and which guarantee it violates. Then it runs the same seeds
  * without the bug, which must pass. Resolves to the exit code.
  */
 export async function runPlantedTable(

@@ -29,14 +29,14 @@ interface Watched {
   acknowledged: number[];
   /** The acknowledged terms of earlier directories, which were lost on purpose. Leaders may still count on them. */
   lost: readonly (readonly number[])[];
-  /** The latest term that this directory has told to others, and its vote in that term. */
+  /** The latest term that this directory's node has sent to others, and its vote in that term. */
   promisedTerm: number;
   promisedVote: NodeId | undefined;
   /** Whether the directory was damaged on purpose. The node may refuse it, but must not silently forget anything. */
   isSpoilt: boolean;
   /**
-   * The node may neither vote nor campaign until it has all committed entries up to this index. It is 0 unless an older
-   * copy has replaced the directory and every node that may answer knows that.
+   * The node may neither vote nor campaign until it has all committed entries up to this index. It is 0 unless the
+   * directory was rolled back to an older copy, and every node that may respond can detect that.
    */
   owesUpTo: number;
 }
@@ -111,7 +111,10 @@ export class RaftChecker {
     );
   }
 
-  /** Whether any node has ever led. Until then nobody has promised anything, and founding may need every founder. */
+  /**
+   * Whether any node has ever led. Until then nothing has been acknowledged, and the bootstrap may need every initial
+   * member.
+   */
   get hasLed(): boolean {
     return this.#leaders.size > 0;
   }
@@ -260,7 +263,7 @@ export class RaftChecker {
       throw new Violation('state machine safety', `${name} restored a snapshot at ${index} that matches no log`);
   }
 
-  /** A node says that its directory is damaged. Only a directory that was damaged on purpose may be refused. */
+  /** A node reports that its directory is damaged. Only a directory that was damaged on purpose may be refused. */
   refused(name: string, reason: string): void {
     if (!this.#node(name).isSpoilt) throw new Violation('durability', `${name} finds its directory damaged: ${reason}`);
   }
@@ -319,7 +322,7 @@ export class RaftChecker {
     }
   }
 
-  /** Checks that the directory still has what the node had promised. */
+  /** Checks that the directory still has the node's votes and acknowledged entries. */
   #started(node: Watched, state: TraceState): void {
     const { durable, name } = node;
     if (state.appliedIndex > 0 && state.term <= 1) this.#begun(name, state);
@@ -350,7 +353,7 @@ export class RaftChecker {
     this.#advancedCommit(node, 0, { ...state, role: 'follower' });
   }
 
-  /** Checks a node whose log has only the beginning that a founder wrote. */
+  /** Checks a node whose log has nothing but its bootstrap snapshot. */
   #begun(name: string, { appliedIndex: index, configuration }: TraceState): void {
     const [first] = this.#configurations;
     if (first === undefined) this.#configurations.push({ index, configuration });
@@ -439,7 +442,7 @@ export class RaftChecker {
       );
   }
 
-  /** Checks that promises are true and durable when they are sent. */
+  /** Checks that votes and acknowledgements are true and durable when they are sent. */
   #sent(node: Watched, event: Extract<TraceEvent, { type: 'send' }>, state: TraceState): void {
     const { message } = event;
     const { durable, name } = node;

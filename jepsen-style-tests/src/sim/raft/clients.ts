@@ -7,11 +7,11 @@ import type { RaftChecker } from './checker.ts';
 import type { Profile } from './profile.ts';
 import type { SimNode } from './sim-node.ts';
 
-/** How long clients wait for an answer. Impatient ones notice a new leader while the old one still answers others. */
+/** Client timeouts. A client with a short one finds a new leader while the old leader still answers other clients. */
 const TIMEOUTS_US = [300_000, 1_000_000, 3_000_000];
 const RETRY_US = 50_000;
 
-/** A client. It has its own source of chance, so it does the same if another client is left out. */
+/** A client. It has its own random stream, so omitting another client does not change its behavior. */
 interface Client {
   readonly name: string;
   readonly chance: Chance;

@@ -8,22 +8,22 @@ import type { Member, MemberContext } from './member.ts';
 import { MemberFaults } from './member-faults.ts';
 import { Membership, type MembershipHooks } from './membership.ts';
 
-/** The part of a profile that decides how often faults strike. */
+/** The part of a profile that sets how often faults are injected. */
 interface FaultProfile {
-  /** How many founding members there are. */
+  /** How many initial members there are. */
   readonly nodes: number;
   readonly faults: ReadonlySet<string>;
   readonly faultEveryUs: number;
 }
 
-/** The sources of chance for the faults, and what is left out of the run. */
+/** The random streams for the faults, and the limits that omit parts of the run. */
 export interface FaultDrawing {
   readonly chance: Chance;
   readonly ambushChance: Chance;
   readonly limits: Limits;
 }
 
-/** All faults of members that both worlds have, and the operator who repairs the cluster. */
+/** The member faults that the Raft and service simulations share, and the operator who repairs the cluster. */
 export class ClusterFaults<Node extends Member> {
   readonly strikes: Strikes;
   readonly members: MemberFaults<Node>;
@@ -57,7 +57,7 @@ export class ClusterFaults<Node extends Member> {
     this.membership = new Membership(context, strikes, nodes, losses, chance.split('operator'), hooks);
   }
 
-  /** The strikes that happened, in order. */
+  /** The injected faults, in order. */
   get cameAbout(): readonly Strike[] {
     return this.strikes.cameAbout;
   }

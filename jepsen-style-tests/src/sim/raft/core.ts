@@ -7,9 +7,9 @@ import type { Member } from './member.ts';
 export const NOT_JUDGED = 'liveness not judged: no quorum is left';
 
 /**
- * Chooses the nodes that are healed at the end: a quorum of every configuration that may be in force, and sometimes few
- * more. `undefined` if there is none. That happens if members were removed after others had lost their data: the lost
- * ones were a minority before, but may be half of the rest.
+ * Chooses the nodes to heal at the end: a quorum of every configuration that may be in force, and sometimes a few more.
+ * Returns `undefined` if no such quorum exists. That happens if members were removed after others lost their data, so
+ * that the lost ones are no longer a minority.
  */
 export function drawCore<Node extends Member>(
   nodes: readonly Node[],
@@ -19,7 +19,7 @@ export function drawCore<Node extends Member>(
 ): Node[] | undefined {
   const configurations = checker.possibleConfigurations();
   let core = nodes.filter((node) => !lost.has(node));
-  // The cluster has not founded itself yet, which may need any of the nodes.
+  // The cluster has not bootstrapped yet, and may need any of the nodes for that.
   if (configurations.length === 0) return core;
   if (!checker.hasLed) return lost.size === 0 ? core : undefined;
   const suffices = (some: readonly Node[]): boolean =>

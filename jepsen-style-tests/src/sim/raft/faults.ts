@@ -7,9 +7,9 @@ import { OlderCopies } from './older-copies.ts';
 import type { SimContext, SimNode } from './sim-node.ts';
 
 /**
- * Each fault has a case in `#strike`. It draws only from the `chance` of its strike, and says `Strikes.struck` when it
- * comes about, so that it can be left out. What lasts is undone through `Strikes.later`. What destroys data asks
- * `Losses.canLose` first.
+ * Each fault has a case in `#strike`. It draws only from its own `chance`, and calls `Strikes.struck`
+ * when it takes effect, so that it can be omitted from a run. Lasting effects are undone through `Strikes.later`.
+ * A fault that destroys data checks `Losses.canLose` first.
  */
 export const FAULTS: readonly string[] = [
   'isolation',
@@ -44,7 +44,7 @@ export const FAULTS: readonly string[] = [
   'rolled-back directory',
 ];
 
-/** How much longer a message may take, in microseconds, if a fault needs answers on their way. */
+/** Extra message delay, in microseconds, for faults that need responses to be in flight. */
 const SLOW_US = 80_000;
 
 /** Draws faults and carries them out. Each fault ends by itself or with `heal`. */
@@ -70,7 +70,7 @@ export class Faults {
     this.#olderCopies = new OlderCopies(context, cluster.strikes, cluster.members, cluster.losses, nodes);
   }
 
-  /** The strikes that happened, in order. */
+  /** The injected faults, in order. */
   get strikes(): readonly Strike[] {
     return this.#cluster.cameAbout;
   }
@@ -90,7 +90,7 @@ export class Faults {
     this.#context.network.cuts.mendAll();
   }
 
-  /** Finds members whose name now belongs to their earlier data directory, so that the operator replaces them. */
+  /** Finds members that are still registered with their previous data directory, so that the operator replaces them. */
   tend(): void {
     this.#cluster.membership.tend();
   }
@@ -101,7 +101,7 @@ export class Faults {
     return this.#members.leave(node, how);
   }
 
-  /** At some events a fault may strike at once. */
+  /** Some events trigger a fault at once. */
   onTransition(node: SimNode, event: TraceEvent): void {
     const { ambushPerMille } = this.#context.profile;
     if (ambushPerMille === 0) return;
@@ -293,9 +293,9 @@ export class Faults {
   }
 
   /**
-   * Stalls a leader while answers to its heartbeats are on their way, and cuts it off when they have arrived. Meanwhile
-   * the others elect another leader and answer clients. When the old leader wakes up, it finds requests of clients next
-   * to those answers.
+   * Stalls a leader while its heartbeat responses are in flight, and partitions it once they have arrived. Meanwhile
+   * the others elect a new leader and answer clients. When the old leader resumes, it reads client requests together
+   * with those stale responses.
    */
   #wakesUpOutOfReach(leader: SimNode, sleepsUs: number, lastsUs: number): void {
     const { network, world } = this.#context;
@@ -305,7 +305,7 @@ export class Faults {
         if (!this.#strikes.isOver && leader.isUp) run();
       });
     };
-    // By now answers are on their way.
+    // By now answers are in flight.
     soon(() => {
       this.#members.pause(leader, sleepsUs);
       soon(() => this.#isolate(leader, sleepsUs + lastsUs));
@@ -318,7 +318,7 @@ export class Faults {
     this.#cutBetween([node], this.#members.others(node), lastsUs);
   }
 
-  /** The node receives, but nobody receives from it. */
+  /** Cuts the node's outgoing links only. */
   #mute(node: SimNode, lastsUs: number): void {
     this.#cutAll(
       this.#members.others(node).map((other) => [node, other]),
@@ -348,7 +348,7 @@ export class Faults {
   }
 }
 
-/** In one word, the moment at which a rule of Raft matters. `undefined` for other events. */
+/** A one-word name for an event at which a Raft rule matters. `undefined` for other events. */
 function occasionOf(event: TraceEvent): string | undefined {
   switch (event.type) {
     case 'role':

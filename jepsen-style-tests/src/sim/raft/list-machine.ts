@@ -1,10 +1,7 @@
 import type { EntryRun, LogIndex } from '@lockd/raft';
 import type { SnapshotReader, SnapshotWriter, StateMachine } from '@lockd/raft/node';
 
-/**
- * A number for the bytes of an entry. Different entries have different numbers, except by a chance of one in four
- * thousand million.
- */
+/** A 32-bit hash of an entry's bytes. */
 export function fingerprint(bytes: Uint8Array): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < bytes.length; at += 1) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
@@ -23,8 +20,8 @@ const EMPTY: ListState = { index: 0, chain: 0, recent: [] };
 const RECENT = 40;
 
 /**
- * A state machine that stands for the list of all committed entries. It keeps the list as one number: a node that
- * applies something else gets another number.
+ * A state machine that represents the list of all committed entries as one hash. A node that applies anything else gets
+ * another hash.
  */
 export class ListMachine implements StateMachine {
   #state: ListState = EMPTY;

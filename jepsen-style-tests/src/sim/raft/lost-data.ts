@@ -3,7 +3,7 @@ import type { Losses } from './losses.ts';
 import type { Member, MemberContext } from './member.ts';
 import { type MemberFaults, SECOND_US } from './member-faults.ts';
 
-/** Faults that destroy a node's directory. They strike only if the cluster can lose the data. */
+/** Faults that destroy a node's directory. They are injected only if the cluster can tolerate the loss. */
 export class LostData<Node extends Member> {
   readonly #context: MemberContext;
   readonly #strikes: Strikes;
@@ -51,8 +51,8 @@ export class LostData<Node extends Member> {
   }
 
   /**
-   * Whether the founders could found the cluster a second time. That needs a majority of them that have heard of no leader: none
-   * of these knows that there was a cluster.
+   * Whether the initial members could bootstrap a second time. That needs a majority of them that have never seen a
+   * leader.
    */
   #couldBeFoundedAgain(emptied: Node): boolean {
     const empty = this.#founders.filter(

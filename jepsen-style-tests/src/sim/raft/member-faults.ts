@@ -54,9 +54,7 @@ export class MemberFaults<Node extends Member> {
     node.process?.stall(lastsUs);
   }
 
-  /**
-   * Gives the leader little CPU time, as the limit of a container does: it is stopped for `stoppedUs` again and again.
-   */
+  /** Throttles the leader, as a container's CPU limit does: it is repeatedly paused for `stoppedUs`. */
   limitLeader(stoppedUs: number, lastsUs: number): void {
     this.#strikes.log('limits', `the leader: stopped for ${Math.floor(stoppedUs / 1000)} ms at a time`, stoppedUs);
     this.#strikes.hold(this, 'stopped', stoppedUs, lastsUs, (longestUs) => {

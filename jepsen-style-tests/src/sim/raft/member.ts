@@ -24,15 +24,15 @@ export interface MemberContext {
   readonly profile: { readonly syncMinUs: number; readonly syncMaxUs: number; readonly maxBlockBytes: number };
 }
 
-/** The sources of chance of a member. */
+/** The random streams of a member. */
 export interface MemberChances {
   readonly disk: Chance;
   readonly node: Chance;
 }
 
 /**
- * How a process ended. `closed`: the machine closes its connections. `goodbye`: the process said goodbye. `dark`:
- * nobody is told.
+ * How a process ended. `closed`: the kernel closes its connections. `goodbye`: it shut down gracefully. `dark`: peers
+ * get no notification.
  */
 export type Ending = 'closed' | 'goodbye' | 'dark';
 
@@ -180,7 +180,7 @@ export abstract class Member {
     this.wipe();
   }
 
-  // What each kind of member does by itself -------------------------------------------------------------
+  // Implemented by each kind of member ------------------------------------------------------------------
 
   protected abstract clockShape(): ClockShape;
   /** The newest data format that the node's next version knows. */
@@ -189,7 +189,7 @@ export abstract class Member {
   }
   /** Starts the node's program. Rejects if the storage cannot be used. */
   protected abstract open(process: SimulatedProcess, storage: LogStorage): Promise<void>;
-  /** Stops the node's program in order. */
+  /** Stops the node's program gracefully. */
   protected abstract stopRunning(): Promise<void>;
   /** The process has ended, so nobody can reach it any more. */
   protected abstract ended(process: SimulatedProcess, how: Ending): void;
@@ -200,7 +200,7 @@ export abstract class Member {
   /** Entries have become durable. */
   protected stored(_run: EntryRun): void {}
 
-  // For them --------------------------------------------------------------------------------------------
+  // For subclasses ---------------------------------------------------------------------------------------
 
   protected get isJoining(): boolean {
     return this.#isJoining;
@@ -235,7 +235,7 @@ export abstract class Member {
     checker.observe(event);
   }
 
-  /** The node has a new condition. `reason` says why it cannot take part. */
+  /** Called when the node's condition changes. `reason` explains why it cannot serve. */
   protected conditioned(condition: NodeCondition, reason: string): void {
     const { checker, counters } = this.#context;
     this.log('is', () => `${condition}${reason === '' ? '' : `: ${reason}`}`, condition.length);

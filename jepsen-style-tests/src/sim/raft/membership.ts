@@ -12,7 +12,7 @@ export interface MembershipHooks<Node> {
   replaced(node: Node): void;
   /** The leader has accepted the change that adds the node. */
   added(leader: Node, node: NodeId): void;
-  /** Called every now and then while there is a leader. */
+  /** Called periodically while there is a leader. */
   tended(leader: Node): void;
 }
 
@@ -41,7 +41,7 @@ export class Membership<Node extends Member> {
     this.#hooks = hooks;
   }
 
-  /** Starts the operator, who looks after the cluster all the time. */
+  /** Starts the simulated operator, which repairs the cluster throughout the run. */
   operate(): void {
     this.#context.world.in(SECOND_US + this.#operatorChance.below(2 * SECOND_US), () => {
       if (this.#strikes.isOver) return;
@@ -56,8 +56,8 @@ export class Membership<Node extends Member> {
   }
 
   /**
-   * Finds members whose name now belongs to their earlier data directory. To repair such a member, the operator removes
-   * it and adds it again.
+   * Finds members that are still registered with their previous data directory. The operator removes each and adds it
+   * again.
    */
   tend(): void {
     for (const node of this.#nodes) {
@@ -68,7 +68,7 @@ export class Membership<Node extends Member> {
     if (leader !== undefined) this.#hooks.tended(leader);
   }
 
-  /** Strikes with a random change of members, if the leader accepts it. */
+  /** Injects a random membership change, if the leader accepts it. */
   change(leader: Node, strike: Drawn): void {
     const { status, driver } = leader;
     if (status === undefined || driver === undefined) return;

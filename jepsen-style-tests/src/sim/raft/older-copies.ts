@@ -4,7 +4,7 @@ import type { Losses } from './losses.ts';
 import { type MemberFaults, SECOND_US } from './member-faults.ts';
 import type { SimContext, SimNode } from './sim-node.ts';
 
-/** Replaces directories by copies of an earlier start. It strikes only if the cluster must notice that. */
+/** Rolls directories back to copies from an earlier start, but only when the cluster is able to detect that. */
 export class OlderCopies {
   readonly #context: SimContext;
   readonly #strikes: Strikes;
@@ -28,8 +28,8 @@ export class OlderCopies {
   }
 
   /**
-   * Replaces a node's directory by an older copy. The copy is of an earlier start, and every node that may answer knows
-   * a later one, so it must be noticed. The first strike at a node only makes the copy.
+   * Replaces a node's directory by a copy from an earlier start. Every node that may respond has seen a later start, so
+   * the rollback must be detected. The first such fault on a node only makes the copy.
    */
   rollBack(node: SimNode, strike: Drawn): void {
     const { copy, driver } = node;
@@ -59,8 +59,8 @@ export class OlderCopies {
   }
 
   /**
-   * A process that ends forgets which directories it has seen. If it was needed to notice an older copy, that copy is
-   * no longer a fair fault. So the node with the copy gets an empty disk, unless it already knows that its directory is
+   * A process that exits loses its record of the starts that it has seen. If it was needed to detect a rollback, the
+   * rollback is now undetectable. So the rolled-back node gets an empty disk, unless its directory is already marked as
    * in doubt.
    */
   #forgetsOthers(ended: SimNode): void {

@@ -2,10 +2,13 @@ import type { Chance } from '@lockd/raft/testing';
 import type { CalmParts } from '../world/calm.ts';
 import type { NetworkShape } from '../world/network.ts';
 
-/** What a seed makes of the cluster and its surroundings. A run may be calm in one respect and wild in another. */
+/**
+ * The parameters of the cluster and its environment, drawn from the seed. Each is drawn independently, so a run may be
+ * mild in one respect and harsh in another.
+ */
 export interface Profile {
   readonly nodes: number;
-  /** How many nodes are no members at first. */
+  /** How many nodes are not members at first. */
   readonly spares: number;
   readonly electionTimeoutMs: number;
   readonly heartbeatMs: number;
@@ -23,7 +26,7 @@ export interface Profile {
   readonly network: NetworkShape;
   /** Mean time between two faults, in microseconds. */
   readonly faultEveryUs: number;
-  /** How many of a thousand important events (a vote, a new leader, a snapshot) get a fault at once. */
+  /** How many of a thousand important events (a vote, a new leader, a snapshot) trigger a fault at once. */
   readonly ambushPerMille: number;
   readonly faults: ReadonlySet<string>;
   readonly clients: number;
@@ -38,7 +41,7 @@ export function drawProfile(chance: Chance, faultNames: readonly string[], nodes
   const fast = chance.oneIn(3);
   const electionTimeoutMs = chance.pick([200, 500, 500, 500, 500, 1000]);
   const isCalm = chance.oneIn(12);
-  // Swarm testing: to leave out some faults finds as much as to have them.
+  // Swarm testing: runs that omit some kinds of faults find other bugs than runs with all of them.
   const share = chance.pick([250, 500, 750, 1000]);
   const network: NetworkShape = {
     minDelayUs: fast ? 50 : 300,
@@ -63,7 +66,7 @@ export function drawProfile(chance: Chance, faultNames: readonly string[], nodes
     applySliceBytes: chance.pick([100, 65_536]),
     syncMinUs: 100,
     // Without faults the timing must be stable (§5.6): an election is a few writes and messages, and may take only a
-    // fraction of its time-out.
+    // fraction of its timeout.
     syncMaxUs: Math.min(chance.pick([500, 2_000, 20_000]), electionTimeoutMs * 20),
     driftPpm: chance.pick([0, 100, 5_000, 200_000]),
     network,
@@ -77,7 +80,10 @@ export function drawProfile(chance: Chance, faultNames: readonly string[], nodes
   };
 }
 
-/** Parts of the surroundings that a run can do without. Each function returns the calm values for the profile. */
+/**
+ * The sources of background noise that a run can disable. Each function returns the profile's values without that
+ * noise.
+ */
 export const RAFT_CALM: CalmParts<Profile> = {
   loss: ({ network }) => ({ network: { ...network, lossPerMille: 0 } }),
   duplicates: ({ network }) => ({ network: { ...network, duplicatePerMille: 0 } }),

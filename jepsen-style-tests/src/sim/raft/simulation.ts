@@ -17,7 +17,7 @@ import { describe } from './member.ts';
 import { drawProfile, type Profile, RAFT_CALM } from './profile.ts';
 import { type SimContext, SimNode } from './sim-node.ts';
 
-/** How many election time-outs a healed quorum has to serve again. */
+/** How many election timeouts a healed quorum has to serve again. */
 const LIVENESS_TIMEOUTS = 40;
 
 /** Runs a whole Raft cluster from one seed. */
@@ -85,14 +85,14 @@ class RaftSimulation implements Run {
     this.#checker.founded();
   }
 
-  /** The strikes that happened, in order. */
+  /** The injected faults, in order. */
   get strikes(): readonly Strike[] {
     return this.#faults.strikes;
   }
 
   abandon(): void {}
 
-  /** The cluster founds itself, clients work, and faults strike. */
+  /** The fault phase: the cluster bootstraps, clients work, and faults are injected. */
   async chaos(untilUs: number): Promise<void> {
     for (const node of this.#nodes) this.#world.in(this.#chance.below(200_000), () => node.start());
     this.#context.founding.disturb(this.#nodes);
@@ -104,8 +104,8 @@ class RaftSimulation implements Run {
   }
 
   /**
-   * Heals a quorum and leaves every other node broken. Faults that always heal would hide a cluster that hangs for
-   * ever. The quorum must serve within a bound, and all its members must catch up.
+   * Heals a quorum and leaves every other node broken. Faults that always heal would hide a cluster that hangs forever.
+   * The quorum must serve within a bound, and all its members must catch up.
    */
   async conclude(): Promise<void> {
     const core = drawCore(this.#nodes, this.#faults.lost, this.#checker, this.#chance);
@@ -168,7 +168,7 @@ class RaftSimulation implements Run {
     }
   }
 
-  /** Whether the node need not catch up: it is no member, or its data is lost. */
+  /** Whether the node need not catch up: it is not a member, or its data is lost. */
   #isBystander(node: SimNode): boolean {
     if (this.#faults.lost.has(node)) return true;
     const { configuration } = this.#checker;
@@ -176,8 +176,8 @@ class RaftSimulation implements Run {
   }
 
   /**
-   * Whether every leader can hear the node. A leader outside the quorum may be deaf to some nodes: it serves, but
-   * cannot bring them up to date.
+   * Whether every leader receives this node's messages. A leader outside the healed quorum may not: it serves, but
+   * cannot bring the node up to date.
    */
   #isHeard(node: SimNode): boolean {
     const { network } = this.#context;

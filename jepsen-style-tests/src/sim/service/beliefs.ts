@@ -9,15 +9,17 @@ import type { Truth, TruthEvents } from './truth.ts';
 
 /** Tolerance for rounding: the service and the client use different clocks, both in whole milliseconds. */
 const ROUNDING_MS = 3;
-/** A robbed holder has heard of that by then, or has lost its session: no fault lasts longer, and no TTL. */
+/**
+ * By then, the former holder of a stolen lock has been notified or has lost its session: no fault or TTL lasts longer.
+ */
 const NOTIFIED_WITHIN_US = 30_000_000;
 
-/** What the judge asks about the log. */
+/** The queries that the checker makes on the log. */
 type KnownLog = Pick<Truth, 'request' | 'index'>;
 
 /**
- * Compares what clients believe with the log, at the moment when an entry takes effect. No client may believe that it
- * holds a lock that now belongs to another one. No client may lose anything before its time.
+ * Compares the clients' view of their locks with the log, whenever an entry takes effect. No client may consider a lock
+ * held that now belongs to another client, and no client may lose a lock early.
  */
 export class Beliefs implements TruthEvents {
   readonly #world: World;
@@ -25,9 +27,9 @@ export class Beliefs implements TruthEvents {
   readonly #clients: () => readonly SimClient[];
   readonly #truth: () => KnownLog;
   readonly #expiredUs = new Map<number, number>();
-  /** When thieves asked the holders to let go. */
+  /** When each steal gave notice to the holders. */
   readonly #askedUs = new Map<KnownRequest, number>();
-  /** When a grant was first seen to be stolen from an owner that still believed in it. */
+  /** When each lock was first seen to be stolen while its owner still considered it held. */
   readonly #stolenUs = new Map<HeldLock, number>();
   /** How many comparisons there were. The summary shows it, because a check without comparisons shows nothing. */
   checked = 0;
@@ -118,10 +120,10 @@ export class Beliefs implements TruthEvents {
     }
   }
 
-  /** Checks that a thief who asks first gives the holders time, and takes nothing from later ones. */
+  /** Checks that a steal with notice waits for the notice period, and takes nothing from holders that came later. */
   #mayTake(thief: KnownRequest, from: KnownRequest, owner: string): void {
     const askedUs = this.#askedUs.get(thief);
-    // An earlier thief may have taken it, and the owner has not heard of that yet.
+    // An earlier steal may have taken the lock, without the owner being notified yet.
     const isOver = from.state === 'over' && from.endedAt < this.#truth().index;
     if (askedUs === undefined || isOver) return;
     this.checked += 1;
@@ -153,7 +155,7 @@ export class Beliefs implements TruthEvents {
       );
   }
 
-  /** How much sooner than the clock of a client expects a time may be over for a node. */
+  /** How much earlier a period may end on a node's clock than on a client's. */
   #slackMs(ms: number): number {
     return ROUNDING_MS + Math.ceil((ms * Math.max(this.#profile.driftPpm, CORRECTION_PPM)) / 1_000_000);
   }

@@ -12,7 +12,7 @@ interface BoundContext extends LoneContext {
 
 /**
  * A client whose locks end with its connection (`onDisconnect: 'release'`). The lease promises do not hold for such
- * locks, so there is no history of them. The client closes its connection in order or breaks it. It also lists names
+ * locks, so there is no history of them. The client closes its connection gracefully or breaks it. It also lists names
  * and inspects locks, and an operator sometimes ends its session.
  */
 export class BoundClient extends LoneClient<BoundContext> {

@@ -5,7 +5,7 @@ import type { NemesisContext, ServiceNode } from './service-node.ts';
 import type { SimClient } from './sim-client.ts';
 import type { StreamCuts } from './stream-cuts.ts';
 
-/** Faults that strike one client, or its links to the nodes. */
+/** Faults that affect one client, or its links to the nodes. */
 export class ClientFaults {
   readonly #context: NemesisContext;
   readonly #strikes: Strikes;
@@ -119,7 +119,7 @@ export class ClientFaults {
   endDecided(node: ServiceNode, client: SimClient | undefined): boolean {
     if (this.#hidden?.client !== client || this.#hidden?.leader !== node) return false;
     for (const other of this.#hidden.rest) this.#members.stallDisk(other, 150_000);
-    // The node ends after what it has just sent is on its way.
+    // Kill the node just after its last messages have been sent.
     this.#context.world.in(1, () => this.#members.crash(node, false, SECOND_US));
     return true;
   }
@@ -131,9 +131,9 @@ export class ClientFaults {
   }
 
   /**
-   * Lets a client reach only one follower, which the leader does not hear. The leader decides to end the client's
-   * session, and is killed before that is committed. The follower is meant to take over, with that end in its log and
-   * with renewals that nobody has acknowledged.
+   * Lets a client reach only one follower, whose messages do not reach the leader. The leader proposes the expiry of
+   * the client's session, and is killed before that commits. The follower should then take over, with the expiry in its
+   * log and with unacknowledged renewals.
    */
   #hideBehindFollower(client: SimClient, leader: ServiceNode, chance: Chance): void {
     const { internet, profile } = this.#context;
@@ -143,7 +143,7 @@ export class ClientFaults {
     const farFrom = this.#nodeHosts.filter((id) => id !== follower.id);
     this.#cuts.between([client.host], farFrom, 'both', lastsUs);
     for (const id of farFrom) internet.reset(client.host, id);
-    // Before that the client has time to connect to the follower, and to be heard once more.
+    // Until then, the client has time to connect to the follower and renew once more.
     this.#context.world.in(chance.between(700_000, 1_200_000), () => {
       if (this.#strikes.isOver || !leader.isLeader) return;
       this.#cuts.between([follower.id], [leader.id], 'out', lastsUs);
@@ -156,9 +156,9 @@ export class ClientFaults {
   }
 
   /**
-   * Delays what the client hears, but not so long that it takes its node for silent. Then no node hears the client any
-   * more, while late acknowledgements still arrive. The client must not count from their arrival, because the service
-   * counts from when it heard the renewal.
+   * Delays messages to the client, but not enough for it to time out. Then cuts its outgoing links, while delayed
+   * acknowledgements still arrive. The client must not count its lease from their arrival, because the service counts
+   * from when it received the renewal.
    */
   #hearsLate(client: SimClient, chance: Chance): void {
     const { profile, world } = this.#context;

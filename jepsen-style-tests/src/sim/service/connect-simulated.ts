@@ -9,7 +9,7 @@ interface ClientContext {
   readonly endpoints: readonly string[];
 }
 
-/** Connects a client of the SDK that runs in a simulated process of `host`. Nobody reads its messages. */
+/** Connects a client of the SDK that runs in a simulated process of `host`. Its messages are not traced. */
 export function connectSimulated(
   host: string,
   process: SimulatedProcess,

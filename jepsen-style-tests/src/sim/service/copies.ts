@@ -9,7 +9,7 @@ import type { NemesisContext, ServiceNode } from './service-node.ts';
 
 /**
  * Copies the data directories of running members, and starts the copies on other hosts with the same names and
- * settings. The copies can reach the members, but no member looks for them. A copy must never take part, whatever
+ * settings. The copies can reach the members, but no member connects to them. A copy must never participate, whatever
  * happens to the originals.
  */
 export class Copies {
@@ -26,7 +26,7 @@ export class Copies {
 
   strike(nodes: readonly ServiceNode[], strike: Drawn): void {
     const { chance } = strike;
-    // A node that has only the founding entry has promised nothing yet.
+    // A node that has only the bootstrap entry has not voted or acknowledged anything yet.
     const running = nodes.filter((node) => node.condition === 'serving' && node.durable.lastIndex > 1);
     if (running.length === 0) return;
     this.#strikes.struck(strike);

@@ -16,19 +16,19 @@ export interface KnownRequest {
   readonly isPermit: boolean;
   /** How many permits it asks for. */
   readonly permits: number;
-  /** How many permits may be out at once: what it said itself, or what `setLimit` has said since. */
+  /** The semaphore's limit: the request's own, or a later one from `setLimit`. */
   limit: number;
   /** Whether the request skips the queue: it steals, or shares what its session holds. */
   readonly isPrivileged: boolean;
   /** Handles of the locks that the caller holds. It need not wait behind a request that waits for one of them. */
   readonly holding: readonly number[];
-  /** Whether the request takes the lock from its holder, who is told afterwards. */
+  /** Whether the request steals the lock. The holder is notified afterwards. */
   readonly isThief: boolean;
   /** The notice that a stealing request gives the holders, or 0. */
   readonly stealAfterMs: number;
   /** Whether the request asks that the name stays reserved after the grant. */
   readonly reserves: boolean;
-  /** Whether the name is reserved only once the owner has said that it knows of the grant. */
+  /** Whether the reservation applies only once the owner has confirmed the grant. */
   readonly confirms: boolean;
   state: 'asked' | 'waiting' | 'granted' | 'over';
   token: number;
@@ -37,7 +37,7 @@ export interface KnownRequest {
   /** The handle whose hold this one shares. Its own if it is no re-entry. */
   hold: number;
   isCancelled: boolean;
-  /** Names that were stolen from the owner. Its other names are given away only once it knows of the loss. */
+  /** Names that were stolen from the owner. Its other names are freed only once it has acknowledged the loss. */
   stolen: readonly string[];
   isUpgraded: boolean;
 }

@@ -10,7 +10,10 @@ export interface LoneContext {
   readonly ttlMs: number;
 }
 
-/** A client without a history. It has one process that no fault strikes. At the end it goes without a goodbye. */
+/**
+ * A client whose operations are not recorded in the history. It has one process, which no fault affects. At the end it
+ * exits without closing its session.
+ */
 export abstract class LoneClient<Context extends LoneContext> {
   readonly host: string;
   protected readonly context: Context;
@@ -37,7 +40,7 @@ export abstract class LoneClient<Context extends LoneContext> {
     });
   }
 
-  /** Ends the client without a goodbye. Its locks end with its connection or by the TTL. */
+  /** Ends the client without closing its session. Its locks end with its connection, or by the TTL. */
   finish(): void {
     this.#isFinished = true;
     const process = this.#process;

@@ -14,8 +14,8 @@ import type { SimClient } from './sim-client.ts';
 import { StreamCuts } from './stream-cuts.ts';
 
 /**
- * These two faults excuse no late end of a lease. Leases must end in time whatever clocks show, and however little CPU
- * time a leader gets.
+ * These two faults do not relax the lease bounds. Leases must end in time under any clock correction, and however
+ * little CPU time a leader gets.
  */
 export const CLOCKS_CORRECTED = 'clocks corrected by a twelfth';
 export const LEADER_LIMITED = 'leader with a CPU limit';
@@ -106,7 +106,7 @@ export class ServiceNemesis {
     this.#copies = new Copies(context, cluster.strikes, founders);
   }
 
-  /** The strikes that happened, in order. */
+  /** The injected faults, in order. */
   get strikes(): readonly Strike[] {
     return this.#cluster.cameAbout;
   }
@@ -126,7 +126,7 @@ export class ServiceNemesis {
     this.#context.internet.mendAll();
   }
 
-  /** Finds members whose name now belongs to their earlier data directory, so that the operator replaces them. */
+  /** Finds members that are still registered with their previous data directory, so that the operator replaces them. */
   tend(): void {
     this.#cluster.membership.tend();
   }
@@ -149,13 +149,13 @@ export class ServiceNemesis {
     this.#clientFaults.vanish(client, how);
   }
 
-  /** When a node campaigns or becomes leader, a fault may strike at once. */
+  /** A node that campaigns or becomes leader may trigger a fault at once. */
   onTransition(node: ServiceNode, event: TraceEvent): void {
     if (event.type !== 'role' || (event.state.role !== 'leader' && event.state.role !== 'candidate')) return;
     this.#ambush(node, event.state.role, this.#context.profile.ambushPerMille);
   }
 
-  /** A leader has decided to end a session. That is the best moment to lose the leader. */
+  /** A leader has proposed a session's expiry. Losing the leader is most likely to expose a bug now. */
   onExpiryStored(node: ServiceNode, session: number): void {
     if (!node.isLeader) return;
     const client = this.#clients.find((candidate) => candidate.sessionMayEndNs(session) !== undefined);
@@ -208,7 +208,7 @@ export class ServiceNemesis {
     const lastsUs = chance.pick([50_000, 300_000, SECOND_US, 3 * SECOND_US, 8 * SECOND_US]);
     const beyondTtlUs = profile.ttlMs * chance.between(1_100, 2_000);
     switch (fault) {
-      // These faults strike only if the cluster can bear them.
+      // These faults are injected only if the cluster can tolerate them.
       case 'membership change':
         if (leader.isLeader) this.#cluster.membership.change(leader, strike);
         return;
@@ -222,7 +222,7 @@ export class ServiceNemesis {
         this.#copies.strike(this.#nodes, strike);
         return;
       case 'crowd of acquires':
-        // This strikes rarely and only once, because it costs as much as all the rest of a run.
+        // This fault is rare and happens at most once, because it costs as much CPU time as the rest of a run.
         if (this.#crowd.hasStarted || !chance.oneIn(8)) return;
         this.#strikes.struck(strike);
         this.#crowd.start();
@@ -314,7 +314,7 @@ export class ServiceNemesis {
         this.#correctClocks(chance);
         break;
       case LEADER_LIMITED: {
-        // Each stop is shorter than the election time-out, so that the others do not elect another leader.
+        // Each stop is shorter than the election timeout, so that the others do not elect another leader.
         const stoppedUs = profile.electionTimeoutMs * chance.between(200, 400);
         this.#members.limitLeader(stoppedUs, chance.between(5, 30) * SECOND_US);
         break;
@@ -328,7 +328,7 @@ export class ServiceNemesis {
   }
 
   /**
-   * Corrects clocks for some time, as a time service does. Half of the strikes are the worst case for leases: fast
+   * Corrects clocks for some time, as a time service does. Half of these faults are the worst case for leases: fast
    * nodes and slow clients.
    */
   #correctClocks(chance: Chance): void {

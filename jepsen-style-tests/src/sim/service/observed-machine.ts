@@ -15,7 +15,7 @@ export interface MachineEvents {
   restored(index: number): number | undefined;
 }
 
-/** Stands between Raft and the lock table, and reports what passes. */
+/** Wraps the lock table, and reports every entry and snapshot that Raft passes to it. */
 export class ObservedMachine implements StateMachine {
   readonly #inner: StateMachine;
   readonly #table: LockTable;

@@ -9,10 +9,10 @@ export const COPIES = 'copies of running directories';
 /** Clocks are corrected by up to a twelfth, as by chrony, the time service of most Linux distributions. */
 export const CORRECTION_PPM = 83_333;
 
-/** What a seed makes of the cluster, its clients and their surroundings. */
+/** The parameters of the cluster, its clients and their environment, drawn from the seed. */
 export interface ServiceProfile {
   readonly nodes: number;
-  /** How many nodes are no members at first. */
+  /** How many nodes are not members at first. */
   readonly spares: number;
   readonly electionTimeoutMs: number;
   readonly heartbeatMs: number;
@@ -28,7 +28,7 @@ export interface ServiceProfile {
   readonly ambushPerMille: number;
   readonly faults: ReadonlySet<string>;
   readonly clients: number;
-  /** How many lanes each client runs at once. */
+  /** How many lanes (concurrent workload loops) each client runs. */
   readonly lanesPerClient: number;
   readonly ttlMs: number;
   /**
@@ -51,7 +51,7 @@ export function drawServiceProfile(
   const electionTimeoutMs = chance.pick([250, 500, 500]);
   const isCalm = chance.oneIn(12);
   const bounds = chance.split('bounds');
-  // Swarm testing: to leave out some faults finds as much as to have them.
+  // Swarm testing: runs that omit some kinds of faults find other bugs than runs with all of them.
   const share = chance.pick([250, 500, 750, 1000]);
   return {
     nodes: nodes ?? chance.pick([3, 3, 3, 3, 3, 4, 5, 5, 7]),
@@ -74,7 +74,7 @@ export function drawServiceProfile(
     ambushPerMille: isCalm ? 0 : chance.pick([0, 30, 100]),
     faults: new Set([
       ...faultNames.filter((name) => name !== COPIES && chance.perMille(share)),
-      // This has its own source of chance, so that the other draws of each seed stay the same.
+      // This has its own random stream, so that the other draws of each seed stay the same.
       ...(chance.split(COPIES).oneIn(4) ? [COPIES] : []),
     ]),
     clients: chance.between(3, 5),
@@ -86,7 +86,10 @@ export function drawServiceProfile(
   };
 }
 
-/** Parts of the surroundings that a run can do without. Each function returns the calm values for the profile. */
+/**
+ * The sources of background noise that a run can disable. Each function returns the profile's values without that
+ * noise.
+ */
 export const SERVICE_CALM: CalmParts<ServiceProfile> = {
   loss: ({ streams }) => ({ streams: { ...streams, retransmitPerMille: 0 } }),
   delay: ({ streams }) => ({ streams: { ...streams, minDelayUs: 300, maxDelayUs: 300 } }),

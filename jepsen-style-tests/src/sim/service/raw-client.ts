@@ -4,15 +4,15 @@ import { LoneClient, type LoneContext } from './lone-client.ts';
 import { RawLink } from './raw-link.ts';
 import { workloadTime } from './workload-time.ts';
 
-/** What a client needs that speaks the protocol itself. */
+/** The context of a client that uses the wire protocol directly. */
 export interface RawContext extends LoneContext {
   /** The names of the nodes. */
   readonly nodes: readonly string[];
 }
 
 /**
- * Speaks the protocol itself, as a client that is not our SDK may. It cancels before it acquires, sends everything
- * twice, and repeats an open when the session may be over. The service must also answer what the SDK never sends.
+ * Uses the wire protocol directly, as a third-party client may. It cancels before it acquires, sends everything twice,
+ * and repeats an open when the session may be over. The service must also handle what the SDK never sends.
  */
 export class RawClient extends LoneClient<RawContext> {
   readonly #chance = Chance.of(this.context.seed, `raw client ${this.host}`);

@@ -41,7 +41,7 @@ export interface NodeContext extends NemesisContext {
   readonly diskChance: Chance;
   readonly clockChance: Chance;
   readonly nodeChance: Chance;
-  /** Called for every event, after the checker. Faults use it to strike at certain moments. */
+  /** Called for every event, after the checker. Faults use it to trigger at specific events. */
   onTransition(node: ServiceNode, event: TraceEvent): void;
   /** A leader's decision to end a session is on a disk, but is not known to be committed. */
   onExpiryStored(node: ServiceNode, session: number): void;
@@ -144,7 +144,7 @@ export class ServiceNode extends Member {
           world.in(0, () => this.process === process && this.exit(reason));
         },
         tuning: {
-          // The earlier version can only begin at 1.
+          // The earlier version can only begin its log at index 1.
           firstIndex: this.#level < 2 ? undefined : this.#context.founding.firstIndexOf(this.id),
           minFreeBytes: 1_000,
           // Simulated time does not pass within a turn. With one chunk a turn the state changes while the snapshot
@@ -239,7 +239,7 @@ export class ServiceNode extends Member {
   protected override stored(run: EntryRun): void {
     for (let index: number = run.firstIndex; index <= run.lastIndex; index += 1) {
       const entry = run.entry(index as LogIndex);
-      // Only what is short enough to be an end is decoded.
+      // Decode only entries that are short enough to be an expiry.
       const command = entry[0] === ENTRY_KIND.command && entry.length < 40 ? decodeCommand(entry, 1) : undefined;
       if (command?.[OPCODE] !== OP.endSession) continue;
       this.#storedExpiries.set(index, run.term);

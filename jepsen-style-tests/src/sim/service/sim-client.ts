@@ -47,7 +47,7 @@ const OPERATIONS_AT_ONCE = 100;
 const OPERATIONS_PER_S = 5;
 const SLOW_PACE = 20;
 
-/** A recorder that also keeps the grants that the client believes it holds. */
+/** A recorder that also keeps the grants that the client considers held. */
 class BelievingRecorder extends Recorder {
   readonly holds: Set<Hold> = new Set();
 
@@ -106,7 +106,7 @@ export class SimClient {
     return this.#process !== undefined;
   }
 
-  /** The grants that the client believes it holds, or is giving back. */
+  /** The grants that the client considers held, or is releasing. */
   get beliefs(): readonly Belief[] {
     return [...(this.#recorder?.holds ?? []), ...(this.#mixed?.beliefs ?? [])];
   }
@@ -126,7 +126,7 @@ export class SimClient {
     return mayEndNs === undefined ? undefined : Math.floor(mayEndNs / 1000) - 20 * ttlMs - SDK_MARGIN_US;
   }
 
-  /** When the leader ends the client's session if it hears nothing before. `undefined` without a session. */
+  /** When the leader will expire the client's session unless it receives a renewal. `undefined` without a session. */
   get endsAtUs(): number | undefined {
     const mayEndNs = this.#client === undefined ? undefined : this.sessionMayEndNs(this.#client.session);
     return mayEndNs === undefined ? undefined : Math.ceil((mayEndNs + (this.#context.profile.ttlMs * 1e6) / 6) / 1000);
@@ -168,7 +168,7 @@ export class SimClient {
     });
   }
 
-  /** Kills the process. With `isDark` the machine is off too, so no node is told. */
+  /** Kills the process. With `isDark` the machine is off too, so its connections are not closed. */
   crash(isDark: boolean): void {
     const process = this.#process;
     if (process === undefined || this.isDone) return;
@@ -354,7 +354,7 @@ export class SimClient {
   }
 }
 
-/** Whether a client asks for something: a lock, its end, or who holds it. */
+/** Whether the report is of a request: an acquire, a release or a read. */
 function isAsked(report: WorkerReport): boolean {
   return (
     report.type === 'begin' || report.type === 'releasing' || (report.type === 'line' && report.line.op === 'read')

@@ -30,7 +30,7 @@ import { lowerBounds } from './small-bounds.ts';
 import { Truth } from './truth.ts';
 import { Versions } from './versions.ts';
 
-/** How long clients go on after a quorum was healed. */
+/** The recovery phase: how long clients continue after a quorum was healed. */
 const CALM_US = 4_000_000;
 /** No fault lasts longer than this, with its consequences. */
 const LONGEST_FAULT_US = 20_000_000;
@@ -38,10 +38,10 @@ const LONGEST_FAULT_US = 20_000_000;
 const LONGEST_WAIT_MS = 20_000;
 /** How long a cancel may take to arrive when there is a quorum. */
 const LONGEST_CANCEL_US = 60_000_000;
-/** How many election time-outs a healed quorum may need for its elections. */
+/** How many election timeouts a healed quorum may need for its elections. */
 const LIVENESS_TIMEOUTS = 40;
 const MIN_OPERATIONS = 200;
-/** After this time nothing may be under way that nobody waits for. */
+/** After this idle time, no work may still be pending on any node. */
 const QUIET_US = 20_000_000;
 
 /** Lanes that need the protected store run only with real processes. */
@@ -170,7 +170,7 @@ class ServiceSimulation implements Run {
     checker.founded();
   }
 
-  /** The cluster founds itself, clients work, and faults strike. */
+  /** The fault phase: the cluster bootstraps, clients work, and faults are injected. */
   async chaos(lastsUs: number): Promise<void> {
     for (const node of this.#nodes) this.#world.in(this.#chance.below(200_000), () => node.start());
     this.#founding.disturb(this.#nodes);
@@ -180,7 +180,7 @@ class ServiceSimulation implements Run {
     this.#nemesis.start();
     this.#versions.start(this.#nodes);
     await this.#world.run(lastsUs);
-    // If the clients could do little, faults end and the clients go on.
+    // If the clients have completed too few operations, end the faults and let the clients continue.
     for (let more = 0; more < 40 && this.#isWhole && this.#asked < MIN_OPERATIONS; more += 1)
       await this.#world.run(this.#world.nowUs + CALM_US);
   }
@@ -271,9 +271,7 @@ class ServiceSimulation implements Run {
     await this.#quiet(core);
   }
 
-  /**
-   * Checks that nothing is under way when nobody asks for anything. What is still counted then would never be released.
-   */
+  /** Checks that nothing is pending once the cluster is idle. Anything still counted then is a leak. */
   async #quiet(core: readonly ServiceNode[]): Promise<void> {
     const left = (): string[] =>
       core.flatMap(({ id, condition, service }) =>
@@ -295,7 +293,7 @@ class ServiceSimulation implements Run {
       );
   }
 
-  /** Judges the history of all clients with the checks for real processes. */
+  /** Checks the history of all clients with the checks for real processes. */
   #judge(isServed: boolean): void {
     for (const client of this.#clients) if (!client.isDone) this.#collector.died(client.name);
     this.#collector.completeThefts();

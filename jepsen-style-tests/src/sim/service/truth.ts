@@ -16,9 +16,9 @@ import { type KnownRequest, knownRequest } from './known-request.ts';
 /** The reason for the end of requests whose session has expired. */
 export const SESSION_EXPIRED = 'its session expired';
 
-/** What the judges need. Each method is called in the order of the log, when the first node applies the entry. */
+/** Events for the checkers. Each method is called in log order, when the first node applies the entry. */
 export interface TruthEvents {
-  /** A thief waits, and asks the holders to let go. */
+  /** A steal with notice is waiting, and has notified the holders. */
   asksHolders(request: KnownRequest): void;
   granted(request: KnownRequest): void;
   /** The service ended the grant: the session expired, or the grant's own lease or `maxHold` is over. */
@@ -34,8 +34,8 @@ export interface LogEvents extends TruthEvents {
 }
 
 /**
- * The lock table that the committed log describes. Each entry is applied once for all nodes, when the first of them
- * applies it. The checks of what the table reports follow rules of their own and do not ask the table.
+ * A reference lock table, built from the committed log. Each entry is applied once, when the first node applies it. The
+ * checks on its output use their own rules, and do not query the table.
  */
 export class Truth implements TableSink {
   readonly table: LockTable = new LockTable();
@@ -60,7 +60,7 @@ export class Truth implements TableSink {
   readonly #thieves = new Map<string, Set<KnownRequest>>();
   /** Grants that ended because of a theft, with names that were not stolen. */
   readonly #robbed = new Set<KnownRequest>();
-  /** Names that may be reserved, because the owner of a grant knew of it. */
+  /** Names that may be reserved, because the owner of a grant has confirmed it. */
   readonly #reservable = new Set<string>();
   /** Grants of the entry that is being applied. */
   #newGrants: KnownRequest[] = [];
@@ -119,7 +119,7 @@ export class Truth implements TableSink {
     return this.#requests.get(session)?.get(handle);
   }
 
-  // What the log asks for ------------------------------------------------------------------------------
+  // Commands of the log --------------------------------------------------------------------------------
 
   #before(command: Command, index: number, term: number): void {
     switch (command[OPCODE]) {
@@ -167,7 +167,7 @@ export class Truth implements TableSink {
         const request = this.request(command[SESSION_COMMAND.session], command[COMMAND.upgrade.handle]);
         if (request === undefined) return;
         const isShared = command[OPCODE] === OP.downgrade;
-        // Even a refusal says that the owner knows of the grant.
+        // Even a refused operation shows that the owner has received the grant.
         if (request.reserves) this.#mayReserve(request);
         this.#whenDone.set(operationKey(command), () => {
           request.isShared = isShared;
@@ -192,7 +192,7 @@ export class Truth implements TableSink {
     }
   }
 
-  // What the table tells -------------------------------------------------------------------------------
+  // Events of the lock table ---------------------------------------------------------------------------
 
   sessionOpened(session: number, nonce: string): void {
     const known = this.#sessionOfNonce.get(nonce);
@@ -370,7 +370,7 @@ export class Truth implements TableSink {
     return this.table.level < 2 ? names : names.filter((name) => (this.#thieves.get(name)?.size ?? 0) > 0);
   }
 
-  /** Somebody has taken the name or freed it, although a former holder may still believe in it. */
+  /** The name was stolen or force-released, although a former holder may still consider it held. */
   #freed(name: string): void {
     for (const request of this.#robbed) if (request.names.includes(name)) request.stolen = [...request.stolen, name];
   }
@@ -387,8 +387,8 @@ export class Truth implements TableSink {
   }
 
   /**
-   * Checks a refusal because of a reservation: somebody must have known of having the name. Before cluster level 2 a
-   * grant that nobody heard of was enough.
+   * Checks a refusal due to a reservation: some owner must have confirmed a grant of the name. Before cluster level 2,
+   * an unconfirmed grant was enough.
    */
   #judgeReservation(session: number, seq: number, because: string | undefined): void {
     if (this.table.level < 2 || (because !== 'minHold' && because !== 'delay')) return;
@@ -407,7 +407,7 @@ export class Truth implements TableSink {
     const isReentry = request.hold !== request.handle;
     if (request.reserves && !request.confirms) this.#mayReserve(request);
     const root = this.request(request.session, request.hold);
-    // Whoever enters again knows of the first grant. What one of them asks to reserve counts for the whole hold.
+    // A re-entry confirms the first grant. A reservation that either of them requests applies to the whole hold.
     if (isReentry && root !== undefined && (root.reserves || request.reserves)) this.#mayReserve(root);
     if (!request.isPrivileged && !this.#breaksDeadlock) this.#judgeTurn(request);
     if (!isReentry) this.#judgeToken(request);

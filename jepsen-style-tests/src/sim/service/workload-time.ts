@@ -1,7 +1,7 @@
 import type { SimulatedProcess, World } from '@lockd/raft/testing';
 import type { Time } from '../../clock.ts';
 
-/** The shortest interval at which `every` calls a function. Beliefs are compared at every grant anyway. */
+/** The shortest interval at which `every` calls a function. The clients' locks are checked at every grant anyway. */
 const POLL_INTERVAL_MS = 50;
 /** A shorter sleep is a pause between two steps of a lane. A longer one belongs to its work. */
 const THINKING_MS = 300;

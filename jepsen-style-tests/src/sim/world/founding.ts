@@ -1,7 +1,7 @@
 import { Chance, type World } from '@lockd/raft/testing';
 import type { Counters } from './counters.ts';
 
-/** A node that founds a cluster with others. */
+/** An initial member of a cluster. */
 interface Founder {
   readonly id: string;
   start(): void;
@@ -9,18 +9,18 @@ interface Founder {
   losePower(): void;
 }
 
-/** Nodes found their cluster within this time, if nothing strikes. Microseconds. */
+/** Without faults, a cluster bootstraps within this time, in microseconds. */
 const FOUNDING_US = 2_000_000;
 /** Logs begin above this index. The checkers keep something for each index, so it is far smaller than in a real cluster. */
 const INDEX_MIN = 1_000;
 
-/** How the clusters of one seed are founded: with which clocks, by which versions, and what strikes meanwhile. */
+/** How the clusters of one seed bootstrap: with which clocks, which versions and which faults. */
 export class Founding {
   readonly #world: World;
   readonly #counters: Counters;
   readonly #chance: Chance;
   readonly #isDisturbed: boolean;
-  /** Whether the log begins at 1, because all nodes, or some of them, know no other way. */
+  /** Which nodes can only begin their log at index 1. */
   readonly #isEarly: 'no node' | 'some nodes' | 'all nodes';
 
   constructor(seed: number, world: World, counters: Counters) {
@@ -45,7 +45,7 @@ export class Founding {
     };
   }
 
-  /** In half of the seeds, ends some founders while they found the cluster, and starts them again. */
+  /** In half of the seeds, kills some initial members during the bootstrap, and restarts them. */
   disturb(founders: readonly Founder[]): void {
     if (!this.#isDisturbed) return;
     for (const founder of founders) {

@@ -5,14 +5,14 @@ import type { Counters } from './counters.ts';
 export interface Endpoint<Payload> {
   readonly name: string;
   readonly process: SimulatedProcess;
-  /** What the process says about itself in a handshake. `undefined` while it answers nobody. */
+  /** The identity that the process sends in a handshake. `undefined` while it accepts no connections. */
   hello(): unknown;
-  /** Judges the hello of another process. Returns the reason to refuse it, or `undefined`. */
+  /** Checks the hello of another process. Returns the reason to refuse it, or `undefined`. */
   judge(peer: string, hello: unknown): { readonly code: string; readonly reason: string } | undefined;
   refused(peer: string, code: string, reason: string): void;
   receive(from: string, payload: Payload): void;
   unreachable(peer: string): void;
-  /** A link ended without a goodbye, and the other process did not answer when it was dialled again. */
+  /** A link closed unexpectedly, and the reconnect failed. */
   linkClosed(peer: string): void;
 }
 
@@ -28,7 +28,7 @@ export interface NetworkShape {
   extraDelayUs: number;
 }
 
-/** The sources of chance for one direction of a link. Without loss the delays stay the same. */
+/** The random streams for one direction of a link. Without loss the delays stay the same. */
 interface Draws {
   readonly delay: Chance;
   readonly loss: Chance;
@@ -53,9 +53,9 @@ const REFUSED_REDIAL_US = 1_000_000;
 const HANDSHAKE_TIMEOUT_US = 400_000;
 
 /**
- * One link between each two endpoints. A broken link is dialled again. A cut has a direction, and nobody is told of it.
- * A link between two running processes can also be closed. A process that ends closes its links, unless its machine is
- * off.
+ * One link between each pair of endpoints. A broken link reconnects. A cut drops messages silently in one direction. A
+ * link between two running processes can also be closed. A process that exits closes its links, unless its machine lost
+ * power.
  */
 export class Network<Payload> {
   readonly #world: World;
@@ -84,15 +84,15 @@ export class Network<Payload> {
   }
 
   /**
-   * Removes an endpoint. `closed`: its machine tells the peers, and refuses when they dial again. `goodbye`: it said
-   * goodbye. `dark`: nobody is told.
+   * Removes an endpoint. `closed`: its machine closes the links, and refuses reconnects. `goodbye`: it shut down
+   * gracefully. `dark`: peers get no notification.
    */
   detach(name: string, how: 'closed' | 'goodbye' | 'dark'): void {
     this.#endpoints.delete(name);
     for (const link of this.#linksOf(name)) {
       const wasUp = link.isUp;
       const peer = link.left === name ? link.right : link.left;
-      // Nobody tells the peers, so they go on sending until the endpoint comes back.
+      // The peers get no notification, so they keep sending until the endpoint returns.
       if (how === 'dark') continue;
       this.#break(link);
       if (how === 'closed' && wasUp) this.#notifyClosed(link, peer, name);
@@ -111,7 +111,7 @@ export class Network<Payload> {
     this.#notifyClosed(link, right, left);
   }
 
-  /** Lets the endpoint judge again whom it is linked to, as in a new handshake. */
+  /** Makes the endpoint re-check the identity of each linked peer, as in a new handshake. */
   review(endpoint: Endpoint<Payload>): void {
     const { name } = endpoint;
     if (this.#endpoints.get(name) !== endpoint) return;
@@ -120,7 +120,7 @@ export class Network<Payload> {
       const other = this.#endpoints.get(peer);
       const hello = other?.hello();
       if (!link.isUp || other === undefined || hello === undefined) continue;
-      // Nothing that the endpoint says would arrive.
+      // No message from the endpoint would arrive.
       if (this.cuts.has(name, peer) || other.process.isStalled) continue;
       const refusal = endpoint.judge(peer, hello);
       if (refusal === undefined) continue;

@@ -5,7 +5,7 @@ import { Counters } from './counters.ts';
 import { Trace } from './trace.ts';
 import { Violation } from './violation.ts';
 
-/** How long faults go on at most, in simulated time. */
+/** The longest fault phase, in simulated time. */
 export const CHAOS_US = 60_000_000;
 
 /** What every run has. */
@@ -19,9 +19,9 @@ export interface RunParts {
 export interface Run {
   /** The faults that have happened so far. It is always the same list, which grows. */
   readonly strikes: readonly Strike[];
-  /** Lets clients work and faults strike. */
+  /** The fault phase: clients work while faults are injected. */
   chaos(untilUs: number): Promise<void>;
-  /** Heals a quorum, and checks what must happen then. Throws a Violation if a promise is broken. */
+  /** Heals a quorum, and checks that the cluster recovers. Throws a Violation if a guarantee is violated. */
   conclude(): Promise<void>;
   /** Frees the memory of the run. */
   abandon(): void;
@@ -31,7 +31,7 @@ export interface Run {
 export interface Drawing {
   readonly nodes: number;
   readonly clients: number;
-  /** Parts of the surroundings that are not calm in this run, but could be. */
+  /** The sources of background noise that are active in this run. */
   readonly restless: readonly string[];
 }
 

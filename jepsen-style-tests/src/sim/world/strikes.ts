@@ -3,14 +3,16 @@ import type { Limits, Strike } from '../simulation.ts';
 import type { Counters } from './counters.ts';
 import type { Trace } from './trace.ts';
 
-/** A strike that the seed has drawn. Its number and its source of chance stay the same if other things are left out. */
+/**
+ * A fault that the seed has drawn. Its name and its random stream stay the same if other parts of the run are omitted.
+ */
 export interface Drawn {
   readonly name: string;
   readonly fault: string;
   readonly chance: Chance;
 }
 
-/** What all strikes use. */
+/** What the injector needs of its run. */
 export interface StrikeContext {
   readonly world: World;
   readonly trace: Trace;
@@ -20,19 +22,20 @@ export interface StrikeContext {
 export interface Schedule {
   /** Faults that may be drawn. */
   readonly enabled: readonly string[];
-  /** Mean time between two strikes, microseconds. */
+  /** Mean time between two faults, in microseconds. */
   readonly everyUs: number;
-  /** No strike is drawn for a later time. */
+  /** No fault is scheduled after this time. */
   readonly untilUs: number;
   readonly chance: Chance;
-  /** The source of chance for ambushes. Each ambush splits its own source from it. */
+  /** The random stream for event-triggered faults. Each of them splits its own stream from it. */
   readonly ambushChance: Chance;
   readonly limits: Limits;
 }
 
 /**
- * Decides when something goes wrong. Strikes come at random times, and the seed numbers them. Ambushes come at certain
- * events and are named after them. The class also records the faults that happened and ends those that last.
+ * Decides when faults are injected. Scheduled faults come at random times, and are numbered. Triggered faults come at
+ * specific events, and are named after them. The class also records the injected faults, and ends those with lasting
+ * effects.
  */
 export class Strikes {
   readonly #context: StrikeContext;
@@ -42,10 +45,10 @@ export class Strikes {
   readonly cameAbout: Strike[] = [];
   #drawn = 0;
   #drawnUs = 0;
-  /** How often each node has come to each kind of event that may have an ambush. */
+  /** How often each node has had each kind of event that can trigger a fault. */
   readonly #occasions = new Map<string, number>();
   readonly #undo = new Set<() => void>();
-  /** For each object and name: the value without strikes, then the value of each strike that lasts. */
+  /** For each object and name: the value without faults, then the value of each active fault. */
   readonly #held = new Map<object, Map<string, number[]>>();
   #isOver = false;
 
@@ -62,8 +65,8 @@ export class Strikes {
   }
 
   /**
-   * Calls `strike` for one drawn strike after the other. Strikes that are left out are still drawn, so the others keep
-   * their times and numbers.
+   * Calls `strike` for each scheduled fault in turn. Omitted faults are still drawn, so the others keep their times and
+   * numbers.
    */
   start(strike: (drawn: Drawn) => void): void {
     const { enabled, everyUs, untilUs, chance, limits } = this.#schedule;
@@ -88,7 +91,7 @@ export class Strikes {
     });
   }
 
-  /** Decides whether a fault strikes `who` at this event. */
+  /** Decides whether this event triggers a fault on `who`. */
   ambush(
     who: string,
     occasion: string,
@@ -119,7 +122,9 @@ export class Strikes {
     this.#context.world.in(delayUs, once);
   }
 
-  /** Raises a number of `shape` to `value` for `lastsUs`. If several strikes overlap, the highest value is in force. */
+  /**
+   * Raises a numeric field of `shape` to `value` for `lastsUs`. If several faults overlap, the highest value applies.
+   */
   raise<What extends string>(shape: Record<What, number>, what: What, value: number, lastsUs: number): void {
     this.#overlay(shape, what, shape[what], value, lastsUs, (highest) => {
       shape[what] = highest;
@@ -127,20 +132,20 @@ export class Strikes {
   }
 
   /**
-   * Keeps `value` in force for `lastsUs`, for something that is no number of a shape. `set` gets the highest value in
-   * force whenever a strike begins or ends, and 0 after the last one.
+   * Like `raise`, for a setting that is not a field. `set` receives the highest active value whenever a fault begins or
+   * ends, and 0 after the last one.
    */
   hold(thing: object, what: string, value: number, lastsUs: number, set: (highest: number) => void): void {
     this.#overlay(thing, what, 0, value, lastsUs, set);
   }
 
-  /** Records a strike that happens, and counts it. */
+  /** Records an injected fault, and counts it. */
   struck(strike: Pick<Drawn, 'name' | 'fault'>): void {
     this.record(strike);
     this.count(strike.fault);
   }
 
-  /** Records a strike that happens. It is counted later, if it has an effect. */
+  /** Records an injected fault. The caller counts it later, if it has an effect. */
   record({ name, fault }: Pick<Drawn, 'name' | 'fault'>): void {
     this.cameAbout.push({ name, what: fault, atUs: this.#context.world.nowUs });
     this.log('strikes', `${name}: ${fault}`);

@@ -11,8 +11,8 @@ interface KeptEvent {
 }
 
 /**
- * The events of a run, in order. Each event changes a running hash. Its words are made only when somebody reads them.
- * Two runs are the same if their hashes are equal.
+ * The events of a run, in order. Each event changes a running hash. Its text is formatted only on demand. Two runs are
+ * the same if their hashes are equal.
  */
 export class Trace {
   #print: Print | undefined;

@@ -1,7 +1,7 @@
-/** A broken promise. It ends the run, and the seed replays it. */
+/** A violated guarantee. It ends the run, and the seed replays it. */
 export class Violation extends Error {
   override readonly name = 'Violation';
-  /** Names the promise in two or three words. The message begins with it. */
+  /** The guarantee's name, in two or three words. The message begins with it. */
   readonly promise: string;
 
   constructor(promise: string, what: string) {

@@ -8,7 +8,7 @@ function bug(name: string, what: string, scenario: string, edits: PlantedBug['ed
   return { name, what, edits, shownBy: { world: 'embedded', seed, faults: ['two concurrent inits', scenario] } };
 }
 
-/** Bugs in what an embedded instance remembers, whom it probes, and when it is ready. */
+/** Bugs in what an embedded instance persists, which peers it probes, and when it is ready. */
 export const DISCOVERY_BUGS: readonly PlantedBug[] = [
   bug(
     'copy-serves',

@@ -3,7 +3,7 @@ import type { PlantedBug } from '../planted-bug.ts';
 const LOG_STORE = 'raft/dist/log/log-store';
 const BLOCK_LIST = 'raft/dist/log/block-list';
 
-/** Bugs in what is on disk when lockd says so, and in what a damaged disk may still say. */
+/** Bugs in durability, and in the detection of damaged disks. */
 export const DISKS_BUGS: readonly PlantedBug[] = [
   {
     name: 'term-written-after-log',

@@ -4,7 +4,7 @@ const RAFT_NODE = 'raft/dist/core/raft-node';
 const NODE_STATE = 'raft/dist/core/node-state';
 const ELECTION = 'raft/dist/core/election';
 
-/** Bugs in votes and in who may lead. */
+/** Bugs in voting and leader election. */
 export const ELECTIONS_BUGS: readonly PlantedBug[] = [
   {
     name: 'vote-before-durable',

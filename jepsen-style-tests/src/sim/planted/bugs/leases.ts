@@ -17,7 +17,7 @@ export const RESERVED_FOR_TOO_LONG: PlantedBug = {
   shownBy: { world: 'service', seed: 73, limits: { untilMs: 8000 } },
 };
 
-/** Bugs in who may end a session or a grant, and when. */
+/** Bugs in the expiry of sessions and grants. */
 export const LEASES_BUGS: readonly PlantedBug[] = [
   {
     name: 'deposed-leader-ends-sessions',

@@ -3,7 +3,7 @@ import type { PlantedBug } from '../planted-bug.ts';
 
 const faults = [CLUSTER_RESTORED];
 
-/** Bugs in clusters that begin with what is left of a lost one. */
+/** Bugs in clusters that are recovered from a lost cluster's data. */
 export const RECOVERY_BUGS: readonly PlantedBug[] = [
   {
     name: 'recovered-below-lost-tokens',

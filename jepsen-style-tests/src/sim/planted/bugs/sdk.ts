@@ -14,7 +14,7 @@ export const THEFT_NOT_TOLD: PlantedBug = {
   shownBy: { world: 'service', seed: 82, limits: { untilMs: 15_000 } },
 };
 
-/** Bugs in what a client believes. */
+/** Bugs in how a client tracks which locks it holds. */
 export const SDK_BUGS: readonly PlantedBug[] = [
   {
     name: 'lease-counted-from-answer',

@@ -1,6 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-/** Bugs in snapshots, and with members that come back with less than they had. */
+/** Bugs in snapshots, and in handling members that restart with lost data. */
 export const SNAPSHOTS_BUGS: readonly PlantedBug[] = [
   {
     name: 'superseded-members-kept',

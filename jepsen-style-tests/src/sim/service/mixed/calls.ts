@@ -261,7 +261,7 @@ const LOCKS = {
         await election.run(async (term) => {
           if (term.held && !election.isLeader)
             scope.stage.fail(new Violation('elections', `${who} leads without isLeader`));
-          // A body that always loses its lock would be elected again for ever.
+          // Otherwise a body that always loses its lock would be re-elected forever.
           if (++terms === 1) await prepared.body(term);
         }, prepared.options);
         if (isClosing) throw new Violation('elections', `a candidacy of ${who} that began after close() has resolved`);
@@ -337,7 +337,7 @@ const LOCKS = {
       return underLock(scope, { ...step, options }, wanted, ({ name, options: real, body }) =>
         scope.actor.client.locks.request(name, real, async (lock) => {
           if (lock === null) return;
-          // The callback goes on after a loss, although the request has rejected.
+          // The callback continues after a loss, although the request has rejected.
           const running = body(lock);
           scope.stage.spawn(running.catch(() => {}));
           await running;
@@ -418,7 +418,7 @@ const UNDER_A_LOCK = {
     needsLock: true,
     run: (scope, { up, options = {} }) =>
       onLock(scope, up, async (lock, grant) => {
-        // A job that shares its lock lets the next machine start it.
+        // A job that shares its lock would let another client start the same job.
         if (scope.jobs.length > 0) return;
         const [change, { mode }] = [++grant.modeChanges, grant];
         grant.mode = 'shared';
@@ -472,7 +472,7 @@ const UNDER_A_LOCK = {
       for (const job of scope.jobs) if (isClosed || (signal.aborted && job.grant === grant)) job.isCutShort = true;
     },
   }),
-  /** Starts a drain, and goes on with the steps of its body. With `reenters`, those run in a re-entry. */
+  /** Starts a drain, and continues with the steps of its body. With `reenters`, those run in a re-entry. */
   drain: call({
     weight: 3,
     args: { ...NAME, drain: [8000, 1000], reenters: [true, false] },
@@ -573,7 +573,7 @@ const OTHERS = {
     options: OPTIONS.WATCH,
     run(scope, { name, states, pauseMs, options }) {
       const { client } = scope.actor;
-      // Perhaps nothing changes, so a signal ends every iteration.
+      // The lock may never change, so a signal ends every iteration.
       const watch = client.watch(name, withSignal(scope, { signal: 3000, ...options }));
       return follow(scope, watch, states, pauseMs, (state, before) => {
         if (before !== undefined && state.index <= before.index)
@@ -666,7 +666,7 @@ const OTHERS = {
       const { stage, actor } = scope;
       const [known, askedNs] = [clusterName(actor, name), stage.nowMs() * 1e6];
       try {
-        // Perhaps nobody counts, so a signal ends every wait.
+        // The latch may never be counted, so a signal ends every wait.
         await actor.client.latch(name, { count, keep }).wait(withSignal(scope, { signal: 3000, ...options }));
         stage.latches.isOpen(known, stage.nowMs() * 1e6);
       } catch (error) {

@@ -30,7 +30,9 @@ const CENTRAL_SHARE = 0.6;
 const CALL_FACTORS = [1, 1, 3];
 /** Each seed gives each of its options one of these chances, in percent. */
 const OPTION_PERCENTS = [15, 30, 60, 90];
-/** In this share of the seeds all waits are endless. One timeout in a deadlock would hide that nothing else breaks it. */
+/**
+ * In this share of the seeds, no wait has a timeout. A single timeout in a deadlock would hide a failure to detect it.
+ */
 const ENDLESS_SHARE = 0.4;
 
 /** Returns 0 if the seed does not use this call or option, and otherwise one of `amounts`. */

@@ -11,7 +11,7 @@ interface Claim {
 export class KeyedClaims {
   readonly #claims = new Map<string, Claim>();
 
-  /** Throws a `Violation` if the name is claimed already. A claim that has expired on its way proves nothing. */
+  /** Throws a `Violation` if the name is already claimed. Ignores a claim that expired before it was reported. */
   add(name: string, claim: Claim, nowNs: number): void {
     if (claim.untilNs < nowNs) return;
     const before = this.#claims.get(name);

@@ -5,7 +5,7 @@ import { Violation } from '../../world/violation.ts';
 import type { MixedLane } from './mixed-lane.ts';
 
 const NAMES = ['keyed:1', 'keyed:2'] as const;
-/** A holder counts on its own clock, which may run fast by a twelfth. Claims are in true time. */
+/** A holder measures its lease on its own clock, which may run fast by a twelfth. Claims are in true time. */
 const CERTAIN_SHARE = 11 / 12;
 const RELEASE = 'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) else return 0 end';
 const EXTEND =

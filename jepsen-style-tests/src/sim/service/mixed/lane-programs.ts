@@ -8,7 +8,7 @@ type NamedProgram = readonly [what: string, program: Program];
 
 /** These are always locked in this order, so no wait for them is ever a deadlock. */
 const NAMES = ['mixed:1', 'mixed:2', 'mixed:3', 'mixed:4'] as const;
-/** These are locked in any order, so that deadlocks come about. */
+/** These are locked in any order, so that deadlocks occur. */
 const RING = ['ring:1', 'ring:2', 'ring:3'] as const;
 
 /** A deadlock is broken if it lasts this long. A node's clock may run fast by a twelfth. */
@@ -49,7 +49,7 @@ const inAnyOrder: Program = async (lane) => {
     lane.within(lock, async () => {
       await time.sleep(random.between(0, 500), lock.signal);
       const sinceNs = time.nowNs();
-      // Nodes of the first level find no deadlocks.
+      // At cluster level 1, nodes do not detect deadlocks.
       const wait = level() < 2 ? random.between(500, 8000) : ENDLESS_MS;
       try {
         await client.withLock(second, { wait }, (inner) => lane.within(inner, () => lane.work(inner)));
@@ -64,7 +64,9 @@ const inAnyOrder: Program = async (lane) => {
   );
 };
 
-/** Readers, and writers that downgrade within a re-entry. The outer section relies on being alone, so no reader may get in. */
+/**
+ * Readers, and writers that downgrade within a re-entry. The outer section is exclusive, so no reader may be admitted.
+ */
 const innerDowngrade: Program = async (lane) => {
   const { client, random } = lane.around;
   const isReader = random.chance(0.5);

@@ -9,7 +9,7 @@ import type { Step } from './program.ts';
 import { refusalOf } from './refusals.ts';
 import type { Actor, Grant, Scope, Stage, Witness } from './scope.ts';
 
-/** The calls that the simulator's model of the log (`truth.ts`) can judge. */
+/** The calls that the simulator's model of the log (`truth.ts`) can check. */
 const JUDGED: readonly (keyof typeof CALLS)[] = [
   'withLock',
   'acquire',
@@ -34,7 +34,7 @@ const JUDGED: readonly (keyof typeof CALLS)[] = [
 ];
 /** The lane selects new calls and options after this many steps. */
 const STEPS_PER_SEED = 4;
-/** Most work is this much shorter than on a test cluster, so that many locks change hands during each fault. */
+/** Most work is shorter than on a test cluster by this factor, so that many locks change hands during each fault. */
 const HASTE = 10;
 const DEFAULT_WAIT_MS = 6000;
 

@@ -1,6 +1,6 @@
 import { Violation } from '../../world/violation.ts';
 
-/** Part of `keep` for which a latch certainly stays open, whatever the clocks of the nodes do. */
+/** The fraction of `keep` for which a latch certainly stays open, whatever the nodes' clock drift. */
 const SURE = 0.9;
 
 interface KnownLatch {
@@ -8,7 +8,7 @@ interface KnownLatch {
   readonly keepNs: number;
   /** When each key was first sent. */
   readonly sentNs: Map<string, number>;
-  /** When a client first learnt that the latch is open. */
+  /** When a client first learned that the latch is open. */
   openNs: number;
 }
 
@@ -32,7 +32,7 @@ export class LatchBook {
     if (!latch.sentNs.has(key)) latch.sentNs.set(key, nowNs);
   }
 
-  /** A client has learnt that the latch is open. */
+  /** A client has learned that the latch is open. */
   isOpen(name: string, nowNs: number): void {
     const latch = this.#latches.get(name);
     if (latch === undefined || latch.sentNs.size < latch.count)
@@ -40,7 +40,7 @@ export class LatchBook {
     latch.openNs = Math.min(latch.openNs, nowNs);
   }
 
-  /** A client that asked at `askedNs` has learnt that the latch is closed. */
+  /** A client that asked at `askedNs` has learned that the latch is closed. */
   isClosed(name: string, askedNs: number, nowNs: number): void {
     const latch = this.#latches.get(name);
     if (latch === undefined || askedNs <= latch.openNs || this.#reset.has(name)) return;

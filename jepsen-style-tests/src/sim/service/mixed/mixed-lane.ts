@@ -21,7 +21,7 @@ export interface MixedSurroundings {
   readonly level: () => number;
 }
 
-/** What the programs of one client share, and what the client believes to hold because of them. */
+/** The state that one client's programs share, including the locks that the client considers held. */
 export class MixedLane {
   readonly beliefs: Set<Belief> = new Set();
   readonly around: MixedSurroundings;
@@ -48,7 +48,7 @@ export class MixedLane {
     });
   }
 
-  /** Works under a lock that somebody else releases. */
+  /** Works under a lock that the caller releases. */
   async within(lock: HeldLock, work: () => Promise<void>): Promise<void> {
     const belief = this.believe(lock);
     try {

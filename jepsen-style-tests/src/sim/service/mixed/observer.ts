@@ -15,7 +15,7 @@ interface Seen {
   readonly grant: Grant;
   /** The grant whose hold a re-entry shares; otherwise the grant itself. */
   root: Seen | undefined;
-  /** The tokens that the grant has had, and when the program learnt of each. */
+  /** The tokens that the grant has had, and when the program learned of each. */
   readonly tokens: { readonly token: number; readonly atMs: number }[];
   /** The cluster did not grant it before this time. */
   readonly notBeforeMs: number;
@@ -91,7 +91,7 @@ export class Observer implements Witness {
         around.filter(({ grant, isInBody }) => isInBody && grant.request.isTracked),
       );
     }
-    // A shared re-entry makes its hold shared when the writer leaves, even if its caller never hears of the grant.
+    // A shared re-entry makes its hold shared when the writer leaves, even if its caller never receives the grant.
     if (request.options.reentrant === undefined || request.options.mode !== 'shared') return;
     for (const grant of request.enclosing) {
       const seen = this.#seen.get(grant) as Seen;
@@ -225,7 +225,7 @@ export class Observer implements Witness {
       for (const name of request.names.filter((each) => this.#isCertain(seen, each))) {
         const { holders = [], holderCount = 0, reservationCount = 0 } = rows.find((row) => row.name === name) ?? {};
         const isListed = holders.some((each) => each.session === lock.session && (!isExclusive || each.mode === mode));
-        // If another name of the hold was stolen, this one is reserved until the holder has heard of that.
+        // If another name of the hold was stolen, this one is reserved until the holder has been notified.
         const isReserved = reservationCount > 0 && this.#wasRobbed(seen.root ?? seen);
         if (isListed || isReserved || holderCount > holders.length) continue;
         const what = `${describe(request)} is held as ${mode}, and the cluster has ${JSON.stringify(holders)} on ${name}`;
@@ -298,7 +298,7 @@ export class Observer implements Witness {
     return [...this.#requests.keys()];
   }
 
-  /** The names that programs hold now, and that nobody may have taken from them. */
+  /** The names that programs hold now, and that cannot have been stolen. */
   certainHolds(): { readonly name: string; readonly grant: Grant }[] {
     return [...this.#seen.values()]
       .filter(isHeld)

@@ -13,7 +13,7 @@ export type ClientOptions = Partial<Drawn<typeof CONNECT>>;
 
 export interface ProgramClient {
   readonly options: ClientOptions;
-  /** Delay of each message to this client. Until one arrives, the client acts on old knowledge. */
+  /** Delay of each message to this client. Until one arrives, the client acts on stale state. */
   readonly lagMs: number;
 }
 

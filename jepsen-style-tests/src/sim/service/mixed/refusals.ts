@@ -3,7 +3,7 @@ import { Violation } from '../../world/violation.ts';
 import type { Step } from './program.ts';
 import { type Actor, CANCELLED, THROWN } from './scope.ts';
 
-/** Refusals that no program gives cause for. */
+/** Error codes that no program should ever cause. */
 const NEVER: ReadonlySet<string> = new Set(['LOCKD_INVALID', 'LOCKD_PROTOCOL', 'LOCKD_UNAUTHORIZED']);
 
 /**

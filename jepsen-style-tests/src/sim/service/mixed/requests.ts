@@ -16,7 +16,7 @@ export interface LockStep<Options> {
   readonly key?: string;
   /** Time that the body works before its steps, and again after them. */
   readonly workMs: number;
-  /** Whether the body releases the enclosing lock after its steps, and goes on under its own lock alone. */
+  /** Whether the body releases the enclosing lock after its steps, and continues under its own lock alone. */
   readonly handOver?: boolean;
   /** Whether that work ends when the lock's signal aborts. */
   readonly heedsSignal?: boolean;
@@ -51,7 +51,7 @@ export interface KeyedView extends Pick<HeldLock, 'token' | 'signal'> {
   isValid(): boolean;
 }
 
-/** Makes a request with `call`, runs the body of `step` under the lock, and tells the witness of both. */
+/** Makes a request with `call`, runs the body of `step` under the lock, and reports both to the witness. */
 export async function underLock<Options extends RequestOptions, Result>(
   scope: Scope,
   step: LockStep<Options>,
@@ -136,7 +136,7 @@ export async function underLock<Options extends RequestOptions, Result>(
   }
 }
 
-/** Runs a `once` or a `cronJob`, and tells the witness whether its body did all its work. */
+/** Runs a `once` or a `cronJob`, and reports to the witness whether its body did all its work. */
 export async function asJob<Options extends RequestOptions & { readonly keep?: number }>(
   scope: Scope,
   step: LockStep<Options> & { readonly name: string; readonly key: string },

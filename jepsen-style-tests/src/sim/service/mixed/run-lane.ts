@@ -10,7 +10,7 @@ import type { MixedLane } from './mixed-lane.ts';
 const RING_EVERY_NS = 15e9;
 const RING_LASTS_NS = 1e9;
 
-/** Refusals that no program gives cause for. */
+/** Error codes that no program should ever cause. */
 const NEVER: ReadonlySet<string> = new Set([
   'LOCKD_INVALID',
   'LOCKD_PROTOCOL',

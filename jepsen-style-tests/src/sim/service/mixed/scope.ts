@@ -1,4 +1,4 @@
-/** What the steps of a program run in, and what they report. */
+/** The environment in which a program's steps run, and the events that they report. */
 import type { HeldLock, LockClient } from '@lockd/client';
 import type { LatchBook } from './latch-book.ts';
 import type { RequestOptions } from './options.ts';

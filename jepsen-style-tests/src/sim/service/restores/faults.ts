@@ -6,7 +6,7 @@ import type { SimClient } from '../sim-client.ts';
 import { StreamCuts } from '../stream-cuts.ts';
 import type { Machine } from './machine.ts';
 
-/** Faults that strike before and after clusters are restored. */
+/** Faults that are injected before and after clusters are restored. */
 export const RESTORE_FAULTS = [
   'node killed',
   'node without power',

@@ -1,9 +1,9 @@
 import type { HeldLock } from '@lockd/client';
 import { Violation } from '../../world/violation.ts';
 
-/** Knows which jobs of `once` are done. None may run again, unless the cluster began without the record of it. */
+/** Tracks which `once` jobs are done. None may run again, unless the cluster was restored without its record. */
 export class JobBook {
-  /** Index of the log when the client heard that the job is done. The record is in the log at this index or before. */
+  /** The log index when the client received the job's completion. The record is at this index or before. */
   readonly #doneAt = new Map<string, number>();
   #running: { readonly client: string; readonly lock: HeldLock } | undefined;
 

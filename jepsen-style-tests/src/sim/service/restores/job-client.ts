@@ -42,7 +42,7 @@ export class JobClient extends LoneClient<JobContext> {
           // Some jobs take so long that their lock outlives the cluster.
           await time.sleep(chance.oneIn(3) ? chance.between(500, 4_000) : chance.between(1, 200), lock.signal);
         });
-        // An earlier run may have been recorded although nobody heard of it.
+        // An earlier run may have been recorded although its response was lost.
         jobs.done(job, index());
         counters.add(ran ? 'job done' : 'job was done already');
       } catch (error) {

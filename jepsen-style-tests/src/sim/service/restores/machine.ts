@@ -26,7 +26,7 @@ export interface MachineContext {
   readonly members: readonly NodeId[];
   /** The wall clock of all machines, milliseconds since 1970. */
   readonly wallMs: () => number;
-  /** Returns the judge of the cluster whose log has this index. */
+  /** Returns the checker of the cluster whose log has this index. */
   readonly truth: (index: number) => Truth;
 }
 
@@ -100,7 +100,7 @@ export class Machine {
     });
   }
 
-  /** Ends the node without a word. With `isDark` the whole machine loses its power. */
+  /** Kills the node. With `isDark`, the whole machine loses power. */
   end(isDark: boolean): void {
     const process = this.#process;
     if (process === undefined) return;
@@ -186,7 +186,7 @@ export class Machine {
     this.#running = { process, storage, service };
   }
 
-  /** A broken promise ends the run, not the node that shows it. */
+  /** A violated guarantee fails the run, without throwing inside the node that showed it. */
   #guarded(process: SimulatedProcess, judge: () => void): void {
     if (this.#process !== process) return;
     try {

@@ -20,7 +20,7 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     for (const machine of machines) site.start(machine, chance.below(spreadUs));
     await site.pass(3 + MEET_SECONDS);
     const winner = await site.onlyLeader();
-    // The quarantine must hold even if the other cluster is out of sight at the next start.
+    // The quarantine must hold even if the other cluster is unreachable at the next start.
     winner.takeOut(chance.oneIn(2));
     for (const machine of machines) if (machine !== winner) await site.restartQuarantined(machine);
     site.start(winner);

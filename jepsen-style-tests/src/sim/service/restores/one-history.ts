@@ -6,7 +6,7 @@ import { Violation } from '../../world/violation.ts';
 /** The cases in `docs/guarantees.md` in which two clusters may grant one lock. */
 export type KnownLimit = 'the other cluster is unreachable' | 'the real cluster has not reached the empty node yet';
 
-/** Judges the grants of one lock name as one history, whichever cluster made them. */
+/** Checks the grants of one lock name as one history, whichever cluster made them. */
 export class OneHistory {
   readonly #world: World;
   readonly #counters: Counters;

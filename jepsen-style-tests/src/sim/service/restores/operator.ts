@@ -90,7 +90,7 @@ export class Operator {
     return readSource(this.#backup);
   }
 
-  /** What is left on the disk of a machine whose node has ended. Undefined if that is of no use. */
+  /** Reads the data on the disk of a stopped machine. Undefined if it is unusable. */
   async readMachine({ disk }: Machine): Promise<RecoverySource | undefined> {
     const left = readDisk(diskOf(this.#process, disk.mount(), this.#world)).catch((error: unknown) => {
       if (error instanceof StorageError) return undefined;
@@ -101,7 +101,7 @@ export class Operator {
   }
 
   /**
-   * Waits until no client can believe in an old lock, and begins a cluster that goes on for the lost one. `began` is called before its
+   * Waits until all old leases have ended, and starts a successor of the lost cluster. `began` is called before its
    * first node starts. All machines get new disks.
    */
   async recover(source: RecoverySource, began: (cluster: NewCluster) => void): Promise<void> {
@@ -146,7 +146,7 @@ export class Operator {
     return cluster;
   }
 
-  /** Returns the names of the nodes because of which `lockd recover` would refuse the backup. */
+  /** Returns the names of the running nodes that would make `lockd recover` refuse the backup. */
   async livingPeers(internet: Internet): Promise<readonly string[]> {
     const { peerAddresses } = await this.readBackup();
     const party = { host: 'operator', process: this.#process, usesPromises: true };
@@ -178,8 +178,8 @@ export class Operator {
   }
 
   /**
-   * The clock may be a little back. If it is far back, the operator says `--above` with the highest token in the tables of the
-   * applications.
+   * The clock may be slightly behind. If it is far behind, the operator passes `--above` with the highest token that
+   * the applications have stored.
    */
   #successorOf(source: RecoverySource): NewCluster {
     const isFarBack = source.header === undefined && this.#chance.oneIn(3);
@@ -193,7 +193,7 @@ export class Operator {
         above: isFarBack ? this.#highestToken() : undefined,
       });
     let found = begin(backMs);
-    // The operator corrects a clock that is refused.
+    // If the command rejects the clock, the operator corrects it.
     if ('problem' in found && !isFarBack) found = begin(0);
     if ('problem' in found) throw new Violation('recovery', found.problem);
     this.#beganMs = found.index / 1000;
@@ -283,7 +283,7 @@ export class Operator {
   }
 }
 
-/** Gives an unused judge the state with which the cluster begins, and returns it. */
+/** Initializes a new checker with the cluster's initial state, and returns it. */
 export function truthOf(cluster: NewCluster, truth: Truth): Truth {
   const reader = cluster.table.beginSnapshot();
   const writer = truth.table.beginRestore();

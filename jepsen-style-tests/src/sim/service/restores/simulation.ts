@@ -29,7 +29,7 @@ import { TokenJudge } from './token-judge.ts';
 const SERVED_WITHIN_US = 60 * SECOND_US;
 /** Faults end long before this. */
 const NEVER_US = 3_600 * SECOND_US;
-/** Lanes whose locks leave nothing behind that a backup may miss. Each client also runs the first one. */
+/** Workloads whose locks leave no state that a backup could miss. Each client also runs the first one. */
 const LANES: readonly WorkloadName[] = [
   'exclusive',
   'fifo',
@@ -42,8 +42,8 @@ const LANES: readonly WorkloadName[] = [
 ];
 
 /**
- * Runs a cluster that is destroyed with all its machines, and begins again from a backup or from one machine's disk, up to three
- * times. Clients are not told. They go over by themselves.
+ * Runs a cluster that is destroyed with all its machines and recovered from a backup or one machine's disk, up to three
+ * times. Clients are not restarted: they must switch by themselves.
  */
 export function simulateRestores(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
   const { seed, limits = {}, nodes = 3 } = request;
@@ -68,7 +68,7 @@ class Restores implements Run {
   readonly #chance: Chance;
   readonly #internet: Internet;
   readonly #beliefs: Beliefs;
-  /** The judges of all clusters. The last one belongs to the cluster that runs now. */
+  /** The checkers of all clusters. The last one belongs to the cluster that runs now. */
   readonly #truths: Truth[] = [];
   readonly #machines: readonly Machine[];
   readonly #clients: readonly SimClient[];
@@ -149,7 +149,7 @@ class Restores implements Run {
     return this.#strikes.cameAbout;
   }
 
-  /** Faults strike, and clusters are destroyed and restored. */
+  /** The fault phase: faults are injected, and clusters are destroyed and restored. */
   async chaos(): Promise<void> {
     for (const machine of this.#machines) this.#world.in(this.#chance.below(200_000), () => machine.start());
     for (const client of [...this.#clients, ...this.#jobClients])
@@ -199,7 +199,7 @@ class Restores implements Run {
     this.#operator.leave();
   }
 
-  /** The backup is repeated until a node gives one. Faults go on meanwhile. */
+  /** The backup is repeated until a node gives one. Faults continue meanwhile. */
   async #backUp(): Promise<void> {
     const { index } = this.#truth;
     while (!(await this.#operator.backUp())) await this.#pass(1, 2);
@@ -208,7 +208,7 @@ class Restores implements Run {
       throw new Violation('whole backups', `the backup ends at ${source.index}, and ${index} was applied before it`);
   }
 
-  /** Destroys all machines, or all but one. Resolves to what the operator has left. */
+  /** Destroys all machines, or all but one. Resolves to the data that is left to recover from. */
   async #destroy(): Promise<RecoveredState> {
     const [survivor, ...lost] = this.#chance.sample(this.#machines, this.#machines.length) as [Machine, ...Machine[]];
     for (const machine of lost) {
@@ -243,7 +243,7 @@ class Restores implements Run {
     this.#counters.add(`fault: ${CLUSTER_RESTORED}`);
   }
 
-  /** The operator looks after the members all the time. */
+  /** The simulated operator repairs the membership throughout the run. */
   #tend(): void {
     this.#operator.tend();
     this.#world.in(SECOND_US, () => this.#tend());
@@ -257,7 +257,7 @@ class Restores implements Run {
     return this.#truths.at(-1) as Truth;
   }
 
-  /** Clients may believe in locks of any cluster. Indexes, and so sessions, are never used twice. */
+  /** Clients may hold locks of any cluster. Indexes, and so session IDs, are never reused. */
   #request(session: number, handle: number): ReturnType<Truth['request']> {
     for (const truth of this.#truths) {
       const request = truth.request(session, handle);

@@ -31,13 +31,13 @@ export class Site {
   readonly internet: Internet;
   readonly history: OneHistory;
   readonly machines: readonly Machine[];
-  /** A machine that is no member, and whose address no client knows. */
+  /** A machine that is not a member, and whose address no client knows. */
   readonly spare: Machine;
   readonly #world: World;
   readonly #ttlMs: number;
   readonly #operator: Operator;
   readonly #newTruth: () => Truth;
-  /** The judge of each cluster's log, by the first index that was seen of it. */
+  /** The checker of each cluster's log, by the first index that was seen of it. */
   readonly #truths = new Map<number, Truth>();
 
   constructor({ world, trace, counters }: RunParts, profile: ServiceProfile, chance: Chance) {
@@ -120,7 +120,9 @@ export class Site {
     this.#operator.tend();
   }
 
-  /** Resolves to the machine that leads, after an election if one is under way. Rejects unless there is exactly one. */
+  /**
+   * Resolves to the machine that leads, after an election if one is in progress. Rejects unless there is exactly one.
+   */
   async onlyLeader(): Promise<Machine> {
     await this.#world.run(this.#world.nowUs + ELECTION_US, () => this.machines.some(({ isLeader }) => isLeader));
     const [leader, ...more] = this.machines.filter(({ isLeader }) => isLeader);
@@ -140,7 +142,10 @@ export class Site {
     }
   }
 
-  /** Checks that the cluster that leads now keeps its nodes and goes on granting, with no election unless the network loses segments. */
+  /**
+   * Checks that the cluster that leads now keeps its nodes and continues granting, with no election unless the network
+   * loses segments.
+   */
   async staysHealthy(seconds: number): Promise<void> {
     const leader = await this.onlyLeader();
     const clusterId = clusterOf(leader);

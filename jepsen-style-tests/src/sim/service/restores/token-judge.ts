@@ -2,22 +2,20 @@ import type { World } from '@lockd/raft/testing';
 import type { WorkerReport } from '../../../workload/messages.ts';
 import { Violation } from '../../world/violation.ts';
 
-/**
- * Hears all tokens that clients are told. Each one must be larger than every token that an earlier cluster has given out.
- */
+/** Checks every token that clients receive. Each must be larger than every token that an earlier cluster issued. */
 export class TokenJudge {
   readonly #world: World;
   #highest = 0;
-  /** The highest token that was told before the cluster that runs now began. */
+  /** The highest token that clients received before the current cluster began. */
   #floor = 0;
-  /** When each client was last told that it has a lock. */
+  /** When each client last received a grant. */
   readonly #notifiedUs = new Map<string, number>();
 
   constructor(world: World) {
     this.#world = world;
   }
 
-  /** The highest token that any client was told. */
+  /** The highest token that any client has received. */
   get highest(): number {
     return this.#highest;
   }
