@@ -179,7 +179,7 @@ Examples:
   npm run bench -- --against HEAD~1                      this checkout beside another commit, in turns
   npm run bench -- w1 --workers 64 --rate 5000           latency at a fixed rate, without coordinated omission
   npm run bench -- w1 --workers 256 --node-options "--cpu-prof --cpu-prof-dir=/tmp/prof"
-  npm run bench -- w8 --compare --data-dir /dev/shm      round trips with servers in three places
+  npm run bench -- network-latency --compare --data-dir /dev/shm    round trips with servers in three places
   npm run bench -- stability --seconds 60 --kills 5 --stops 2
 
 Peers come from Debian's packages: apt-get install etcd-server zookeeper redis-server. How to read the
@@ -248,7 +248,7 @@ withRounds(program.command('access'), '256')
     await runReport(options, (context) => runAccess(context, { ...options, ...timingOf(options) }));
   });
 
-withCommon(program.command('w4'))
+withCommon(program.command('held-locks').alias('w4'))
   .description('many held locks: time, memory per lock and node, snapshot, restart')
   .option('--held <n>', 'locks to hold', wholeNumber, 100_000)
   .option('--million', 'the same as --held 1000000')
@@ -258,14 +258,14 @@ withCommon(program.command('w4'))
     await runReport(options, (context) => runW4(context, { held, nodes: options.nodes }));
   });
 
-withTiming(withCommon(program.command('w5')))
+withTiming(withCommon(program.command('sessions').alias('w5')))
   .description('many sessions: memory, renewals a second')
   .option('--sessions <n>', 'sessions to open', wholeNumber, 100_000)
   .action(async (options: CommonOptions & TimingOptions & { sessions: number }) => {
     await runReport(options, (context) => runW5(context, { ...timingOf(options), ...options }));
   });
 
-withTiming(withCommon(program.command('w6')))
+withTiming(withCommon(program.command('growth').alias('w6')))
   .description('growth: does an operation cost the same with 10 and 100 times as much of everything?')
   .option('--base <n>', 'size at the first step', wholeNumber, 1000)
   .addOption(
@@ -277,7 +277,7 @@ withTiming(withCommon(program.command('w6')))
     await runReport(options, (context) => runW6(context, { ...timingOf(options), ...options, dimensions: options.of }));
   });
 
-withTiming(withCommon(program.command('w7')))
+withTiming(withCommon(program.command('cluster-size').alias('w7')))
   .description('uncontended throughput on clusters of 3, 5 and 7 nodes')
   .option('--sizes <list>', 'sizes of the clusters', wholeNumbers, [3, 5, 7])
   .option('--workers <list>', 'concurrent workers of the uncontended load', wholeNumbers, [1, 64, 256])
@@ -287,7 +287,7 @@ withTiming(withCommon(program.command('w7')))
     );
   });
 
-withCommon(program.command('w8'))
+withCommon(program.command('network-latency').alias('w8'))
   .description('servers in three places: round trips of each operation, and after the leader has gone')
   .option('--round-trips <list>', 'milliseconds between two servers and back', wholeNumbers, [1, 5, 30])
   .option('--operations <n>', 'how often each operation is measured', wholeNumber, 40)
