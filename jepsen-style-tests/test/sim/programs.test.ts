@@ -26,7 +26,9 @@ function program(lagMs: number, ...steps: readonly [atMs: number, step: Step][])
 
 const reentry = { call: 'reenter', name: 'b', workMs: 100, handOver: true };
 
-/** Level 2 has to keep these faults, because its logs must replay unchanged. So they show that the checks can fail. */
+/**
+ * Cluster level 2 must keep these bugs, because its logs must replay unchanged. So they show that the checks can fail.
+ */
 describe.each([
   [
     'an upgraded re-entry that outlives its outer lock',
@@ -48,16 +50,16 @@ describe.each([
     ),
   ],
 ])('%s', (_what, promise, faulty) => {
-  test(`breaks "${promise}" at level 2`, async () => {
+  test(`the program violates "${promise}" at cluster level 2`, async () => {
     await expect(runProgram(faulty, { level: 2 })).rejects.toMatchObject({ promise });
   });
 
-  test('keeps all guarantees at the latest level', async () => {
+  test('the program keeps all guarantees at the latest cluster level', async () => {
     await expect(runProgram(faulty)).resolves.toBeUndefined();
   });
 });
 
-test('watches never go back while locks change hands, the leader dies and a client closes', async () => {
+test('watches never deliver an older state while locks change hands, the leader dies and a client closes', async () => {
   const watching = { name: 'a', states: 20, pauseMs: 0 };
   const { clients, tasks } = program(
     200,
@@ -71,12 +73,12 @@ test('watches never go back while locks change hands, the leader dies and a clie
   await expect(runProgram({ clients, tasks: [...tasks, closing], faults })).resolves.toBeUndefined();
 });
 
-test('two endless steals that leave reservations do not take the lock from each other for ever', async () => {
+test('two steals with minHold and no timeout do not take the lock from each other forever', async () => {
   const thief = withLock('a', 100, { ...ENDLESS, steal: true, minHold: 1000 });
   await expect(runProgram(program(0, [0, thief], [0, thief]))).resolves.toBeUndefined();
 });
 
-describe('a deadlock of endless waits', () => {
+describe('a deadlock of waits without a timeout', () => {
   const deadlock = program(
     0,
     [0, withLock('a', 300, { mode: 'shared' }, withLock('c', 0, ENDLESS))],
@@ -84,11 +86,11 @@ describe('a deadlock of endless waits', () => {
     [0, withLock('c', 200, {}, withLock('a', 0, { mode: 'shared', ...ENDLESS }))],
   );
 
-  test('is broken, also through a waiter that holds nothing', async () => {
+  test('a deadlock is resolved even if its cycle includes a waiter that holds no lock', async () => {
     await expect(runProgram(deadlock)).resolves.toBeUndefined();
   });
 
-  test('breaks "every wait settles" if the cluster does not search for it', async () => {
+  test('a deadlock violates "every wait settles" if deadlock detection is disabled', async () => {
     vi.spyOn(LockTable.prototype, 'mayDeadlock', 'get').mockReturnValue(false);
     await expect(runProgram(deadlock)).rejects.toMatchObject({ promise: 'every wait settles' });
   });
@@ -141,11 +143,11 @@ describe('a tick that close() interrupts', () => {
   const closing: Task = { client: 0, atMs: 1100, steps: [{ call: 'close', afterMs: 0 }] };
   const interrupted = { clients, tasks: [...tasks, closing], faults: [] };
 
-  test('keeps all guarantees', async () => {
+  test('a tick that close() interrupts keeps all guarantees', async () => {
     await expect(runProgram(interrupted)).resolves.toBeUndefined();
   });
 
-  test('breaks "an unfinished job is never recorded" if the cluster hides its records', async () => {
+  test('an interrupted tick violates "an unfinished job is never recorded" if the cluster hides its job records', async () => {
     vi.spyOn(LockTable.prototype, 'inspectJobs').mockReturnValue({});
     await expect(runProgram(interrupted)).rejects.toMatchObject({ promise: 'an unfinished job is never recorded' });
   });
