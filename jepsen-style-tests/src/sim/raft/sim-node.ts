@@ -191,6 +191,7 @@ export class SimNode extends Member {
         random: nodeChance.below,
         transport: {
           send: (message) => network.send(endpoint, message.to, { kind: 'raft', message }),
+          sendNow: (message) => network.send(endpoint, message.to, { kind: 'raft', message }),
           sendSnapshot: (to, transfer) => network.send(endpoint, to, { kind: 'snapshot', transfer }),
           sendProbe: (to, probe) => network.send(endpoint, to, { kind: 'probe', probe }),
         },

@@ -213,6 +213,13 @@ export class PeerTransport implements Transport, AppSender {
     this.#queueRaftBulk(message.to, encodeMessage(message), byteLength);
   }
 
+  sendNow(message: Message): void {
+    const outbox = this.#outboxes.get(message.to);
+    if (outbox === undefined) return;
+    outbox.control.push(encodeMessage(message));
+    this.#flushOutbox(outbox);
+  }
+
   sendSnapshot(to: NodeId, transfer: SnapshotTransfer): void {
     if (transfer.type === 'snapshot-chunk')
       this.#queueRaftBulk(to, encodeTransfer(transfer), transfer.bytes.length + transfer.configuration.length + 128);

@@ -118,9 +118,9 @@ describe('frames and writes per operation, with the clock stopped', () => {
       expect(follower.log_writes).toBeLessThanOrEqual(operations + 1);
       expect(follower.frames_sent).toBe(0);
     }
-    // The leader takes one turn for the request and one for the commit. A follower takes one for the append and one for
-    // its write. Occasionally two acknowledgements arrive together.
-    expect(counts.endsOfTurns / operations).toBeLessThanOrEqual(6.5);
+    // The leader takes one turn for the request and one for the commit. A follower takes one for the append, and
+    // one after its write only if the next append has arrived meanwhile.
+    expect(counts.endsOfTurns / operations).toBeLessThanOrEqual(5);
   }, 240_000);
 
   test('an operation through a follower completes without a timer, because the leader sends the commit index immediately', async () => {

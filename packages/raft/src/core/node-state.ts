@@ -218,7 +218,12 @@ export class NodeState {
 
   /** Whether there are messages, writes or committed entries for the driver to take. */
   get hasDuties(): boolean {
-    return this.#messages.length > 0 || this.#handedOutIndex < this.#commitIndex || this.lane.isDue(this.log);
+    return this.#messages.length > 0 || this.hasLocalDuties;
+  }
+
+  /** Whether there are writes or committed entries for the driver to take. */
+  get hasLocalDuties(): boolean {
+    return this.#handedOutIndex < this.#commitIndex || this.lane.isDue(this.log);
   }
 
   /** Marks everything up to `index` as committed. Does nothing if it already is. `index` must be in the log. */

@@ -92,6 +92,8 @@ export type PeerPayload =
  */
 export interface Transport {
   send(message: Message): void;
+  /** Sends a message without entries at once, outside a turn and without causing one. */
+  sendNow(message: Message): void;
   sendSnapshot(to: NodeId, transfer: SnapshotTransfer): void;
   sendProbe(to: NodeId, probe: JoinProbe): void;
   /**

@@ -165,13 +165,24 @@ export class TurnLoop {
   /** Steps an acknowledgement at once, because most need no turn. Returns whether this one does. */
   #acknowledge(node: RaftNode, input: Input): boolean {
     try {
-      node.step(input, this.#dependencies.clock.nowMs());
+      const nowMs = this.#dependencies.clock.nowMs();
+      node.step(input, nowMs);
+      if (input.type === 'persisted' && this.#respondWithoutTurn(node, nowMs)) return false;
     } catch (error) {
       this.#failFatally(error);
       return false;
     }
     // A snapshot that is due waits until everything applied is durable here.
     return node.hasDuties || this.#snapshots.isDue;
+  }
+
+  /** Sends a follower's responses after a write, if a turn would do nothing else. Returns whether it did. */
+  #respondWithoutTurn(node: RaftNode, nowMs: number): boolean {
+    if (!node.hasOnlyMessages || this.#snapshots.isDue) return false;
+    for (const message of node.takeReady()?.messages ?? []) this.#dependencies.transport.sendNow(message);
+    // The end of an overdue write lets the node campaign, which can bring its deadline forward.
+    this.#timer.arm(node.nextDeadlineMs(), nowMs);
+    return true;
   }
 
   wake(): void {

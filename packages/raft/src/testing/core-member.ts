@@ -3,6 +3,7 @@ import { configurationEntry } from '../core/configuration-codec.ts';
 import { ENTRY_KIND, type EntryRun, runOf } from '../core/entry-run.ts';
 import { type LogIndex, logIndex, type NodeId, type Term, term, ZERO_INDEX, ZERO_TERM } from '../core/ids.ts';
 import type { Input } from '../core/input.ts';
+import { invariant } from '../core/invariant.ts';
 import type { Message, SnapshotMetadata } from '../core/message.ts';
 import type { InitialState, ProposeResult, RaftOptions } from '../core/options.ts';
 import { RaftNode } from '../core/raft-node.ts';
@@ -129,7 +130,9 @@ export class CoreMember {
   /** Takes over the node's duties. Returns true if there were any. */
   pull(): boolean {
     let isAny = false;
+    const hasOnlyMessages = this.#node?.hasOnlyMessages === true;
     for (let ready = this.#node?.takeReady(); ready !== undefined; ready = this.#node?.takeReady()) {
+      if (hasOnlyMessages) checkOnlyMessages(ready);
       isAny = true;
       this.outbox.push(...ready.messages);
       if (ready.persist !== undefined) this.write = ready.persist;
@@ -272,4 +275,10 @@ export function runsOf(firstIndex: number, entries: readonly StoredEntry[]): Ent
     from = to;
   }
   return runs;
+}
+
+/** The driver drops every other duty if `hasOnlyMessages` is true. */
+function checkOnlyMessages({ messages: _messages, ...others }: Ready): void {
+  for (const [name, duty] of Object.entries(others))
+    invariant(duty === undefined || ('length' in duty && duty.length === 0), `hasOnlyMessages, but there is ${name}`);
 }

@@ -24,6 +24,7 @@ export class MemoryNetwork {
   transport(from: NodeId): Transport {
     return {
       send: (message) => this.#send(from, message.to, { kind: 'raft', message }),
+      sendNow: (message) => this.#send(from, message.to, { kind: 'raft', message }),
       sendSnapshot: (to, transfer) => this.#send(from, to, { kind: 'snapshot', transfer }),
       sendProbe: (to, probe) => this.#send(from, to, { kind: 'probe', probe }),
     };

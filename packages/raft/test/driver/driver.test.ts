@@ -142,7 +142,12 @@ describe('a stalled event loop', () => {
       { id: IDS[1]!, initialCluster: IDS, newClusterId: () => 'c', minFreeBytes: 0 },
       {
         storage: new LogStore(disk.mount(), clock, { newInstanceId: () => 'i' }),
-        transport: { send: (message) => sent.push(message), sendSnapshot: () => undefined, sendProbe: () => undefined },
+        transport: {
+          send: (message) => sent.push(message),
+          sendNow: (message) => sent.push(message),
+          sendSnapshot: () => undefined,
+          sendProbe: () => undefined,
+        },
         stateMachine: new ListMachine(),
         clock,
         events: record,
