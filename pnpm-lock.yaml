@@ -65,6 +65,9 @@ importers:
       '@lockd/raft':
         specifier: workspace:^
         version: link:../packages/raft
+      '@lockd/testkit':
+        specifier: workspace:^
+        version: link:../tools/testkit
       commander:
         specifier: ^14.0.3
         version: 14.0.3
@@ -156,6 +159,9 @@ importers:
       '@lockd/raft':
         specifier: workspace:^
         version: link:../packages/raft
+      '@lockd/testkit':
+        specifier: workspace:^
+        version: link:../tools/testkit
       fast-check:
         specifier: 'catalog:'
         version: 4.10.2
@@ -212,6 +218,9 @@ importers:
         specifier: 'catalog:'
         version: 8.23.0
     devDependencies:
+      '@lockd/testkit':
+        specifier: workspace:^
+        version: link:../../tools/testkit
       '@microfleet/ioredis-lock':
         specifier: ^6.0.1
         version: 6.0.1(ioredis@5.11.1(supports-color@7.2.0))
@@ -338,6 +347,12 @@ importers:
       vitest:
         specifier: ~4.1.12
         version: 4.1.12(@types/node@20.19.43)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.28.2)(jiti@2.7.0)(yaml@2.9.1))
+
+  tools/testkit:
+    devDependencies:
+      '@lockd/client':
+        specifier: workspace:^
+        version: link:../../packages/client
 
 packages:
 

@@ -4,6 +4,7 @@ packages:
   - jepsen-style-tests
   - examples/*
   - tools
+  - tools/testkit
 
 # Versions that more than one package uses are written here once.
 catalog:

@@ -113,6 +113,7 @@ const areas: readonly Area[] = [
   { path: 'bench/', workspace: 'any', external: 'any' },
   { path: 'jepsen-style-tests/', workspace: 'any', external: 'any' },
   { path: 'examples/', workspace: 'any', external: 'any' },
+  { path: 'tools/testkit/', workspace: ['@lockd/client'], external: 'any', boundary: 'tools/testkit/' },
   { path: 'test/', workspace: 'any', external: 'any', boundary: '' },
   // Runs only where the dependencies of the root are installed.
   { path: 'scripts/package/', workspace: [], external: 'any', boundary: '' },

@@ -1,0 +1,68 @@
+import { execFileSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+
+const PACKAGES = fileURLToPath(new URL('../../packages', import.meta.url));
+const KEPT = fileURLToPath(new URL('../../jepsen-style-tests/releases', import.meta.url));
+const LEVEL = join(PACKAGES, 'raft/node_modules/level');
+const PUBLISHED = { raft: '@lockd/raft', client: '@lockd/client', lockd: 'lockd' };
+
+export class Release {
+  #folder;
+
+  constructor(commit) {
+    this.#folder = realpathSync(mkdtempSync(join(tmpdir(), 'lockd-released-')));
+    execFileSync('tar', ['-xzf', join(KEPT, `${commit}.tar.gz`), '-C', this.#folder]);
+    for (const [folder, name] of Object.entries(PUBLISHED)) this.#prepare(folder, name);
+  }
+
+  get bin() {
+    return join(this.#folder, 'node_modules/lockd/bin/lockd.js');
+  }
+
+  async client() {
+    const places = ['@lockd/client/dist/esm/index.js', '@lockd/client/dist/index.js'];
+    const entry = places.find((path) => existsSync(join(this.#folder, 'node_modules', path)));
+    return await this.load(entry);
+  }
+
+  urlOf(path) {
+    return pathToFileURL(join(this.#folder, 'node_modules', path)).href;
+  }
+
+  load(path) {
+    return import(/* @vite-ignore */ this.urlOf(path));
+  }
+
+  remove() {
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  /** Makes a package loadable, by linking its dependencies to those installed in this repository. */
+  #prepare(folder, name) {
+    const modules = join(this.#folder, 'node_modules');
+    const manifest = join(modules, name, 'package.json');
+    const text = readFileSync(manifest, 'utf8');
+    // Tests resolve packages from their sources, which a kept release lacks.
+    writeFileSync(manifest, text.replaceAll('"lockd-source"', '"without-source"'));
+    symlinkSync(join(realpathSync(LEVEL), '../classic-level/prebuilds'), join(modules, name, 'dist/prebuilds'));
+    const { dependencies = {} } = JSON.parse(text);
+    for (const dependency of Object.keys(dependencies)) {
+      const target = join(modules, dependency);
+      if (existsSync(target)) continue;
+      mkdirSync(dirname(target), { recursive: true });
+      symlinkSync(realpathSync(join(PACKAGES, folder, 'node_modules', dependency)), target);
+    }
+  }
+}
