@@ -17,7 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { freePorts } from '../examples/support/ports.js';
+import { reservePorts } from '../tools/testkit/index.js';
 import { root } from './lib/root.mjs';
 
 const NOBODY = 65_534;
@@ -77,7 +77,7 @@ function run(command, args, env = {}) {
 
 /** Starts a node as the image does, and runs the check of its HEALTHCHECK. */
 async function runsHealthily() {
-  const port = await freePorts(2);
+  const port = await reservePorts(2);
   const data = join(work, 'data');
   mkdirSync(data);
   const user = process.getuid() === 0 ? { uid: NOBODY, gid: NOBODY } : {};
@@ -130,7 +130,7 @@ async function runsAsPod() {
   const variables = Object.fromEntries(container.env.map(({ name, value = 's'.repeat(32) }) => [name, value]));
 
   // Only the addresses and the directory differ.
-  const port = await freePorts(101);
+  const port = await reservePorts(101);
   const state = join(work, 'pod');
   const local = { LOCKD_PEERS: `127.0.0.1:${port}`, LOCKS_PORT: port, HOST: '127.0.0.1', PORT: port + 1 };
   const options = { cwd: SHOP, env: { PATH: process.env.PATH, ...variables, ...local, XDG_STATE_HOME: state } };
@@ -159,7 +159,7 @@ async function reloadsUnderPm2() {
   writeFileSync(join(home, 'touch'), '');
   cpSync(deploy('ecosystem.config.cjs'), join(work, 'ecosystem.config.cjs'));
   writeFileSync(join(work, 'server.js'), `import(${JSON.stringify(pathToFileURL(join(SHOP, 'server.js')))});`);
-  const port = await freePorts(2);
+  const port = await reservePorts(2);
   const env = {
     ...{ PM2_HOME: home, PM2_DISABLE_VERSION_CHECK: '1', XDG_STATE_HOME: join(work, 'machine') },
     // With a temporary HOME, the temporary data directory would be recorded for the user.

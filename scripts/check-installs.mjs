@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '../examples/support/ports.js';
+import { reservePorts } from '../tools/testkit/index.js';
 import { inChromium } from './installs/chromium.mjs';
 import { execute } from './installs/execute.mjs';
 import { managers } from './installs/managers.mjs';
@@ -97,7 +97,7 @@ async function step(name, body, folder = join(work, `project-${results.length}`)
 
 /** Starts the installed `lockd cluster` for `body`, and stops it afterwards. */
 async function withCluster(folder, body) {
-  const port = await freePorts(6);
+  const port = await reservePorts(6);
   const args = ['cluster', '--data-dir', 'data', '--client-port', `${port}`, '--peer-port', `${port + 3}`];
   const cluster = spawn(join(folder, 'node_modules/.bin/lockd'), [...args, '--client-token', 'secret'], {
     cwd: folder,

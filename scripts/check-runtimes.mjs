@@ -2,7 +2,7 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '../examples/support/ports.js';
+import { reservePorts } from '../tools/testkit/index.js';
 import { execute } from './installs/execute.mjs';
 import { binary, write } from './installs/programs.mjs';
 import { readJson, root } from './lib/root.mjs';
@@ -38,6 +38,6 @@ async function check(name, body) {
 
 async function onRuntime(dataDir, runtime, ...flags) {
   const [command, ...args] = [binary(project, runtime), ...flags, 'on-runtime.mjs'];
-  const settings = { PORT: await freePorts(110), DATA_DIR: dataDir, COMMAND: JSON.stringify([command, ...args]) };
+  const settings = { PORT: await reservePorts(110), DATA_DIR: dataDir, COMMAND: JSON.stringify([command, ...args]) };
   await execute(command, args, project, { ...OFFLINE, ...settings });
 }

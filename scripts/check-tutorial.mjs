@@ -10,7 +10,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freePorts } from '../examples/support/ports.js';
+import { reservePorts } from '../tools/testkit/index.js';
 import { root } from './lib/root.mjs';
 import { packInto } from './package/archive.mjs';
 
@@ -21,7 +21,7 @@ const PLACEHOLDERS = { ALICE_PID: /alice \(pid (\d+)\)/, LEADER_PID: /pid (\d+) 
 
 const work = mkdtempSync(join(tmpdir(), 'lockd-tutorial-'));
 const project = join(work, 'lockd-tutorial');
-const port = await freePorts(6);
+const port = await reservePorts(6);
 const env = {
   ...process.env,
   LOCKD_CLIENT_PORT: `${port}`,

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts } from '../../examples/support/ports.js';
+import { reservePorts } from '../../tools/testkit/index.js';
 import { execute } from './execute.mjs';
 import { COMMON, MODULE } from './programs.mjs';
 
@@ -53,7 +53,7 @@ export function plugNPlayChecks(yarn, project) {
   return {
     async 'the command and the SDK'() {
       if (!existsSync(join(project, '.pnp.cjs'))) throw new Error("Yarn did not use Plug'n'Play");
-      const port = await freePorts(6);
+      const port = await reservePorts(6);
       const endpoints = [0, 1, 2].map((at) => `ws://127.0.0.1:${port + at}`).join();
       const env = { ENDPOINTS: endpoints, LOCKD_ENDPOINTS: endpoints, LOCKD_CREDENTIALS: 'secret' };
       const flags = ['--client-token', 'secret', '--output', 'json'];
@@ -80,7 +80,7 @@ export function plugNPlayChecks(yarn, project) {
 
     async 'embed, stopped during a job'() {
       writeFileSync(join(project, 'job.mjs'), JOB);
-      const env = { PORT: `${await freePorts(1)}` };
+      const env = { PORT: `${await reservePorts(1)}` };
       const first = await whileRunning(['node', 'job.mjs'], env, 'started', () => {});
       if (!/^ran$/m.test(first)) throw new Error(`the job did not finish:\n${first}`);
       // After a kill during the start, the next start opens the log in a child process first.

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { freePorts } from '../../examples/support/ports.js';
+import { reservePorts } from '../../tools/testkit/index.js';
 import { run } from './run.mjs';
 
 /**
@@ -15,7 +15,7 @@ import { run } from './run.mjs';
  */
 export async function keepData(checkout, target) {
   const folder = mkdtempSync(join(tmpdir(), 'lockd-data-'));
-  const first = await freePorts(2);
+  const first = await reservePorts(2);
   const [client, peer] = [first, first + 1].map((port) => `127.0.0.1:${port}`);
   const settings = {
     name: 'n1',

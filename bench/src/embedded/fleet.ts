@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, endpointsFrom, type LockClient } from '@lockd/client';
+import { reservePorts } from '@lockd/testkit';
 import { type Child, tailOf, waitUntil } from '../processes/children.ts';
-import { findFreePorts } from '../processes/ports.ts';
 import { initCluster, PEER_PORT_OFFSET } from '../systems/embedded-system.ts';
 import { type Application, DEADLINE_MS } from './application.ts';
 
@@ -89,7 +89,7 @@ export class Fleet {
   async #start(): Promise<void> {
     if (this.#ports.length === 0) {
       // The second half of the block is for the peer ports.
-      const first = await findFreePorts(2 * PEER_PORT_OFFSET);
+      const first = await reservePorts(2 * PEER_PORT_OFFSET);
       this.#ports = Array.from({ length: PEER_PORT_OFFSET }, (_, offset) => first + offset);
     }
     const port = this.#ports.shift() as number;

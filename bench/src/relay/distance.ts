@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import { reservePorts } from '@lockd/testkit';
 import { type Child, startChild, tailOf, waitUntil } from '../processes/children.ts';
-import { findFreePorts } from '../processes/ports.ts';
 
 /** The path of the compiled file, also if tests run this one from source. */
 const ENTRY = join(import.meta.dirname, '..', '..', 'dist', 'relay', 'relay-process.js');
@@ -32,7 +32,7 @@ export class Distance {
   }
 
   async #relayTo(ports: readonly number[]): Promise<void> {
-    const first = await findFreePorts(ports.length);
+    const first = await reservePorts(ports.length);
     const pairs = ports.map((port, index) => `${first + index}:${port}`);
     const logFile = join(this.#directory, `relay-${this.#relays.length + 1}.log`);
     const relay = startChild(process.execPath, [ENTRY, String(this.roundTripMs), ...pairs], {

@@ -1,13 +1,13 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { reservePorts } from '@lockd/testkit';
 import { Application, bundleLibrary, DEADLINE_MS, type Gap } from '../embedded/application.ts';
 import { Fleet, type Instance, type Role } from '../embedded/fleet.ts';
 import { hasPm2, Pm2 } from '../embedded/pm2.ts';
 import { cpuBetween, readProcessUsage } from '../measure/process-cpu.ts';
 import { median } from '../measure/statistics.ts';
 import { pause, waitUntil } from '../processes/children.ts';
-import { findFreePorts } from '../processes/ports.ts';
 import { formatCount, formatMebibytes, formatNumber } from '../report/format.ts';
 import { ABSENT, type Findings, type Table } from '../report/report.ts';
 import { LOCKD_BIN, type LockdStatus } from '../systems/lockd-system.ts';
@@ -153,7 +153,7 @@ function onFleet(instances: number, event: (fleet: Fleet) => Promise<void>): Eve
 /** The event must end the process that hosts the node. The witness runs beside PM2, and may take the node over. */
 function underPm2(name: string, event: (pm2: Pm2, killHost: () => Promise<void>) => Promise<void>): Event {
   async function run(application: Application): Promise<Gap> {
-    const port = await findFreePorts(1);
+    const port = await reservePorts(1);
     const dataDir = join(application.directory, 'data');
     const settings = { isEmbedded: true, isLoaded: true, port, dataDir };
     const pm2 = new Pm2();

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { reservePorts } from '@lockd/testkit';
 import { type Child, startChild, tailOf } from '../processes/children.ts';
-import { findFreePorts } from '../processes/ports.ts';
 import { awaitSettled, LOCKD_BIN, readStatus } from './lockd-system.ts';
 import type { LockSystem, ServerProcess } from './system.ts';
 
@@ -18,7 +18,7 @@ export const distantLockdSystem: LockSystem = {
   unavailable: () => (existsSync(LOCKD_BIN) ? undefined : `not built: ${LOCKD_BIN}`),
   async start(scratch, distance) {
     const directory = scratch.make('lockd');
-    const firstPort = await findFreePorts(NODES.length * 2);
+    const firstPort = await reservePorts(NODES.length * 2);
     const clientPorts = NODES.map((_, index) => firstPort + index);
     const peerPorts = NODES.map((_, index) => firstPort + NODES.length + index);
     const farClientPorts = (await distance?.to(clientPorts)) ?? clientPorts;

@@ -1,10 +1,10 @@
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
+import { reservePorts } from '@lockd/testkit';
 import type { DriverSpec } from '../drivers/driver.ts';
 import type { LoadGenerator } from '../load/load-generator.ts';
 import { waitUntil } from '../processes/children.ts';
-import { findFreePorts } from '../processes/ports.ts';
 import type { Scratch } from '../processes/scratch.ts';
 import { LOCKD_BIN, readStatus } from './lockd-system.ts';
 
@@ -17,14 +17,14 @@ type Connect = (spec: DriverSpec) => Promise<LoadGenerator>;
 
 /** Starts a load generator that hosts the only node, as `peers: 'this-machine'` does. */
 export async function embedOnThisMachine(scratch: Scratch, connect: Connect): Promise<LoadGenerator> {
-  const port = await findFreePorts(PEER_PORT_OFFSET + 1);
+  const port = await reservePorts(PEER_PORT_OFFSET + 1);
   const embedOptions = { port, dataDir: scratch.make('this-machine') };
   return connect({ type: 'embedded', endpoints: ['this-machine'], embedOptions });
 }
 
 /** Starts three load generators that embed one node each. Resolves when all vote, with the leader first. */
 export async function embedCluster(scratch: Scratch, connect: Connect): Promise<readonly LoadGenerator[]> {
-  const firstPort = await findFreePorts(PEER_PORT_OFFSET + INSTANCES);
+  const firstPort = await reservePorts(PEER_PORT_OFFSET + INSTANCES);
   const ports = Array.from({ length: INSTANCES }, (_, index) => firstPort + index);
   const endpoints = ports.map((port) => `127.0.0.1:${port}`);
   const secret = randomBytes(32).toString('hex');

@@ -1,8 +1,8 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { reservePorts } from '@lockd/testkit';
 import { programVersion } from '../measure/machine.ts';
 import { type Child, startChild, tailOf, waitUntil } from '../processes/children.ts';
-import { findFreePorts } from '../processes/ports.ts';
 import type { LockSystem, ServerProcess } from './system.ts';
 
 const NODES = ['e1', 'e2', 'e3'] as const;
@@ -18,7 +18,7 @@ export const etcdSystem: LockSystem = {
       : undefined,
   async start(scratch, distance) {
     const directory = scratch.make('etcd');
-    const firstPort = await findFreePorts(NODES.length * 2);
+    const firstPort = await reservePorts(NODES.length * 2);
     const clientUrl = (index: number): string => `http://127.0.0.1:${firstPort + index}`;
     const peerPorts = NODES.map((_, index) => firstPort + NODES.length + index);
     const peerUrl = (ports: readonly number[], index: number): string => `http://127.0.0.1:${ports[index]}`;

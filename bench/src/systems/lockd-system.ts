@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
+import { reservePorts } from '@lockd/testkit';
 import { type Child, startChild, tailOf, waitUntil } from '../processes/children.ts';
-import { findFreePorts } from '../processes/ports.ts';
 import type { Scratch } from '../processes/scratch.ts';
 import { nodeFlagForProbe } from './node-probe-client.ts';
 import type { LockSystem, RunningSystem, ServerProcess } from './system.ts';
@@ -87,7 +87,7 @@ interface ReadyLine {
 export async function startLockd(scratch: Scratch, options: LockdOptions): Promise<RunningLockd> {
   const directory = scratch.make('lockd');
   const dataDirectory = options.again?.dataDirectory ?? join(directory, 'data');
-  const firstPort = options.again?.firstPort ?? (await findFreePorts(options.nodes * 2));
+  const firstPort = options.again?.firstPort ?? (await reservePorts(options.nodes * 2));
   const { checkout, access } = options;
   const begun = performance.now();
   const hasProbe = options.probe === true || options.garbageMbPerSecond !== undefined;

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import { reservePorts } from '@lockd/testkit';
 import { type Child, startChild, tailOf, waitUntil } from '../processes/children.ts';
-import { findFreePorts } from '../processes/ports.ts';
 import type { LockSystem, ServerProcess } from './system.ts';
 
 /** The path of the compiled file, also if tests run this one from source. */
@@ -21,7 +21,7 @@ export const pipelineSystem: LockSystem = {
   unavailable: () => undefined,
   async start(scratch) {
     const directory = scratch.make('pipeline');
-    const firstPort = await findFreePorts(NODES.length);
+    const firstPort = await reservePorts(NODES.length);
     const start = async (index: number, ...followers: readonly number[]): Promise<Child> => {
       const name = NODES[index] as string;
       const child = startChild(

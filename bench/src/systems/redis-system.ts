@@ -1,9 +1,9 @@
 import { mkdirSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
+import { reservePorts } from '@lockd/testkit';
 import { programVersion } from '../measure/machine.ts';
 import { startChild, tailOf, waitUntil } from '../processes/children.ts';
-import { findFreePorts } from '../processes/ports.ts';
 import type { Scratch } from '../processes/scratch.ts';
 import type { LockSystem, RunningSystem, ServerProcess } from './system.ts';
 
@@ -42,7 +42,7 @@ async function startRedis(
   servers: number,
 ): Promise<RunningSystem> {
   const directory = scratch.make(type);
-  const firstPort = await findFreePorts(servers);
+  const firstPort = await reservePorts(servers);
   const indices = Array.from({ length: servers }, (_, index) => index);
   const children = indices.map((index) => {
     const home = join(directory, `r${index + 1}`);

@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
+import { reservePorts } from '@lockd/testkit';
 import { programVersion } from '../measure/machine.ts';
 import { type Child, startChild, tailOf, waitUntil } from '../processes/children.ts';
-import { findFreePorts } from '../processes/ports.ts';
 import type { LockSystem, ServerProcess } from './system.ts';
 
 const JAR = '/usr/share/java/zookeeper.jar';
@@ -25,7 +25,7 @@ export const zookeeperSystem: LockSystem = {
   },
   async start(scratch) {
     const directory = scratch.make('zookeeper');
-    const firstPort = await findFreePorts(SERVERS.length * 3);
+    const firstPort = await reservePorts(SERVERS.length * 3);
     const clientPort = (index: number): number => firstPort + index * 3;
     const members = SERVERS.map(
       (id, index) => `server.${id}=127.0.0.1:${clientPort(index) + 1}:${clientPort(index) + 2}`,

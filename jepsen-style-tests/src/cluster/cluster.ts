@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import { createSocket } from 'node:dgram';
 import { mkdirSync, rmSync } from 'node:fs';
-import { createServer, type Socket } from 'node:net';
+import { type Socket } from 'node:net';
 import { join } from 'node:path';
 import type { NodeStatus } from '@lockd/client/protocol';
+import { claimPorts } from '@lockd/testkit';
 import { monotonicNs, waitFor } from '../clock.ts';
 import type { Random } from '../random.ts';
 import { dialerAmong } from './dialer.ts';
@@ -366,34 +366,11 @@ export function nodeNames(nodes: number): readonly string[] {
  */
 export async function freePorts(count: number, random: Random, offsets: readonly number[] = [0]): Promise<number[]> {
   const ports: number[] = [];
-  const taken = new Set<number>();
   for (let tries = 0; ports.length < count; tries++) {
     if (tries > 1000) throw new Error('no free ports between 12000 and 31999');
     const port = random.between(12_000, 31_999);
     const needed = offsets.map((offset) => port + offset);
-    if (needed.some((each) => taken.has(each)) || (await Promise.all(needed.map(claim))).includes(false)) continue;
-    ports.push(port);
-    for (const each of needed) taken.add(each);
+    if (await claimPorts(needed)) ports.push(port);
   }
   return ports;
-}
-
-/**
- * Resolves to false if the port is in use or claimed. A claim keeps other runs and tests from choosing the port while its
- * node is down. It is a UDP socket with the same number, which does not obstruct the node and ends with this process.
- */
-function claim(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = createSocket('udp4').unref();
-    socket.once('error', () => socket.close(() => resolve(false)));
-    socket.bind(port, '127.0.0.1', () => resolve(isFree(port)));
-  });
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(false));
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
-  });
 }

@@ -1,9 +1,9 @@
 import { jsonCodec } from '@lockd/client/protocol';
+import { freePorts } from '@lockd/testkit';
 import { afterEach, expect, test } from 'vitest';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { askCluster } from '../../src/cli/client/admin-client.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
-import { freePorts } from '../support/ports.ts';
 
 const servers: WebSocketServer[] = [];
 afterEach(() => {

@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { neighbouringPorts } from '@lockd/testkit';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { cluster } from '../../src/cli/commands/cluster.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
-import { neighbouringPorts } from '../support/ports.ts';
 
 test('lockd cluster exits if its nodes cannot be spawned', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'lockd-cluster-'));

@@ -1,6 +1,6 @@
+import { freePorts } from '@lockd/testkit';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { main } from '../../src/cli/main.ts';
-import { freePorts } from '../support/ports.ts';
 
 const SECRET = 'a-shared-secret-for-tests-0123456789';
 

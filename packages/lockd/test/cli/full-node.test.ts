@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePorts } from '@lockd/testkit';
 import { expect, test } from 'vitest';
-import { freePorts } from '../support/ports.ts';
 import { LOCKD, lockd } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 

@@ -1,9 +1,9 @@
 import { jsonCodec } from '@lockd/client/protocol';
+import { freePorts } from '@lockd/testkit';
 import { afterEach, expect, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { promoteMember, removeMember, replaceMember } from '../../src/cli/commands/member.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
-import { freePorts } from '../support/ports.ts';
 
 let server: WebSocketServer | undefined;
 afterEach(() => server?.close());

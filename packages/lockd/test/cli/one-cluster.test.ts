@@ -1,4 +1,5 @@
 import { jsonCodec } from '@lockd/client/protocol';
+import { freePorts } from '@lockd/testkit';
 import { afterEach, expect, test } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { askCluster } from '../../src/cli/client/admin-client.ts';
@@ -6,7 +7,6 @@ import { clusterStatus, statusExitCode } from '../../src/cli/client/cluster-stat
 import { describeStatus } from '../../src/cli/commands/status.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { realClock } from '../../src/support/clock.ts';
-import { freePorts } from '../support/ports.ts';
 
 const servers: WebSocketServer[] = [];
 afterEach(() => {

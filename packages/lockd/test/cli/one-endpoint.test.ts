@@ -3,6 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { jsonCodec, type LockHistory, type NodeStatus } from '@lockd/client/protocol';
+import { freePorts } from '@lockd/testkit';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { queryFor } from '../../src/cli/client/query.ts';
@@ -11,7 +12,6 @@ import { main } from '../../src/cli/main.ts';
 import { ControlServer } from '../../src/discovery/control-server.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { freePorts } from '../support/ports.ts';
 import { until } from '../support/until.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'lockd-one-endpoint-'));

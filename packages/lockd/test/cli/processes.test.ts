@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { connect } from '@lockd/client';
+import { freePorts, neighbouringPorts } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { freePorts, neighbouringPorts } from '../support/ports.ts';
 import { LOCKD, lockd, Process } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 

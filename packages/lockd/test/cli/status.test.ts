@@ -1,12 +1,12 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { allowedBeside, jsonCodec, type Member } from '@lockd/client/protocol';
+import { freePorts } from '@lockd/testkit';
 import { afterEach, expect, test } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { clusterStatus } from '../../src/cli/client/cluster-status.ts';
 import { describeStatus } from '../../src/cli/commands/status.ts';
 import { type Clock, realClock } from '../../src/support/clock.ts';
-import { freePorts } from '../support/ports.ts';
 
 /** Without credentials. */
 const ANYBODY = { credentials: undefined, tls: undefined };

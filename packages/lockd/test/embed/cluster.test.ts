@@ -5,6 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { neighbouringPorts } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { ControlConnection } from '../../src/discovery/control-connection.ts';
@@ -15,7 +16,6 @@ import { realClock } from '../../src/support/clock.ts';
 import { startDnsServer } from '../support/dns-server.ts';
 import { startWorker } from '../support/embed-worker.ts';
 import { builtPackage } from '../support/embedded.ts';
-import { neighbouringPorts } from '../support/ports.ts';
 import { Process } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 

@@ -15,6 +15,7 @@ import type * as System from 'node:os';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { lockDirectory } from '@lockd/raft/node';
+import { neighbouringPorts } from '@lockd/testkit';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { adoptDirectory } from '../../src/embed/adoption.ts';
 import { ensureIdentity, lockdDirectoryIn } from '../../src/embed/directory.ts';
@@ -25,7 +26,6 @@ import type { EmbedOptions, InstanceStatus } from '../../src/index.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { startWorker } from '../support/embed-worker.ts';
 import { builtPackage } from '../support/embedded.ts';
-import { neighbouringPorts } from '../support/ports.ts';
 import { Process } from '../support/processes.ts';
 
 /** Simulates another process: `meanwhile` runs once, just before the file system call with the number `at`. */

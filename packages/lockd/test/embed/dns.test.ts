@@ -2,10 +2,10 @@ import dns from 'node:dns';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { connect } from '@lockd/client';
+import { neighbouringPorts } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { type DnsServer, startDnsServer } from '../support/dns-server.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { neighbouringPorts } from '../support/ports.ts';
 import { Process } from '../support/processes.ts';
 
 const secret = 's'.repeat(32);

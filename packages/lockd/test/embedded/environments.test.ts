@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { neighbouringPorts } from '@lockd/testkit';
 import { build } from 'esbuild';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { PACKAGE } from '../support/embedded.ts';
-import { neighbouringPorts } from '../support/ports.ts';
 
 const PERMISSION = process.allowedNodeEnvironmentFlags.has('--permission')
   ? '--permission'

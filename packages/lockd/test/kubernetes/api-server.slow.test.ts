@@ -3,6 +3,7 @@ import { networkInterfaces, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@lockd/client';
+import { neighbouringPorts } from '@lockd/testkit';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Release } from '../../../../jepsen-style-tests/test/support/release.ts';
 import type { EmbedOptions, InstanceStatus } from '../../src/index.ts';
@@ -10,7 +11,6 @@ import { ApiClient } from '../../src/kubernetes/api-client.ts';
 import { readServiceAccount } from '../../src/kubernetes/service-account.ts';
 import { startWorker, type Worker } from '../support/embed-worker.ts';
 import { KubeApiServer, lacksKubernetes } from '../support/kube-api-server.ts';
-import { neighbouringPorts } from '../support/ports.ts';
 import { Process } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 

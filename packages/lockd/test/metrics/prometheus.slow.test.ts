@@ -7,11 +7,11 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@lockd/client';
+import { freePorts, neighbouringPorts } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { canSign, pemIn, TestAuthority } from '../support/certificates.ts';
 import { builtPackage } from '../support/embedded.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { freePorts, neighbouringPorts } from '../support/ports.ts';
 import { lockd } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 

@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
+import { freePorts } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { canSign, TestAuthority } from '../support/certificates.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { freePorts } from '../support/ports.ts';
 import { lockd } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 

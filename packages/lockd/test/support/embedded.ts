@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { freePorts } from '@lockd/testkit';
 import type { createNode, embed, NodeConfiguration } from '../../src/index.ts';
-import { freePorts } from './ports.ts';
 import { LOCKD } from './processes.ts';
 
 /** The URL of the built package. A worker thread cannot run the TypeScript sources. */

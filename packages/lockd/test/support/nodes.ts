@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePorts } from '@lockd/testkit';
 import type { NodeConfiguration } from '../../src/index.ts';
 import { LockNode, type NodeEnvironment } from '../../src/node/lock-node.ts';
-import { freePorts } from './ports.ts';
 import { StoppableClock } from './stoppable-clock.ts';
 import { until } from './until.ts';
 
