@@ -12,9 +12,8 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
 import { lockd } from '../../packages/lockd/test/support/processes.ts';
-import { until } from '../../packages/lockd/test/support/until.ts';
 import { packInto } from '../../scripts/package/archive.mjs';
-import { neighbouringPorts } from '../../tools/testkit/index.js';
+import { neighbouringPorts, until } from '../../tools/testkit/index.js';
 
 const EXAMPLES = fileURLToPath(new URL('../../examples/frameworks', import.meta.url));
 const SECRET = 's'.repeat(32);

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
+import { until } from '@lockd/testkit';
 
 /** A server process that the bench has started. */
 export interface Child {
@@ -96,11 +97,7 @@ export async function waitUntil(
   deadlineMs: number,
   intervalMs = 50,
 ): Promise<void> {
-  const end = performance.now() + deadlineMs;
-  while (!(await condition())) {
-    if (performance.now() > end) throw new Error(`${what}: not within ${deadlineMs / 1000} s`);
-    await pause(intervalMs);
-  }
+  await until(what, condition, deadlineMs, intervalMs);
 }
 
 export function pause(ms: number): Promise<void> {

@@ -4,7 +4,7 @@ import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import { type ClientMessage, type TopReport, ticksOf } from '@lockd/client/protocol';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import type { NodeConfiguration } from '../../src/index.ts';
 import { realClock } from '../../src/support/clock.ts';
@@ -14,7 +14,6 @@ import { HttpClient } from '../support/http-client.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { lockd, Process } from '../support/processes.ts';
 import { runMain } from '../support/run-main.ts';
-import { until } from '../support/until.ts';
 import { accessText, type Entries, tokenOf } from './access-fixture.ts';
 
 const ENTRIES = {

@@ -1,11 +1,11 @@
 /** Every request of the request table with every right, on both transports, at the leader and at a follower. */
 import { type ClientMessage, parseClientMessage, type RawMessage } from '@lockd/client/protocol';
+import { until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { CALLS } from '../../src/gateway/http/calls.ts';
 import { Listener } from '../../src/gateway/listener.ts';
 import { type Access, REQUESTS } from '../../src/requests/request-table.ts';
 import { HttpClient, keyOf } from '../support/http-client.ts';
-import { until } from '../support/until.ts';
 import { AccessFixture, accessText, kindOf, messageOf, ROOT, tokenOf } from './access-fixture.ts';
 
 const NAME = 'a/lock';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { connect } from '@lockd/client';
 import { SUBPROTOCOL_JSON } from '@lockd/client/protocol';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { ClusterReader } from '../../src/cli/client/cluster-reader.ts';
@@ -12,7 +12,6 @@ import { type Clock, realClock } from '../../src/support/clock.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { lockd, Process } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 const KEY = 'the-key';
 const hello = (credentials: string | null): unknown[] => ['hello', { version: 1, client: 'lockd-page', credentials }];

@@ -3,10 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { expect, test } from 'vitest';
 import { LOCKD, lockd } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 test.skipIf(process.platform !== 'linux')(
   'a node with more clients than file handles answers probes and commands',

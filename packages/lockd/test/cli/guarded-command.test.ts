@@ -3,9 +3,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { HeldLock, LockClient } from '@lockd/client';
+import { until } from '@lockd/testkit';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { FORWARDED, runGuarded } from '../../src/cli/run/guarded-command.ts';
-import { until } from '../support/until.ts';
 
 const SIGNALS = [...FORWARDED, 'SIGTSTP', 'SIGCONT'] as const;
 

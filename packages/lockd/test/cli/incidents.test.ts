@@ -2,12 +2,12 @@ import { hostname } from 'node:os';
 import { inspect } from 'node:util';
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import type { LockHistory, SessionInfo, TopReport } from '@lockd/client/protocol';
+import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { main } from '../../src/cli/main.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { pause } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 
 const POLL = { timeout: 20_000 };
 

@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { jsonCodec, type LockHistory, type NodeStatus } from '@lockd/client/protocol';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { queryFor } from '../../src/cli/client/query.ts';
@@ -12,7 +12,6 @@ import { main } from '../../src/cli/main.ts';
 import { ControlServer } from '../../src/discovery/control-server.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'lockd-one-endpoint-'));
 const COMMANDS = [['sessions'], ['top'], ['history', 'job'], ['member', 'list'], ['backup', join(directory, 'file')]];

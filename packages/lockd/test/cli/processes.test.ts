@@ -7,10 +7,9 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { connect } from '@lockd/client';
-import { freePorts, neighbouringPorts } from '@lockd/testkit';
+import { freePorts, neighbouringPorts, until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { LOCKD, lockd, Process } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 const TIMEOUT_MS = 240_000;
 

@@ -15,11 +15,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect } from '@lockd/client';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { LockNode } from '../../src/node/lock-node.ts';
 import { LOCKD, lockd } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 const VOLUME_KB = 64;
 /** The user `nobody` on most systems. */

@@ -1,4 +1,5 @@
 import { connect, type LockClient } from '@lockd/client';
+import { until } from '@lockd/testkit';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { release } from '../../src/cli/commands/release.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
@@ -6,7 +7,6 @@ import { main } from '../../src/cli/main.ts';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { explain } from '../../src/support/lock-text.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 
 let cluster: TestNodes | undefined;
 const clients: LockClient[] = [];

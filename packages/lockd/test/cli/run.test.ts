@@ -3,12 +3,11 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { neighbouringPorts } from '@lockd/testkit';
+import { neighbouringPorts, until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { run as runInProcess } from '../../src/cli/run/run.ts';
 import { Process } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 describe('lockd run (built package)', { timeout: 240_000 }, () => {
   let directory: string;

@@ -4,12 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import { connect } from '@lockd/client';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { NodeConfiguration } from '../../src/config/settings.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
 import { lockd } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 type Name = 'n1' | 'n2' | 'n3';
 

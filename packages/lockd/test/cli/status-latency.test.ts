@@ -3,7 +3,7 @@ import { connect as connectTcp, createServer } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '@lockd/client';
 import { LogStore } from '@lockd/raft/node';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ClusterStatus, StatusRow } from '../../src/cli/client/cluster-status.ts';
 import { describeStatus } from '../../src/cli/commands/status.ts';
@@ -11,7 +11,6 @@ import { describeSlowness } from '../../src/cli/commands/status-latency.ts';
 import { main } from '../../src/cli/main.ts';
 import { VERSION } from '../../src/support/version.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 
 /** Forwards connections, and delays each direction by `delay.ms`. */
 async function delayingProxy(port: number, target: number, delay: { readonly ms: number }): Promise<void> {

@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { neighbouringPorts } from '@lockd/testkit';
+import { neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { ControlConnection } from '../../src/discovery/control-connection.ts';
@@ -17,7 +17,6 @@ import { startDnsServer } from '../support/dns-server.ts';
 import { startWorker } from '../support/embed-worker.ts';
 import { builtPackage } from '../support/embedded.ts';
 import { Process } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 const secret = 's'.repeat(32);
 const cleanups: (() => unknown)[] = [];

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect, type LockClient } from '@lockd/client';
-import { neighbouringPorts } from '@lockd/testkit';
+import { neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { Release } from '../../../../jepsen-style-tests/test/support/release.ts';
 import type { InstanceStatus } from '../../src/index.ts';
@@ -12,7 +12,6 @@ import { VERSION } from '../../src/support/version.ts';
 import { type DnsServer, startDnsServer } from '../support/dns-server.ts';
 import { startWorker, type Worker } from '../support/embed-worker.ts';
 import { Process } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 const NAME = 'shop.test';
 const SECRET = 's'.repeat(32);

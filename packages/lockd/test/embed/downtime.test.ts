@@ -2,13 +2,12 @@ import { once } from 'node:events';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir, uptime } from 'node:os';
 import { join } from 'node:path';
-import { neighbouringPorts } from '@lockd/testkit';
+import { neighbouringPorts, until } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import type { EmbedOptions } from '../../src/index.ts';
 import { localMachine } from '../../src/storage/local-machine.ts';
 import { startWorker } from '../support/embed-worker.ts';
 import { builtPackage } from '../support/embedded.ts';
-import { until } from '../support/until.ts';
 
 function temporaryDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'lockd-downtime-'));

@@ -2,9 +2,9 @@ import fs, { existsSync, mkdtempSync, readlinkSync, rmSync, symlinkSync, writeFi
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { until } from '@lockd/testkit';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { HostElection } from '../../src/embed/host-election.ts';
-import { until } from '../support/until.ts';
 
 let dataDir: string;
 let marker: string;

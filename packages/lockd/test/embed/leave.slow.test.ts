@@ -1,13 +1,12 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { neighbouringPorts } from '@lockd/testkit';
+import { neighbouringPorts, until } from '@lockd/testkit';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Release } from '../../../../jepsen-style-tests/test/support/release.ts';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../src/index.ts';
 import { startWorker, type Worker } from '../support/embed-worker.ts';
 import { builtPackage } from '../support/embedded.ts';
-import { until } from '../support/until.ts';
 
 const LONG = { handover: '1m' } as const;
 const WARNING = 'LockdWarning: this process exits before locks.cluster.leave()';

@@ -7,11 +7,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { connect, type HeldLock, type LockClient } from '@lockd/client';
-import { neighbouringPorts } from '@lockd/testkit';
+import { neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { readIdentity } from '../../src/embed/directory.ts';
 import { builtPackage, PACKAGE } from '../support/embedded.ts';
-import { until } from '../support/until.ts';
 
 type Line = readonly [event: string, pid: number, name: string, token: number, atMs: number];
 

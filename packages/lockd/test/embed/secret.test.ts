@@ -4,6 +4,7 @@ import { get, type RequestOptions } from 'node:https';
 import { connect as connectTls } from 'node:tls';
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import { secretTls } from '@lockd/client/node';
+import { until } from '@lockd/testkit';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { accessOf } from '../../src/cli/client/access.ts';
@@ -13,7 +14,6 @@ import { Settings } from '../../src/cli/common/settings.ts';
 import { checkConfiguration, readConfiguration } from '../../src/config/settings.ts';
 import { builtPackage, configurations } from '../support/embedded.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 
 const [OLD, NEW] = ['o'.repeat(32), 'n'.repeat(32)];
 const cleanups: (() => unknown)[] = [];

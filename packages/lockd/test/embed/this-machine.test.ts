@@ -5,14 +5,13 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { neighbouringPorts } from '@lockd/testkit';
+import { neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { refuseOrchestrator, warnOfContainer, warnOfOtherApplication } from '../../src/embed/local-checks.ts';
 import { parseOptions } from '../../src/embed/options.ts';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../src/index.ts';
 import { builtPackage, PACKAGE } from '../support/embedded.ts';
 import { lockd } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 const cleanups: (() => unknown)[] = [];
 let options: EmbedOptions & { readonly dataDir: string; readonly port: number };

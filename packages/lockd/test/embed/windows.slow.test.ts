@@ -3,13 +3,12 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { neighbouringPorts } from '@lockd/testkit';
+import { neighbouringPorts, until } from '@lockd/testkit';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { InstanceStatus } from '../../src/index.ts';
 import { startWorker } from '../support/embed-worker.ts';
 import { builtPackage, PACKAGE } from '../support/embedded.ts';
 import { Process } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 const NODE_OPTIONS = `--import=${new URL('windows.mjs', import.meta.url).href}`;
 

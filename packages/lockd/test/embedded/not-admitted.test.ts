@@ -1,8 +1,8 @@
 import { connect } from '@lockd/client';
+import { until } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import { createNode, type NodeConfiguration } from '../../src/index.ts';
 import { configurations } from '../support/embedded.ts';
-import { until } from '../support/until.ts';
 
 test('the local client of a node that is not admitted gets the reason and the remedy', async () => {
   const { members, remove } = await configurations(2);

@@ -1,9 +1,9 @@
 import type { ConnectionHandler } from '@lockd/client';
+import { until } from '@lockd/testkit';
 import { expect, test } from 'vitest';
 import { localTransport } from '../../src/embedded/local-transport.ts';
 import { PortSocket, portSocketEnds } from '../../src/embedded/port-socket.ts';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
-import { until } from '../support/until.ts';
 
 /** Returns two connected ends, and the events at the second one. */
 function pair(): { readonly near: PortSocket; readonly far: PortSocket; readonly events: string[] } {

@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import threads, { type WorkerOptions } from 'node:worker_threads';
 import { connect } from '@lockd/client';
+import { until } from '@lockd/testkit';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { EmbeddedNode, NodeConfiguration } from '../../src/index.ts';
 import { builtPackage, configurations } from '../support/embedded.ts';
-import { until } from '../support/until.ts';
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {

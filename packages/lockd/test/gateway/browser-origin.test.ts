@@ -1,11 +1,11 @@
 import { once } from 'node:events';
+import { until } from '@lockd/testkit';
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { hostProblem, originProblem } from '../../src/gateway/browser-origin.ts';
 import type { NodeConfiguration } from '../../src/index.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { RawClient } from '../support/raw-client.ts';
-import { until } from '../support/until.ts';
 
 const members = [
   // Invalid addresses that an earlier version may have stored.

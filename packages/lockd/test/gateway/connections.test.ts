@@ -1,11 +1,11 @@
 import { SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
+import { until } from '@lockd/testkit';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { createNode, NodeStartError } from '../../src/index.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { RawClient } from '../support/raw-client.ts';
-import { until } from '../support/until.ts';
 
 let cluster: TestNodes;
 let url: string;

@@ -3,14 +3,13 @@ import { readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { Listener, type ListenerOptions } from '../../src/gateway/listener.ts';
 import { connectionShares, rejectionLog } from '../../src/node/open-files.ts';
 import { realClock } from '../../src/support/clock.ts';
 import { createLogger } from '../../src/support/log.ts';
-import { until } from '../support/until.ts';
 
 let listener: Listener | undefined;
 const sockets: Socket[] = [];

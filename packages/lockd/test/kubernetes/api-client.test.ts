@@ -6,13 +6,13 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
+import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ApiClient } from '../../src/kubernetes/api-client.ts';
 import type { Pod } from '../../src/kubernetes/pod.ts';
 import { readServiceAccount } from '../../src/kubernetes/service-account.ts';
 import { canSign, pemIn, TestAuthority } from '../support/certificates.ts';
 import { FakeClock } from '../support/fake-clock.ts';
-import { until } from '../support/until.ts';
 
 const CLAIMS = { namespace: 'shop', serviceaccount: { name: 'web' }, pod: { name: 'a', uid: 'uid-a' } };
 const OWN = { name: 'a', selector: 'app=shop' };

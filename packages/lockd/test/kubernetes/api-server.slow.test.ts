@@ -3,7 +3,7 @@ import { networkInterfaces, tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@lockd/client';
-import { neighbouringPorts } from '@lockd/testkit';
+import { neighbouringPorts, until } from '@lockd/testkit';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Release } from '../../../../jepsen-style-tests/test/support/release.ts';
 import type { EmbedOptions, InstanceStatus } from '../../src/index.ts';
@@ -12,7 +12,6 @@ import { readServiceAccount } from '../../src/kubernetes/service-account.ts';
 import { startWorker, type Worker } from '../support/embed-worker.ts';
 import { KubeApiServer, lacksKubernetes } from '../support/kube-api-server.ts';
 import { Process } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 const PEERS = 'kubernetes:app=shop';
 const SECRET = 'a secret with at least thirty-two characters';

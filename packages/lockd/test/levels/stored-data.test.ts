@@ -4,12 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect, type LockClient, type NameInfo } from '@lockd/client';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { LATEST_LEVEL } from '../../src/lock-table/commands/levels.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
 import { askAdmin } from '../support/ask-admin.ts';
-import { until } from '../support/until.ts';
 
 /** Data directories of released versions after a kill, created by `scripts/keep-release.mjs`. */
 const KEPT = fileURLToPath(new URL('data', import.meta.url));

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect, type LockClient } from '@lockd/client';
+import { until } from '@lockd/testkit';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
@@ -18,7 +19,6 @@ import { accessText, tokenOf } from '../access/access-fixture.ts';
 import { canSign, TestAuthority } from '../support/certificates.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { lockd } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 const RULES = fileURLToPath(new URL('../../../../deploy/prometheus-alerts.yaml', import.meta.url));
 const HAS_PROMTOOL = spawnSync('promtool', ['--version']).status === 0;

@@ -1,10 +1,10 @@
 import { msgpackCodec } from '@lockd/client/protocol';
+import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { LockNode } from '../../src/node/lock-node.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { RawClient } from '../support/raw-client.ts';
 import { StoppableClock } from '../support/stoppable-clock.ts';
-import { until } from '../support/until.ts';
 
 /*
  * Guards against performance regressions by counting frames and writes, which does not depend on the machine's load.

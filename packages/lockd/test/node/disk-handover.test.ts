@@ -1,12 +1,12 @@
 import type { NodeId, RaftStatus } from '@lockd/raft';
 import type * as RaftNode from '@lockd/raft/node';
 import type { LogStorage, NodeCondition } from '@lockd/raft/node';
+import { until } from '@lockd/testkit';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { DiskHandover } from '../../src/node/disk-handover.ts';
 import type { Clock } from '../../src/support/clock.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 
 /** The name of the node whose disk is almost full. */
 let fullNode: string | undefined;

@@ -1,10 +1,10 @@
 import { rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
+import { until } from '@lockd/testkit';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { replaceMember } from '../../src/cli/commands/member.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 
 test('a damaged node that keeps running is not mistaken for its replacement', async () => {
   const cluster = await TestNodes.start(3);

@@ -2,12 +2,11 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { AdminAnswer } from '@lockd/client/protocol';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { afterEach, expect, test } from 'vitest';
 import { LockNode } from '../../src/node/lock-node.ts';
 import { RawClient } from '../support/raw-client.ts';
 import { StoppableClock } from '../support/stoppable-clock.ts';
-import { until } from '../support/until.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'lockd-scaling-'));
 const nodes: LockNode[] = [];

@@ -2,11 +2,11 @@ import dns from 'node:dns';
 import { chownSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { until } from '@lockd/testkit';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createNode, type NodeConfiguration } from '../../src/index.ts';
 import { LockNode } from '../../src/node/lock-node.ts';
 import { createLogger } from '../../src/support/log.ts';
-import { until } from '../support/until.ts';
 
 test('a node refuses the data directory of another member, and leaves it usable for that member', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'lockd-start-'));

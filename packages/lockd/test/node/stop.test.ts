@@ -2,6 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type LogStorage, levelStorage, StorageError } from '@lockd/raft/node';
+import { until } from '@lockd/testkit';
 import { afterEach, expect, test } from 'vitest';
 import { NodeService } from '../../src/node/node-service.ts';
 import { realClock } from '../../src/support/clock.ts';
@@ -9,7 +10,6 @@ import type { FrameSocket } from '../../src/support/frame-socket.ts';
 import { silentLogger } from '../../src/support/log.ts';
 import { TestNodes } from '../support/nodes.ts';
 import { RawClient } from '../support/raw-client.ts';
-import { until } from '../support/until.ts';
 
 const cleanups: (() => Promise<void>)[] = [];
 afterEach(async () => {

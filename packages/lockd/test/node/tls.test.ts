@@ -5,6 +5,7 @@ import { get } from 'node:https';
 import { type AddressInfo, connect as connectTcp, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, createServer, type TLSSocket } from 'node:tls';
 import { connect } from '@lockd/client';
+import { until } from '@lockd/testkit';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { accessOf } from '../../src/cli/client/access.ts';
@@ -19,7 +20,6 @@ import { Certificates } from '../../src/tls/certificates.ts';
 import { canSign, pemIn, replaceFiles, TestAuthority } from '../support/certificates.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 
 if (!canSign) process.stderr.write('skipped: tests of TLS make their certificates with openssl\n');
 

@@ -1,7 +1,7 @@
 import { connect, type LockClient } from '@lockd/client';
+import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 
 let cluster: TestNodes;
 let clients: readonly LockClient[];

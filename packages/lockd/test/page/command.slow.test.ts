@@ -2,12 +2,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { neighbouringPorts } from '@lockd/testkit';
+import { neighbouringPorts, until } from '@lockd/testkit';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { EmbeddedClient, EmbedOptions } from '../../src/index.ts';
 import { builtPackage } from '../support/embedded.ts';
 import { Process } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 import { LACKS_CHROMIUM, useBrowser } from './browser.ts';
 
 describe.skipIf(LACKS_CHROMIUM)('lockd dashboard in Chromium', { timeout: 240_000 }, () => {

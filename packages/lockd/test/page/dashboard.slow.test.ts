@@ -2,11 +2,11 @@
 import os from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type LockClient } from '@lockd/client';
+import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { LockNode } from '../../src/node/lock-node.ts';
 import { Queries } from '../../src/requests/queries.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 import { LACKS_CHROMIUM, SCREENSHOTS, type Tab, useBrowser } from './browser.ts';
 
 const TOKEN = 'planted-secret';

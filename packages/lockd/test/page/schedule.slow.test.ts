@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
+import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { why } from '../../src/cli/commands/why.ts';
 import { Settings } from '../../src/cli/common/settings.ts';
 import type { LockNode } from '../../src/node/lock-node.ts';
 import { accessText, tokenOf } from '../access/access-fixture.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 import { LACKS_CHROMIUM, useBrowser } from './browser.ts';
 
 const NAME = 'billing/invoices';

@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
+import { until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { accessText, tokenOf } from '../access/access-fixture.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 import { LACKS_CHROMIUM, useBrowser } from './browser.ts';
 
 describe.skipIf(LACKS_CHROMIUM)('the dashboard with a credential that may see one prefix', () => {

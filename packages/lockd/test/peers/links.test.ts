@@ -1,7 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { type AppendRequest, logIndex, type Message, type NodeId, runOf, term } from '@lockd/raft';
 import type { PeerIdentity, PeerVerdict, TransportHandler } from '@lockd/raft/node';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { afterEach, describe, expect, test } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { Listener } from '../../src/gateway/listener.ts';
@@ -13,7 +13,6 @@ import { PeerTransport } from '../../src/peers/peer-transport.ts';
 import { type Clock, realClock } from '../../src/support/clock.ts';
 import type { Logger } from '../../src/support/log.ts';
 import { takeTurns } from '../support/turns.ts';
-import { until } from '../support/until.ts';
 
 const cleanups: (() => Promise<void> | void)[] = [];
 afterEach(async () => {

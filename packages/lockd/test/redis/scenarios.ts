@@ -1,7 +1,7 @@
 /** Programs that use the real libraries. Each returns what it observed, which must not depend on the store. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { until } from '@lockd/testkit';
 import type { Redis } from 'ioredis';
-import { until } from '../support/until.ts';
 import {
   ioredisLock,
   LockFactory,

@@ -4,10 +4,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { Redis } from 'ioredis';
 import { Process } from '../support/processes.ts';
-import { until } from '../support/until.ts';
 
 /** Whether tests that need a real Redis are skipped. With CI_REQUIRE_ALL=1 they run anyway, and fail. */
 export const LACKS_REDIS: boolean =

@@ -7,9 +7,8 @@ import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { TestAuthority } from './certificates.ts';
-import { until } from './until.ts';
 
 /** Whether tests that need `kube-apiserver` and `etcd` on the PATH are skipped. With CI_REQUIRE_ALL=1 they run, and fail. */
 export const lacksKubernetes: boolean =

@@ -1,11 +1,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import type { NodeConfiguration } from '../../src/index.ts';
 import { LockNode, type NodeEnvironment } from '../../src/node/lock-node.ts';
 import { StoppableClock } from './stoppable-clock.ts';
-import { until } from './until.ts';
 
 /** A disk write that outlasts the election timeout deposes a leader, so several nodes get a longer one. */
 const TIMING = {

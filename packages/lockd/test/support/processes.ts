@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { until } from './until.ts';
+import { until } from '@lockd/testkit';
 
 /** The `lockd` command, bundled as users get it: see test/setup/command.ts. */
 export const LOCKD: string = process.env['TESTED_COMMAND'] ?? '';

@@ -1,6 +1,6 @@
 import { type ClientMessage, codecFor, type Hello, jsonCodec, type ServerMessage } from '@lockd/client/protocol';
+import { until } from '@lockd/testkit';
 import { WebSocket } from 'ws';
-import { until } from './until.ts';
 
 type Named<Name extends ServerMessage[0]> = Extract<ServerMessage, readonly [Name, ...unknown[]]>;
 

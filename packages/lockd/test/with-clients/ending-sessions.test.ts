@@ -1,11 +1,11 @@
 import { type ConnectOptions, connect, type LockClient } from '@lockd/client';
 import { REPLY } from '@lockd/client/protocol';
+import { until } from '@lockd/testkit';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { realClock } from '../../src/support/clock.ts';
 import { NodeConnection } from '../../src/support/node-connection.ts';
 import { GatewayFixture } from '../support/gateway-fixture.ts';
 import { TestNodes } from '../support/nodes.ts';
-import { until } from '../support/until.ts';
 
 async function setUp(count: number, clusterLevel = 3) {
   const cluster = await TestNodes.start(count, { clusterLevel });

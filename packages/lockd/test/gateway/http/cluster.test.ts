@@ -3,12 +3,12 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import { connect } from '@lockd/client';
+import { until } from '@lockd/testkit';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { NodeConfiguration } from '../../../src/index.ts';
 import { canSign, pemIn, TestAuthority } from '../../support/certificates.ts';
 import { HttpClient, keyOf, type Reply } from '../../support/http-client.ts';
 import { TestNodes } from '../../support/nodes.ts';
-import { until } from '../../support/until.ts';
 
 async function start(count: number, configuration: Partial<NodeConfiguration> = {}) {
   const nodes = await TestNodes.start(count, configuration);

@@ -5,11 +5,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { freePorts } from '@lockd/testkit';
+import { freePorts, until } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import { HttpClient } from '../../support/http-client.ts';
 import { TestNodes } from '../../support/nodes.ts';
-import { until } from '../../support/until.ts';
 
 const guide = readFileSync(new URL('../../../../../docs/guides/http.md', import.meta.url), 'utf8');
 // Debian installs nginx in /usr/sbin.

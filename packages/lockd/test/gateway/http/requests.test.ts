@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { LIMITS, usableMs } from '@lockd/client/protocol';
+import { until } from '@lockd/testkit';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { HttpArrival } from '../../../src/gateway/authentication.ts';
 import { CALLS } from '../../../src/gateway/http/calls.ts';
@@ -10,7 +11,6 @@ import { GATEWAY_LIMITS } from '../../../src/requests/limits.ts';
 import { GatewayFixture } from '../../support/gateway-fixture.ts';
 import { HttpClient, keyOf } from '../../support/http-client.ts';
 import { conformance, isDocumentedBody, paths } from '../../support/openapi.ts';
-import { until } from '../../support/until.ts';
 
 async function setUp(requestTimeoutMs = 10_000) {
   const fixture = new GatewayFixture();
