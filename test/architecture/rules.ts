@@ -124,9 +124,6 @@ const areas: readonly Area[] = [
 /** Test-only code is under testing/. These entry points are test-only too. */
 const entriesForTests = new Set(['packages/lockd/src/service.ts']);
 
-/** Unpacks a released version. The tests of every package may compare with those. */
-const releaseLoader = 'jepsen-style-tests/test/support/release.ts';
-
 /** Checks all modules, given by path from the root. */
 export function checkArchitecture(
   texts: ReadonlyMap<string, string>,
@@ -158,7 +155,7 @@ function checkImports(
     if (specifier.startsWith('.')) {
       const target = resolveRelative(file.path, specifier);
       const boundary = area.boundary ?? `${packageOf(file.path)}/`;
-      const isInside = target.startsWith(boundary) || (target === releaseLoader && !inSources(file.path));
+      const isInside = target.startsWith(boundary);
       if (!isInside) report('imports', imported, `relative imports here stay inside ${boundary}`);
       else if (inSources(file.path) && !inSources(target) && !target.endsWith('.json')) {
         report('imports', imported, 'sources import sources only');

@@ -2,9 +2,9 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Release } from '@lockd/testkit';
 import { createNode } from 'lockd';
 import { expect, onTestFinished, test } from 'vitest';
-import { Release } from '../support/release.ts';
 
 test('a client of 0.2.0 works within its rights, and reports refusals, its quota and a steal', async () => {
   const release = new Release('2201029');

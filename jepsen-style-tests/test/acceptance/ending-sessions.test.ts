@@ -2,10 +2,10 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { connect } from '@lockd/client';
 import type { LockHistory } from '@lockd/client/protocol';
+import { Release } from '@lockd/testkit';
 import { expect, onTestFinished, test } from 'vitest';
 import { LOCKD_BIN } from '../../src/cluster/command.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
-import { Release } from '../support/release.ts';
 
 test('a client of 0.2.0 whose session is ended loses its lock before the next holder gets it, and continues', async () => {
   const release = new Release('2201029');

@@ -1,8 +1,8 @@
 import { connect } from '@lockd/client';
+import { Release } from '@lockd/testkit';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { LOCKD_BIN } from '../../src/cluster/command.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
-import { Release } from '../support/release.ts';
 import { checkRollingUpgrade, roll } from '../support/rolling-upgrade.ts';
 
 const release = new Release('39031fa');

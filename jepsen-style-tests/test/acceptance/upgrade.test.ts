@@ -1,5 +1,5 @@
+import { Release } from '@lockd/testkit';
 import { afterAll, test } from 'vitest';
-import { Release } from '../support/release.ts';
 import { checkRollingUpgrade } from '../support/rolling-upgrade.ts';
 
 const release = new Release('8708b40');

@@ -5,9 +5,9 @@
  */
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as Protocol from '@lockd/client/protocol';
+import { Release } from '@lockd/testkit';
 import fc from 'fast-check';
 import { afterAll, describe, expect, test, vi } from 'vitest';
-import { Release } from '../support/release.ts';
 import { command, type Edits, edited, edits, message, peerItem } from './inputs.ts';
 
 const numRuns = Number(process.env['FC_RUNS'] ?? 600);

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
+import type { Release } from '@lockd/testkit';
 import { LATEST_LEVEL } from 'lockd/service';
 import { expect } from 'vitest';
 import { waitFor } from '../../src/clock.ts';
@@ -12,7 +13,6 @@ import type { NodeProcess } from '../../src/cluster/node-process.ts';
 import { Keepsakes } from './keepsakes.ts';
 import { LockLoad } from './lock-load.ts';
 import { withRealCluster } from './real-cluster.ts';
-import type { Release } from './release.ts';
 
 const LOAD = { clients: 2, workers: 4, names: 3 };
 

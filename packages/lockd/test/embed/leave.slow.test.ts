@@ -1,9 +1,8 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { neighbouringPorts, until } from '@lockd/testkit';
+import { neighbouringPorts, Release, until } from '@lockd/testkit';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { Release } from '../../../../jepsen-style-tests/test/support/release.ts';
 import type { EmbeddedClient, EmbedOptions, InstanceStatus } from '../../src/index.ts';
 import { startWorker, type Worker } from '../support/embed-worker.ts';
 import { builtPackage } from '../support/embedded.ts';

@@ -1,12 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Transport, webSocketTransport } from '@lockd/client';
-import { until } from '@lockd/testkit';
+import { Release, until } from '@lockd/testkit';
 import type { Redis } from 'ioredis';
 import { redisForLocks } from 'lockd/redis';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Network } from '../../../../jepsen-style-tests/src/cluster/network.ts';
 import { Random } from '../../../../jepsen-style-tests/src/random.ts';
-import { Release } from '../../../../jepsen-style-tests/test/support/release.ts';
 import { LACKS_REDIS, LockdProcesses, type RedisServer, startRedis } from './servers.ts';
 
 const RELEASE = "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
