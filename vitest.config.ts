@@ -52,8 +52,10 @@ export default defineConfig({
         // These install the packed archive, and other packages from the registry.
         test: {
           name: 'distribution',
-          globalSetup: ['./test/setup/command.ts'],
-          include: ['test/distribution/*.test.ts'],
+          globalSetup: ['./test/setup/command.ts', './test/setup/archives.ts'],
+          include: ['test/distribution/*.test.{ts,mjs}'],
+          testTimeout: 600_000,
+          hookTimeout: 600_000,
           ...oneClusterPerCore,
         },
       },

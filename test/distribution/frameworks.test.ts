@@ -10,10 +10,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import manifest from '../../package.json' with { type: 'json' };
 import { lockd } from '../../packages/lockd/test/support/processes.ts';
-import { packInto } from '../../scripts/package/archive.mjs';
 import { neighbouringPorts, until } from '../../tools/testkit/index.js';
+import { archive } from './archive.ts';
 
 const EXAMPLES = fileURLToPath(new URL('../../examples/frameworks', import.meta.url));
 const SECRET = 's'.repeat(32);
@@ -27,16 +26,14 @@ const ENVIRONMENT = { PATH: process.env['PATH'] ?? '', NEXT_TELEMETRY_DISABLED: 
 const execute = promisify(execFile);
 let folder: string;
 
-beforeAll(async () => {
+beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'lockd-frameworks-'));
-  if ((await packInto(folder)) !== 0) throw new Error('the archives could not be packed');
-}, BUILD_MS);
+});
 afterAll(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
 
 async function install(example: string): Promise<string> {
   const cwd = join(folder, example);
   cpSync(join(EXAMPLES, example), cwd, { recursive: true });
-  const archive = join(folder, `lockd-${manifest.version}.tgz`);
   await execute('npm', ['install', '--no-audit', '--no-fund', '--include=dev', archive], { cwd });
   return cwd;
 }

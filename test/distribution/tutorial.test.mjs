@@ -5,22 +5,23 @@
 // - `sh` is run. It must exit with 0, unless a `text` block follows it directly: then it may keep running.
 // - `text` lists lines that the terminal must print, apart from IDs, node names, host names and seconds.
 // "Press Enter" in the text before a block sends a newline first.
+
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { reservePorts } from '../tools/testkit/index.js';
-import { root } from './lib/root.mjs';
-import { packInto } from './package/archive.mjs';
+import { test } from 'vitest';
+import { root } from '../../scripts/lib/root.mjs';
+import { until as poll, reservePorts } from '../../tools/testkit/index.js';
+import { archives } from './archive.ts';
 
 const STEP_TIMEOUT_MS = 120_000;
 const BLOCK = /(?<prose>[^]*?)^```(?<language>\w+)\n(?<text>[^]*?)^```$/gm;
 /** The placeholders of the page, and where the reader finds their values. */
 const PLACEHOLDERS = { ALICE_PID: /alice \(pid (\d+)\)/, LEADER_PID: /pid (\d+) +\(leader\)/ };
 
-const work = mkdtempSync(join(tmpdir(), 'lockd-tutorial-'));
-const project = join(work, 'lockd-tutorial');
+let work;
+let project;
 const port = await reservePorts(6);
 const env = {
   ...process.env,
@@ -32,15 +33,17 @@ const env = {
 const commands = [];
 const latestIn = (terminal) => commands.findLast((command) => command.terminal === terminal);
 
-try {
-  if ((await packInto(work)) !== 0) throw new Error('could not pack the archive');
-  await follow(readFileSync(join(root, 'docs/tutorial.md'), 'utf8'));
-  process.stdout.write(`the tutorial works: ${commands.length} steps\n`);
-} finally {
-  for (const { child, exit } of commands) if (exit === undefined) process.kill(-child.pid, 'SIGTERM');
-  await until('the commands to stop', () => commands.every(({ exit }) => exit !== undefined));
-  rmSync(work, { recursive: true, force: true });
-}
+test('every step of the tutorial succeeds and prints what the page shows', async () => {
+  work = mkdtempSync(join(tmpdir(), 'lockd-tutorial-'));
+  project = join(work, 'lockd-tutorial');
+  try {
+    await follow(readFileSync(join(root, 'docs/tutorial.md'), 'utf8'));
+  } finally {
+    for (const { child, exit } of commands) if (exit === undefined) process.kill(-child.pid, 'SIGTERM');
+    await until('the commands to stop', () => commands.every(({ exit }) => exit !== undefined));
+    rmSync(work, { recursive: true, force: true });
+  }
+});
 
 async function follow(page) {
   const blocks = [...page.matchAll(BLOCK)].map(({ groups }) => groups);
@@ -69,7 +72,7 @@ async function run(terminal, script, mayKeepRunning) {
   const previous = latestIn(terminal);
   await until(`the prompt of terminal ${terminal}`, () => previous === undefined || previous.exit !== undefined);
   const filledIn = script
-    .replace('PATH/TO/lockd/dist', work)
+    .replace('PATH/TO/lockd/dist', archives)
     .replaceAll(/\w+_PID/g, (name) => PLACEHOLDERS[name].exec(transcript())[1]);
   const child = spawn('sh', ['-ec', filledIn], { cwd: existsSync(project) ? project : work, env, detached: true });
   const command = { terminal, child, output: `$ ${filledIn}`, exit: undefined };
@@ -101,10 +104,8 @@ function transcript() {
   return commands.map(({ terminal, output }) => `── terminal ${terminal}\n${output}`).join('\n');
 }
 
-async function until(what, condition) {
-  const deadline = performance.now() + STEP_TIMEOUT_MS;
-  while (!condition()) {
-    if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}\n${transcript()}`);
-    await sleep(50);
-  }
+function until(what, condition) {
+  return poll(what, condition, STEP_TIMEOUT_MS, 50).catch((error) => {
+    throw new Error(`${error.message}\n${transcript()}`);
+  });
 }

@@ -1,4 +1,5 @@
 // Runs what the container image contains, and lets the programs that read the files in deploy/ check them.
+
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,24 +18,34 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { reservePorts } from '../tools/testkit/index.js';
-import { root } from './lib/root.mjs';
+import { afterAll, beforeAll, test } from 'vitest';
+import { root } from '../../scripts/lib/root.mjs';
+import { reservePorts } from '../../tools/testkit/index.js';
 
 const NOBODY = 65_534;
 const SHOP = join(root, 'examples/web-shop');
-const work = mkdtempSync(join(tmpdir(), 'lockd-deployment-'));
-const image = join(work, 'image');
 const deploy = (name) => join(root, 'deploy', name);
-let hasFailed = false;
+let work;
+let image;
 
-try {
+beforeAll(() => {
+  work = mkdtempSync(join(tmpdir(), 'lockd-deployment-'));
+  image = join(work, 'image');
   chmodSync(work, 0o755);
   run(process.execPath, [deploy('image.mjs'), image]);
-  await check('image: a node is healthy, not as root', runsHealthily);
-  await check('compose.yaml', () =>
+});
+afterAll(() => rmSync(work, { recursive: true, force: true }));
+
+test('a node from the image becomes healthy without root', withTools(runsHealthily));
+test(
+  'Docker Compose accepts compose.yaml',
+  withTools(() =>
     run('docker-compose', ['-f', deploy('compose.yaml'), 'config', '--quiet'], { LOCKD_CLIENT_TOKEN: 'secret' }),
-  );
-  await check('lockd.service', () => {
+  ),
+);
+test(
+  'systemd accepts lockd.service and rates its exposure as low',
+  withTools(() => {
     const unit = join(work, 'lockd.service');
     writeFileSync(
       unit,
@@ -46,24 +57,22 @@ try {
     run('systemd-analyze', ['verify', '--man=no', unit]);
     // Fails above an exposure of 2.0 on the scale to 10.
     run('systemd-analyze', ['security', '--offline=yes', '--threshold=20', unit]);
-  });
-  await check('kubernetes-embedded-volumes.yaml', runsAsPod);
-  await check('ecosystem.config.cjs', reloadsUnderPm2);
-} finally {
-  rmSync(work, { recursive: true, force: true });
-}
-process.exitCode = hasFailed ? 1 : 0;
+  }),
+);
+test('the pod of kubernetes-embedded-volumes.yaml passes its probes and stops in time', withTools(runsAsPod));
+test('PM2 reloads ecosystem.config.cjs without killing a process', withTools(reloadsUnderPm2));
 
-async function check(name, body) {
-  let outcome = 'right';
-  try {
-    await body();
-  } catch (error) {
-    const isAbsent = error.code === 'ENOENT' && error.syscall?.startsWith('spawn');
-    outcome = isAbsent ? `skipped: there is no ${error.path}` : `WRONG\n${error.stderr || error.message}`;
-    if (!isAbsent || process.env.CI_REQUIRE_ALL === '1') hasFailed = true;
-  }
-  process.stdout.write(`${name}: ${outcome}\n`);
+/** Skips the test if a program that it runs is missing, unless `CI_REQUIRE_ALL` is set. */
+function withTools(body) {
+  return async ({ skip }) => {
+    try {
+      await body();
+    } catch (error) {
+      const isAbsent = error.code === 'ENOENT' && error.syscall?.startsWith('spawn');
+      if (isAbsent && process.env.CI_REQUIRE_ALL !== '1') skip(`there is no ${error.path}`);
+      throw error;
+    }
+  };
 }
 
 function run(command, args, env = {}) {

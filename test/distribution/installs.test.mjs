@@ -1,0 +1,115 @@
+// `npm run installs:check`: installs lockd into empty projects as users do. In each it starts a cluster and takes a
+// lock from every kind of program that needs no further tools. The first project also runs those that do, and with
+// INSTALLS_ALL=1 every project.
+
+import { execFileSync, spawn } from 'node:child_process';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { inChromium } from '../../scripts/installs/chromium.mjs';
+import { execute } from '../../scripts/installs/execute.mjs';
+import { managers } from '../../scripts/installs/managers.mjs';
+import { programs, TOOLS } from '../../scripts/installs/programs.mjs';
+import { root } from '../../scripts/lib/root.mjs';
+import { reservePorts } from '../../tools/testkit/index.js';
+import { archive, archives } from './archive.ts';
+
+const everything = process.env.INSTALLS_ALL === '1';
+/** One test installs with every package manager. */
+const TIMEOUT_MS = 1_800_000;
+let work;
+let commands;
+
+// Yarn 4 does not accept a file: URL of a repository, so this server offers it.
+const server = createServer((request, response) => {
+  try {
+    response.end(readFileSync(join(work, new URL(request.url, 'http://localhost').pathname)));
+  } catch {
+    response.writeHead(404).end();
+  }
+});
+const sources = {
+  archive: () => archive,
+  'git URL': ({ takesFileUrls }) =>
+    takesFileUrls ? `git+file://${join(work, 'lockd.git')}` : `git+http://127.0.0.1:${server.address().port}/lockd.git`,
+};
+
+beforeAll(async () => {
+  work = mkdtempSync(join(tmpdir(), 'lockd-installs-'));
+  execFileSync('git', ['clone', '--quiet', '--bare', '--no-local', root, join(work, 'lockd.git')]);
+  execFileSync('git', ['update-server-info'], { cwd: join(work, 'lockd.git') });
+  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+  commands = await managers(join(work, 'managers'));
+});
+afterAll(() => {
+  server.close();
+  rmSync(work, { recursive: true, force: true });
+});
+
+test.for(Object.keys(sources))(
+  'every package manager installs a working lockd from the %s',
+  { timeout: TIMEOUT_MS },
+  async (source) => {
+    const specifier = sources[source];
+    for (const manager of commands) {
+      const label = manager.name;
+      const folder = mkdtempSync(join(work, 'project-'));
+      await step(label, async () => {
+        writeFileSync(join(folder, 'package.json'), '{ "name": "application", "version": "1.0.0", "private": true }\n');
+        await manager.install(folder, specifier(manager));
+        if (manager.checks !== undefined) {
+          for (const [name, check] of Object.entries(manager.checks(folder)))
+            await step(`${label}: ${name}`, () => check(folder));
+          return;
+        }
+        const others = readdirSync(join(folder, 'node_modules')).filter((name) => !/^\.|^lockd$/.test(name));
+        if (others.length > 0) throw new Error(`installed besides: ${others.join(', ')}`);
+        const isFirst = manager === commands[0] && source === 'archive';
+        if (isFirst || everything) await execute('npm', ['install', ...TOOLS], folder);
+        await withCluster(folder, async (endpoints) => {
+          for (const program of programs.filter(({ needsTools }) => isFirst || everything || !needsTools)) {
+            await step(`${label}: ${program.name}`, () => program.run(folder, endpoints));
+          }
+          if (isFirst || everything) await step(`${label}: page in Chromium`, () => inChromium(folder, endpoints));
+        });
+      });
+    }
+  },
+);
+
+test.for(readdirSync(archives))('every module resolution finds the types of %s', async (name) => {
+  const options = ['--profile', 'node16', '--format', 'ascii'];
+  await execute(join(root, 'node_modules/.bin/attw'), [...options, join(archives, name)], work);
+});
+
+/** Runs one step. A failure fails the test, but the other steps still run. `isNotShown` means that this machine cannot run it. */
+async function step(name, body) {
+  try {
+    await body();
+  } catch (error) {
+    if (error.isNotShown === true) console.warn(`skipped ${name}: ${error.message}`);
+    else expect.soft(error, name).toBeUndefined();
+  }
+}
+
+/** Starts the installed `lockd cluster` for `body`, and stops it afterwards. */
+async function withCluster(folder, body) {
+  const port = await reservePorts(6);
+  const args = ['cluster', '--data-dir', 'data', '--client-port', `${port}`, '--peer-port', `${port + 3}`];
+  const cluster = spawn(join(folder, 'node_modules/.bin/lockd'), [...args, '--client-token', 'secret'], {
+    cwd: folder,
+    stdio: 'ignore',
+  });
+  const ended = new Promise((resolve) => {
+    cluster.once('exit', resolve);
+    cluster.once('error', resolve);
+  });
+  try {
+    await body([0, 1, 2].map((at) => `ws://127.0.0.1:${port + at}`));
+  } finally {
+    cluster.kill('SIGTERM');
+    await ended;
+  }
+}

@@ -1,0 +1,45 @@
+// Checks the packed archives: their entry points and files, and that they run.
+
+import { execFileSync } from 'node:child_process';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { runInstalled } from '../../scripts/lib/installed.mjs';
+import { quietTool } from '../../scripts/lib/run.mjs';
+import { publicPackages } from '../../scripts/package/contents.mjs';
+import { archives } from './archive.ts';
+
+const files = readdirSync(archives);
+
+test('every public package has an archive', () => {
+  expect(files).toHaveLength(publicPackages.length);
+});
+
+describe.each(files)('%s', (file) => {
+  const archive = join(archives, file);
+  const content = execFileSync('tar', ['-tzf', archive], { encoding: 'utf8' }).split('\n');
+
+  test('contains the licenses, the README and the entry points', () => {
+    const needed = ['LICENSE', 'README.md', 'dist/THIRD-PARTY-LICENSES', 'dist/esm/index.js', 'dist/cjs/index.cjs'];
+    const missing = needed.filter((path) => !content.includes(`package/${path}`));
+    expect(missing).toEqual([]);
+  });
+
+  test('contains no tests, tools or compiler files', () => {
+    // The examples for frameworks are whole projects, with their own compiler settings.
+    const surplus = content.filter(
+      (path) =>
+        /\.tsbuildinfo$|^package\/(?:test|tools)\//.test(path) ||
+        (/\/tsconfig[^/]*\.json$/.test(path) && !path.startsWith('package/examples/frameworks/')),
+    );
+    expect(surplus).toEqual([]);
+  });
+
+  test('passes publint', async () => {
+    expect(await quietTool('publint', ['--strict', archive])).toBe(0);
+  });
+});
+
+test('the archives run after installation', async () => {
+  expect(await runInstalled(archives)).toBe(0);
+});
