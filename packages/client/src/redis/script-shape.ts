@@ -4,7 +4,7 @@
  * Such a script can distinguish only three states of its key. So the analysis follows its text once for each state, with
  * symbols in place of the arguments, and notes what it writes and returns. Anything else that it depends on is refused.
  */
-import { type Block, type Expression, type Literal, UnknownScript } from './lua-syntax.ts';
+import { type Block, type Expression, type Literal, type Statement, UnknownScript } from './lua-syntax.ts';
 
 /** An element of `KEYS` or `ARGV`. With a `factor`, it is converted to a number and multiplied. */
 export interface Input {
@@ -52,6 +52,7 @@ class Analysis {
   #expiry: Expiry | undefined;
   /** Inputs in a multiplication, which fails in Lua unless they are numbers. */
   readonly #multiplied: Input[] = [];
+  readonly #reached = new Set<Statement>();
   #state: KeyState = 'mine';
   #hasWritten = false;
   /** The innermost block first. */
@@ -68,7 +69,17 @@ class Analysis {
       throw new UnknownScript("neither deletes nor expires a key that has the caller's value");
     if (this.#multiplied.some((input) => !isSame(input, expiry?.amount)))
       throw new UnknownScript('computes with an argument that is not the duration');
+    if (this.#skipsCall(script)) throw new UnknownScript('has a call that is never reached');
     return { key, value, expiry, replies };
+  }
+
+  /** Such a call has no effect in Redis either, but its author expects one. */
+  #skipsCall(block: Block): boolean {
+    return block.some((statement) =>
+      statement.type === 'if'
+        ? this.#skipsCall(statement.ifTrue) || this.#skipsCall(statement.ifFalse)
+        : statement.type === 'evaluate' && !this.#reached.has(statement),
+    );
   }
 
   #replyIf(state: KeyState, script: Block): Reply {
@@ -83,6 +94,7 @@ class Analysis {
     this.#scopes = [scope, ...outer];
     let returned: Value | undefined;
     for (const statement of block) {
+      this.#reached.add(statement);
       if (statement.type === 'if') {
         returned = this.#follow(isTrue(this.#valueOf(statement.condition)) ? statement.ifTrue : statement.ifFalse);
       } else if ('names' in statement) {

@@ -36,6 +36,7 @@ test('a script that is not a plain release or extend is refused with the cause a
     [`if ${IS_MINE} then redis.call('set', KEYS[1], ARGV[2], 'px', 5000) end`, 'unsupported arguments'],
     [`if ${IS_MINE} or redis.call('get', KEYS[1]) == ARGV[2] then ${DELETE} end`, 'several values'],
     [RELEASE.replace('ARGV[1]', 'tonumber(ARGV[1])'), 'compares something other'],
+    [`if ${IS_MINE} then return ${DELETE} else return 0 end redis.call('incr', 'n')`, 'is never reached'],
     [`return ${IS_MINE}`, 'neither deletes nor expires'],
     ['while true do end', 'unsupported "while"'],
     [`return ${'('.repeat(5000)}`, 'is too long'],
