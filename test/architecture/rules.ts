@@ -109,6 +109,8 @@ const areas: readonly Area[] = [
   },
   // The SDK's tests talk to gateways of lockd. That depends on the SDK, so it cannot be a dependency here.
   { path: 'packages/client/test/support/', workspace: 'any', external: 'any', boundary: 'packages/' },
+  // This test cuts connections with the proxies of the harness, which depends on lockd.
+  { path: 'packages/lockd/test/redis/migration.slow.test.ts', workspace: 'any', external: 'any', boundary: '' },
   { path: 'packages/', workspace: 'any', external: 'any' },
   { path: 'bench/', workspace: 'any', external: 'any' },
   { path: 'jepsen-style-tests/', workspace: 'any', external: 'any' },
