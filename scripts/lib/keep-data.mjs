@@ -44,7 +44,7 @@ export async function keepData(checkout, target) {
     writeFileSync(join(folder, 'names.json'), `${JSON.stringify(names, undefined, 2)}\n`);
     const code = await run('tar', ['-czf', target, '-C', folder, 'n1', 'names.json']);
     if (code !== 0) throw new Error(`tar ended with ${code}`);
-    // They would look for the dead node as long as their requests wait, which is an hour.
+    // Otherwise the clients would keep reconnecting to the dead node for the hour that their requests wait.
     await Promise.all([first.close(), second.close()]);
   } finally {
     node.kill('SIGKILL');

@@ -6,13 +6,13 @@ import { type Child, startChild, tailOf, waitUntil } from '../processes/children
 const ENTRY = join(import.meta.dirname, '..', '..', 'dist', 'relay', 'relay-process.js');
 const START_DEADLINE_MS = 10_000;
 
-/** Makes ports of loopback reachable from afar. */
+/** Adds network latency in front of loopback ports. */
 export class Distance {
   readonly roundTripMs: number;
   /** Where the relays write their logs. */
   readonly #directory: string;
   readonly #relays: Child[] = [];
-  /** For each port, the one behind which it is far away. */
+  /** For each target port, the port of its relay. */
   readonly #farPorts = new Map<number, number>();
 
   constructor(roundTripMs: number, directory: string) {
@@ -20,7 +20,10 @@ export class Distance {
     this.#directory = directory;
   }
 
-  /** Returns a port for each of `ports`, behind which it is `roundTripMs` away. The same one if asked again. */
+  /**
+   * Returns a relay port for each of `ports`, with a round trip of `roundTripMs`. Repeated calls return the same
+   * relays.
+   */
   async to(ports: readonly number[]): Promise<readonly number[]> {
     const added = ports.filter((port) => !this.#farPorts.has(port));
     if (added.length > 0) await this.#relayTo(added);

@@ -189,7 +189,7 @@ async function hostOf(port: number, dataDir: string): Promise<number> {
   return (JSON.parse(output?.stdout ?? '') as LockdStatus).nodes[0]?.pid as number;
 }
 
-/** Measures eight instances, of which seven have a seat, and a process with the SDK alone. */
+/** Measures eight instances, of which seven are members, and a process with only the SDK. */
 async function idleCosts(application: Application, { restMs, idleMs }: typeof FULL): Promise<IdleCost[]> {
   const fleet = new Fleet(application, false);
   try {

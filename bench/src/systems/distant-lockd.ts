@@ -9,8 +9,8 @@ const HOST = '127.0.0.1';
 const NODES = ['n1', 'n2', 'n3'] as const;
 
 /**
- * lockd with its nodes in different places. `lockd cluster` lets them reach each other directly, so each node is started
- * by itself, with the addresses at which the others are far away.
+ * lockd with network latency between its nodes. `lockd cluster` would connect them directly, so each node is started
+ * separately, with the relay addresses of the others.
  */
 export const distantLockdSystem: LockSystem = {
   name: 'lockd',

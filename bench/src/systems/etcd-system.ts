@@ -7,7 +7,7 @@ import type { LockSystem, ServerProcess } from './system.ts';
 
 const NODES = ['e1', 'e2', 'e3'] as const;
 
-/** Three etcd processes with their defaults (100 ms heartbeat, 1 s election time-out, fsync on). */
+/** Three etcd processes with their defaults (100 ms heartbeat, 1 s election timeout, fsync on). */
 export const etcdSystem: LockSystem = {
   name: 'etcd',
   description:

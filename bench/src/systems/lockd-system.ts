@@ -64,7 +64,7 @@ export interface RunningLockd extends RunningSystem {
   readonly dataDirectory: string;
   /** The first of the consecutive ports: first those for clients, then those for peers. */
   readonly firstPort: number;
-  /** The time from the start of `lockd cluster` until it said that a leader serves. */
+  /** The time from the start of `lockd cluster` until it reported that a leader serves. */
   readonly startMs: number;
   /** The directory through which `readNodeMemory` gets its answers. */
   readonly probeDirectory: string;

@@ -9,10 +9,10 @@ const NODES = ['p1', 'p2', 'p3'] as const;
 const START_DEADLINE_MS = 10_000;
 
 /**
- * What this machine allows at best. It works like lockd, but does nothing else: the requests of a turn share a frame,
- * each of three nodes writes what is open as one synced LevelDB record, and clients get their answers when two nodes
- * have it. The lock table is a Map of queues. There are no terms, elections, sessions, leases or retries, so it loses
- * locks as soon as anything fails. Compared with it, a figure of lockd means something on any machine.
+ * A baseline for the best that this machine allows. It replicates like lockd but does nothing else: the requests of a
+ * turn share a frame, each of three nodes writes its pending requests as one synced LevelDB record, and clients get
+ * their responses when two nodes have it. The lock table is a Map of queues. There are no terms, elections, sessions,
+ * leases or retries, so any failure loses locks. The ratio of lockd to this baseline is comparable across machines.
  */
 export const pipelineSystem: LockSystem = {
   name: 'pipeline',

@@ -40,19 +40,19 @@ export interface ClusterEvent {
   readonly node: string;
   /** The node's new status. `undefined` if the node does not answer. */
   readonly status: Pick<NodeStatus, 'role' | 'term' | 'commitIndex' | 'leader'> | undefined;
-  /** Whether the node is no member and was ended on purpose. Its silence then means nothing. */
+  /** Whether the node is not a member and was stopped on purpose, so that no response is expected. */
   readonly isAway?: boolean;
 }
 
 /**
- * A cluster of real processes, with a network that faults can change. It has founding members, and a spare node that
+ * A cluster of real processes, with a network that faults can change. It has initial members, and a spare node that
  * faults may make a member for a while.
  */
 export class Cluster {
   readonly network: Network;
   /** Changes of role, term or reachability of each node, as the pollers saw them. */
   readonly events: ClusterEvent[] = [];
-  /** The spare node. At first it is no member and does not run. */
+  /** The spare node. At first it is not a member and does not run. */
   readonly spare: NodeProcess;
   /** Set if the nodes are embedded instances. `bin` runs `lockd init`. */
   readonly embedded: { readonly secret: string; readonly bin: string } | undefined;
@@ -167,17 +167,17 @@ export class Cluster {
     return new Cluster(network, founders, spare, undefined, { secret, bin });
   }
 
-  /** The founding members. Faults may change the membership, but they restore it in the end. */
+  /** The initial members. Faults may change the membership, but they restore it in the end. */
   get names(): readonly string[] {
     return [...this.#founders.keys()];
   }
 
-  /** The founding members and the spare node, which may be a member now. */
+  /** The initial members and the spare node, which may be a member now. */
   get everyone(): readonly string[] {
     return [...this.names, this.spare.spec.name];
   }
 
-  /** The processes of the founding members, by name. */
+  /** The processes of the initial members, by name. */
   get nodes(): ReadonlyMap<string, NodeProcess> {
     return this.#founders;
   }
@@ -194,12 +194,12 @@ export class Cluster {
     return `${this.#scheme}://${host}:${this.node(name).spec.clientPort}`;
   }
 
-  /** The peer address of a node that may stand in the log. Each node that dials it gets its own link. */
+  /** The peer address of a node that may be recorded in the log. Each node that connects to it gets its own link. */
   peerProxy(name: string): string {
     return this.#peerProxies.get(name) as string;
   }
 
-  /** Starts the founding members and the status pollers. */
+  /** Starts the initial members and the status pollers. */
   async start(): Promise<void> {
     await Promise.all([...this.#founders.values()].map((node) => node.start()));
     const ports = [...this.#founders.values()].map(({ spec }) => spec.clientPort);
@@ -226,8 +226,8 @@ export class Cluster {
   }
 
   /**
-   * Deletes the data directory of a node, which must not run. What the node has promised is lost with it, so it may
-   * come back only if it is no member.
+   * Deletes the data directory of a stopped node. Its votes and acknowledged entries are lost, so it may restart only
+   * after it has been removed from the cluster.
    */
   wipe(name: string): void {
     rmSync(this.node(name).spec.dataDir, { recursive: true, force: true });
@@ -258,7 +258,7 @@ export class Cluster {
     return members.flatMap(({ name, role }) => (role === 'voter' ? name : []));
   }
 
-  /** The running node that says it is leader. If there are several, the one with the highest term. */
+  /** The running node that reports itself as leader. If there are several, the one with the highest term. */
   leader(): { readonly name: string; readonly term: number } | undefined {
     let best: { readonly name: string; readonly term: number } | undefined;
     for (const name of this.everyone) {
@@ -285,7 +285,7 @@ export class Cluster {
     }, timeoutMs);
   }
 
-  /** Waits until every founding member answers and follows the same leader. Of embedded instances, three must vote. */
+  /** Waits until every initial member answers and follows the same leader. Of embedded instances, three must vote. */
   async waitForHealth(timeoutMs: number): Promise<boolean> {
     const healthy = await waitFor(() => {
       const leader = this.leader()?.name;
@@ -355,7 +355,7 @@ export class Cluster {
   }
 }
 
-/** The names of `nodes` founding members, then the name of the spare node. */
+/** The names of `nodes` initial members, then the name of the spare node. */
 export function nodeNames(nodes: number): readonly string[] {
   return Array.from({ length: nodes + 1 }, (_, index) => `n${index + 1}`);
 }

@@ -17,7 +17,7 @@ export interface SimContext extends MemberContext {
   readonly nodeChance: Chance;
   /** Whether clients are waiting for answers. */
   isUnderLoad(): boolean;
-  /** Called for every event, after the checker. Faults use it to strike at certain moments. */
+  /** Called for every event, after the checker. Faults use it to trigger at specific events. */
   onTransition(node: SimNode, event: TraceEvent): void;
 }
 
@@ -229,7 +229,7 @@ export class SimNode extends Member {
 
   #onRestored({ index: atIndex, chain }: ListState): void {
     this.restored(atIndex, chain);
-    // These writes were decided, but the snapshot does not tell how.
+    // The snapshot covers these writes, but does not show whether they were committed or replaced.
     for (const index of this.#writes.keys()) {
       if (index > atIndex) continue;
       this.#writes.delete(index);
@@ -252,7 +252,7 @@ export class SimNode extends Member {
     this.#status = status;
     const { counters, network } = this.#context;
     const endpoint = this.#endpoint;
-    // A node that has a leader closes links to strangers.
+    // A node that has a leader closes its links to non-members.
     if (endpoint !== undefined && status.leader !== undefined && status.leader !== before?.leader)
       process.arrive(() => network.review(endpoint));
     if (before?.role === 'leader' && (status.role !== 'leader' || status.term !== before.term)) {

@@ -32,12 +32,12 @@ export class NodeState {
   role: Exclude<Role, 'learner'> = 'follower';
   leader: NodeId | undefined;
   /**
-   * Another node that is a voter here asked for this node's vote and was refused, because this node's log is longer.
-   * This node is no voter any more, and the other node may not know that. So this node may campaign once: if it wins,
-   * the other node learns of the change.
+   * Set if this node is no longer a voter, and has rejected a current voter's vote request because its own log is
+   * longer. The candidate may not have seen the membership change. So this node may campaign once: if it wins, it
+   * replicates the change.
    */
   isMissed = false;
-  /** When this node last heard from `leader`. */
+  /** When this node last received a message from `leader`. */
   leaderHeardMs = 0;
   #term: Term;
   #votedFor: NodeId | undefined;
@@ -76,9 +76,8 @@ export class NodeState {
       () => `applied index ${initial.appliedIndex} is beyond the log's end ${this.log.lastIndex}`,
     );
     const hint = Math.min(initial.hardState.commitIndex, this.log.lastIndex);
-    // The hard state does not follow every commit. But the log itself proves that some entries are committed. If this
-    // node ignored them after several changes, it could count votes by a configuration that the others left long ago,
-    // and win beside their leader.
+    // The stored commit index may lag, but the log itself proves that some configurations are committed. Without them,
+    // this node could count votes under an obsolete configuration, and become a second leader.
     this.#commitIndex = Math.max(
       initial.appliedIndex,
       hint,
@@ -152,8 +151,8 @@ export class NodeState {
   }
 
   /**
-   * Whether this node has heard a leader within the shortest election time-out. If so, it does not support campaigns of
-   * others (§6, thesis §4.2.3).
+   * Whether this node has had a message from a leader within the shortest election timeout. If so, it does not support
+   * campaigns of others (§6, thesis §4.2.3).
    */
   get hasLiveLeader(): boolean {
     return (
@@ -292,11 +291,11 @@ export class NodeState {
   snapshotInstalled(metadata: SnapshotMetadata): void {
     this.#appliedIndex = metadata.index;
     // Take the snapshot's configuration even if this node had applied a later one: the snapshot replaces everything
-    // that this node had (row 26).
+    // that this node had (known bug 26).
     this.#setConfiguration(metadata.configuration);
   }
 
-  /** Sends a message that promises nothing a crash could take back. */
+  /** Sends a message at once. Only for messages that do not depend on durable state. */
   send(message: Message): void {
     this.#messages.push(message);
     if (this.options.trace !== undefined) this.trace({ type: 'send', message });
@@ -312,8 +311,8 @@ export class NodeState {
   releaseHeld(): void {
     if (this.isMute) return;
     this.lane.release(this.#term, (message) => {
-      // Drop the vote requests of a campaign that ended while its write was out. The log that they describe may have
-      // been replaced.
+      // Drop the vote requests of a campaign that ended while its write was in flight. The log that they describe may
+      // have been replaced.
       if (message.type !== 'vote-request' || this.role === 'candidate') this.send(message);
     });
   }
@@ -356,7 +355,7 @@ export class NodeState {
       commitIndex: this.#commitIndex,
       appliedIndex: this.#appliedIndex,
       lastIndex: this.log.lastIndex,
-      // The log in memory already is the snapshot's, but the disk still has the old one.
+      // During an installation, the in-memory log already starts at the snapshot, but the disk still has the old log.
       stableIndex: this.lane.isInstalling ? this.#stableBeforeSnapshot : this.log.stableIndex,
       configuration: this.#configuration,
     };
@@ -365,7 +364,7 @@ export class NodeState {
   trace(transition: Transition): void {
     const { trace } = this.options;
     if (trace === undefined) return;
-    // Adds the fields to the new objects. A simulation has millions of events, and copying each took much of its time.
+    // Mutate the new objects instead of copying them: a simulation has millions of events, and copying was slow.
     const state = this.facts() as NodeFacts & { node: NodeId };
     state.node = this.id;
     const event = transition as Transition & { state: TraceState };

@@ -30,7 +30,7 @@ export class RaftNode {
   #role: RoleBehaviour;
   /** The same object as `#role` if this node leads, otherwise undefined. */
   #leader: Leader | undefined;
-  /** The last pre-vote that this node did not support because it heard a leader. */
+  /** The last pre-vote request that this node ignored because it had a live leader. */
   #unsupported: { readonly request: VoteRequest; readonly atMs: number } | undefined;
   /** The result of `status`, until the next call that can change the state. The driver reads it several times a turn. */
   #status: RaftStatus | undefined;
@@ -94,7 +94,7 @@ export class RaftNode {
         return;
       }
       case 'snapshot-created':
-        // `compactTo` also keeps applied entries that are not durable here yet: the write that is out may still contain
+        // `compactTo` also keeps applied entries that are not durable here yet: the write in flight may still contain
         // them.
         invariant(input.compactTo <= input.metadata.index, 'compaction stays within the snapshot');
         state.compactTo(input.compactTo);
@@ -168,8 +168,8 @@ export class RaftNode {
   }
 
   /**
-   * Whether `takeReady` may return duties. Of the acknowledgements that a leader gets for its entries, most bring none:
-   * the first ones come before a quorum has written the entries, and the last ones after they are committed.
+   * Whether `takeReady` may return anything. Most acknowledgements that a leader receives create no work: they arrive
+   * either before the entries reach a quorum, or after they are committed.
    */
   get hasDuties(): boolean {
     return this.#leader === undefined || this.#leader.hasDuties || this.#state.hasDuties;
@@ -215,7 +215,7 @@ export class RaftNode {
 
   /**
    * How far this leader has replicated its log to `peer`. Returns undefined if this node is not the leader, or `peer`
-   * is no member.
+   * is not a member.
    */
   progressOf(peer: NodeId): MemberProgress | undefined {
     return this.#leader?.progressOf(peer);
@@ -273,7 +273,7 @@ export class RaftNode {
     return this.#state.log.baseIndex;
   }
 
-  /** For tests: sets the election time-out until the next draw. */
+  /** For tests: sets the election timeout until the next draw. */
   setElectionTimeout(timeoutMs: number): void {
     this.#state.timer.set(timeoutMs);
   }
@@ -307,7 +307,7 @@ export class RaftNode {
     }
     if (message.term > state.term) {
       // A node that is in contact with a leader supports no campaign, and does not adopt the candidate's term either
-      // (§6, thesis §4.2.3). Otherwise a node that was cut off or removed could depose a working leader (row 6).
+      // (§6, thesis §4.2.3). Otherwise a node that was cut off or removed could depose a working leader (known bug 6).
       if (message.type === 'vote-request' && !message.transfer && state.hasLiveLeader) {
         if (message.preVote) this.#unsupported = { request: message, atMs: state.nowMs };
         return;
@@ -318,8 +318,8 @@ export class RaftNode {
         (message.type === 'vote-response' && message.preVote && message.granted);
       if (!isHypothetical) this.#becomeFollower(message.term, isFromLeader(message) ? message.from : undefined);
     }
-    // The configuration in force here means the sender's predecessor. Two replacements that are behind could otherwise
-    // make a majority of the old voters, which the others have left.
+    // Ignore the vote of a node that replaced a voter under the same name. Otherwise two lagging replacements could
+    // form a majority of an obsolete configuration.
     if (message.type === 'vote-response' && message.granted && state.isReplaced(message.from)) return;
     if (message.type === 'vote-request') this.#answerVote(message);
     else if (isExpected(message, state.term)) this.#role.receive(message);
@@ -327,7 +327,7 @@ export class RaftNode {
 
   /**
    * Answers a sender that has an older term, so that it learns the current one. Without this answer, a node with a
-   * later term and a log too short to win could never be led and never be elected (rows 7, 8).
+   * later term and a log too short to win could never be led and never be elected (known bugs 7, 8).
    */
   #answerOldTerm(message: Message): void {
     const state = this.#state;
@@ -350,8 +350,8 @@ export class RaftNode {
   }
 
   /**
-   * Called when a link has closed. If it was that of this node's leader, another node may have noticed it earlier, and
-   * may have asked for a pre-vote that this node did not support then. This answers it.
+   * Called when a link has closed. If it was the leader's, another node may have detected that first, and sent a
+   * pre-vote request that this node ignored. That request is answered now.
    */
   #reconsiderPreVote(): void {
     const { leader, nowMs } = this.#state;
@@ -363,7 +363,7 @@ export class RaftNode {
 
   /**
    * Votes even if this node is not a voter in its own configuration. A configuration that makes it a voter may be
-   * committed, and this node may not know it yet (row 14).
+   * committed, and this node may not know it yet (known bug 14).
    */
   #answerVote(request: VoteRequest): void {
     const state = this.#state;
@@ -378,7 +378,7 @@ export class RaftNode {
     if (!isFree || isBehind) {
       state.send({ type: 'vote-response', from: id, to, term, preVote, granted: false });
     } else if (preVote) {
-      // Answer with the term of the request, so that the sender does not take this for an old answer.
+      // Respond with the request's term, so that the sender does not discard the response as stale.
       state.send({ type: 'vote-response', from: id, to, term: request.term, preVote, granted: true });
       // Two nodes that campaign at the same time split the votes. If they are far from each other, neither receives the
       // other's request in time. So the one with the later name lets the other one win.
@@ -440,8 +440,8 @@ export class RaftNode {
 
   #enter(name: NodeState['role'], role: RoleBehaviour): void {
     this.#state.role = name;
-    // `isMissed` allows one campaign for each vote request. Otherwise a node that left the cluster could campaign for
-    // ever, and lead again.
+    // `isMissed` allows one campaign for each vote request. Otherwise a node that left the cluster could campaign
+    // forever, and lead again.
     this.#state.isMissed = false;
     this.#role = role;
     this.#leader = undefined;

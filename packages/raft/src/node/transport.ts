@@ -1,7 +1,7 @@
 import type { NodeId } from '../core/ids.ts';
 import type { Message } from '../core/message.ts';
 
-/** One chunk of a snapshot on its way to a peer, and the answer that lets the next ones come. */
+/** One chunk of a snapshot transfer, or the acknowledgement that allows the next chunks. */
 export type SnapshotTransfer =
   | {
       readonly type: 'snapshot-chunk';
@@ -25,7 +25,7 @@ export type SnapshotTransfer =
       readonly refused: boolean;
     };
 
-/** Who a peer is beyond its name: its data directory and how often that has been started. */
+/** Identifies a peer beyond its name: its data directory, and how often that has been started. */
 export interface PeerIdentity {
   /** Random identity of the data directory, made when it was first used. */
   readonly instanceId: string;
@@ -41,14 +41,14 @@ export interface PeerIdentity {
    * an older copy.
    */
   readonly earlierStarts?: readonly string[] | undefined;
-  /** Id of the cluster. Undefined until the node has learnt it from the log. */
+  /** Id of the cluster. Undefined until the node has learned it from the log. */
   readonly clusterId: string | undefined;
   /** Whether the peer may have lost what it acknowledged. It gives no vote until a leader has brought it up to date. */
   readonly isInDoubt?: boolean | undefined;
 }
 
 /**
- * How empty nodes find out whether they may found the cluster together, or are admitted by its leader.
+ * How empty nodes find out whether they may bootstrap the cluster together, or are admitted by its leader.
  * - `empty`: the directory holds nothing.
  * - `fresh`: it holds the bootstrap configuration and nothing else: no vote given, no entry acknowledged.
  * - `used`: anything else.
@@ -74,8 +74,9 @@ export interface JoinProbe {
   /** An operator has forced the sender to bootstrap the cluster without waiting for every initial member. */
   readonly isToldToFound?: boolean | undefined;
   /**
-   * Index at which the sender's log begins, if it has only the beginning that a founder wrote. `phase` is then `used`, because the
-   * first versions would found another cluster with a `fresh` node. 0: the sender has none, and can take one. Undefined: it cannot.
+   * The first index of the sender's log, if the log has nothing but its bootstrap snapshot. `phase` is then `used`,
+   * because the first versions would bootstrap another cluster with a `fresh` node. 0 if the sender has no log yet and
+   * can adopt a first index. Undefined if it cannot.
    */
   readonly beginning?: number | undefined;
 }
@@ -87,8 +88,9 @@ export type PeerPayload =
   | { readonly kind: 'probe'; readonly probe: JoinProbe };
 
 /**
- * Messages between nodes. Delivery may fail, repeat, delay and reorder; the core copes. What is sent in one turn to
- * one peer travels in one frame. Nothing blocks: beyond its bound a transport drops and reports `onUnreachable`.
+ * Carries messages between nodes. It may lose, duplicate, delay and reorder them. The messages of one turn to one peer
+ * travel in one frame. Sending never blocks: if its queue is full, a transport drops the message and calls
+ * `onUnreachable`.
  */
 export interface Transport {
   send(message: Message): void;
@@ -123,7 +125,7 @@ export interface TransportHandler {
   onSnapshot(from: NodeId, transfer: SnapshotTransfer): void;
   onProbe(from: NodeId, probe: JoinProbe): void;
   onUnreachable(peer: NodeId): void;
-  /** The peer's link closed without a goodbye, and dialling again failed at once. The peer is probably down. */
+  /** The peer's link closed unexpectedly, and an immediate reconnect failed. The peer is probably down. */
   onLinkClosed(peer: NodeId): void;
   /** Called once per handshake. The transport closes a refused link after sending the peer the code and the reason. */
   onPeerIdentity(peer: NodeId, identity: PeerIdentity): PeerVerdict;

@@ -33,9 +33,9 @@ export interface TurnLoopOptions {
   readonly onIdleTurn: () => void;
   readonly storageFailed: (error: Error) => void;
   readonly failFatally: (error: unknown) => void;
-  /** The node has found that its directory has lost something. Ends the node. */
+  /** Called when the node detects that its directory has lost data. Stops the node. */
   readonly onForgotten: (reason: string) => void;
-  /** The node has found that what it holds as committed is not what its leader holds. Ends the node. */
+  /** Called when the node detects that its committed entries differ from its leader's. Stops the node. */
   readonly onDivergence: (reason: string) => void;
 }
 
@@ -48,9 +48,8 @@ interface PendingWrite {
 }
 
 /**
- * Runs one `RaftNode`: collects what arrives in a turn of the event loop, steps it all in `turn`, and carries out what
- * the node then asks for. Callbacks of what was begun in an earlier epoch (before a stop, a failure, a recovery) are
- * dropped.
+ * Runs one `RaftNode`. It collects the inputs of one event loop turn, steps them all in `turn`, and performs the
+ * resulting work. Callbacks from an earlier epoch (before a stop, failure or recovery) are dropped.
  */
 export class TurnLoop {
   readonly writeCounters: WriteCounters = { writes: 0, entries: 0, entryBytes: 0 };
@@ -110,7 +109,7 @@ export class TurnLoop {
     return this.#reported;
   }
 
-  /** Resolves when the write that is under way is done. Undefined if there is none. */
+  /** Resolves when the write that is in progress is done. Undefined if there is none. */
   get writing(): Promise<void> | undefined {
     return this.#write?.done;
   }
@@ -128,12 +127,12 @@ export class TurnLoop {
     return this.#node?.status() ?? this.#reported;
   }
 
-  /** From now on `node` runs; the caller wakes it. */
+  /** Makes `node` the running node. The caller must wake it. */
   start(node: RaftNode): void {
     this.#node = node;
   }
 
-  /** Drops the node and all that waits for it. The caller has ended its epoch. */
+  /** Drops the node and its queued inputs. The caller has ended its epoch. */
   halt(): void {
     this.#node = undefined;
     this.#timer.clear();
@@ -162,7 +161,7 @@ export class TurnLoop {
     this.wake();
   }
 
-  /** Steps an acknowledgement at once, because most need no turn. Returns whether this one does. */
+  /** Processes an acknowledgement at once, because most need no turn. Returns whether this one does. */
   #acknowledge(node: RaftNode, input: Input): boolean {
     try {
       const nowMs = this.#dependencies.clock.nowMs();
@@ -239,8 +238,8 @@ export class TurnLoop {
     if (this.#timer.takeTick() && nowMs >= node.nextDeadlineMs()) node.step({ type: 'tick' }, nowMs);
     if (this.#isNewlyElected(node)) return;
     this.#carryOut(node, nowMs);
-    // A snapshot can begin only when everything applied is durable here. If the other disks are faster and the load
-    // continues, that happens only if nothing more is applied for a while.
+    // A snapshot can begin only when everything applied is durable here. If the other nodes' disks are faster and the
+    // load continues, that requires pausing the apply loop for a while.
     const isHeldUp = this.#installation.underWay !== undefined || this.#snapshots.isDue;
     // Applying may end the node.
     const hasApplied = this.#node === node && !isHeldUp && this.#applyLoop.run(node);
@@ -256,9 +255,9 @@ export class TurnLoop {
   }
 
   /**
-   * Whether the node has won an election in this turn. A new leader sends its first entry, and nothing more until that is
-   * answered. So the turn ends with the report, and the commands that waited for a leader go with the first entry in the
-   * next turn.
+   * Whether the node won an election in this turn. A new leader sends its first entry, and nothing more until that is
+   * acknowledged. So the turn ends early, and commands that waited for a leader are sent together with the first entry
+   * in the next turn.
    */
   #isNewlyElected(node: RaftNode): boolean {
     if (this.#reported.role !== 'candidate') return false;
@@ -269,7 +268,7 @@ export class TurnLoop {
     return true;
   }
 
-  /** Takes and starts every duty the node has. */
+  /** Starts all pending work of the node: sends, writes and applies. */
   #carryOut(node: RaftNode, nowMs: number): void {
     const { transport } = this.#dependencies;
     let write: PersistDuty | undefined;
@@ -293,7 +292,7 @@ export class TurnLoop {
         return;
       }
     }
-    // Send messages before this node writes, because the others must write too, or wait for what this node has written.
+    // Flush messages before the local write, so that the peers can write in parallel.
     transport.flush?.();
     if (write !== undefined) this.#persist(write, nowMs);
   }
@@ -354,8 +353,8 @@ export class TurnLoop {
       before.configuration === status.configuration &&
       before.transferringTo === status.transferringTo;
     if (isSame) return;
-    // The voters have elected this node. So the node that called it removed is behind. No leader will send a message
-    // that could take the condition back, so do it here.
+    // This node was elected, so the peer that reported it as removed was stale. No leader's message will clear the
+    // condition now, so clear it here.
     if (status.role === 'leader' && this.#condition.current === 'removed') this.#condition.set('serving', undefined);
     if (status.role !== 'leader') this.#snapshots.abandonSending();
     this.#onStatus?.(status);
@@ -408,8 +407,8 @@ class TickTimer {
     }
     const cancel = this.#clock.after(Math.max(0, dueMs - nowMs), () => {
       this.#timer = undefined;
-      // Timers run before the event loop has read what waits in the sockets: after a stall, heartbeats that arrived in
-      // time would be read too late. One poll phase first; then the turn reads the time again.
+      // Timers run before the event loop reads the sockets. After a stall, the node would time out although heartbeats
+      // are waiting. So defer the tick until after one poll phase.
       this.#isTickDue = true;
       this.#onDue();
     });

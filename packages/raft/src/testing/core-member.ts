@@ -14,7 +14,7 @@ export interface StoredEntry {
   readonly bytes: Uint8Array;
 }
 
-/** What a state machine of these tests is: the entries applied, by index, from 1 on. */
+/** The state machine of these tests: the applied entries, from index 1 on. */
 export type AppliedEntries = readonly StoredEntry[];
 
 export interface StoredSnapshot {
@@ -59,15 +59,15 @@ export function textOf(entry: Uint8Array): string {
 }
 
 /**
- * One node of the core with a simulated disk and state machine. The test triggers every send, write and apply. A driver
- * in miniature.
+ * One node of the core with a simulated disk and state machine. The test triggers every send, write and apply. It is a
+ * minimal driver.
  */
 export class CoreMember {
   readonly id: NodeId;
   readonly disk: DurableState;
   /** Messages not yet taken by the network. */
   outbox: Message[] = [];
-  /** The write or the installation that is out. */
+  /** The write or the installation in flight. */
   write: PersistDuty | undefined;
   install: SnapshotMetadata | undefined;
   /** Committed entries that are not applied yet. */
@@ -104,7 +104,9 @@ export class CoreMember {
     this.#node = new RaftNode(this.#options, this.#recovered(), nowMs);
   }
 
-  /** Loses everything that was not durable. With `isWriteKept` the write that was out had arrived unnoticed. */
+  /**
+   * Loses everything that was not durable. With `isWriteKept`, the write in flight reached the disk before the crash.
+   */
   crash(isWriteKept = false): void {
     if (isWriteKept && this.write !== undefined) this.#store(this.write);
     this.#node = undefined;
@@ -127,7 +129,7 @@ export class CoreMember {
     return this.node.propose(run.bytes, run.start, run.ends, nowMs, awaitedBy);
   }
 
-  /** Takes over the node's duties. Returns true if there were any. */
+  /** Collects the node's pending work. Returns true if there was any. */
   pull(): boolean {
     let isAny = false;
     const hasOnlyMessages = this.#node?.hasOnlyMessages === true;
@@ -154,7 +156,7 @@ export class CoreMember {
     return true;
   }
 
-  /** The write becomes durable, but its acknowledgement is still on its way: the caller steps it. */
+  /** Makes the write durable without notifying the node. The caller delivers the acknowledgement. */
   storeWrite(): void {
     if (this.write !== undefined) this.#store(this.write);
     this.write = undefined;

@@ -59,7 +59,7 @@ export class MemoryNetwork {
       [left, right],
       [right, left],
     ] as const) {
-      // Names are addresses here.
+      // In this network, a node's name is its address.
       this.#nodes.get(from)?.handler.onSought?.();
       const identity = this.#nodes.get(from)?.identity();
       const receiver = this.#nodes.get(to);
@@ -83,7 +83,7 @@ export class MemoryNetwork {
       return;
     }
     const deliver = (): void => {
-      // Not to a successor of the process it was sent to, and not from a predecessor.
+      // Drop the payload if the receiver or the sender has restarted since it was sent.
       if (this.#nodes.get(to) !== receiver || this.#nodes.get(from) !== sender || this.#isCut(from, to)) return;
       if (payload.kind === 'raft') receiver.handler.onMessage(payload.message);
       else if (payload.kind === 'snapshot') receiver.handler.onSnapshot(from, payload.transfer);
