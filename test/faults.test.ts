@@ -79,7 +79,10 @@ const FAULTS: readonly Fault[] = [
   {
     row: 36,
     what: 'a client treats an expired lock as held',
-    shownBy: ['packages/client/test/lease.test.ts', 'knows it at its first look, before anything has run'],
+    shownBy: [
+      'packages/client/test/lease.test.ts',
+      'sees an expired lock as lost on first access, before any timer has run',
+    ],
   },
   {
     row: 37,

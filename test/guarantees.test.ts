@@ -57,9 +57,9 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
       'a repeat of an applied operation is never refused as not applied, even without a quorum',
     ],
     'packages/client/test/window.test.ts': [
-      'whatever breaks, every operation takes effect exactly once and every lock is given back',
+      'under random faults, every operation takes effect exactly once and every lock is released',
     ],
-    'packages/client/test/loss.test.ts': ['a wait that passes in the queue has had no effect'],
+    'packages/client/test/loss.test.ts': ['is `not-applied` if the acquire was still queued'],
     'jepsen-style-tests/test/sim/service.test.ts': [
       'a simulated minute of the mixed workload passes all checks, with at least 200 operations',
     ],
@@ -102,20 +102,20 @@ const EVIDENCE: Readonly<Record<string, Evidence>> = {
   },
   '7. The holder is notified first': {
     'packages/client/test/lease-renewer.test.ts': [
-      'ends before the server’s, for any clocks that chrony corrects and any delay: %s',
+      'the client’s lease ends before the server’s, for any clock drift that chrony allows and any delay: %s',
     ],
     'packages/client/test/lease.test.ts': [
-      'counts from when the acknowledged renewal was sent, not from when the answer came',
-      'knows it at its first look, before anything has run',
-      'its signals abort before any other promise settles, however the answers arrive',
-      'hears of a lost session before the service gives its locks away',
+      'counts its TTL from when the acknowledged renewal was sent, not from when the response arrived',
+      'sees an expired lock as lost on first access, before any timer has run',
+      'aborts its signals before a response that arrived during the freeze settles a promise',
+      'detects an expired session before the server can grant its locks to others',
     ],
     'packages/client/test/many-losses.test.ts': [
-      'of 100,000 signals the last one aborts before the service can give a lock away, with a TTL of %i ms and the worst clocks',
+      'the last of 100,000 signals aborts before the server can grant its lock again, with a TTL of %i ms and maximum clock drift',
     ],
     'packages/client/test/loss.test.ts': [
-      'for every method there is',
-      'the more signals have to abort, the earlier they begin: the last one is still in time',
+      'every public method aborts them before it returns',
+      'a session with many signals expires earlier, so that the last signal still aborts in time',
     ],
     'packages/lockd/test/leases/lease-manager.test.ts': [
       'within the drift bound, the client’s lease ends before the leader expires the session',

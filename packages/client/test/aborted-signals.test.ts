@@ -8,7 +8,7 @@ function keep(signals: AbortedSignals, count: number, nowMs: number): void {
   for (let index = 0; index < count; index++) signals.keep(signal, nowMs);
 }
 
-test('as many as a client can lose at once are kept for an hour, and then the newest', () => {
+test('keeps 200,000 aborted signals for an hour, and only the newest 10,000 after that', () => {
   const signals = new AbortedSignals();
   keep(signals, 200_000, 0);
   expect(signals.size).toBe(200_000);

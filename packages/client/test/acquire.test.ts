@@ -24,7 +24,7 @@ describe('acquire and release', () => {
     expect(lock.signal.aborted).toBe(false);
   });
 
-  test('two acquires of one client exclude each other, in order', async () => {
+  test('two acquires of one name by one client are granted one after the other', async () => {
     const { world, client } = await connected();
     const first = client.acquire('a');
     const second = outcome(client.acquire('a'));
@@ -36,14 +36,14 @@ describe('acquire and release', () => {
     expect(second.value?.token).toBeGreaterThan((await first).token);
   });
 
-  test('everything of a turn leaves in one frame', async () => {
+  test('the requests of one event loop turn are sent in one frame', async () => {
     const { world, cluster, client } = await connected();
     cluster.frames.length = 0;
     const locks = Promise.all(Array.from({ length: 50 }, (_, index) => client.acquire(`k${index}`)));
     await world.settle();
     expect(cluster.frames).toHaveLength(1);
     cluster.frames.length = 0;
-    // What continuations submit once their answers have come leaves together as well.
+    // Requests that are submitted by promise continuations share a frame too.
     const released = Promise.all((await locks).map((lock) => lock.release()));
     await world.settle();
     await released;

@@ -28,7 +28,7 @@ describe('withLock', () => {
     expect(await checked).toEqual([42, undefined]);
   });
 
-  test('passes on what the body throws, after the release', async () => {
+  test('rethrows the error of the body after the release', async () => {
     const { world, cluster, client } = await connected();
     const failure = new Error('mine');
     const running = outcome(client.withLock('a', { mode: 'shared' }, () => Promise.reject(failure)));
@@ -37,7 +37,7 @@ describe('withLock', () => {
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('rejects with the loss where the lock was lost before the body had finished', async () => {
+  test('rejects with LockLost if the lock is lost before the body has finished', async () => {
     const { world, cluster, client } = await connected();
     const running = outcome(
       client.withLock('a', async (lock) => {
@@ -52,7 +52,7 @@ describe('withLock', () => {
     expect(running.error).toMatchObject({ reason: 'stolen' });
   });
 
-  test('also where the body had given the signal to something that ended with an error of its own', async () => {
+  test('rejects with LOCKD_LOST if the body passed the signal to a call that throws its own AbortError', async () => {
     const { world, cluster, client } = await connected();
     const running = outcome(client.withLock('a', (lock) => pause(60_000, undefined, { signal: lock.signal })));
     await world.settle();
@@ -61,7 +61,7 @@ describe('withLock', () => {
     expect(running.error).toMatchObject({ code: 'LOCKD_LOST', reason: 'stolen' });
   });
 
-  test('releases also where the program has defined Symbol.asyncDispose, which its browser lacks, after loading the SDK', async () => {
+  test('releases the lock if Symbol.asyncDispose is polyfilled after the SDK was loaded', async () => {
     vi.resetModules();
     const native = Symbol;
     const symbolOfOldBrowser = Object.setPrototypeOf((text?: string) => native(text), native) as object;
@@ -74,7 +74,7 @@ describe('withLock', () => {
     expect([running.value, cluster.holder('a')]).toEqual([42, undefined]);
   });
 
-  test('takes options that may be missing', async () => {
+  test('accepts undefined as options, and as the value of an option', async () => {
     const { world, client } = await connected();
     expect(
       await soon(
@@ -82,7 +82,7 @@ describe('withLock', () => {
         client.withLock('a', undefined, () => 42),
       ),
     ).toBe(42);
-    // As they come from a request or the environment; the compiler has to allow it with `exactOptionalPropertyTypes` too.
+    // Optional values are often undefined. This must also compile with `exactOptionalPropertyTypes`.
     const missing: AcquireLockOptions = { wait: undefined, signal: undefined, lease: undefined, metadata: undefined };
     expect(
       await soon(
@@ -94,7 +94,7 @@ describe('withLock', () => {
     await expect(connect(options)).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
   });
 
-  test('says what its caller holds, so that a deadlock with oneself can be seen', async () => {
+  test('a nested call sends the locks that its caller holds, for deadlock detection', async () => {
     const { world, cluster, client } = await connected();
     const running = client.withLock('a', () => client.withLock('b', async () => {}));
     await world.settle();
@@ -104,7 +104,7 @@ describe('withLock', () => {
     expect(inner?.[7]).toEqual({ holding: [outer?.[2]] });
   });
 
-  test('what runs beside it holds nothing', async () => {
+  test('concurrent calls that are not nested send no held locks', async () => {
     const { world, cluster, client } = await connected();
     const running = client.withLock('a', async () => {});
     const beside = client.withLock('b', async () => {});
@@ -113,7 +113,7 @@ describe('withLock', () => {
     for (const message of cluster.sent('acquire')) expect(message[7]).toBeNull();
   });
 
-  test('tells nothing where the client was asked not to', async () => {
+  test('a nested call sends no held locks with trackHolding: false', async () => {
     const { world, cluster, client } = await connected({ trackHolding: false });
     const running = client.withLock('a', () => client.withLock('b', async () => {}));
     await world.settle();
@@ -123,7 +123,7 @@ describe('withLock', () => {
 });
 
 describe('re-entry', () => {
-  test('shares the hold of a lock that is passed, and counts', async () => {
+  test('shares the lock that is passed as `reentrant`, and increments holdCount', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a'));
     const inner = await soon(world, client.acquire('a', { reentrant: outer }));
@@ -133,7 +133,7 @@ describe('re-entry', () => {
     expect([outer.holdCount, inner.holdCount, outer.held, inner.held]).toEqual([1, 0, true, false]);
   });
 
-  test('with true it shares the enclosing withLock of the same name', async () => {
+  test('`reentrant: true` shares the lock of the enclosing withLock of the same name', async () => {
     const { world, cluster, client } = await connected();
     const running = client.withLock('a', () =>
       client.withLock('a', { reentrant: true }, async (lock) => lock.holdCount),
@@ -143,7 +143,7 @@ describe('re-entry', () => {
     expect(cluster.sent('acquire')[1]?.[7]).toEqual({ holding: [1], reenter: [1] });
   });
 
-  test('asked for just before the lock is released it goes first, or somebody else would come in between', async () => {
+  test('is sent before a release that follows in the same turn, so no other client gets the lock in between', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a'));
     cluster.frames.length = 0;
@@ -173,7 +173,7 @@ describe('re-entry', () => {
     expect([entering.state, outer.holdCount]).toEqual(['rejected', 1]);
   });
 
-  test('that was not sent when the client closes never is', async () => {
+  test('is never sent if the client closes in the same turn', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a'));
     const entering = outcome(client.acquire('a', { reentrant: outer }));
@@ -191,7 +191,7 @@ describe('re-entry', () => {
     await expect(client.acquire('c', { reentrant: both })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
   });
 
-  test('is not for acquireAll, which would wait for the lock of its own caller', async () => {
+  test('is rejected for acquireAll, which would wait for the lock of its own caller', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const acquiring = outcome(client.acquireAll(['a', 'b'], { reentrant: lock }));
@@ -200,7 +200,7 @@ describe('re-entry', () => {
     expect(cluster.sent('acquire-all')).toEqual([]);
   });
 
-  test('what shares a hold is lost with it', async () => {
+  test('is lost when the lease of the outer lock expires', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a', { lease: '5s' }));
     const inner = await soon(world, client.acquire('a', { reentrant: outer }));
@@ -210,7 +210,7 @@ describe('re-entry', () => {
     expect(cluster.sent('extend')).toEqual([]);
   });
 
-  test('a root that was released keeps the deadline of those who share it', async () => {
+  test('expires with the lease of the outer lock even after that was released', async () => {
     const { world, client } = await connected();
     const outer = await soon(world, client.acquire('a', { lease: '5s' }));
     const inner = await soon(world, client.acquire('a', { reentrant: outer }));
@@ -222,7 +222,7 @@ describe('re-entry', () => {
     expect(outer.signal.aborted).toBe(false);
   });
 
-  test('a root that is released while the re-entry is on its way keeps the deadline, and the count', async () => {
+  test('keeps the lease and the right holdCount if the outer lock is released while the request is in flight', async () => {
     const { world, client } = await connected();
     const outer = await soon(world, client.acquire('a', { lease: '5s' }));
     world.delayMs = 50;
@@ -237,7 +237,7 @@ describe('re-entry', () => {
     expect(signal.reason).toMatchObject({ reason: 'lease-expired' });
   });
 
-  test('a root that was released is forgotten when the last one that shares it is stolen', async () => {
+  test('leaves no request in the session if the lock is stolen after the outer lock was released', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a'));
     const inner = await soon(world, client.acquire('a', { reentrant: outer }));
@@ -248,7 +248,7 @@ describe('re-entry', () => {
     expect([inner.held, requests.size]).toEqual([false, 0]);
   });
 
-  test('one that was on its way when the lease of its root ended is over, too', async () => {
+  test('rejects with LOCKD_LOST if the outer lease expires while the request is in flight', async () => {
     const { world, cluster, client } = await connected();
     const outer = await soon(world, client.acquire('a', { lease: '5s' }));
     await world.advance(4750);
@@ -260,13 +260,13 @@ describe('re-entry', () => {
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('with false it is not asked for', async () => {
+  test('is not requested with `reentrant: false`', async () => {
     const { world, cluster, client } = await connected();
     await soon(world, client.acquire('a', { reentrant: false }));
     expect(cluster.sent('acquire')[0]?.[7]).toBeNull();
   });
 
-  test('of another name, or of a lock that is gone, is refused', async () => {
+  test('is rejected for another name, or for a released lock', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     await expect(client.acquire('b', { reentrant: lock })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
@@ -276,7 +276,7 @@ describe('re-entry', () => {
 });
 
 describe('a held lock', () => {
-  test('released twice is reported', async () => {
+  test('rejects a second release with LOCKD_NOT_HELD', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     await soon(world, lock.release());
@@ -284,14 +284,14 @@ describe('a held lock', () => {
     expect(() => lock.assertHeld()).toThrow(LockdError);
   });
 
-  test('makes its signal when it is first asked for, and the same ever after', async () => {
+  test('returns the same signal on every access', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     expect(lock.signal).toBe(lock.signal);
     expect(lock.signal.aborted).toBe(false);
   });
 
-  test('that is stolen or released by force says so', async () => {
+  test('aborts its signal with the reason `forced` after a forced release', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     cluster.take('a', 'forced');
@@ -319,7 +319,7 @@ describe('a held lock', () => {
     expect(lock.held).toBe(true);
   });
 
-  test('disposed twice, after a release, or after a loss does nothing more', async () => {
+  test('sends no release if it is disposed a second time, or after a loss', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     await soon(world, lock[Symbol.asyncDispose]());
@@ -332,7 +332,7 @@ describe('a held lock', () => {
     expect(cluster.sent('release')).toHaveLength(1);
   });
 
-  test('disposal is bounded in time and reports instead of throwing', async () => {
+  test('ends its disposal after `releaseTimeout`, and calls onReleaseError instead of throwing', async () => {
     const reported: unknown[] = [];
     const { world, cluster, client } = await connected({
       onReleaseError: (error) => reported.push(error),
@@ -346,14 +346,14 @@ describe('a held lock', () => {
     await world.advance(200);
     expect(disposing.state).toBe('fulfilled');
     expect(reported).toMatchObject([{ code: 'LOCKD_OUTCOME_UNKNOWN' }]);
-    // It goes on in the background.
+    // The release continues in the background.
     for (const endpoint of cluster.endpoints) cluster.start(endpoint);
     cluster.elect('fake://n1');
     await world.advance(3000);
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('a hook that throws harms nobody', async () => {
+  test('is disposed without an error even if onReleaseError throws', async () => {
     const { world, cluster, client } = await connected({
       onReleaseError: () => {
         throw new Error('hook');
@@ -368,8 +368,8 @@ describe('a held lock', () => {
   });
 });
 
-describe('other kinds', () => {
-  test('acquireAll asks for all names in one operation, each once', async () => {
+describe('acquireAll, semaphores and once', () => {
+  test('acquireAll sends all names in one operation, without duplicates', async () => {
     const { world, cluster, client } = await connected();
     const both = await soon(world, client.acquireAll(['a', 'b', 'a']));
     expect(both.names).toEqual(['a', 'b']);
@@ -379,7 +379,7 @@ describe('other kinds', () => {
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('a semaphore gives permits with a slot', async () => {
+  test('a semaphore grants permits with slot numbers, up to its limit', async () => {
     const { world, cluster, client } = await connected();
     const semaphore = client.semaphore('api', 2 as never);
     const first = await soon(world, semaphore.acquire());
@@ -395,7 +395,7 @@ describe('other kinds', () => {
     expect(cluster.sent('set-limit')[0]?.slice(4)).toEqual(['api', 5]);
   });
 
-  test('a semaphore asks for the limit it was set to, also where nothing stood in the name', async () => {
+  test('a semaphore sends the limit of its last setLimit, even if it had no holders then', async () => {
     const { world, cluster, client } = await connected();
     const semaphore = client.semaphore('api', { limit: 2 });
     for (const limit of [3, 4]) {
@@ -407,7 +407,7 @@ describe('other kinds', () => {
     expect(cluster.sent('acquire').map((message) => message[7])).toEqual([{ permits: 3 }, { permits: 4 }]);
   });
 
-  test('once runs its body, records the completion before the release, and not again', async () => {
+  test('once records the completion before the release, and skips a second call with the same key', async () => {
     const { world, cluster, client } = await connected();
     const first = client.once('nightly', { key: 'monday', keep: '1h' }, () => 'ran');
     await world.settle();
@@ -420,7 +420,7 @@ describe('other kinds', () => {
     expect(await second).toEqual({ ran: false });
   });
 
-  test('once is remembered for up to a year, for what runs once a year', async () => {
+  test('once accepts a `keep` of up to 366 days, for yearly jobs', async () => {
     const { world, cluster, client } = await connected();
     await soon(
       world,
@@ -441,7 +441,7 @@ describe('other kinds', () => {
     expect(cluster.sent('complete')).toEqual([]);
   });
 
-  test('once that loses its lock before the completion is recorded tells of the loss, and not to try again', async () => {
+  test('once rejects with a non-retryable LOCKD_LOST if it loses its lock before the completion is recorded', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (_connection, message) => {
       if (message[0] !== 'complete') return false;
@@ -453,7 +453,7 @@ describe('other kinds', () => {
     expect(paying.error).toMatchObject({ code: 'LOCKD_LOST', retryable: false });
   });
 
-  test('once is done when that is recorded, also where the lock is lost right after', async () => {
+  test('once succeeds if the lock is lost right after the completion is recorded', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'complete') return false;
@@ -466,7 +466,7 @@ describe('other kinds', () => {
     expect(paying.value).toEqual({ ran: true, value: 'paid' });
   });
 
-  test('a waiting once whose work somebody else completes does not run', async () => {
+  test('a waiting once does not run if another client completes its key', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('nightly');
     const waiting = outcome(client.once('nightly', { key: 'monday' }, () => 'ran'));
@@ -477,7 +477,7 @@ describe('other kinds', () => {
     expect(waiting.value).toEqual({ ran: false });
   });
 
-  test('a waiting once whose work was completed while nobody listened asks anew', async () => {
+  test('a waiting once does not run if its key was completed while responses were lost', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('nightly');
     const waiting = outcome(client.once('nightly', { key: 'monday' }, () => 'ran'));
@@ -491,7 +491,7 @@ describe('other kinds', () => {
     expect(waiting.value).toEqual({ ran: false });
   });
 
-  test('options travel as they are', async () => {
+  test('acquire options are sent to the server, with durations in milliseconds', async () => {
     const { world, cluster, client } = await connected();
     const lock = client.acquire('a', {
       mode: 'shared',
@@ -523,7 +523,7 @@ describe('other kinds', () => {
 });
 
 describe('reads', () => {
-  test('inspect and list show names as users write them', async () => {
+  test('inspect and list return names unescaped', async () => {
     const { world, client } = await connected();
     const odd = 'x\ud800\ufdd0';
     const lock = client.acquire(odd);
@@ -533,7 +533,7 @@ describe('reads', () => {
     expect((await soon(world, client.list('x'))).map((row) => row.name)).toEqual([odd]);
   });
 
-  test('list goes on page by page', async () => {
+  test('list fetches a long result in pages', async () => {
     const { world, cluster, client } = await connected();
     const locks = Promise.all(
       Array.from({ length: 1500 }, (_, index) => client.acquire(`n${String(index).padStart(5, '0')}`)),
@@ -546,7 +546,7 @@ describe('reads', () => {
     expect(cluster.sent('list').map((message) => message[4])).toEqual([null, 'n00999']);
   });
 
-  test('however many are asked for at once, no more are under way than a node takes', async () => {
+  test("1,000 concurrent reads stay below the server's limit of reads in flight", async () => {
     const { world, cluster, client } = await connected();
     let unanswered = 0;
     let most = 0;
@@ -561,7 +561,7 @@ describe('reads', () => {
     };
     const reading = outcome(Promise.all(Array.from({ length: 1000 }, (_, index) => client.inspect(`n${index}`))));
     await world.settle();
-    // What a connection takes with it is asked again on the next one, within the same bound.
+    // After a reconnect, unanswered reads are resent within the same limit.
     unanswered = 0;
     cluster.breakConnections();
     await world.advance(200);
@@ -571,7 +571,7 @@ describe('reads', () => {
 });
 
 describe('closing', () => {
-  test('ends the session, aborts what is held, rejects what waits, and leaves no timer', async () => {
+  test('ends the session, aborts held locks, rejects pending calls, and leaves no timer', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     cluster.occupy('b');
@@ -595,7 +595,7 @@ describe('closing', () => {
     await client.close();
   });
 
-  test('says of what was never sent that it was not applied', async () => {
+  test('rejects unsent calls with the outcome `not-applied`', async () => {
     const { world, cluster, client } = await connected();
     const calls = [outcome(client.acquire('a'))];
     void client.close();
@@ -605,7 +605,7 @@ describe('closing', () => {
     expect(cluster.sent('acquire')).toEqual([]);
   });
 
-  test('waits for releases that are under way', async () => {
+  test('waits for releases in flight', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const releasing = outcome(lock.release());
@@ -617,7 +617,7 @@ describe('closing', () => {
     expect(kinds).toEqual(['release', 'close']);
   });
 
-  test('a release that nobody acknowledged by then is told as unknown', async () => {
+  test('rejects an unacknowledged release with the outcome `unknown`', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -627,7 +627,7 @@ describe('closing', () => {
     expect(releasing.error).toMatchObject({ code: 'LOCKD_OUTCOME_UNKNOWN', outcome: 'unknown' });
   });
 
-  test('is done as well when the service says that the session has ended, instead of an answer', async () => {
+  test('resolves if the server pushes session-ended instead of a response', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (_connection, message) => {
       if (message[0] !== 'close') return false;
@@ -639,7 +639,7 @@ describe('closing', () => {
     expect(closing.state).toBe('fulfilled');
   });
 
-  test('is bounded in time', async () => {
+  test('resolves after 5 s if no node is reachable', async () => {
     const reported: unknown[] = [];
     const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -653,7 +653,7 @@ describe('closing', () => {
   });
 });
 
-describe('wrong options say what would be right', () => {
+describe('invalid arguments are rejected with a helpful message', () => {
   test.each([
     ['', {}, /empty/],
     ['x'.repeat(600), {}, /512/],
@@ -684,7 +684,7 @@ describe('wrong options say what would be right', () => {
     await expect(client.acquire(name as string, options as never)).rejects.toThrow(message);
   });
 
-  test('options that are no object: none of them would count', async () => {
+  test('options that are not an object are rejected', async () => {
     const { world, cluster, client } = await connected();
     const [semaphore, latch] = [client.semaphore('api', { limit: 5 }), client.latch('import', { count: 2 })];
     const calls = [
@@ -701,7 +701,7 @@ describe('wrong options say what would be right', () => {
     expect(cluster.sent('acquire')).toEqual([]);
   });
 
-  test('a key, a prefix or a number of permits: the message names it', async () => {
+  test('the error for an invalid key, prefix or number of permits names the argument', async () => {
     const { client } = await connected();
     const run = (): number => 1;
     const latch = client.latch('import', { count: 2 });
@@ -714,7 +714,7 @@ describe('wrong options say what would be right', () => {
     await expect(connected({ prefix: 7 as never })).rejects.toThrow('`prefix` must be a string, not number');
   });
 
-  test('a lock inside itself, with the option that allows it', async () => {
+  test('the error for a self-deadlock suggests `reentrant: true`', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'acquire') return false;
@@ -726,7 +726,7 @@ describe('wrong options say what would be right', () => {
     expect(inner.error).toMatchObject({ message: expect.stringMatching(/`reentrant: true`/) });
   });
 
-  test('acquireAll without names, semaphore without a limit, extend without a lease', async () => {
+  test('calls with a missing name, limit, lease or key are rejected', async () => {
     const { world, client } = await connected();
     await expect(client.acquireAll([])).rejects.toThrow(/at least one/);
     expect(() => client.semaphore('a', { limit: 0 })).toThrow(/must be an integer/);
@@ -737,12 +737,12 @@ describe('wrong options say what would be right', () => {
     await expect(client.acquire('b', { wait: 5n as never })).rejects.toThrow(/not bigint/);
   });
 
-  test('connect without endpoints', async () => {
+  test('connect without endpoints is rejected', async () => {
     for (const options of [undefined, {}, { endpoints: '' }, { endpoints: [] }, { endpoints: 7 }])
       await expect(connect(options as never)).rejects.toThrow(/connect needs `endpoints`/);
   });
 
-  test('a transport that was not made yet', async () => {
+  test('a transport factory that is passed without being called is rejected', async () => {
     const connecting = connect({ endpoints: ['ws://127.0.0.1:7101'], transport: webSocketTransport as never });
     await expect(connecting).rejects.toMatchObject({
       code: 'LOCKD_INVALID',
@@ -750,7 +750,7 @@ describe('wrong options say what would be right', () => {
     });
   });
 
-  test('a prefix that is no string, or longer than a name, is not sent', async () => {
+  test('list rejects a prefix that is not a string or is too long, without sending it', async () => {
     const { world, cluster, client } = await connected();
     for (const prefix of [null, 7, 'x'.repeat(600)]) {
       const listing = outcome(client.list(prefix as string));
@@ -760,7 +760,7 @@ describe('wrong options say what would be right', () => {
     expect(cluster.sent('list')).toEqual([]);
   });
 
-  test('what has no body to run takes no lock', async () => {
+  test('a call without a body function is rejected before it acquires a lock', async () => {
     const { world, cluster, client } = await connected();
     const semaphore = client.semaphore('api', { limit: 2 });
     const calls = [
@@ -774,7 +774,7 @@ describe('wrong options say what would be right', () => {
   });
 });
 
-test('metadata are those of the call, whatever becomes of the object they came in', async () => {
+test('metadata is copied at the call, so later changes to the object have no effect', async () => {
   const { world, cluster, client } = await connected();
   const metadata: Record<string, unknown> = { worker: '7' };
   const acquiring = outcome(client.acquire('a', { metadata: metadata as Record<string, string> }));
@@ -784,7 +784,7 @@ test('metadata are those of the call, whatever becomes of the object they came i
   expect(cluster.sent('acquire')[0]?.[7]).toEqual({ metadata: { worker: '7' } });
 });
 
-test('events: a listener that throws harms nobody, and can be removed', async () => {
+test('events: the error of a listener goes to onListenerError, and a removed listener is not called', async () => {
   const errors: unknown[] = [];
   const { world, cluster, client } = await connected({ onListenerError: (error) => errors.push(error) });
   const seen: string[] = [];
@@ -802,7 +802,7 @@ test('events: a listener that throws harms nobody, and can be removed', async ()
   expect(seen).toHaveLength(1);
 });
 
-test('events: who listens anew each time he has heard hears of each once', async () => {
+test('events: a listener that adds itself again is called once per event', async () => {
   const { world, cluster, client } = await connected();
   let heard = 0;
   const listen = (): void => {
@@ -817,7 +817,7 @@ test('events: who listens anew each time he has heard hears of each once', async
   expect(heard).toBe(1);
 });
 
-test('events: connected and disconnected take turns', async () => {
+test('events: connected and disconnected alternate', async () => {
   const { world, cluster, client } = await connected();
   const events: string[] = [];
   client.on('connected', () => events.push('connected'));
@@ -825,7 +825,7 @@ test('events: connected and disconnected take turns', async () => {
   // Attached again, on the same connection.
   cluster.session.connection?.push(['reattach', cluster.session.id]);
   await world.settle();
-  // Connections that end before anything is attached there.
+  // These connections close before the session is attached.
   cluster.isMute = true;
   for (let round = 0; round < 3; round++) {
     cluster.breakConnections();
@@ -837,7 +837,7 @@ test('events: connected and disconnected take turns', async () => {
   expect(events).toEqual(['disconnected', 'connected']);
 });
 
-test('events: lost and opened take turns, however long there is no leader', async () => {
+test('events: lost and opened alternate, however long there is no leader', async () => {
   const { world, cluster, client } = await connected();
   const events: string[] = [];
   client.on('lost', () => events.push('lost'));
@@ -856,7 +856,7 @@ test('events: lost and opened take turns, however long there is no leader', asyn
   expect(events).toEqual(['lost', 'opened']);
 });
 
-test('events: a hook of last resort that throws is heard by the process, and the client goes on', async () => {
+test('events: an error thrown by onListenerError becomes an uncaught exception, and the client keeps working', async () => {
   const thrown: (() => void)[] = [];
   vi.stubGlobal('queueMicrotask', (callback: () => void) => thrown.push(callback));
   const { world, cluster, client } = await connected({

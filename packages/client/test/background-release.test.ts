@@ -180,7 +180,7 @@ describe('awaitRelease: false', () => {
     expect(onReleaseError.mock.calls).toMatchObject([[{ code: 'LOCKD_OUTCOME_UNKNOWN' }]]);
   });
 
-  test('a loss during the body rejects, and one that only the release finds goes to onReleaseError', async () => {
+  test('a loss during the body rejects, and a loss that is detected at release goes to onReleaseError', async () => {
     const onReleaseError = vi.fn<(error: unknown) => void>();
     const { world, cluster, client } = await inBackground({ onReleaseError });
     const early = outcome(

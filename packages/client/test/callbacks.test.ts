@@ -19,7 +19,7 @@ export function asCallbacks(client: LockClient, lock: HeldLock, semaphore: Semap
   ];
 }
 
-test('a method that was passed without its object says so, and not that a private member is missing', async () => {
+test('an unbound method throws an error that explains the missing `this`', async () => {
   const { world, client } = await connected();
   const lock = await soon(world, client.acquire('a'));
   const methodOf = (object: object, name: string): (() => void) => Reflect.get(object, name) as () => void;
@@ -30,7 +30,7 @@ test('a method that was passed without its object says so, and not that a privat
   expect(lock.held).toBe(true);
 });
 
-test('what a callback is called with is not taken for options', async () => {
+test('a method that is used as a callback ignores extra arguments that are not options', async () => {
   const { world, cluster, client } = await connected();
   const acquired = outcome(client.acquire('a'));
   const infos = outcome(Promise.all(['a', 'b'].map(client.inspect.bind(client))));

@@ -2,7 +2,7 @@ import type { LockClient } from '@lockd/client';
 import { expect, test } from 'vitest';
 import { connected, outcome } from './support/setup.ts';
 
-test('the error of a request shows which functions have asked, and not which message or timer ended it', async () => {
+test('the stack trace of a failed request contains the calling functions', async () => {
   const { world, cluster, client } = await connected();
   cluster.occupy('a');
   const limits = { wait: 100 };

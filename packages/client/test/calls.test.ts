@@ -9,7 +9,7 @@ interface Options {
   readonly signal?: AbortSignal;
 }
 
-/** Every call that is answered at once if the service is there. */
+/** Every call that a healthy cluster responds to immediately. */
 const CALLS: readonly [string, (client: LockClient, lock: HeldLock, options: Options) => Promise<unknown>][] = [
   ['tryAcquire', (client, _lock, options) => client.tryAcquire('b', options)],
   ['tryLock', (client, _lock, options) => client.tryLock('b', options)],
@@ -25,7 +25,7 @@ const CALLS: readonly [string, (client: LockClient, lock: HeldLock, options: Opt
   ['downgrade', (_client, lock, options) => lock.downgrade(options)],
 ];
 
-/** Holds a lock, and then no node says anything more. */
+/** Acquires a lock, and then pauses all nodes. */
 async function silenced(): Promise<Scene & { readonly lock: HeldLock }> {
   const scene = await connected({ sessionTtl: '1m' });
   const acquired = outcome(scene.client.acquire('a', { lease: '1m' }));
@@ -34,8 +34,8 @@ async function silenced(): Promise<Scene & { readonly lock: HeldLock }> {
   return { ...scene, lock: acquired.value as HeldLock };
 }
 
-describe('a service that says nothing', () => {
-  test.each(CALLS)('%s takes no longer than its `timeout`', async (_name, call) => {
+describe('if no node responds', () => {
+  test.each(CALLS)('%s rejects after its `timeout`', async (_name, call) => {
     const { world, client, lock } = await silenced();
     const called = outcome(call(client, lock, { timeout: 300 }));
     await world.advance(299);
@@ -44,7 +44,7 @@ describe('a service that says nothing', () => {
     expect(called.error).toMatchObject({ code: 'LOCKD_NO_QUORUM', retryable: true });
   });
 
-  test.each(CALLS)('%s ends with its signal', async (_name, call) => {
+  test.each(CALLS)('%s rejects when its signal aborts', async (_name, call) => {
     const { world, client, lock } = await silenced();
     const reason = new Error('the request was closed');
     const controller = new AbortController();
@@ -58,7 +58,7 @@ describe('a service that says nothing', () => {
     expect(late.state).toBe('rejected');
   });
 
-  test('connect ends with its signal, and leaves nothing behind', async () => {
+  test('connect rejects when its signal aborts, and leaves no timer or listener', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
@@ -79,7 +79,7 @@ describe('a service that says nothing', () => {
   });
 });
 
-test('a timeout is for the first answer, and not for the turn', async () => {
+test('`timeout` limits the wait for the first response, not the wait in the queue', async () => {
   const { world, cluster, client } = await connected();
   const free = cluster.occupy('a');
   const acquiring = outcome(client.acquire('a', { wait: '1m', timeout: '1s' }));
@@ -91,7 +91,7 @@ test('a timeout is for the first answer, and not for the turn', async () => {
 });
 
 describe('tryLock', () => {
-  test('is the lock, or undefined where the name is busy', async () => {
+  test('returns the lock, or undefined if the name is busy', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('busy');
     const calls = [client.tryLock('a'), client.tryLock('busy'), client.tryLock('busy', { wait: '5s' })].map(outcome);
@@ -104,7 +104,7 @@ describe('tryLock', () => {
     expect(calls[2]?.value).toMatchObject({ name: 'busy', held: true });
   });
 
-  test('refuses an option that does not exist, which older calls pass over', async () => {
+  test('rejects an unknown option, which tryAcquire ignores', async () => {
     const { world, client } = await connected();
     await expect(client.tryLock('a', { ttl: 5000 } as never)).rejects.toThrow(/no option `ttl`: did you mean `lease`/);
     const acquired = outcome(client.tryAcquire('a', { ttl: 5000 } as never));
@@ -114,7 +114,7 @@ describe('tryLock', () => {
 });
 
 describe('wait: Infinity', () => {
-  test.each(['acquire', 'tryLock'] as const)('%s waits longer than a request may wait in the cluster', async (call) => {
+  test.each(['acquire', 'tryLock'] as const)('%s queues again when the server ends its wait', async (call) => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome<unknown>(client[call]('a', { wait: Number.POSITIVE_INFINITY }));
@@ -129,7 +129,7 @@ describe('wait: Infinity', () => {
     expect(acquiring.value).toMatchObject({ held: true });
   });
 
-  test('stands in the queue anew after the loss of its session, and names no lock of the lost one', async () => {
+  test('queues again after its session is lost, without reporting the locks of that session as held', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const running = outcome(
@@ -145,7 +145,7 @@ describe('wait: Infinity', () => {
     expect(running.error).toMatchObject({ code: 'LOCKD_LOST' });
   });
 
-  test('does not go round in circles where the lock to re-enter is lost', async () => {
+  test('rejects instead of retrying if the lock to re-enter is lost', async () => {
     const { world, cluster, client } = await connected();
     const acquired = outcome(client.acquire('a'));
     await world.settle();

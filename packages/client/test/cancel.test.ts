@@ -25,7 +25,7 @@ describe('a cancelled wait', () => {
     expect(cluster.sent('acquire')).toEqual([]);
   });
 
-  test('sends nothing where the acquire had not left', async () => {
+  test('sends nothing if it is aborted before the acquire was sent', async () => {
     const { world, cluster, client } = await connected();
     const controller = new AbortController();
     const acquiring = outcome(client.acquire('a', { signal: controller.signal }));
@@ -36,7 +36,7 @@ describe('a cancelled wait', () => {
     expect(cluster.sent('cancel')).toEqual([]);
   });
 
-  test('a grant that crosses the cancel is given back', async () => {
+  test('releases a lock that was granted before the cancel arrived', async () => {
     const { world, cluster, client } = await connected();
     const controller = new AbortController();
     const acquiring = outcome(client.acquire('a', { signal: controller.signal }));
@@ -69,7 +69,7 @@ describe('a cancelled wait', () => {
     expect(new Set(cluster.sent('cancel').map((message) => message[2])).size).toBe(1);
   });
 
-  test('a cancel that is refused for now is sent again under a new number', async () => {
+  test('resends a cancel with a new sequence number after a retryable error', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const controller = new AbortController();
@@ -87,7 +87,7 @@ describe('a cancelled wait', () => {
     expect(cluster.waiters('a')).toBe(0);
   });
 
-  test('given up before it was heard to have begun, with a maxHold, it keeps no process alive', async () => {
+  test('does not keep the process alive if it has a maxHold and is aborted before the first response', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const controller = new AbortController();
@@ -105,7 +105,7 @@ describe('a cancelled wait', () => {
     expect([...world.clock.timers].some((timer) => timer.keepsAlive)).toBe(false);
   });
 
-  test('many wait with one signal, which has one listener and afterwards none', async () => {
+  test('20 waits share one listener on their signal, which is removed afterwards', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const controller = new AbortController();
@@ -136,7 +136,7 @@ describe('a cancelled wait', () => {
 });
 
 describe('the wait deadline', () => {
-  test('is carried to the server, and kept here', async () => {
+  test('is sent to the server, and also enforced by the client', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { wait: '2s' }));
@@ -149,7 +149,7 @@ describe('the wait deadline', () => {
     expect(cluster.waiters('a')).toBe(0);
   });
 
-  test('is 30 s where none is given', async () => {
+  test('is 30 s by default', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const acquiring = outcome(client.acquire('a'));
@@ -159,7 +159,7 @@ describe('the wait deadline', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT' });
   });
 
-  test('holds without any connection', async () => {
+  test('is enforced without a connection', async () => {
     const { world, cluster, client } = await connected();
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
     const acquiring = outcome(client.acquire('a', { wait: '2s' }));
@@ -167,7 +167,7 @@ describe('the wait deadline', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT', outcome: 'not-applied' });
   });
 
-  test('says what keeps the client from the cluster', async () => {
+  test('produces an error that explains why the client cannot connect', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'hello') return false;
@@ -191,7 +191,7 @@ describe('the wait deadline', () => {
     expect(String(trying.error)).toMatch(/credentials have expired/);
   });
 
-  test('also where its node answers, and opens no session', async () => {
+  test('produces an error that explains why the node opens no session', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'open') return false;
@@ -206,7 +206,7 @@ describe('the wait deadline', () => {
     expect(String(acquiring.error)).toMatch(/too little space on its disk/);
   });
 
-  test('that passes on the server is told as such', async () => {
+  test('rejects with LOCKD_WAIT_TIMEOUT if the server ends the wait first', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { wait: '2s' }));
@@ -216,7 +216,7 @@ describe('the wait deadline', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT', outcome: 'not-applied' });
   });
 
-  test('says who was in the way, or what keeps a free name reserved', async () => {
+  test('produces an error that names the holder, or the reservation that blocks a free name', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const own = await soon(world, client.acquire('b', { metadata: { job: 'nightly' } }));
@@ -239,11 +239,11 @@ describe('the wait deadline', () => {
     ]);
     expect(waits[1]?.error).toMatchObject({ because: 'holder', holder: { handle: own.handle } });
     expect(trying.value).toMatchObject({ ok: false, because: 'holder', holder: { handle: 1 } });
-    // Those that wait for one name share a question. The last one comes when `free` is known to be free.
+    // Waiters for one name share an inspect request. The last request is sent once `free` has turned out to be free.
     expect(cluster.sent('inspect').map(([, , name]) => name)).toEqual(['a', 'b', 'c', 'free', 'a']);
   });
 
-  test('0 tries once: busy rejects, and says who holds it', async () => {
+  test('of 0 rejects with LOCKD_BUSY and the holder if the lock is taken', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { wait: 0 }));
@@ -251,7 +251,7 @@ describe('the wait deadline', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_BUSY', because: 'holder', holder: { handle: 1 } });
   });
 
-  test('0 without any node is answered within a bound', async () => {
+  test('of 0 rejects with LOCKD_NO_QUORUM after 10 s if no node is reachable', async () => {
     const { world, cluster, client } = await connected();
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
     const trying = outcome(client.tryAcquire('a'));
@@ -259,7 +259,7 @@ describe('the wait deadline', () => {
     expect(trying.error).toMatchObject({ code: 'LOCKD_NO_QUORUM' });
   });
 
-  test('tryAcquire makes a result of a busy name', async () => {
+  test('tryAcquire returns `ok: false` for a busy name', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const trying = outcome(client.tryAcquire('a'));
@@ -271,7 +271,7 @@ describe('the wait deadline', () => {
     expect(again.value).toMatchObject({ ok: true, lock: { name: 'a', held: true } });
   });
 
-  test('tryAcquire makes a result of a wait that has passed, here or on the server', async () => {
+  test('tryAcquire returns `ok: false` if its wait times out in the queue, but rejects if no node is reachable', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const here = outcome(client.tryAcquire('a', { wait: '2s' }));
@@ -288,7 +288,7 @@ describe('the wait deadline', () => {
     expect(nowhere.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT' });
   });
 
-  test('also where its turn came at the last moment, and was not confirmed by then', async () => {
+  test('tryAcquire returns `ok: false` and releases the lock if its grant is not confirmed by the deadline', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const trying = outcome(client.tryAcquire('a', { wait: 1000, lease: 5000 }));
@@ -303,7 +303,7 @@ describe('the wait deadline', () => {
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('an acquire that is refused for want of a leader waits and tries again', async () => {
+  test('an acquire is retried after LOCKD_NO_QUORUM', async () => {
     const { world, cluster, client } = await connected();
     let refusals = 0;
     cluster.intercept = (connection, message) => {

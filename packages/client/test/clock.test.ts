@@ -5,14 +5,14 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-test('turns end also if timers were faked before the SDK was loaded', async () => {
+test('endOfTurn fires even if timers were faked before the SDK was loaded', async () => {
   vi.resetModules();
   vi.useFakeTimers();
   const { realClock } = await import('../src/time/clock.ts');
   await new Promise<void>((resolve) => realClock.endOfTurn(resolve));
 });
 
-test('turns end also where a browser is only imitated, without setImmediate and MessageChannel', async () => {
+test('endOfTurn fires in a simulated browser without setImmediate and MessageChannel', async () => {
   vi.resetModules();
   vi.stubGlobal('setImmediate', undefined);
   vi.stubGlobal('MessageChannel', undefined);

@@ -4,7 +4,7 @@ import { ScriptedCluster } from './support/scripted-cluster.ts';
 import { outcome } from './support/setup.ts';
 import { fixedRandom, World } from './support/world.ts';
 
-/** Two clusters whose nodes stand in one list. `clusterId` names the second. */
+/** Two clusters whose endpoints are mixed in one list. The second has the ID `other`. */
 function twoClusters(sizes: readonly [number, number] = [3, 1]): {
   readonly world: World;
   readonly clusters: readonly [ScriptedCluster, ScriptedCluster];
@@ -39,7 +39,7 @@ function twoClusters(sizes: readonly [number, number] = [3, 1]): {
   return { world, clusters, endpoints, start };
 }
 
-/** What became of a client's attempt to get a lock, from `connect` on. */
+/** Returns the lock, or the error of `connect` or `acquire`. */
 async function lockedBy(world: World, connecting: ReturnType<typeof outcome<LockClient>>): Promise<unknown> {
   await world.advance(100);
   if (connecting.value === undefined) return connecting.error;
@@ -49,7 +49,7 @@ async function lockedBy(world: World, connecting: ReturnType<typeof outcome<Lock
 }
 
 describe('endpoints of two clusters in one list', () => {
-  test('no lock is to be had, whichever node answers first, and the error names addresses and clusters', async () => {
+  test('no lock is granted, whichever node responds first, and the error names addresses and clusters', async () => {
     const { world, clusters, start } = twoClusters();
     for (let client = 0; client < 8; client++) {
       const result = await lockedBy(world, start());
@@ -60,7 +60,7 @@ describe('endpoints of two clusters in one list', () => {
     expect(clusters.flatMap((cluster) => cluster.grants)).toEqual([]);
   });
 
-  test('a client that was told which cluster is meant locks there', async () => {
+  test('a client with `clusterId` acquires locks only in that cluster', async () => {
     const { world, clusters, start } = twoClusters();
     for (let client = 0; client < 4; client++) {
       const connecting = start({ clusterId: 'other' });
@@ -71,7 +71,7 @@ describe('endpoints of two clusters in one list', () => {
     expect([clusters[0].grants.length, clusters[1].grants.length]).toEqual([0, 4]);
   });
 
-  test('a client that was told of a third one is refused at once, and hears where its endpoints belong', async () => {
+  test('a client with the ID of a third cluster fails at once, and the error names the clusters of its endpoints', async () => {
     const { world, start } = twoClusters();
     const connecting = start({ clusterId: 'third' });
     await world.advance(1000);
@@ -81,7 +81,7 @@ describe('endpoints of two clusters in one list', () => {
     });
   });
 
-  test('where the cluster that is meant is away, its client goes on looking for it', async () => {
+  test('a client with `clusterId` keeps retrying while that cluster is down', async () => {
     const { world, clusters, start } = twoClusters();
     for (const endpoint of clusters[0].endpoints) clusters[0].kill(endpoint);
     const connecting = start({ clusterId: 'fake' });
@@ -93,11 +93,11 @@ describe('endpoints of two clusters in one list', () => {
     expect(connecting.value?.session).toBe(clusters[0].session.id);
   });
 
-  test('while two are being founded, locks are to be had in one of them at most', async () => {
+  test('while both clusters bootstrap, at most one of them grants locks', async () => {
     const { world, clusters, start } = twoClusters([1, 1]);
     clusters[0].wipe('fake');
     clusters[1].wipe('other');
-    // Each begins at an endpoint of its own.
+    // Each client starts with a different endpoint.
     const connecting = [0.1, 0.9].map((next) => start({ random: { ...fixedRandom(10 * next), next: () => next } }));
     await world.advance(100);
     for (const { value } of connecting) if (value !== undefined) void outcome(value.acquire('payout'));
@@ -109,7 +109,7 @@ describe('endpoints of two clusters in one list', () => {
   test('reads are refused as well', async () => {
     const { world, clusters, start } = twoClusters();
     world.delayMs = 5;
-    // Its answer comes when the session is open.
+    // The second cluster responds only after the session is open.
     for (const endpoint of clusters[1].endpoints) clusters[1].stop(endpoint);
     const connecting = start({ endpoints: ['fake://n1', 'fake://m1'] });
     await world.advance(600);
@@ -122,7 +122,7 @@ describe('endpoints of two clusters in one list', () => {
 });
 
 describe('one cluster', () => {
-  test('connecting does not wait for an endpoint that is silent, and the first lock half a second at most', async () => {
+  test('an unresponsive endpoint does not delay connect, and delays the first lock by at most 500 ms', async () => {
     const { world, clusters, start } = twoClusters([3, 1]);
     const [cluster, dead] = clusters;
     dead.stop('fake://m1');
@@ -136,7 +136,7 @@ describe('one cluster', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('nor for one that refuses connections', async () => {
+  test('an endpoint that refuses connections does not delay the first lock', async () => {
     const { world, clusters, start } = twoClusters([3, 3]);
     for (const endpoint of clusters[1].endpoints) clusters[1].kill(endpoint);
     const connecting = start();
@@ -146,7 +146,7 @@ describe('one cluster', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('a wait that is given up meanwhile was never sent', async () => {
+  test('an acquire that is aborted during the cluster ID check is never sent', async () => {
     const { world, clusters, start } = twoClusters([1, 1]);
     clusters[1].stop('fake://m1');
     const connecting = start({ endpoints: ['fake://n1', 'fake://m1'], random: fixedRandom(5) });
@@ -162,7 +162,7 @@ describe('one cluster', () => {
     expect(clusters[0].sent('acquire')).toEqual([]);
   });
 
-  test('a long list opens few connections at once, and none stays', async () => {
+  test('64 endpoints are checked with at most 8 connections at a time, and only one stays open', async () => {
     const { world, clusters, start } = twoClusters([64, 1]);
     const [cluster] = clusters;
     let most = 0;
@@ -179,7 +179,7 @@ describe('one cluster', () => {
     expect(cluster.connections.size).toBe(1);
   });
 
-  test('a single endpoint, such as a load balancer, is asked nothing more', async () => {
+  test('a single endpoint, such as a load balancer, is dialed only once', async () => {
     const { world, clusters, start } = twoClusters([1, 1]);
     start({ endpoints: ['fake://n1'] });
     await world.settle();
@@ -194,7 +194,7 @@ const OPERATIONS = [
   ['count-down', (client: LockClient) => client.latch('a', { count: 1 }).countDown('key')],
 ] as const;
 
-test.each(OPERATIONS)('close() waits for a %s that waits for the check', async (type, call) => {
+test.each(OPERATIONS)('close() waits for a %s that is held back by the cluster ID check', async (type, call) => {
   const { world, clusters, start } = twoClusters();
   clusters[1].stop('fake://m1');
   const connecting = start({ random: { ...fixedRandom(), next: () => 0 } });

@@ -68,7 +68,7 @@ describe('a wait that times out', () => {
     ['a chain', ['a', 'b', 'c'], ['b', 'c']],
     ['a cycle of others', ['a', 'b', 'c'], ['b', 'c', 'b']],
     ["the client's own lock", ['a'], ['a']],
-  ])('names no cycle behind %s', async (_, held, wanted) => {
+  ])('reports no cycle if the wait is blocked by %s', async (_, held, wanted) => {
     expect((await errorOf(held, wanted)).cycle).toBeUndefined();
   });
 });

@@ -7,7 +7,7 @@ import { ScriptedCluster } from './support/scripted-cluster.ts';
 import { connected, connecting, soon } from './support/setup.ts';
 import { World } from './support/world.ts';
 
-test('listeners run in the context in which they were added, and not in that of another request', async () => {
+test('listeners run in the async context in which they were added', async () => {
   const { world, cluster, client } = await connected();
   const requests = new AsyncLocalStorage<string>();
   const heard: string[] = [];
@@ -17,14 +17,14 @@ test('listeners run in the context in which they were added, and not in that of 
     const lock = await soon(world, client.acquire('a', { lease: '10s' }));
     lock.signal.addEventListener('abort', () => hear('lost'));
   });
-  // These set the timers and open the connection that tell of all the others.
+  // These calls create the timers and the connection that later trigger the listeners.
   requests.run('second', () => cluster.breakConnections());
   await requests.run('third', () => soon(world, client.acquire('b', { lease: '1s' })));
   await requests.run('fourth', () => world.advance(11_000));
   expect(heard).toEqual(['disconnected in start', 'lost in first']);
 });
 
-test('a listener that was added under a lock does not seem to hold it', async () => {
+test('a listener that was added inside withLock does not count as holding that lock', async () => {
   const { world, cluster, client } = await connected();
   const waiting: Promise<string>[] = [];
   let finish: (() => void) | undefined;
@@ -42,7 +42,7 @@ test('a listener that was added under a lock does not seem to hold it', async ()
   expect(await soon(world, Promise.all(waiting))).toEqual(['had its turn']);
 });
 
-test('connections and timers do not keep the data of the request that has made them', async () => {
+test('connections and timers do not retain the async context that created them', async () => {
   const requests = new AsyncLocalStorage<string>();
   const world = new World();
   const cluster = new ScriptedCluster(world);

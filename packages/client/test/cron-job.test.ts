@@ -4,7 +4,7 @@ import { connected, outcome } from './support/setup.ts';
 
 const DAY_MS = 24 * 3600 * 1000;
 
-test('a machine waits for the one that runs the job, however long that takes, and does not run it again', async () => {
+test('cronJob waits for the instance that runs the job, however long that takes, and does not run it again', async () => {
   const { world, cluster, client } = await connected();
   const free = cluster.occupy('invoices');
   const job = outcome(client.cronJob('invoices', { key: '2026-12' }, () => 'ran'));
@@ -16,7 +16,7 @@ test('a machine waits for the one that runs the job, however long that takes, an
   expect(job.value).toEqual({ ran: false });
 });
 
-test('it takes over from a machine that did not complete the job', async () => {
+test('cronJob takes over from an instance that did not complete the job', async () => {
   const { world, cluster, client } = await connected();
   const died = cluster.occupy('invoices');
   const job = outcome(client.cronJob('invoices', { key: '2026-12' }, () => 'ran'));
@@ -43,7 +43,7 @@ test.each([
   expect(rememberedFor(key)).toBe(keep);
 });
 
-test('what is given counts, and what does not exist is refused', async () => {
+test('cronJob honors `wait` and `keep`, and rejects an unknown option or a missing key', async () => {
   const { world, cluster, client } = await connected();
   const busy = cluster.occupy('a');
   const job = outcome(client.cronJob('a', { key: '1', wait: '1 min', keep: '2d' }, () => {}));
@@ -58,7 +58,7 @@ test('what is given counts, and what does not exist is refused', async () => {
   await expect(client.cronJob('a', {} as never, () => {})).rejects.toThrow(/cronJob\(name, \{ key \}, body\) needs/);
 });
 
-test('a key that cannot be meant causes a warning', () => {
+test('a key that is probably a mistake causes a warning', () => {
   const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   const warned = (key: string, isCronJob: boolean): number => {
     warnings.mockClear();

@@ -39,7 +39,7 @@ async function work({ world, cluster, client }: Scene): Promise<void> {
   await world.settle();
 }
 
-test('who has subscribed hears how long each lock was waited for and held, and which were lost', async () => {
+test('subscribers receive the wait time, hold time and loss of each lock', async () => {
   listen();
   await work(await connected());
   expect(told).toMatchObject([
@@ -52,7 +52,7 @@ test('who has subscribed hears how long each lock was waited for and held, and w
   ]);
 });
 
-test('a failure that is watched rejects as ever, and the end of a client is no loss', async () => {
+test('an aborted acquire is published as failed and still rejects, and close() publishes no loss', async () => {
   listen();
   const { world, client } = await connected();
   const held = client.acquire('a');
@@ -74,7 +74,7 @@ test('a failure that is watched rejects as ever, and the end of a client is no l
   ]);
 });
 
-test('the example for OpenTelemetry measures what it says', async () => {
+test('the documented OpenTelemetry example records waits, holds and losses', async () => {
   const page = readFileSync(new URL('../../../docs/guides/sdk-metrics.md', import.meta.url), 'utf8');
   const [, example = ''] = /```js\n(import \{ subscribe \}.*?)```/s.exec(page) ?? [];
   const measured: unknown[] = [];

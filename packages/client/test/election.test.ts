@@ -4,11 +4,11 @@ import type { HeldLock } from '@lockd/client';
 import { expect, test } from 'vitest';
 import { connected, connecting, outcome, soon } from './support/setup.ts';
 
-/** Leads until it is told that somebody else does. */
+/** A leader's body that returns when its signal aborts. */
 const untilTold = (term: HeldLock): Promise<void> =>
   new Promise((resolve) => term.signal.addEventListener('abort', () => resolve()));
 
-test('who loses its office stands again, and whoever returns while it leads has resigned', async () => {
+test('a leader that loses its lock campaigns again, and resigns when its body returns', async () => {
   const { world, cluster, client } = await connected();
   const tokens: number[] = [];
   const running = outcome(
@@ -28,7 +28,7 @@ test('who loses its office stands again, and whoever returns while it leads has 
   expect(cluster.holder('cron')).toBeUndefined();
 });
 
-test('without a leader of the cluster a candidate goes on standing', async () => {
+test('a candidate keeps campaigning while the cluster is unavailable', async () => {
   const { world, cluster, client } = await connected();
   const free = cluster.occupy('cron');
   const running = outcome(client.election('cron').run(() => 'elected'));
@@ -42,7 +42,7 @@ test('without a leader of the cluster a candidate goes on standing', async () =>
   expect(running).toEqual({ state: 'fulfilled', value: 'elected' });
 });
 
-test('a candidacy ends with its signal, with the client, and with what the leader throws', async () => {
+test('election.run ends when its signal aborts, the client closes, or the body throws', async () => {
   const { world, cluster, client } = await connected();
   const failure = new Error('mine');
   const failing = outcome(client.election('cron').run(() => Promise.reject(failure)));
@@ -63,7 +63,7 @@ test('a candidacy ends with its signal, with the client, and with what the leade
   expect(closed).toEqual({ state: 'fulfilled', value: undefined });
 });
 
-test('a candidacy ends with the loss of another lock, where it was given the signal of that', async () => {
+test('election.run rejects if it was given the signal of another lock, and that lock is lost', async () => {
   const { world, cluster, client } = await connected();
   const acquired = outcome(client.acquire('invoice:7'));
   await world.settle();
@@ -76,7 +76,7 @@ test('a candidacy ends with the loss of another lock, where it was given the sig
   expect(running).toEqual({ state: 'rejected', error: other.signal.reason });
 });
 
-test('a loop of candidacies ends with LOCKD_CLOSED after close()', async () => {
+test('a loop of election.run calls ends with LOCKD_CLOSED after close()', async () => {
   const { world, client } = await connected();
   let runs = 0;
   const stand = async (): Promise<void> => {

@@ -26,10 +26,13 @@ const ENDS_GRANTS: readonly EndReason[] = [
   'unknown',
 ];
 
-test.each(ENDS_GRANTS)('an acquire whose first news is its end (%s) may have held the lock, and says so', (reason) => {
+test.each(ENDS_GRANTS)('an acquire whose first response is its end (%s) has the outcome `unknown`', (reason) => {
   expect(endError(reason, spec).outcome).toBe('unknown');
 });
 
-test.each<EndReason>(['wait-timeout', 'deadlock'])('one that only ends a wait (%s) was never granted', (reason) => {
-  expect(endError(reason, spec).outcome).toBe('not-applied');
-});
+test.each<EndReason>(['wait-timeout', 'deadlock'])(
+  'an acquire whose wait ends (%s) has the outcome `not-applied`',
+  (reason) => {
+    expect(endError(reason, spec).outcome).toBe('not-applied');
+  },
+);

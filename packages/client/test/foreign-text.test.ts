@@ -11,7 +11,7 @@ afterEach(() => {
   for (const server of servers.splice(0)) server.close();
 });
 
-/** Whatever answers at the endpoint: refuses everybody in these words. */
+/** Starts a server that rejects every client with this message. Returns its address. */
 async function strangerWho(says: string): Promise<string> {
   const server = new WebSocketServer({ port: 0, host: '127.0.0.1', handleProtocols: () => 'lockd.v1.json' });
   servers.push(server);
@@ -29,12 +29,12 @@ async function failureAt(...endpoints: string[]): Promise<LockdError> {
 }
 
 describe('an error of the SDK', () => {
-  test('shows what a stranger says on one line, and without codes for the terminal', async () => {
+  test('escapes line breaks and terminal codes in the message of a server', async () => {
     const { message } = await failureAt(`ws://${await strangerWho('\u001b]0;owned\u0007\nFORGED \u009b31m')}`);
     expect(message).toContain('\\u001b]0;owned\\u0007\\u000aFORGED \\u009b31m');
   });
 
-  test('and a warning show the text of a mistake without codes for the terminal', () => {
+  test('escapes terminal codes in the name of an unknown option, and so does a warning', () => {
     const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     checkOptions('connect', { '\u009b31m': 1 }, false);
     expect(() => checkOptions('connect', { '\u009b31m': 1 }, true)).toThrow('no option `\\u009b31m`');
@@ -42,7 +42,7 @@ describe('an error of the SDK', () => {
     warnings.mockRestore();
   });
 
-  test('shows a name so that no other one looks the same', () => {
+  test('escapes invisible characters in a lock name', () => {
     expect(new LockLost('stolen', 'zero\u200bwidth', 7).message).toContain('"zero\\u200bwidth"');
   });
 
@@ -57,13 +57,13 @@ describe('an error of the SDK', () => {
   );
 });
 
-test('an address that is no URL is named without its password', async () => {
+test('the error for an invalid URL omits its password', async () => {
   const { message } = await failureAt('ws://user:SECRET@127.0.0.1:99999');
   expect(message).toContain('ws://127.0.0.1:99999');
   expect(message).not.toContain('SECRET');
 });
 
-test('a `clientName` of any length and any text lets a client in', async () => {
+test('an overlong or malformed `clientName` still produces a valid hello', async () => {
   for (const clientName of ['x'.repeat(300), 'half an emoji \ud83d', 7 as never]) {
     const { cluster } = await connected({ clientName });
     const [message] = cluster.sent('hello');

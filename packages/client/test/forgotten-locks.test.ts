@@ -10,7 +10,7 @@ import { connected, soon } from './support/setup.ts';
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
-test('a client that wants a lock which it can no longer release is warned', async () => {
+test('a warning is emitted if a lock that was garbage-collected without a release blocks its own client', async () => {
   const warnings: string[] = [];
   const forgotten = new ForgottenLocks((message) => warnings.push(message));
   const { world, cluster, client } = await connected();

@@ -3,12 +3,12 @@ import { expect, test } from 'vitest';
 import type { HeldLock } from '../src/api/held-lock.ts';
 import { HoldingContext } from '../src/api/holding.ts';
 
-test('a task that starts itself again within its own lock does not keep every earlier one', () => {
+test('the context of a task that reschedules itself under its lock drops released locks', () => {
   const context = new HoldingContext(true);
   const [enclosing, first, second] = ['enclosing', 'first', 'second'].map((name) => ({ name, held: true }));
   const names = context.run(enclosing as unknown as HeldLock, () =>
     context.run(first as unknown as HeldLock, () => {
-      // Released: but a timer that was set under it runs in its context.
+      // The lock is released, but a timer that was set under it still runs in its context.
       Object.assign(first as object, { held: false });
       return context.run(second as unknown as HeldLock, () => context.locks().map((lock) => lock.name));
     }),
@@ -16,8 +16,8 @@ test('a task that starts itself again within its own lock does not keep every ea
   expect(names).toEqual(['second', 'enclosing']);
 });
 
-test('clients that come and go leave nothing that every promise of the process has to carry', async () => {
-  // Until version 24 Node puts a property for each storage that was ever used on everything asynchronous.
+test('creating many clients adds no properties to the async resources of the process', async () => {
+  // Before version 24, Node adds a property to every async resource for each AsyncLocalStorage that was ever used.
   const carried = (): Promise<number> =>
     new Promise((resolve) => {
       setImmediate(() => resolve(Object.getOwnPropertySymbols(executionAsyncResource()).length));
@@ -29,7 +29,7 @@ test('clients that come and go leave nothing that every promise of the process h
   expect(await carried()).toBe(before);
 });
 
-test('nor does one that takes the next lock before it has released its own', () => {
+test('the context of a task that acquires the next lock before releasing its own drops released locks', () => {
   const context = new HoldingContext(true);
   const [first, second, third] = ['first', 'second', 'third'].map((name) => ({ name, held: true }));
   const names = context.run(first as unknown as HeldLock, () =>

@@ -12,7 +12,7 @@ test('errors of another copy of the SDK are instances of the same classes', asyn
   expect([other instanceof LockLost, other instanceof LockdError]).toEqual([false, true]);
 });
 
-test('other values are no instances, and classes derived by an application keep their own', () => {
+test('instanceof is false for other values, and works normally for subclasses of an application', () => {
   class Mine extends LockdError {}
   const options = { retryable: false, outcome: 'unknown' } as const;
   const [mine, plain] = [new Mine('LOCKD_BUSY', '', options), new LockdError('LOCKD_BUSY', '', options)];

@@ -10,7 +10,7 @@ afterEach(() => warnings.mockRestore());
 
 const said = (): string[] => warnings.mock.calls.map(([message]) => String(message));
 
-describe('an option that does not exist', () => {
+describe('an unknown option', () => {
   test.each([
     ['acquire', 'ttl', 'lease'],
     ['acquire', 'leaseTime', 'lease'],
@@ -29,19 +29,19 @@ describe('an option that does not exist', () => {
     ['close', 'timeout', 'drain'],
     ['semaphore', 'permits', 'limit'],
     ['once', 'ttl', 'lease'],
-  ] as const)('of %s: `%s` is told to be `%s`', (call, typed, meant) => {
+  ] as const)('of %s: the error for `%s` suggests `%s`', (call, typed, meant) => {
     expect(() => checkOptions(call, { [typed]: 1 }, true)).toThrow(
       `\`${call}\` has no option \`${typed}\`: did you mean \`${meant}\`?`,
     );
   });
 
-  test('that nobody can guess is answered with those that there are', () => {
+  test('without a similar name gets an error that lists the valid options', () => {
     expect(() => checkOptions('list', { zebra: 1 }, true)).toThrow(
       /no option `zebra`: the options are limit, after, timeout/,
     );
   });
 
-  test('causes one warning in released calls, which go on', async () => {
+  test('causes one warning in acquire, which still succeeds', async () => {
     const { world, client } = await connected();
     for (const name of ['a', 'b']) {
       const acquiring = outcome(client.acquire(name, { leaseMs: 1000 } as never));
@@ -51,7 +51,7 @@ describe('an option that does not exist', () => {
     expect(said()).toEqual(['`acquire` has no option `leaseMs`: did you mean `lease`? It is ignored']);
   });
 
-  test('is refused by a strict client, and by calls that no released program makes', async () => {
+  test('is rejected by a strict client, and always by tryLock', async () => {
     const { world, cluster, client } = await connected({ strict: true });
     const ttl = { ttl: 1000 } as never;
     for (const call of [client.acquire('a', ttl), client.withLock('a', ttl, () => 1), client.inspect('a', ttl)])
@@ -63,7 +63,7 @@ describe('an option that does not exist', () => {
     expect(said()).toEqual([]);
   });
 
-  test('is not seen in what events and timers pass to a callback', () => {
+  test('is not reported for the arguments that events and timers pass to a callback', () => {
     class MouseEvent {
       readonly isTrusted = true;
     }
@@ -71,14 +71,14 @@ describe('an option that does not exist', () => {
   });
 });
 
-test('a flag that is no boolean is named', () => {
+test('the error for a flag that is not a boolean names the flag', () => {
   expect(() => checkOptions('acquire', { background: 'true' }, true)).toThrow(
     '`background` must be true or false, not "true"',
   );
   expect(() => checkOptions('acquire', { steal: 'true' }, true)).toThrow(
     "`steal` must be true, false or a duration like '30s'",
   );
-  // Nobody has ever stolen with these.
+  // These values have never enabled stealing.
   for (const steal of ['0s', 0]) expect(() => checkOptions('acquire', { steal }, true)).toThrow(/'30s', not "?0/);
   checkOptions('acquire', { steal: '30s' }, true);
   checkOptions('acquire', { steal: true, background: undefined }, true);
@@ -93,7 +93,7 @@ test('an event that does not exist causes a warning', async () => {
   ]);
 });
 
-test('`timeout` alone does not end the wait for a lock, and a warning says so', async () => {
+test('`timeout` without `wait` causes a warning that it does not limit the wait for a lock', async () => {
   const { world, client } = await connected();
   void client.acquire('a', { timeout: 300 });
   void client.acquire('a', { timeout: 300, wait: 300 }).catch(() => {});
@@ -101,8 +101,8 @@ test('`timeout` alone does not end the wait for a lock, and a warning says so', 
   expect(said()).toEqual([expect.stringMatching(/`timeout` limits the wait for a response.*set `wait`/)]);
 });
 
-describe('what other libraries have in other places', () => {
-  test('is told where it is here', async () => {
+describe('calls in the style of other libraries', () => {
+  test('are rejected with an error that shows the correct form', async () => {
     const { client } = await connected();
     const calls: readonly (readonly [() => unknown, RegExp])[] = [
       [() => client.withLock(['a', 'b'] as never, () => 1), /`withAll` for several names/],
@@ -116,7 +116,7 @@ describe('what other libraries have in other places', () => {
     for (const [call, message] of calls) await expect(async () => await call()).rejects.toThrow(message);
   });
 
-  test('a `wait` of a candidate is told not to end its candidacy', async () => {
+  test('election.run warns that it ignores `wait`', async () => {
     const { world, client } = await connected();
     const running = outcome(client.election('a').run(() => 1, { wait: 1000 } as never));
     await world.settle();
@@ -125,7 +125,7 @@ describe('what other libraries have in other places', () => {
   });
 });
 
-test('a listener that throws, or is none, causes a warning', async () => {
+test('a listener that throws, or is not a function, causes a warning', async () => {
   const { world, cluster, client } = await connected();
   client.on('disconnected', () => {
     throw new TypeError('logger.wran is not a function');

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import { connected, outcome, type Scene } from './support/setup.ts';
 
-/** A client of a cluster that knows latches. */
+/** A client of a cluster that supports latches. */
 async function connectedToLatches(): Promise<Scene> {
   const scene = await connected();
   await scene.world.settle();
   return scene;
 }
 
-test('a latch that opens while its waiter has no connection is open for it afterwards', async () => {
+test('a latch wait resolves after a reconnect if the notification was lost', async () => {
   const { world, cluster, client } = await connectedToLatches();
   const latch = client.latch('import', { count: 1 });
   const waiting = outcome(latch.wait({ wait: '1h' }));
@@ -23,7 +23,7 @@ test('a latch that opens while its waiter has no connection is open for it after
   expect(waiting).toEqual({ state: 'fulfilled', value: undefined });
 });
 
-test('who waits for a latch goes on after the loss of its session, for the rest of its time', async () => {
+test('a latch wait survives the loss of its session, and keeps its original deadline', async () => {
   const { world, cluster, client } = await connectedToLatches();
   const latch = client.latch('import', { count: 1 });
   const waits = ['1m', '1h', Number.POSITIVE_INFINITY] as const;

@@ -1,20 +1,20 @@
 import { expect, test } from 'vitest';
 import { connected, outcome } from './support/setup.ts';
 
-test('the lease of a pushed grant counts from the sending of its restart', async () => {
+test('the lease of a queued acquire counts from when its confirmation was sent', async () => {
   const { world, cluster, client } = await connected();
   const free = cluster.occupy('a');
   const acquiring = outcome(client.acquire('a', { lease: '5s', wait: '1m' }));
   await world.advance(20_000);
   world.delayMs = 400;
   free();
-  // The push takes 400 ms, the restart and its answer as long each.
+  // The grant, the confirmation and its response take 400 ms each.
   await world.advance(1200);
   expect(acquiring.value?.held).toBe(true);
   expect(acquiring.value?.remaining).toBeLessThanOrEqual(5000 * 0.98 - 100 - 800);
 });
 
-test('a grant is asked for after a second broken connection, though the first ask had no answer', async () => {
+test('a waiting acquire is queried again after a second reconnect if the first query got no response', async () => {
   const { world, cluster, client } = await connected();
   const free = cluster.occupy('a');
   const acquiring = outcome(client.acquire('a'));
@@ -33,10 +33,10 @@ test('a grant is asked for after a second broken connection, though the first as
   expect(acquiring.value?.held).toBe(true);
 });
 
-test('what waits to be sent is sent, also after a thousand others were given up', async () => {
+test('buffered acquires are still sent after 1,100 others between them were aborted', async () => {
   const { world, cluster, client } = await connected();
   cluster.isDeaf = true;
-  // The window is full: what comes next waits here.
+  // The send window is full, so later requests are buffered in the client.
   for (let count = 0; count < 1024; count++) client.acquire(`full ${count}`).catch(() => {});
   const first = outcome(client.acquire('first'));
   const giveUp = new AbortController();
@@ -51,7 +51,7 @@ test('what waits to be sent is sent, also after a thousand others were given up'
   expect([first.value?.held, last.value?.held]).toEqual([true, true]);
 });
 
-test('an extended lease counts from the sending of the extension, however late its answer', async () => {
+test('an extended lease counts from when the extension was sent, however late the response is', async () => {
   const { world, client } = await connected();
   const acquiring = outcome(client.acquire('a', { lease: '5s' }));
   await world.settle();

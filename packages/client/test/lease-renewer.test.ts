@@ -9,7 +9,7 @@ import { elapsedMs, MIN_LEASE_MS } from '../src/time/lease-clock.ts';
 const at = (ms: number, wallMs = ms): { monotonicMs: number; wallMs: number } => ({ monotonicMs: ms, wallMs });
 
 describe('counting a lease', () => {
-  test('elapsed is the larger of what the two clocks say', () => {
+  test('elapsed time is the larger of the monotonic and the wall clock difference', () => {
     expect(elapsedMs(at(0), at(10, 500))).toBe(500);
     expect(elapsedMs(at(0), at(10, -500))).toBe(10);
   });
@@ -17,23 +17,26 @@ describe('counting a lease', () => {
   test.each([
     ['a leader with grace', true, withGrace],
     ['a leader without, as of the first version', false, (leaseMs: number): number => leaseMs],
-  ])('ends before the server’s, for any clocks that chrony corrects and any delay: %s', (_who, hasGrace, keptMs) => {
-    fc.assert(
-      fc.property(
-        fc.integer({ min: MIN_LEASE_MS, max: 604_800_000 }),
-        // By how many millionths client and leader run fast: chrony corrects by up to a twelfth.
-        fc.integer({ min: -83_333, max: 83_333 }),
-        fc.integer({ min: -83_333, max: 83_333 }),
-        fc.nat(10_000),
-        (leaseMs, clientPpm, leaderPpm, delayMs) => {
-          const lostAtMs = usableMs(leaseMs, hasGrace) / (1 + clientPpm / 1_000_000);
-          const endedAtMs = delayMs + keptMs(leaseMs) / (1 + leaderPpm / 1_000_000);
-          // What is left is for the client's event loop to notice.
-          expect(endedAtMs - lostAtMs).toBeGreaterThan(90);
-        },
-      ),
-    );
-  });
+  ])(
+    'the client’s lease ends before the server’s, for any clock drift that chrony allows and any delay: %s',
+    (_who, hasGrace, keptMs) => {
+      fc.assert(
+        fc.property(
+          fc.integer({ min: MIN_LEASE_MS, max: 604_800_000 }),
+          // Clock drift of client and leader, in ppm. chrony slews by up to a twelfth.
+          fc.integer({ min: -83_333, max: 83_333 }),
+          fc.integer({ min: -83_333, max: 83_333 }),
+          fc.nat(10_000),
+          (leaseMs, clientPpm, leaderPpm, delayMs) => {
+            const lostAtMs = usableMs(leaseMs, hasGrace) / (1 + clientPpm / 1_000_000);
+            const endedAtMs = delayMs + keptMs(leaseMs) / (1 + leaderPpm / 1_000_000);
+            // The remaining margin lets the client's event loop detect the expiry.
+            expect(endedAtMs - lostAtMs).toBeGreaterThan(90);
+          },
+        ),
+      );
+    },
+  );
 });
 
 describe('LeaseRenewer', () => {
@@ -48,7 +51,7 @@ describe('LeaseRenewer', () => {
     expect(renewer.since).toEqual(at(6000));
   });
 
-  test('without an answer it renews sooner; with one, after a third of the TTL', () => {
+  test('renews after a third of the TTL, and sooner while a renewal is unacknowledged', () => {
     const renewer = new LeaseRenewer(15_000, at(0), true);
     expect(renewer.dueMs(at(0))).toBe(5000);
     const stamp = renewer.renew(at(5000));
@@ -57,7 +60,7 @@ describe('LeaseRenewer', () => {
     expect(renewer.dueMs(at(6000))).toBe(10_000);
   });
 
-  test('what it remembers is bounded', () => {
+  test('tracks only a bounded number of unacknowledged renewals', () => {
     const renewer = new LeaseRenewer(15_000, at(0), true);
     for (let ms = 1; ms <= 1000; ms++) renewer.renew(at(ms));
     renewer.acknowledged(1, true);
@@ -66,7 +69,7 @@ describe('LeaseRenewer', () => {
     expect(renewer.since).toEqual(at(1000));
   });
 
-  test('held, then suspect, then lost', () => {
+  test('changes from held to suspect at half of the TTL, and to lost shortly before its end', () => {
     const renewer = new LeaseRenewer(15_000, at(0), true);
     expect([7499, 7500, 14_599, 14_600].map((ms) => renewer.state(at(ms)))).toEqual([
       'held',
@@ -80,7 +83,7 @@ describe('LeaseRenewer', () => {
 });
 
 describe('DeadlineHeap', () => {
-  test('gives what is due in order, whatever was removed', () => {
+  test('returns due items in order, after any removals', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(1000), fc.boolean()), { maxLength: 200 }), (entries) => {
         const heap = new DeadlineHeap();
@@ -110,14 +113,14 @@ describe('DeadlineHeap', () => {
 describe('LeaderRouting', () => {
   const routing = (endpoints = ['a', 'b', 'c']): LeaderRouting => new LeaderRouting(endpoints, () => 0);
 
-  test('tries all in turn, and the leader first where it is known', () => {
+  test('tries endpoints round-robin, and a known leader first', () => {
     const routes = routing();
     expect([routes.next(0), routes.next(0), routes.next(0), routes.next(0)]).toEqual(['a', 'b', 'c', 'a']);
     routes.learnLeader('c');
     expect(routes.next(0)).toBe('c');
   });
 
-  test('what could not be reached comes last, and is not believed to lead for a while', () => {
+  test('skips an unreachable endpoint, and does not try it as the leader until it has responded', () => {
     const routes = routing();
     routes.learnLeader('a');
     routes.failed('a', 0);
@@ -129,20 +132,20 @@ describe('LeaderRouting', () => {
     expect(routes.leaderToTry(6000)).toBe('a');
   });
 
-  test('who could not be reached and is elected then is tried at once', () => {
+  test('tries an unreachable endpoint at once if it is then elected', () => {
     const routes = routing();
     routes.learnLeader('a');
     routes.failed('b', 0);
     routes.learnLeader('b');
     expect(routes.leaderToTry(100)).toBe('b');
-    // Nobody leads for a moment, then the same node again: that was an election too.
+    // A period without a leader, followed by the same leader, also counts as an election.
     routes.failed('b', 200);
     routes.learnLeader(undefined);
     routes.learnLeader('b');
     expect(routes.leaderToTry(300)).toBe('b');
   });
 
-  test('who was lost, could not be reached again and is named still is not', () => {
+  test('does not retry an unreachable leader only because it is still reported as the leader', () => {
     const routes = routing();
     routes.learnLeader('a');
     routes.lost('a', 5000);
@@ -173,7 +176,7 @@ describe('LeaderRouting', () => {
     expect(routes.next(0)).toBe('a');
   });
 
-  test('learns members', () => {
+  test('adds and removes discovered members, and keeps the configured endpoints', () => {
     const routes = routing(['a']);
     const members = [
       { name: 'n1', client: 'a', role: 'voter' },

@@ -4,14 +4,14 @@ import { ScriptedCluster } from './support/scripted-cluster.ts';
 import { connected, connecting, outcome, soon } from './support/setup.ts';
 import { World } from './support/world.ts';
 
-/** What a session of 15 s can be relied on: less 2 % and 100 ms. */
+/** The usable part of a 15 s session: the TTL minus 2 % and 100 ms. */
 const USABLE_MS = 15_000 * 0.98 - 100;
 
-describe('where a member may lead that keeps leases no longer than they are long', () => {
-  /** 15 s without grace are relied on as if they were so long. */
+describe('if a member that adds no grace period to leases may become leader', () => {
+  /** The TTL that the client assumes for 15 s without a grace period. */
   const WITHOUT_GRACE_MS = (15_000 * 6) / 7;
 
-  test('the session, own leases and maxHold are relied on for less', async () => {
+  test('the client shortens the session TTL, leases and maxHold by a seventh', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.givesLeaseGrace = false;
@@ -25,7 +25,7 @@ describe('where a member may lead that keeps leases no longer than they are long
     for (const [place, lock] of locks.entries()) expect(lock.remaining).toBeCloseTo(remaining[place] as number, 0);
   });
 
-  test('it is heeded from the next acknowledgement on when the node says so, and no longer when it takes it back', async () => {
+  test('the client applies each change of `lease-grace` from the next acknowledged renewal on', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     for (const hasGrace of [false, true]) {
@@ -55,7 +55,7 @@ describe('the session', () => {
     expect(lock.remaining).toBeGreaterThan(USABLE_MS - 5001);
   });
 
-  test('of three minutes outlives what a browser does to a hidden page: its timers run once a minute', async () => {
+  test('with a TTL of 3 minutes survives in a hidden browser tab, whose timers run once a minute', async () => {
     const { world, client } = await connected({ sessionTtl: '3m' });
     const lock = await soon(world, client.acquire('a'));
     const { clock } = world;
@@ -88,7 +88,7 @@ describe('the session', () => {
     expect(events).toEqual(['suspect', 'recovered']);
   });
 
-  test('counts from when the acknowledged renewal was sent, not from when the answer came', async () => {
+  test('counts its TTL from when the acknowledged renewal was sent, not from when the response arrived', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     world.delayMs = 400;
@@ -98,7 +98,7 @@ describe('the session', () => {
     expect(lock.remaining).toBeCloseTo(USABLE_MS - (world.clock.nowMs - sentMs), -2);
   });
 
-  test('a renewal whose answer is late counts from its own sending, not from that of a newer one', async () => {
+  test('counts a late acknowledgement from when its own renewal was sent, not a newer one', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const held: (() => void)[] = [];
@@ -118,7 +118,7 @@ describe('the session', () => {
     expect(lock.remaining).toBeCloseTo(USABLE_MS - (world.clock.nowMs - startMs - 5000), -2);
   });
 
-  test('is lost when nothing was acknowledged in time, and the signal says so before the TTL is over', async () => {
+  test('is lost if no renewal is acknowledged, and lock signals abort before the TTL ends', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const { signal } = lock;
@@ -135,7 +135,7 @@ describe('the session', () => {
     await expect(lock.release()).rejects.toMatchObject({ code: 'LOCKD_LOST' });
   });
 
-  test('loses a lock also without any connection', async () => {
+  test('expires, and aborts lock signals, without a connection', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -143,7 +143,7 @@ describe('the session', () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  test('once lost, is ended and replaced: the old one is closed, a new one opened, nothing comes back', async () => {
+  test('is closed and replaced after it is lost, and its locks stay lost', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const old = cluster.session;
@@ -162,7 +162,7 @@ describe('the session', () => {
     expect(lock.held).toBe(false);
   });
 
-  test('the end of a lost session is repeated until it is acknowledged', async () => {
+  test('repeats the close request for a lost session until it is acknowledged', async () => {
     const { world, cluster } = await connected();
     const old = cluster.session;
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -194,7 +194,7 @@ describe('the session', () => {
     expect((await soon(world, client.acquire('a'))).held).toBe(true);
   });
 
-  test('a session that ended while nobody listened is found out by attaching', async () => {
+  test('is detected as ended at the next attach if the notification was lost', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     cluster.endSession(cluster.session.id, false);
@@ -204,7 +204,7 @@ describe('the session', () => {
     expect((await soon(world, client.acquire('a'))).held).toBe(true);
   });
 
-  test('what waited in a lost session fails and may be tried again; what was never sent goes on in the next', async () => {
+  test('fails its queued acquires with a retryable error when it is lost, and unsent ones move to the next session', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const waiting = outcome(client.acquire('a', { wait: '1m' }));
@@ -222,7 +222,7 @@ describe('the session', () => {
   });
 });
 
-test('an acquire that names grants of a lost session does not go on in the next, where their numbers mean others', async () => {
+test('a re-entry into a lock of a lost session fails instead of moving to the next session', async () => {
   const { world, cluster, client } = await connected();
   const lock = await soon(world, client.acquire('a'));
   for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -232,7 +232,7 @@ test('an acquire that names grants of a lost session does not go on in the next,
   expect(inner.error).toMatchObject({ code: 'LOCKD_SESSION_EXPIRED' });
 });
 
-test('an extension and an upgrade that end with their session say that the lock is lost', async () => {
+test('a pending extend or upgrade rejects with LOCKD_LOST when its session expires', async () => {
   const { world, cluster, client } = await connected();
   const lock = await soon(world, client.acquire('a', { mode: 'shared', lease: '1m' }));
   for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -242,7 +242,7 @@ test('an extension and an upgrade that end with their session say that the lock 
     expect(each.error).toMatchObject({ code: 'LOCKD_LOST', reason: 'session-expired', retryable: false });
 });
 
-test('a release that waits to be tried again fails with its session', async () => {
+test('a release that is waiting for a retry rejects when its session ends', async () => {
   const { world, cluster, client } = await connected();
   const lock = await soon(world, client.acquire('a'));
   cluster.intercept = (connection, message) => {
@@ -257,7 +257,7 @@ test('a release that waits to be tried again fails with its session', async () =
 });
 
 describe('a process that was frozen', () => {
-  test('knows it at its first look, before anything has run', async () => {
+  test('sees an expired lock as lost on first access, before any timer has run', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     world.clock.freeze(20_000);
@@ -268,7 +268,7 @@ describe('a process that was frozen', () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  test('knows it by its signal, too, also where that was asked for before', async () => {
+  test('gets an aborted signal from `lock.signal`, even if it read the property before the freeze', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const leased = await soon(world, client.acquire('b', { lease: '5s' }));
@@ -279,7 +279,7 @@ describe('a process that was frozen', () => {
     expect(lock.signal.aborted).toBe(true);
   });
 
-  test('for less than its lease only has to renew: it is told of nothing, unless that stays without an answer', async () => {
+  test('for less than the TTL renews its session, and emits `suspect` only if the renewal gets no response', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const suspicions: number[] = [];
@@ -293,7 +293,7 @@ describe('a process that was frozen', () => {
     expect(suspicions).toHaveLength(1);
   });
 
-  test('knows it when only the wall clock saw the suspension', async () => {
+  test('detects the loss if only the wall clock advanced during the suspension', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const { signal } = lock;
@@ -301,11 +301,11 @@ describe('a process that was frozen', () => {
     expect(lock.held).toBe(false);
     await soon(world, client.inspect('x'));
     expect(signal.aborted).toBe(true);
-    // A clock that was corrected looks the same from here.
+    // The client cannot distinguish this from a clock correction.
     expect(String(signal.reason)).toMatch(/the clock jumped forward, or the machine was suspended/);
   });
 
-  test('a wall clock that steps back takes nothing and gives nothing', async () => {
+  test('a wall clock that steps back neither shortens nor extends the session', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     world.clock.suspend(-3_600_000);
@@ -315,7 +315,7 @@ describe('a process that was frozen', () => {
     expect(lock.held).toBe(false);
   });
 
-  test('its signals abort before any other promise settles, however the answers arrive', async () => {
+  test('aborts its signals before a response that arrived during the freeze settles a promise', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const order: string[] = [];
@@ -340,7 +340,7 @@ describe('a process that was frozen', () => {
     await expect(rejected).resolves.toBe(true);
   });
 
-  test('reads what waits in its socket before it loses patience', async () => {
+  test('reads pending responses from its socket before it times out a wait', async () => {
     const { world, client } = await connected();
     const acquiring = outcome(client.acquire('a', { wait: '1s' }));
     await drain(world, 1);
@@ -352,7 +352,7 @@ describe('a process that was frozen', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('a grant that arrives after the session is lost is not given to anybody', async () => {
+  test('rejects an acquire whose grant arrives after the session is lost', async () => {
     const { world, cluster, client } = await connected();
     const acquiring = outcome(client.acquire('a'));
     await drain(world, 1);
@@ -364,7 +364,7 @@ describe('a process that was frozen', () => {
   });
 });
 
-test('who hears of one loss finds every other lock of the session lost, too', async () => {
+test('an abort listener of one lock sees the other locks of the ended session as lost too', async () => {
   const { world, cluster, client } = await connected();
   const first = await soon(world, client.acquire('a'));
   const second = await soon(world, client.acquire('b'));
@@ -382,8 +382,8 @@ test('who hears of one loss finds every other lock of the session lost, too', as
   expect(seen).toMatchObject([{ code: 'LOCKD_LOST' }, true, { error: { code: 'LOCKD_LOST' } }]);
 });
 
-describe('an own lease', () => {
-  test('counts from the sending of the acquire that was granted at once, and nothing renews it', async () => {
+describe('a lock with its own lease', () => {
+  test('counts the lease from when the acquire was sent if it is granted at once, and is not renewed automatically', async () => {
     const { world, cluster, client } = await connected();
     world.delayMs = 300;
     const acquiring = client.acquire('a', { lease: '5s' });
@@ -399,7 +399,7 @@ describe('an own lease', () => {
     expect((await world.advance(1000), cluster.holder('a'))).toBeUndefined();
   });
 
-  test('is extended on request, and counts from the sending of the extension', async () => {
+  test('counts an extended lease from when the extension was sent', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     await world.advance(3000);
@@ -414,7 +414,7 @@ describe('an own lease', () => {
     expect(lock.held).toBe(false);
   });
 
-  test('a pushed grant is confirmed once before acquire resolves, and counts from the confirmation', async () => {
+  test('is confirmed once if it is granted from the queue, and counts the lease from the confirmation', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { lease: '5s', wait: '1m' }));
@@ -430,7 +430,7 @@ describe('an own lease', () => {
     expect(acquiring.value?.remaining).toBeCloseTo(5000 * 0.98 - 100 - 500, -3);
   });
 
-  test('a pushed grant whose lease had ended before it was confirmed is not given to anybody', async () => {
+  test('rejects the acquire if the lease ends before the grant is confirmed', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { lease: '5s', wait: '1m' }));
@@ -445,7 +445,7 @@ describe('an own lease', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_LOST', retryable: true });
   });
 
-  test('an acquire that was repeated is confirmed too: its answer may speak of a grant made long ago', async () => {
+  test('is confirmed if the acquire was resent, because the grant may be old', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const acquiring = outcome(client.acquire('a', { lease: '5s' }));
@@ -457,7 +457,7 @@ describe('an own lease', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('is lost by the wall clock too', async () => {
+  test('is lost if only the wall clock passes the end of the lease', async () => {
     const { world, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     const { signal } = lock;
@@ -476,14 +476,14 @@ describe('an own lease', () => {
     expect(lock.signal.reason).toMatchObject({ reason: 'max-hold' });
   });
 
-  test('maxHold of a pushed grant counts, at a follower, from the last message that the log held then', async () => {
+  test('maxHold of a queued acquire counts, via a follower, from the last request that was committed before the grant', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.hidesAddresses = true;
     const client = await connecting(world, cluster, { endpoints: ['fake://n3'] });
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { maxHold: '8s', wait: '1m' }));
-    // No read says that it still waits.
+    // Drop the reads that would prove that the acquire is still waiting.
     cluster.intercept = (_connection, message) => message[0] === 'inspect';
     await world.advance(10_000);
     await soon(world, client.acquire('b'));
@@ -493,7 +493,7 @@ describe('an own lease', () => {
     expect(acquiring.value?.remaining).toBe(8000 * 0.98 - 100 - 2000);
   });
 
-  test('maxHold of a pushed grant leaves most of it also where the client has waited longer at a follower', async () => {
+  test('most of maxHold remains after a long wait via a follower', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.hidesAddresses = true;
@@ -506,7 +506,7 @@ describe('an own lease', () => {
     expect(acquiring.value?.remaining).toBeGreaterThan(4000 * 0.98 - 100 - 1001);
   });
 
-  test('maxHold of a pushed grant counts from a renewal shortly before it, on the leader’s connection', async () => {
+  test('maxHold of a queued acquire counts from the last renewal before the grant, if connected to the leader', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { maxHold: '4s', wait: '1m' }));
@@ -516,7 +516,7 @@ describe('an own lease', () => {
     expect(acquiring.value?.remaining).toBeGreaterThan(4000 * 0.98 - 100 - 1001);
   });
 
-  test('a short maxHold is worth waiting for: renewals are frequent from the first moment', async () => {
+  test('most of a short maxHold remains after a wait, because renewals are frequent from the start', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { maxHold: 500 }));
@@ -526,7 +526,7 @@ describe('an own lease', () => {
     expect(acquiring.value?.remaining).toBeGreaterThan(500 * 0.98 - 100 - 126);
   });
 
-  test('renewals are frequent for as long as somebody waits with a maxHold, and no longer', async () => {
+  test('renewals are frequent only while an acquire with a maxHold is waiting', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     cluster.occupy('b');
@@ -542,7 +542,7 @@ describe('an own lease', () => {
     expect(cluster.sent('renew').length).toBeLessThanOrEqual(6);
   });
 
-  test('renewals are as frequent as those want who still wait', async () => {
+  test('the renewal interval follows the maxHold of the acquires that are still waiting', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     cluster.occupy('b');
@@ -554,11 +554,11 @@ describe('an own lease', () => {
     expect(cluster.sent('renew').length).toBeLessThanOrEqual(10);
   });
 
-  test('maxHold counts from the sending where the answer is to a repeated acquire: a renewal acknowledged since proves nothing', async () => {
+  test('maxHold of a resent acquire counts from when it was first sent, not from a later renewal', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const acquiring = outcome(client.acquire('a', { maxHold: '10s', wait: '1m' }));
-    // Granted at once, and nobody hears of it. The client gives the silent connection up, and comes back to the leader.
+    // The lock is granted at once, but the response is lost. The client then reconnects to the leader.
     await world.advance(2000);
     cluster.isMute = false;
     cluster.breakConnections();
@@ -566,7 +566,7 @@ describe('an own lease', () => {
     expect(acquiring.value?.remaining).toBe(10_000 * 0.98 - 100 - 2000);
   });
 
-  test('maxHold counts in the same way where an ask finds the grant', async () => {
+  test('maxHold counts from when the acquire was sent if the grant is discovered after a reconnect', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     const client = await connecting(world, cluster, { endpoints: ['fake://n1'] });
@@ -584,7 +584,7 @@ describe('an own lease', () => {
     expect(acquiring.value?.remaining).toBe(10_000 * 0.98 - 100 - 6000);
   });
 
-  test('of two extensions on their way the answer to the longer one does not lift the shorter one behind it', async () => {
+  test('the response to a long extension does not override a shorter one that is still in flight', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     const longer = outcome(lock.extend('10s'));
@@ -601,14 +601,14 @@ describe('an own lease', () => {
     expect(signal.reason).toMatchObject({ reason: 'lease-expired' });
   });
 
-  test('an extension that was put off, and carried out after a later one, is what the service counts by', async () => {
+  test('a retried extension that is applied after a later one determines the lease', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     cluster.isDeaf = true;
     const shorter = outcome(lock.extend('2s'));
     await world.settle();
     cluster.isDeaf = false;
-    // Sent again on the next connection it is refused for now: nobody leads yet.
+    // The resent extension gets a retryable error, because there is no leader yet.
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'extend') return false;
       cluster.intercept = undefined;
@@ -626,7 +626,7 @@ describe('an own lease', () => {
     expect(lock.remaining).toBeLessThan(2000);
   });
 
-  test('one that comes too late for the service tells of the loss', async () => {
+  test('an extension rejects with LOCKD_LOST if the lock is stolen before it arrives', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     const extending = outcome(lock.extend('5s'));
@@ -635,7 +635,7 @@ describe('an own lease', () => {
     expect(extending.error).toMatchObject({ code: 'LOCKD_LOST', reason: 'stolen' });
   });
 
-  test('one that is refused leaves the lease as it was', async () => {
+  test('a rejected extension leaves the lease unchanged', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '5s' }));
     cluster.intercept = (connection, message) => {
@@ -650,7 +650,7 @@ describe('an own lease', () => {
     expect(lock.remaining).toBeGreaterThan(4000);
   });
 
-  test('an extension that shortens the lease counts at once: it may have been carried out, and its answer lost', async () => {
+  test('an extension that shortens the lease takes effect in the client before its response arrives', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: '1m' }));
     const { signal } = lock;
@@ -666,8 +666,8 @@ describe('an own lease', () => {
   });
 });
 
-describe('a host that was suspended, its timers with it,', () => {
-  test('renews as soon as it is awake, and so keeps its locks', async () => {
+describe('a host that was suspended together with its timers', () => {
+  test('renews its session right after it resumes, and keeps its locks', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     await world.advance(1000);
@@ -678,7 +678,7 @@ describe('a host that was suspended, its timers with it,', () => {
     expect(lock.remaining).toBeGreaterThan(USABLE_MS - 201);
   });
 
-  test('hears of a lost session before the service gives its locks away', async () => {
+  test('detects an expired session before the server can grant its locks to others', async () => {
     const { world, cluster, client } = await connected();
     const { signal } = await soon(world, client.acquire('a'));
     await world.advance(2000);
@@ -688,7 +688,7 @@ describe('a host that was suspended, its timers with it,', () => {
     expect(signal.reason).toMatchObject({ reason: 'session-expired' });
   });
 
-  test('is looked for only while there is something to lose', async () => {
+  test('is detected by a polling timer that runs only while a lock is held', async () => {
     const { world, client } = await connected();
     const timers = vi.spyOn(world.clock, 'after');
     await world.advance(10_000);
@@ -698,7 +698,7 @@ describe('a host that was suspended, its timers with it,', () => {
     expect(timers.mock.calls.length).toBeGreaterThan(9);
   });
 
-  test('hears of an own lease that ends later, too', async () => {
+  test('counts the suspension toward a lease that ends after it resumes', async () => {
     const { world, client } = await connected();
     const { signal } = await soon(world, client.acquire('a', { lease: '30s' }));
     world.clock.suspend(12_000);
@@ -718,20 +718,20 @@ async function drain(world: World, rounds: number): Promise<void> {
   }
 }
 
-describe('a lock with a lockDelay that is lost is not given back, which would count as a release', () => {
-  test('when its own lease has passed', async () => {
+describe('a lost lock with a lockDelay, which a release would bypass,', () => {
+  test('is not released when its lease expires', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lease: 3000, lockDelay: 5000 }));
     const other = await soon(world, client.acquire('b', { lease: 3000 }));
     const { session } = client;
     await world.advance(3000);
     expect([lock.held, other.held]).toEqual([false, false]);
-    // The one without a delay comes free at once.
+    // The lock without a delay is released at once.
     expect(cluster.sent('release').map(([, , , , handle]) => handle)).toEqual([other.handle]);
     expect(client.session).toBe(session);
   });
 
-  test('when its maxHold has passed', async () => {
+  test('is not released when its maxHold expires', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
     await world.advance(3000);
@@ -739,7 +739,7 @@ describe('a lock with a lockDelay that is lost is not given back, which would co
     expect(cluster.sent('release')).toEqual([]);
   });
 
-  test('when its session was not renewed: nobody closes that, its deadline ends it', async () => {
+  test('prevents the client from closing its expired session', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lockDelay: 5000 }));
     const lost = client.session;
@@ -750,7 +750,7 @@ describe('a lock with a lockDelay that is lost is not given back, which would co
     expect(client.session).not.toBe(lost);
   });
 
-  test('when its maxHold has passed, and then its session was not renewed either: the service may not have ended it', async () => {
+  test('prevents closing an expired session if the server has not confirmed the end of its maxHold', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { maxHold: 10_000, lockDelay: 5000 }));
     cluster.loses = ([type]) => ['renewed', 'ended', 'requests'].includes(type);
@@ -761,7 +761,7 @@ describe('a lock with a lockDelay that is lost is not given back, which would co
     expect(cluster.sent('close')).toEqual([]);
   });
 
-  test('but once the service has said that it ended the grant, a session that is lost is closed at once', async () => {
+  test('no longer prevents closing an expired session once the server has reported its end', async () => {
     const { world, cluster, client } = await connected();
     await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
     await world.advance(4000);
@@ -771,7 +771,7 @@ describe('a lock with a lockDelay that is lost is not given back, which would co
     expect(cluster.sent('close').map(([, session]) => session)).toEqual([lost]);
   });
 
-  test('when its maxHold has passed and the client closes: all else is given back, and the session left to its deadline', async () => {
+  test('makes close() release the other locks one by one, and leave the session to expire', async () => {
     const { world, cluster, client } = await connected();
     const lost = await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
     const held = await soon(world, client.acquire('b', { lockDelay: 5000 }));
@@ -789,7 +789,7 @@ describe('a lock with a lockDelay that is lost is not given back, which would co
     expect([waiting.error, unanswered.error]).toMatchObject([{ code: 'LOCKD_CLOSED' }, { code: 'LOCKD_CLOSED' }]);
     giveBack();
     expect(cluster.sent('close')).toEqual([]);
-    // Only what the service ends by itself is still there.
+    // Only the lost lock remains, until the server ends it.
     expect(['a', 'b', 'c', 'd'].map((name) => cluster.holder(name)?.handle)).toEqual([
       lost.handle,
       undefined,
@@ -798,7 +798,7 @@ describe('a lock with a lockDelay that is lost is not given back, which would co
     ]);
   });
 
-  test('and what is refused for now on that way is given back later', async () => {
+  test('makes close() retry the release of another lock after a retryable error', async () => {
     const { world, cluster, client } = await connected();
     await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
     await soon(world, client.acquire('b'));
@@ -816,7 +816,7 @@ describe('a lock with a lockDelay that is lost is not given back, which would co
     expect([closing.state, cluster.holder('b')]).toEqual(['fulfilled', undefined]);
   });
 
-  test('and a client that closes later, when the service has ended it, closes its session', async () => {
+  test('lets close() end the session once the server has ended the lock', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { maxHold: 3000, lockDelay: 5000 }));
     await world.advance(4000);
@@ -827,7 +827,7 @@ describe('a lock with a lockDelay that is lost is not given back, which would co
     expect(cluster.sent('close').map(([, session]) => session)).toEqual([client.session]);
   });
 
-  test('nor where it was released, and a re-entry held it on', async () => {
+  test('prevents close() from ending the session if only a re-entry still held it', async () => {
     const { world, cluster, client } = await connected();
     const root = await soon(world, client.acquire('a', { lease: 3000, lockDelay: 5000 }));
     const inner = await soon(world, client.acquire('a', { reentrant: root }));
@@ -840,7 +840,7 @@ describe('a lock with a lockDelay that is lost is not given back, which would co
     expect(cluster.sent('close')).toEqual([]);
   });
 
-  test('but one that was cancelled before its caller heard of it is no loss', async () => {
+  test('does not include a grant that was cancelled before acquire resolved', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const controller = new AbortController();
@@ -863,7 +863,7 @@ describe('a lock with a lockDelay that is lost is not given back, which would co
     expect(cluster.sent('close')).toHaveLength(1);
   });
 
-  test('and one that was released before its session was lost asks for nothing', async () => {
+  test('does not include a lock that was released before its session expired', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a', { lockDelay: 5000 }));
     await soon(world, lock.release());

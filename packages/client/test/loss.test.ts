@@ -14,7 +14,7 @@ const CALLS: readonly [string, (client: LockClient, body: () => Promise<string>)
   ['once', (client, body) => client.once('a', { key: 'monday' }, body)],
 ];
 
-/** A body that is done when the test says so. */
+/** A body that resolves when the test calls `finish`. */
 function work(): { readonly body: () => Promise<string>; readonly finish: () => void } {
   let finish = (): void => {};
   const done = new Promise<string>((resolve) => {
@@ -23,14 +23,14 @@ function work(): { readonly body: () => Promise<string>; readonly finish: () => 
   return { body: () => done, finish };
 }
 
-/** The steal is carried out, and the news of it never comes: only what is sent under the lock is refused. */
+/** Takes the lock away without notifying the client. Only later requests on the lock reveal the loss. */
 function stealSilently(cluster: ScriptedCluster, name = 'a'): void {
   const holder = cluster.holder(name) as { readonly handle: number };
   cluster.drop(cluster.session.id, holder.handle);
 }
 
 describe('a lock that ended while the body ran is a loss', () => {
-  test.each(CALLS)('%s: also where only the release tells of it', async (_name, call) => {
+  test.each(CALLS)('%s rejects if only the response to the release reveals the loss', async (_name, call) => {
     const { world, cluster, client } = await connected();
     const { body, finish } = work();
     const running = outcome(call(client, body));
@@ -42,7 +42,7 @@ describe('a lock that ended while the body ran is a loss', () => {
     expect(running.error).toMatchObject({ code: 'LOCKD_LOST', outcome: 'applied' });
   });
 
-  test.each(CALLS)('%s: also where the news comes after the release was sent', async (_name, call) => {
+  test.each(CALLS)('%s rejects if the notification arrives after the release was sent', async (_name, call) => {
     const { world, cluster, client } = await connected();
     const { body, finish } = work();
     const running = outcome(call(client, body));
@@ -55,19 +55,19 @@ describe('a lock that ended while the body ran is a loss', () => {
     expect(running.error).toMatchObject({ code: 'LOCKD_LOST', reason: 'stolen' });
   });
 
-  test.each(CALLS)('%s: also where the host was suspended and neither clock shows it', async (_name, call) => {
+  test.each(CALLS)('%s rejects if the host was suspended and neither clock advanced', async (_name, call) => {
     const { world, cluster, client } = await connected();
     const { body, finish } = work();
     const running = outcome(call(client, body));
     await world.settle();
-    // The service has waited for the whole TTL; here no time has passed.
+    // The whole TTL has passed on the server, but no time has passed on the client.
     cluster.endSession(cluster.session.id, false);
     finish();
     await world.advance(1000);
     expect(running.error).toMatchObject({ code: 'LOCKD_LOST' });
   });
 
-  test('acquireAll and acquire: the release tells of it', async () => {
+  test('release() rejects with LOCKD_LOST after acquire and acquireAll', async () => {
     const { world, cluster, client } = await connected();
     const acquired = [outcome(client.acquireAll(['a', 'b'])), outcome(client.acquire('c'))];
     await world.settle();
@@ -78,7 +78,7 @@ describe('a lock that ended while the body ran is a loss', () => {
     for (const { error } of released) expect(error).toMatchObject({ code: 'LOCKD_LOST', outcome: 'not-applied' });
   });
 
-  test('locks.request: it rejects as for a steal', async () => {
+  test('locks.request rejects with an AbortError, as for a steal', async () => {
     const { world, cluster, client } = await connected();
     const { body, finish } = work();
     const running = outcome(client.locks.request('a', body));
@@ -89,7 +89,7 @@ describe('a lock that ended while the body ran is a loss', () => {
     expect(running.error).toMatchObject({ name: 'AbortError', cause: { code: 'LOCKD_LOST' } });
   });
 
-  test('election.run: the candidate stands again', async () => {
+  test('election.run campaigns again', async () => {
     const { world, cluster, client } = await connected();
     const { body, finish } = work();
     let terms = 0;
@@ -101,7 +101,7 @@ describe('a lock that ended while the body ran is a loss', () => {
     expect(running.value).toBe('second term');
   });
 
-  test('await using: the hook hears of it, once, unless its holder has been told', async () => {
+  test('disposal calls onReleaseError once, unless assertHeld has already thrown', async () => {
     const reported: unknown[] = [];
     const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
     const locks = ['a', 'b', 'c'].map((name) => outcome(client.acquire(name)));
@@ -117,7 +117,7 @@ describe('a lock that ended while the body ran is a loss', () => {
     expect(reported).toMatchObject([{ lockName: 'b' }, { lockName: 'a' }]);
   });
 
-  test('an error of the body is passed on, and the hook hears of the loss', async () => {
+  test('an error of the body is rethrown, and the loss goes to onReleaseError', async () => {
     const reported: unknown[] = [];
     const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
     const failure = new Error('card refused');
@@ -134,7 +134,7 @@ describe('a lock that ended while the body ran is a loss', () => {
     expect(reported).toMatchObject([{ code: 'LOCKD_LOST', reason: 'stolen' }]);
   });
 
-  test('an aborted request of a library that names no cause is the loss', async () => {
+  test("a library's cancellation error without a cause is replaced by LOCKD_LOST", async () => {
     const { world, cluster, client } = await connected();
     const cancelled = Object.assign(new Error('canceled'), { name: 'CanceledError' });
     const running = outcome(
@@ -149,7 +149,7 @@ describe('a lock that ended while the body ran is a loss', () => {
     expect(running.error).toMatchObject({ code: 'LOCKD_LOST', reason: 'stolen' });
   });
 
-  test('what is asked of a lock that the service does not know any more tells of the loss, and its signal aborts', async () => {
+  test('extend rejects with LOCKD_LOST and aborts the signal if the server no longer has the lock', async () => {
     const { world, cluster, client } = await connected();
     const acquired = outcome(client.acquire('a', { lease: '10s' }));
     await world.settle();
@@ -163,7 +163,7 @@ describe('a lock that ended while the body ran is a loss', () => {
   });
 });
 
-describe('work that was done under the lock counts as done', () => {
+describe('withLock resolves if its body finished while the lock was held', () => {
   async function finished(
     options: Parameters<LockClient['acquire']>[1],
     after: (scene: Scene) => Promise<void>,
@@ -182,7 +182,7 @@ describe('work that was done under the lock counts as done', () => {
     for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
   };
 
-  test('where nobody answers the release', async () => {
+  test('and the release gets no response', async () => {
     const running = await finished({}, async ({ world, cluster }) => {
       away(cluster);
       await world.advance(6000);
@@ -190,7 +190,7 @@ describe('work that was done under the lock counts as done', () => {
     expect(running).toEqual({ state: 'fulfilled', value: 'done' });
   });
 
-  test('where its own lease runs out while the cluster is away', async () => {
+  test('and the lease then expires during an outage', async () => {
     const running = await finished({ lease: '1s' }, async ({ world, cluster }) => {
       away(cluster);
       await world.advance(1500);
@@ -201,7 +201,7 @@ describe('work that was done under the lock counts as done', () => {
     expect(running).toEqual({ state: 'fulfilled', value: 'done' });
   });
 
-  test('where the session ends while the cluster is away', async () => {
+  test('and the session then expires during an outage', async () => {
     const scene = await connected({ sessionTtl: '2s' });
     const { world, cluster, client } = scene;
     const running = outcome(client.withLock('a', () => 'done'));
@@ -212,7 +212,7 @@ describe('work that was done under the lock counts as done', () => {
     expect(running).toEqual({ state: 'fulfilled', value: 'done' });
   });
 
-  test('where the session ends with its connection, as the client has asked for', async () => {
+  test('and the session then ends with its connection (`onDisconnect`)', async () => {
     const { world, cluster, client } = await connected({ onDisconnect: 'release' });
     const running = outcome(client.withLock('a', () => 'done'));
     cluster.intercept = (connection, message) => {
@@ -225,8 +225,8 @@ describe('work that was done under the lock counts as done', () => {
   });
 });
 
-describe('an outcome is unknown only where nobody knows it', () => {
-  test('a wait that passes in the queue has had no effect', async () => {
+describe('the outcome of a wait that times out', () => {
+  test('is `not-applied` if the acquire was still queued', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { wait: '1s' }));
@@ -234,7 +234,7 @@ describe('an outcome is unknown only where nobody knows it', () => {
     expect(acquiring.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT', outcome: 'not-applied' });
   });
 
-  test('one whose turn comes in that moment may have held the lock, and gives it back', async () => {
+  test('is `unknown` if the lock is granted at the same moment, and the lock is released', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { wait: '1s' }));
@@ -246,7 +246,7 @@ describe('an outcome is unknown only where nobody knows it', () => {
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('one that nobody answers any more is bounded all the same', async () => {
+  test('is `unknown` if no node responds, and is reported about a second late at most', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const acquiring = outcome(client.acquire('a', { wait: '1s' }));
@@ -257,7 +257,7 @@ describe('an outcome is unknown only where nobody knows it', () => {
   });
 });
 
-describe('no call settles before overdue signals have aborted, whatever its arguments are', () => {
+describe('signals of expired locks abort before any call settles', () => {
   async function publicObjects(): Promise<{ readonly scene: Scene; readonly lock: HeldLock; readonly all: object[] }> {
     const scene = await connected();
     const acquired = outcome(scene.client.acquire('a'));
@@ -295,12 +295,12 @@ describe('no call settles before overdue signals have aborted, whatever its argu
     return classes;
   }
 
-  test('for every class that programs get objects of', async () => {
+  test('the test covers every exported class', async () => {
     const { all } = await publicObjects();
     expect(all.map((target) => target.constructor.name).toSorted()).toEqual((await publicClasses()).toSorted());
   });
 
-  test('for every method there is', async () => {
+  test('every public method aborts them before it returns', async () => {
     const { all } = await publicObjects();
     const called: string[] = [];
     for (const [index, target] of all.entries()) {
@@ -324,17 +324,17 @@ describe('no call settles before overdue signals have aborted, whatever its argu
   });
 });
 
-test('once refuses to run two bodies at a time', async () => {
+test('once rejects `mode: shared`, which would let two bodies run at a time', async () => {
   const { client } = await connected();
   const running = client.once('a', { key: 'monday', mode: 'shared' }, () => 'ran');
   await expect(running).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
 });
 
-test('the signal of a lost lock outlives its lock: in Node 24 what AbortSignal.any made of it would forget the loss', async () => {
+test('the signal of a lost lock is not garbage-collected, because AbortSignal.any in Node 24 depends on it', async () => {
   setFlagsFromString('--expose-gc');
   const collectGarbage = runInNewContext('gc') as () => void;
   const { world, cluster, client } = await connected();
-  // Nobody keeps the lock.
+  // No reference to the lock is kept.
   const signalOf = async (): Promise<WeakRef<AbortSignal>> => {
     const acquired = outcome(client.acquire('a'));
     await world.settle();
@@ -343,7 +343,7 @@ test('the signal of a lost lock outlives its lock: in Node 24 what AbortSignal.a
   const source = await signalOf();
   collectGarbage();
   cluster.take('a', 'stolen');
-  // The newest promise is still known to what has made it.
+  // Replace the most recent promise, which the client still references.
   void outcome(client.inspect('a'));
   await world.settle();
   for (let turn = 0; turn < 10; turn++) {
@@ -353,7 +353,7 @@ test('the signal of a lost lock outlives its lock: in Node 24 what AbortSignal.a
   expect(source.deref()?.aborted).toBe(true);
 });
 
-test('the signal of a lost lock does not keep the data of its listeners', async () => {
+test('the signal of a lost lock drops its listeners after they have run', async () => {
   const { world, cluster, client } = await connected();
   const { signal } = await soon(world, client.acquire('a'));
   const heard: string[] = [];
@@ -366,7 +366,7 @@ test('the signal of a lost lock does not keep the data of its listeners', async 
   expect(getEventListeners(signal, 'abort')).toEqual([]);
 });
 
-test('the more signals have to abort, the earlier they begin: the last one is still in time', async () => {
+test('a session with many signals expires earlier, so that the last signal still aborts in time', async () => {
   const { world, client } = await connected({ sessionTtl: '10s' });
   const acquired = Array.from({ length: 1000 }, (_, index) => outcome(client.acquire(`a${index}`)));
   await world.settle();
@@ -380,11 +380,11 @@ test('the more signals have to abort, the earlier they begin: the last one is st
   expect([first.held, signals.every(({ aborted }) => aborted)]).toEqual([false, false]);
   expect(() => first.assertHeld()).toThrow(LockLost);
   expect(signals.every(({ aborted }) => aborted)).toBe(true);
-  // Made for each of them, it would take more time than all the rest.
+  // Capturing a stack trace for each signal would dominate the time.
   expect((first.signal.reason as Error).stack).not.toMatch(/\n\s+at /);
 });
 
-test('work under a lock may pass its signals to any number of requests, and Node warns of no leak', async () => {
+test('50 listeners on the signals of a lock cause no listener leak warning', async () => {
   const { world, client } = await connected();
   const { signal, wanted } = await soon(world, client.acquire('a'));
   const warnings: Error[] = [];

@@ -4,12 +4,12 @@ import { withGrace } from '../src/protocol/index.ts';
 import { LeaseRenewer } from '../src/session/lease-renewer.ts';
 import { connected } from './support/setup.ts';
 
-/** What the abort of one signal takes at least, and what a session allows for it. */
+/** The minimum time to abort one signal, and the time that a session reserves for it. */
 const ABORT_MS = 0.01;
 const ALLOWED_MS = 0.05;
 
 test.each([10_000, 15_000, 60_000, 3_600_000])(
-  'of 100,000 signals the last one aborts before the service can give a lock away, with a TTL of %i ms and the worst clocks',
+  'the last of 100,000 signals aborts before the server can grant its lock again, with a TTL of %i ms and maximum clock drift',
   (ttlMs) => {
     const renewer = new LeaseRenewer(ttlMs, { monotonicMs: 0, wallMs: 0 }, true);
     renewer.listenerCount = 100_000;
@@ -19,7 +19,7 @@ test.each([10_000, 15_000, 60_000, 3_600_000])(
   },
 );
 
-test('signals that somebody may listen to count, until their locks are released', async () => {
+test('each signal that was accessed shortens the remaining time until its lock is released', async () => {
   const { world, client } = await connected();
   const acquiring = Promise.all(Array.from({ length: 1000 }, (_, number) => client.acquire(`lock ${number}`)));
   await world.settle();
@@ -33,7 +33,7 @@ test('signals that somebody may listen to count, until their locks are released'
   expect(locks[0]?.remaining).toBeCloseTo(remaining - ALLOWED_MS);
 });
 
-test('a signal tells why without a stack trace, which takes longer than all the rest; errors of calls have theirs', async () => {
+test('the abort reason of a signal has no stack trace, and other errors keep theirs', async () => {
   const { world, client } = await connected();
   const acquiring = client.acquire('a');
   await world.settle();

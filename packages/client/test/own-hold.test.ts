@@ -4,7 +4,7 @@ import { connected, outcome } from './support/setup.ts';
 const never = new Promise<void>(() => {});
 
 describe('a call under a lock that asks for the same lock', () => {
-  test('has its turn when the body has returned that only began it', async () => {
+  test('is granted after the outer body returns, if that body did not await it', async () => {
     const { world, client } = await connected();
     let listener: ReturnType<typeof outcome<string>> | undefined;
     const body = client.withLock('a', async () => {
@@ -22,7 +22,7 @@ describe('a call under a lock that asks for the same lock', () => {
     [{}, 3000],
     [{ wait: '1s' } as const, 1000],
     [{ wait: Number.POSITIVE_INFINITY }, 3000],
-  ])('with %j it is a deadlock where that body has not returned by then', async (options, afterMs) => {
+  ])('with %j rejects as a self-deadlock if the outer body has not returned in time', async (options, afterMs) => {
     const { world, cluster, client } = await connected();
     const running = outcome(client.withLock('a', () => client.withLock('a', options, () => {})));
     await world.advance(afterMs - 1);
@@ -44,14 +44,14 @@ describe('a call under a lock that asks for the same lock', () => {
     expect(running.error).toMatchObject({ code: 'LOCKD_SELF_DEADLOCK' });
   });
 
-  test('is a deadlock for a try without an end', async () => {
+  test('is a deadlock for tryAcquire with an infinite wait', async () => {
     const { world, client } = await connected();
     const running = outcome(client.withLock('a', () => client.tryAcquire('a', { wait: Number.POSITIVE_INFINITY })));
     await world.advance(3100);
     expect(running.error).toMatchObject({ code: 'LOCKD_SELF_DEADLOCK' });
   });
 
-  test('acquireAll is one of them, and a try only finds the name busy', async () => {
+  test('is a deadlock for acquireAll, but only busy for tryAcquire with a finite wait', async () => {
     const { world, client } = await connected();
     const all = outcome(client.withLock('b', () => client.acquireAll(['a', 'b'])));
     const tried = outcome(client.withLock('c', () => client.tryAcquire('c', { wait: '5s' })));
@@ -63,7 +63,7 @@ describe('a call under a lock that asks for the same lock', () => {
     expect(tried.value).toMatchObject({ ok: false });
   });
 
-  test('a permit under a permit waits: somebody else may give one back', async () => {
+  test('keeps waiting for a semaphore, because another holder may release a permit', async () => {
     const { world, client } = await connected();
     const semaphore = client.semaphore('a', { limit: 1 });
     const inner = outcome(semaphore.withPermit(() => semaphore.acquire()));
@@ -71,7 +71,7 @@ describe('a call under a lock that asks for the same lock', () => {
     expect(inner.state).toBe('pending');
   });
 
-  test('waits for others after its own body has returned', async () => {
+  test('keeps waiting for other holders after the outer body has returned', async () => {
     const { world, cluster, client } = await connected();
     let inner: ReturnType<typeof outcome<void>> | undefined;
     await Promise.all([
@@ -85,7 +85,7 @@ describe('a call under a lock that asks for the same lock', () => {
     expect(inner?.state).toBe('pending');
   });
 
-  test('in the background it waits for as long as any other', async () => {
+  test('waits for the normal timeout with `background: true`', async () => {
     const { world, client } = await connected();
     let inner: ReturnType<typeof outcome<void>> | undefined;
     void client.withLock('a', () => {
@@ -98,11 +98,11 @@ describe('a call under a lock that asks for the same lock', () => {
     expect(inner?.error).toMatchObject({ code: 'LOCKD_WAIT_TIMEOUT' });
   });
 
-  test('is refused at once where the client was asked to', async () => {
+  test('sends the held lock to the server with `deadlockAfter: 0`', async () => {
     const { world, cluster, client } = await connected({ deadlockAfter: 0 });
     void client.withLock('a', () => client.acquire('a')).catch(() => {});
     await world.settle();
-    // The service sees to it.
+    // The server then rejects the acquire at once.
     expect(cluster.sent('acquire')[1]?.[7]).toEqual({ holding: [1] });
   });
 });

@@ -10,7 +10,7 @@ async function twoClients(): Promise<Scene & { readonly other: LockClient }> {
   return { ...scene, other: await connecting(scene.world, scene.cluster, { random: fixedRandom(2) }) };
 }
 
-test('a name of a client with a prefix is another lock than the same name without it', async () => {
+test('the same name is a different lock for clients with and without a prefix', async () => {
   const { world, client, other } = await twoClients();
   const all = Promise.all([client.acquire('a'), other.acquire('a'), client.acquireAll(['b', 'c'])]);
   await world.settle();
@@ -22,7 +22,7 @@ test('a name of a client with a prefix is another lock than the same name withou
   expect(await trying).toMatchObject({ ok: false });
 });
 
-test('every call uses the prefix, and none shows it', async () => {
+test('every call adds the prefix to names, and results omit it', async () => {
   const { world, client, other } = await twoClients();
   const names = async (of: LockClient, prefix?: string): Promise<string[]> => {
     const listing = of.list(prefix);
@@ -44,7 +44,7 @@ test('every call uses the prefix, and none shows it', async () => {
   expect(await asking).toMatchObject([{ name: 'job', holderCount: 1 }, {}, { held: [{ name: 'tab' }] }]);
 });
 
-test('no message shows the prefix, or the form in which an odd name is sent', async () => {
+test('error messages show names without the prefix and without wire escaping', async () => {
   const { world, client } = await twoClients();
   for (const name of ['a', '\ud800']) {
     void client.acquire(name);
@@ -57,7 +57,7 @@ test('no message shows the prefix, or the form in which an odd name is sent', as
   }
 });
 
-test('with its prefix a name may be too long, and an empty one stays wrong', async () => {
+test('the prefix counts toward the length limit of a name, and an empty name is still rejected', async () => {
   const { client } = await connected({ prefix: PREFIX });
   await expect(client.acquire('x'.repeat(510))).rejects.toThrow(/512 bytes/);
   await expect(client.acquire('')).rejects.toThrow(/empty/);

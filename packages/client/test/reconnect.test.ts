@@ -6,7 +6,7 @@ import { connected, connecting, outcome, soon } from './support/setup.ts';
 import { World } from './support/world.ts';
 
 describe('finding the leader', () => {
-  test('hello stands alone in the first frame, and asks to be led on', async () => {
+  test('the first frame contains only a hello with `onlyLeader`', async () => {
     const { cluster } = await connected();
     expect(cluster.frames[0]?.messages).toHaveLength(1);
     expect(cluster.sent('hello')[0]?.[1]).toMatchObject({
@@ -36,7 +36,7 @@ describe('finding the leader', () => {
     expect((await lock).held).toBe(true);
   });
 
-  test('a transport may say where to begin and what to show; what the caller says comes first', async () => {
+  test('a transport can supply default endpoints and credentials, and options override them', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     const { transport } = cluster;
@@ -44,7 +44,7 @@ describe('finding the leader', () => {
     const withDefaults: Transport = { defaults, open: (endpoint, handler) => transport.open(endpoint, handler) };
     await connecting(world, cluster, { endpoints: undefined, transport: withDefaults });
     await connecting(world, cluster, { endpoints: ['fake://n3'], transport: withDefaults, credentials: 'given' });
-    // Each goes on to the leader from there.
+    // Each client is then redirected to the leader.
     expect(cluster.dials).toEqual(['fake://n2', cluster.leader, 'fake://n3', cluster.leader]);
     const shown = cluster.sent('hello').map(([, { credentials }]) => credentials);
     expect(shown).toEqual(['its own', 'its own', 'given', 'given']);
@@ -59,7 +59,7 @@ describe('finding the leader', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n3');
   });
 
-  test('a client that was given wss:// alone shows its credentials nowhere else, and the follower forwards', async () => {
+  test('a client with only wss:// endpoints never dials a ws:// leader, and uses the follower instead', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world, ['wss://proxy', 'ws://inside', 'ws://other']);
     cluster.elect('ws://inside');
@@ -67,13 +67,13 @@ describe('finding the leader', () => {
     expect((await soon(world, client.acquire('a'))).held).toBe(true);
     cluster.elect('ws://other');
     await world.advance(70_000);
-    // Also when it looks for another node.
+    // The same holds after it has lost its only endpoint.
     cluster.kill('wss://proxy');
     await world.advance(5000);
     expect(new Set(cluster.dials)).toEqual(new Set(['wss://proxy']));
   });
 
-  test('when the leader changes, the client moves: goodbye on the old connection, then the session is attached on the new one', async () => {
+  test('after a leader change, the client sends goodbye on the old connection and attaches its session on the new one', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     const old = cluster.session.connection;
@@ -97,7 +97,7 @@ describe('finding the leader', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('a new leader that cannot be reached changes nothing', async () => {
+  test('the client keeps its connection if the new leader is unreachable', async () => {
     const { world, cluster, client } = await connected();
     cluster.unreachable.add('fake://n2');
     cluster.elect('fake://n2');
@@ -107,7 +107,7 @@ describe('finding the leader', () => {
     expect(cluster.session.epoch).toBe(1);
   });
 
-  test('a node that refused a connection is moved to as soon as it is elected again', async () => {
+  test('the client moves to a previously unreachable node as soon as that is elected again', async () => {
     const { world, cluster } = await connected();
     cluster.unreachable.add('fake://n2');
     cluster.elect('fake://n2');
@@ -120,7 +120,7 @@ describe('finding the leader', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('a node that says goodbye is left at once', async () => {
+  test('the client reconnects at once when its node sends goodbye', async () => {
     const { world, cluster } = await connected();
     const dials = cluster.dials.length;
     cluster.elect('fake://n2');
@@ -143,7 +143,7 @@ describe('finding the leader', () => {
     expect(attempts).toBeLessThan(20);
   });
 
-  test('nodes that close each connection as soon as the session is attached are not dialled without a pause', async () => {
+  test('the client backs off if nodes close each connection right after the attach', async () => {
     const { world, cluster } = await connected();
     const dials = cluster.dials.length;
     cluster.intercept = (connection, [type]) => {
@@ -160,7 +160,7 @@ describe('finding the leader', () => {
     expect(cluster.session.connection?.isOpen).toBe(true);
   });
 
-  test('members learnt from the cluster are tried as well', async () => {
+  test('the client fails over to members that it has discovered', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     await connecting(world, cluster, { endpoints: ['fake://n1'] });
@@ -171,9 +171,9 @@ describe('finding the leader', () => {
   });
 
   test.each([
-    ['knows nobody', []],
+    ['lists no members', []],
     ['has left', ['fake://n1']],
-  ])('members learnt from the cluster are not forgotten for a node that %s', async (_, members) => {
+  ])('the client keeps discovered members after contacting a node that %s', async (_, members) => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.elect('fake://n2');
@@ -187,7 +187,7 @@ describe('finding the leader', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('a node that accepts but says nothing is given up', async () => {
+  test('the client skips a node that accepts connections but never responds', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.elect('fake://n2');
@@ -198,7 +198,7 @@ describe('finding the leader', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('without any node, connect fails with what went wrong', async () => {
+  test('connect fails with the connection error if no node is reachable', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
@@ -211,7 +211,7 @@ describe('finding the leader', () => {
     expect(world.clock.timers.size).toBe(0);
   });
 
-  test('the process stays alive for as long as somebody awaits an answer, and no longer', async () => {
+  test('without a connection, the client keeps the process alive only while a call is pending', async () => {
     const { world, cluster, client } = await connected();
     const keepsAlive = (): boolean => [...world.clock.timers].some((timer) => timer.keepsAlive);
     await world.advance(3000);
@@ -227,7 +227,7 @@ describe('finding the leader', () => {
     expect(keepsAlive()).toBe(false);
   });
 
-  test('also for a release or an extension, which have no deadline but that of the session; not for what nobody awaits', async () => {
+  test('a pending release or extension keeps the process alive, but a background cancel does not', async () => {
     const { world, cluster, client } = await connected();
     const keepsAlive = (): boolean => [...world.clock.timers].some((timer) => timer.keepsAlive);
     const lock = await soon(world, client.acquire('a'));
@@ -240,7 +240,7 @@ describe('finding the leader', () => {
     controller.abort();
     free();
     await world.advance(5000);
-    // A cancel is on its way, and its caller has gone.
+    // A cancel is pending, but no caller awaits it.
     expect(keepsAlive()).toBe(false);
     const releasing = outcome(lock.release());
     expect(keepsAlive()).toBe(true);
@@ -252,7 +252,7 @@ describe('finding the leader', () => {
     expect(keepsAlive()).toBe(false);
   });
 
-  test('also for who has asked for the signal of a held lock: it tells of the loss', async () => {
+  test('without a connection, an accessed signal of a held lock keeps the process alive until it aborts', async () => {
     const { world, cluster, client } = await connected();
     const keepsAlive = (): boolean => [...world.clock.timers].some((timer) => timer.keepsAlive);
     const [first, second] = [await soon(world, client.acquire('a')), await soon(world, client.acquire('b'))];
@@ -277,7 +277,7 @@ describe('finding the leader', () => {
     expect(keepsAlive()).toBe(false);
   });
 
-  test('wrong credentials fail as soon as every node has said so', async () => {
+  test('connect fails as soon as every node has rejected the credentials', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.intercept = (connection, message) => {
@@ -291,7 +291,7 @@ describe('finding the leader', () => {
     expect(new Set(cluster.dials)).toEqual(new Set(cluster.endpoints));
   });
 
-  test('while credentials are changed node by node, a new client finds the one that takes its own', async () => {
+  test('during a rolling change of credentials, a new client finds the node that accepts its token', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     const [changed] = cluster.endpoints.slice(-1);
@@ -306,7 +306,7 @@ describe('finding the leader', () => {
     expect(cluster.session.connection?.endpoint).toBe(changed);
   });
 
-  test('a node of another cluster is not used', async () => {
+  test('the client sends its cluster ID in the hello when it reconnects', async () => {
     const { world, cluster } = await connected();
     cluster.frames.length = 0;
     cluster.breakConnections();
@@ -315,10 +315,10 @@ describe('finding the leader', () => {
   });
 
   test.each([
-    ['before its cluster was founded', false],
-    ['later', true],
+    ['before its cluster was bootstrapped', false],
+    ['after the bootstrap', true],
   ])(
-    'who came %s does not follow when that is wiped and founded anew: tokens begin again there',
+    'a client that connected %s refuses a wiped and re-bootstrapped cluster, whose tokens restart',
     async (_, isFounded) => {
       const world = new World();
       const cluster = new ScriptedCluster(world);
@@ -332,7 +332,7 @@ describe('finding the leader', () => {
     },
   );
 
-  test('a lock that is not granted for want of a connection says what is in the way', async () => {
+  test('the timeout error of an acquire includes the reason why the client cannot connect', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] === 'hello')
@@ -349,7 +349,7 @@ describe('finding the leader', () => {
   });
 });
 
-describe('behind a load balancer, where the addresses that nodes name lead nowhere', () => {
+describe('behind a load balancer, with unreachable advertised addresses', () => {
   async function balanced() {
     const world = new World();
     const cluster = new ScriptedCluster(world);
@@ -366,10 +366,10 @@ describe('behind a load balancer, where the addresses that nodes name lead nowhe
     return { world, cluster, client: await connect, dials, at };
   }
 
-  test('a client that has tried to reach the leader for long is as quick as ever when its connection breaks', async () => {
+  test('the client reconnects within 4.5 s even after minutes of failed dials to the leader', async () => {
     const { world, cluster, client, dials, at } = await balanced();
     await world.advance(300_000);
-    // In the midst of a try.
+    // Break the connection while a dial is in progress.
     for (const before = dials.length; dials.length === before; ) await world.advance(1000);
     at.behind = 'fake://n3';
     cluster.breakConnections();
@@ -378,7 +378,7 @@ describe('behind a load balancer, where the addresses that nodes name lead nowhe
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('they are not waited for again', async () => {
+  test('later reconnects do not wait for the unreachable addresses again', async () => {
     const { world, cluster, client } = await balanced();
     for (let round = 0; round < 4; round++) {
       cluster.breakConnections();
@@ -391,7 +391,7 @@ describe('behind a load balancer, where the addresses that nodes name lead nowhe
 });
 
 describe('after a broken connection', () => {
-  test('what has no answer is sent again with the same numbers and content, and takes effect once', async () => {
+  test('an unanswered operation is resent unchanged, and takes effect once', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const acquiring = outcome(client.acquire('a'));
@@ -406,7 +406,7 @@ describe('after a broken connection', () => {
     expect(acquiring.value?.token).toBe(cluster.grants[0]);
   });
 
-  test('the session is attached with the next epoch, in the hello where the leader is found at once', async () => {
+  test('each hello attaches the session with the next epoch', async () => {
     const { world, cluster } = await connected();
     const { id } = cluster.session;
     const nonce = cluster.sent('open')[0]?.[2];
@@ -450,7 +450,7 @@ describe('after a broken connection', () => {
     ]);
   });
 
-  test('a grant that was pushed while nobody listened is found out by asking', async () => {
+  test('a grant whose notification was lost is discovered with `ask`', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy('a');
     const acquiring = outcome(client.acquire('a'));
@@ -468,7 +468,7 @@ describe('after a broken connection', () => {
     expect(cluster.sent('acquire')).toHaveLength(0);
   });
 
-  test('many grants are asked about in parts, the first ones short, so that an acquire behind them does not wait for all', async () => {
+  test('many grants are queried in growing batches, so that a new acquire does not wait for all of them', async () => {
     const { world, cluster, client } = await connected();
     const names = Array.from({ length: 2500 }, (_, i) => `k${i}`);
     const acquired = Promise.all(names.map((name) => client.acquire(name)));
@@ -489,7 +489,7 @@ describe('after a broken connection', () => {
     expect(locks.every((lock) => lock.held)).toBe(true);
   });
 
-  test('who waits is asked about before what is held', async () => {
+  test('waiting acquires are queried before held locks', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('busy');
     const [before, waiting, after] = ['before', 'busy', 'after'].map((name) => outcome(client.acquire(name)));
@@ -505,7 +505,7 @@ describe('after a broken connection', () => {
     ]);
   });
 
-  test('the end of a grant that nobody heard of is found out by asking', async () => {
+  test('a forced release whose notification was lost is discovered with `ask`', async () => {
     const { world, cluster, client } = await connected();
     const lock = await soon(world, client.acquire('a'));
     cluster.isMute = true;
@@ -532,7 +532,7 @@ describe('after a broken connection', () => {
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('reads are asked again', async () => {
+  test('unanswered reads are resent', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const reading = outcome(client.inspect('a'));
@@ -543,7 +543,7 @@ describe('after a broken connection', () => {
     expect(reading.value).toMatchObject({ name: 'a', holders: [] });
   });
 
-  test('a connection that answers nothing is given up', async () => {
+  test('the client closes a connection that does not respond, and uses another node', async () => {
     const { world, cluster, client } = await connected();
     cluster.isDeaf = true;
     const acquiring = outcome(client.acquire('a'));
@@ -557,7 +557,7 @@ describe('after a broken connection', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('a reattach push repeats what has no answer on the same connection', async () => {
+  test('a `reattach` message makes the client resend unanswered operations on the same connection', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (_connection, message) => message[0] === 'acquire';
     const acquiring = outcome(client.acquire('a'));
@@ -571,7 +571,7 @@ describe('after a broken connection', () => {
     expect(cluster.session.epoch).toBe(2);
   });
 
-  test('an operation that got lost on a living connection is sent again after a while', async () => {
+  test('an operation that was lost on a healthy connection is resent after a few seconds', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (_connection, message) => message[0] === 'acquire';
     const acquiring = outcome(client.acquire('a'));
@@ -613,7 +613,7 @@ describe('after a broken connection', () => {
 });
 
 describe("with onDisconnect: 'release'", () => {
-  test('a session whose opening was not answered is not taken up again: it ends with the connection it was asked for on', async () => {
+  test('a session whose open got no response is not reused on the next connection', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.isMute = true;
@@ -621,7 +621,7 @@ describe("with onDisconnect: 'release'", () => {
     await world.settle();
     expect(cluster.sessions.size).toBe(1);
     cluster.isMute = false;
-    // Its node is cut off, and will notice only later that the client has gone.
+    // The node is paused, and detects the closed connection only later.
     const endpoint = cluster.session.connection?.endpoint as string;
     cluster.stop(endpoint);
     cluster.elect('fake://n3');
@@ -639,7 +639,7 @@ describe("with onDisconnect: 'release'", () => {
     return { ...scene, lock, signal: lock.signal };
   }
 
-  test('everything is lost as soon as the connection is, and the client goes on with a new session', async () => {
+  test('all locks are lost with the connection, and the client continues with a new session', async () => {
     const { world, cluster, client, lock, signal } = await bound();
     const first = cluster.session.id;
     cluster.breakConnections();
@@ -650,7 +650,7 @@ describe("with onDisconnect: 'release'", () => {
     expect(cluster.attachesAsked).toEqual([]);
   });
 
-  test('what it holds is not lost for a new leader: the old one forwards until nothing is held', async () => {
+  test('after a leader change, the client stays on the old node until it holds no locks', async () => {
     const { world, cluster, lock } = await bound();
     cluster.elect('fake://n2');
     await world.advance(20_000);
@@ -674,7 +674,7 @@ describe("with onDisconnect: 'release'", () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('a leader that stands still until another one is elected, and comes back, costs no lock', async () => {
+  test('locks survive if the leader pauses, is replaced, and resumes', async () => {
     const { world, cluster, client, lock } = await bound();
     cluster.stop('fake://n1');
     const reading = outcome(client.inspect('a'));
@@ -687,9 +687,9 @@ describe("with onDisconnect: 'release'", () => {
   });
 
   test.each([
-    ['says nothing any more', (cluster: ScriptedCluster) => cluster.stop('fake://n1')],
+    ['stops responding', (cluster: ScriptedCluster) => cluster.stop('fake://n1')],
     ['is cut off from the others', (cluster: ScriptedCluster) => cluster.believe('fake://n1', undefined)],
-  ])('a node that %s is left before the lease is over', async (_, fail) => {
+  ])('the client leaves a node that %s before the session expires', async (_, fail) => {
     const { world, cluster, lock, signal } = await bound();
     fail(cluster);
     cluster.elect('fake://n2');
@@ -700,7 +700,7 @@ describe("with onDisconnect: 'release'", () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('what it holds is not lost for a shorter way to the same leader', async () => {
+  test('the client stays on a follower until it holds no locks, even if the leader becomes reachable', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.unreachable.add('fake://n1');
@@ -714,7 +714,7 @@ describe("with onDisconnect: 'release'", () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n1');
   });
 
-  test('a session that should be attached again, which it cannot, is given up with its connection', async () => {
+  test('a `reattach` message ends the session instead of attaching it again', async () => {
     const { world, cluster, client, signal } = await bound();
     cluster.session.connection?.push(['reattach', cluster.session.id]);
     await world.settle();
@@ -724,7 +724,7 @@ describe("with onDisconnect: 'release'", () => {
   });
 
   test.each(['lost', 'disconnected'] as const)(
-    'a client that is closed by a listener of `%s` while it moves leaves no connection behind',
+    'a client that a `%s` listener closes during a move to the leader leaves no connection open',
     async (event) => {
       const { world, cluster, client } = await connected({ onDisconnect: 'release' });
       client.on(event, () => void client.close());
@@ -734,7 +734,7 @@ describe("with onDisconnect: 'release'", () => {
     },
   );
 
-  test('a client that is closing is done when its connection is gone', async () => {
+  test('a pending close() resolves when the connection closes', async () => {
     const { world, cluster, client } = await bound();
     cluster.isMute = true;
     const closing = outcome(client.close());
@@ -744,10 +744,10 @@ describe("with onDisconnect: 'release'", () => {
   });
 });
 
-test('an open that the service calls too old is made anew on another connection, whose index is newer', async () => {
+test('an open that is rejected as too old is retried on a new connection, with a newer index', async () => {
   const { world, cluster, client } = await connected();
   const first = cluster.session.id;
-  // Many sessions have come and gone since the client connected: the service remembers only the newest.
+  // Simulate many sessions since the client connected: the server retains only the newest.
   cluster.occupy('x');
   const watermark = cluster.lastIndex;
   cluster.intercept = (connection, message) => {

@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest';
 import type { ScriptedCluster } from './support/scripted-cluster.ts';
 import { connected, outcome, type Scene } from './support/setup.ts';
 
-describe('what may have been applied and is then refused for now keeps its number', () => {
-  test('a repeated acquire that was granted gets its grant, and nothing waits behind it', async () => {
+describe('an operation that may have been applied keeps its sequence number after a retryable error', () => {
+  test('a resent acquire that was already granted returns that grant, and queues no second request', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const acquiring = outcome(client.acquire('a'));
@@ -21,7 +21,7 @@ describe('what may have been applied and is then refused for now keeps its numbe
     expect(cluster.holder('a')).toBeUndefined();
   });
 
-  test('also where it would not have waited, and the refusal is for load', async () => {
+  test('a resent tryAcquire returns its earlier grant after LOCKD_OVERLOADED', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const trying = outcome(client.tryAcquire('a'));
@@ -48,7 +48,7 @@ describe('what may have been applied and is then refused for now keeps its numbe
     expect(releasing.state).toBe('fulfilled');
   });
 
-  test('one that was never applied takes effect under it, although later ones came first', async () => {
+  test('an acquire that was never applied takes effect under its original number, after later operations', async () => {
     const { world, cluster, client } = await connected();
     cluster.isDeaf = true;
     const first = outcome(client.acquire('a'));
@@ -63,7 +63,7 @@ describe('what may have been applied and is then refused for now keeps its numbe
     expect(first.value).toMatchObject({ held: true, handle: 1 });
   });
 
-  test('given up meanwhile, it holds nothing in the end', async () => {
+  test('an acquire that times out during the retries leaves no lock held', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const acquiring = outcome(client.acquire('a', { wait: '1s' }));
@@ -77,7 +77,7 @@ describe('what may have been applied and is then refused for now keeps its numbe
     expect(cluster.waiters('a')).toBe(0);
   });
 
-  test('a refusal that does not say "not applied" is no answer either', async () => {
+  test('an acquire is resent with the same number after an error with the outcome `unknown`', async () => {
     const { world, cluster, client } = await connected();
     let refusals = 0;
     cluster.intercept = (connection, message) => {
@@ -92,7 +92,7 @@ describe('what may have been applied and is then refused for now keeps its numbe
   });
 });
 
-describe('what was sent once and refused for now', () => {
+describe('an operation that gets a retryable error on its first attempt', () => {
   test('is sent again under a new number', async () => {
     const { world, cluster, client } = await connected();
     refuses(cluster, 'acquire', 1, 'LOCKD_NO_QUORUM');
@@ -125,7 +125,7 @@ describe('what was sent once and refused for now', () => {
   });
 });
 
-/** Refuses the next operations of this kind as a node without a leader, or with too much to do, refuses them. */
+/** Rejects the next `times` operations of this kind with a retryable error, like a leaderless or overloaded node. */
 function refuses(cluster: ScriptedCluster, kind: 'acquire' | 'release', times: number, code: ErrorCode): void {
   let refusals = 0;
   cluster.intercept = (connection, message) => {
@@ -135,7 +135,7 @@ function refuses(cluster: ScriptedCluster, kind: 'acquire' | 'release', times: n
   };
 }
 
-/** The connection breaks with the answer under way, and the next one refuses what is sent again on it. */
+/** Breaks the connection before the response arrives. The next connection rejects the resent operation. */
 async function breaksAndRefuses(
   { world, cluster }: Scene,
   kind: 'acquire' | 'release',

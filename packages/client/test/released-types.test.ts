@@ -1,8 +1,8 @@
 import { type ConnectOptions, connect, type Duration, type LockClient, type Semaphore } from '@lockd/client';
 import { expect, test } from 'vitest';
 
-// What counts here is that this compiles: a parameter that takes more than it did, or an overload more, can break it.
-test('wrappers and doubles that were written for the first version still have the right types', () => {
+// The real check is that this compiles: a wider parameter type or an added overload can break it.
+test('wrappers and test doubles that were written for version 0.1 still type-check', () => {
   const open: typeof connect = (options) => {
     const count = options.endpoints?.map((endpoint) => endpoint.length).length;
     return connect({ ...options, clientName: `service with ${count} endpoints` });

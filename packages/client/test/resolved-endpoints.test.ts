@@ -64,7 +64,7 @@ describe('a function as endpoints', () => {
     expect(connecting.value).toBeDefined();
   });
 
-  test('that keeps failing is named in the error of connect', async () => {
+  test('has its error included in the error of connect if it keeps failing', async () => {
     const { world, connecting } = setUp(() => Promise.reject(new Error('the registry is down')));
     await world.advance(10_001);
     expect(connecting.error).toMatchObject({
@@ -79,7 +79,7 @@ describe('a function as endpoints', () => {
     expect(connecting.value).toBeDefined();
   });
 
-  test('that returns nodes of two clusters gets no lock', async () => {
+  test('causes LOCKD_PROTOCOL if it returns nodes of two clusters', async () => {
     const { world, other, routes, connecting } = setUp(() => ['first', 'foreign']);
     routes.set('foreign', other);
     await world.advance(100);

@@ -13,7 +13,7 @@ async function standing(limit: number): Promise<Scene & { readonly permit: HeldL
   return { ...scene, permit: acquired.value as HeldLock };
 }
 
-test('who asks for more permits than the semaphore stands with goes by the smaller limit, until the name is free', async () => {
+test('a semaphore with a higher limit than the current one uses the lower limit until all permits are released', async () => {
   const { world, cluster, client, permit } = await standing(3);
   const semaphore = client.semaphore('api', { limit: 5 });
   const acquired = outcome(semaphore.acquire());
@@ -31,7 +31,7 @@ test('who asks for more permits than the semaphore stands with goes by the small
   expect(cluster.sent('acquire').at(-1)?.[7]).toEqual({ permits: 5 });
 });
 
-test('who asks for fewer permits lowers the limit first: no more are in use than its caller expects', async () => {
+test('a semaphore with a lower limit than the current one lowers the limit before it acquires', async () => {
   const { world, client } = await standing(5);
   const acquired = outcome(client.semaphore('api', { limit: 3 }).acquire());
   await world.settle();
@@ -40,7 +40,7 @@ test('who asks for fewer permits lowers the limit first: no more are in use than
   expect([acquired.state, inspected.value?.limit]).toEqual(['fulfilled', 3]);
 });
 
-test('a limit that changes all the time is asked for at intervals, and the wait ends', async () => {
+test('an acquire backs off and times out if the limit keeps changing', async () => {
   const { world, cluster, client } = await connected();
   let limit = 1;
   cluster.intercept = (connection, message) => {

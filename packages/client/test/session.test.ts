@@ -4,13 +4,13 @@ import { Discard } from '../src/requests/release-operations.ts';
 import { PlainOperation } from '../src/session/operation.ts';
 import { Session } from '../src/session/session.ts';
 
-test('giving back very many locks without a connection takes no time that grows with their square', () => {
+test('releasing 100,000 locks without a connection does not take quadratic time', () => {
   const session = new Session('nonce', 15_000);
   const before = process.cpuUsage();
   let isAwaited = false;
   for (let handle = 1; handle <= 100_000; handle++) {
     session.submitUrgent(new Discard(handle, true));
-    // Asked each time, to know whether the process may end.
+    // The client reads this after each release, to decide whether the process may exit.
     isAwaited ||= session.isAwaited;
   }
   expect(isAwaited).toBe(false);
@@ -18,7 +18,7 @@ test('giving back very many locks without a connection takes no time that grows 
   expect(process.cpuUsage(before).user).toBeLessThan(5_000_000);
 });
 
-test('as many lost locks with a lockDelay as a session can hold are asked about on the next connection, few at first', () => {
+test('the maximum number of lost locks with a lockDelay is queried after a reconnect, in growing batches', () => {
   const session = new Session('nonce', 15_000);
   for (let handle = 1; handle <= LIMITS.maxRequestsPerSession; handle++) session.lostWithDelay(handle);
   session.attached();
@@ -37,7 +37,7 @@ test('as many lost locks with a lockDelay as a session can hold are asked about 
   expect(asked).toHaveLength(LIMITS.maxRequestsPerSession);
 });
 
-test('a grant is not counted from a later message than the log held, however long ago that one was sent', () => {
+test('notBefore falls back to the first send time if the send time of the operation has left the window', () => {
   const session = new Session('nonce', 15_000);
   session.attached();
   for (let seq = 1; seq <= LIMITS.window + 1; seq++) {
@@ -49,7 +49,7 @@ test('a grant is not counted from a later message than the log held, however lon
   const waiting = new Discard(1, true);
   waiting.firstSentAt = firstSentAt;
   expect(session.notBefore(2, waiting)).toEqual({ monotonicMs: 2, wallMs: 2 });
-  // Its place is taken by the last one.
+  // The last operation has overwritten the slot of the first one.
   expect(session.notBefore(1, waiting)).toBe(firstSentAt);
 });
 

@@ -3,11 +3,11 @@ import { type HolderInfo, LockdError } from '@lockd/client';
 import { describe, expect, test } from 'vitest';
 import { connected, outcome, soon } from './support/setup.ts';
 
-/** Not well-formed, and with the character that escapes. */
+/** A name with a lone surrogate and the escape character. */
 const ODD = 'a\ud800b\ufdd0';
 
 describe('names and metadata with lone surrogates', () => {
-  test('travel well-formed', async () => {
+  test('are escaped on the wire', async () => {
     const { world, cluster, client } = await connected();
     void outcome(client.acquire(ODD, { metadata: { [ODD]: ODD, plain: 'text' } }));
     await world.settle();
@@ -32,13 +32,13 @@ describe('names and metadata with lone surrogates', () => {
     expect(failing.error).toMatchObject({ code: 'LOCKD_BUSY', holder: { metadata } });
   });
 
-  test('and so is the cycle of a deadlock', () => {
+  test('are unescaped in the cycle of a deadlock error', () => {
     const detail = { cycle: ['a\ufdd0d800', 'b'] };
     const error = new LockdError('LOCKD_DEADLOCK', 'x', { retryable: true, outcome: 'not-applied', detail });
     expect(error.cycle).toEqual(['a\ud800', 'b']);
   });
 
-  test('what needs no change is not copied', () => {
+  test('cause no copy of metadata that has none', () => {
     const holder: HolderInfo = { session: 1, handle: 1, token: 1, mode: 'exclusive', metadata: { host: 'höst' } };
     const error = new LockdError('LOCKD_BUSY', 'x', { retryable: true, outcome: 'not-applied', detail: { holder } });
     expect(error.holder?.metadata).toBe(holder.metadata);

@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { Hold } from '../src/requests/hold.ts';
 import { connected, outcome, soon } from './support/setup.ts';
 
-/** A body that is done when the test says so, and shows the lock it runs under. */
+/** A body that resolves when the test calls `finish`, and exposes its lock. */
 function work(): { readonly body: (lock: HeldLock) => Promise<string>; readonly finish: () => void; lock?: HeldLock } {
   let finish = (): void => {};
   const done = new Promise<string>((resolve) => {
@@ -49,7 +49,7 @@ describe('close()', () => {
     expect(cluster.sessions.size).toBe(0);
   });
 
-  test('what a running body asks for is done, and once records: what comes from outside is refused', async () => {
+  test('serves calls from a running body and records its completion, but rejects calls from outside', async () => {
     const { world, cluster, client } = await connected();
     const charged = work();
     const running = outcome(
@@ -75,7 +75,7 @@ describe('close()', () => {
     for (const { error } of outside) expect(error).toMatchObject({ code: 'LOCKD_CLOSED', outcome: 'not-applied' });
   });
 
-  test('a lock from a bare acquire is free at once, also beside running work', async () => {
+  test('releases a lock from a plain acquire at once, even while a body runs', async () => {
     const { world, cluster, client } = await connected();
     const job = work();
     const acquired = outcome(client.acquire('bare'));
@@ -90,7 +90,7 @@ describe('close()', () => {
     expect(cluster.sessions.size).toBe(0);
   });
 
-  test('what has not returned within `releaseTimeout` keeps its lock, and the hook hears of it', async () => {
+  test('keeps the lock of a body that outlasts `releaseTimeout`, and calls onReleaseError', async () => {
     const reported: unknown[] = [];
     const { world, cluster, client } = await connected({ onReleaseError: (error) => reported.push(error) });
     void client.withLock('a', work().body);
@@ -105,7 +105,7 @@ describe('close()', () => {
     expect(world.clock.timers.size).toBe(0);
   });
 
-  test('cancels the waits of a body that it leaves behind', async () => {
+  test('cancels the waits of a body that outlasts `releaseTimeout`', async () => {
     const { world, cluster, client } = await connected({ onReleaseError: () => {} });
     cluster.occupy('b');
     void client.withLock('a', () => client.acquire('b').catch(() => new Promise(() => {})));
@@ -117,7 +117,7 @@ describe('close()', () => {
     expect([cluster.holder('a') !== undefined, cluster.waiters('b')]).toEqual([true, 0]);
   });
 
-  test('within a body it does not wait for that body', async () => {
+  test('does not wait for the body that calls it', async () => {
     const { world, cluster, client } = await connected();
     const running = outcome(
       client.withLock('a', async () => {
@@ -130,7 +130,7 @@ describe('close()', () => {
     expect([cluster.holder('a'), cluster.sessions.size]).toEqual([undefined, 0]);
   });
 
-  test('bodies that all close the client wait for the others, and not for one another', async () => {
+  test('waits for other bodies if several bodies call it, without a deadlock among the callers', async () => {
     const { world, cluster, client } = await connected();
     const [job, step] = [work(), work()];
     const last = outcome(client.withLock('a', job.body));
@@ -152,7 +152,7 @@ describe('close()', () => {
     expect(cluster.sessions.size).toBe(0);
   });
 
-  test('a body that fails after the client has left it behind is not reported again', async () => {
+  test('does not report an abandoned body a second time when it fails', async () => {
     const reported: unknown[] = [];
     const { world, client } = await connected({ onReleaseError: (error) => reported.push(error) });
     const job = work();
@@ -174,7 +174,7 @@ describe('close()', () => {
 });
 
 describe('close({ drain })', () => {
-  test('work goes on undisturbed, waits end, and nothing new is begun', async () => {
+  test('lets running bodies continue, and rejects waiting and new acquires', async () => {
     const { world, cluster, client } = await connected();
     const job = work();
     cluster.occupy('busy');
@@ -191,7 +191,7 @@ describe('close({ drain })', () => {
     expect([running.value, closing.state, cluster.sessions.size]).toEqual(['done', 'fulfilled', 0]);
   });
 
-  test('signals abort when the time is over, and later calls can only shorten it', async () => {
+  test('aborts signals when the drain ends, and later calls can only shorten the drain', async () => {
     for (const shorter of [undefined, { drain: '3s' } as const]) {
       const { world, client } = await connected();
       const job = work();
@@ -209,7 +209,7 @@ describe('close({ drain })', () => {
     }
   });
 
-  test('a release costs no more if many other locks are held', async () => {
+  test('does not scan all held locks on each release', async () => {
     const { world, client } = await connected();
     const names = Array.from({ length: 200 }, (_, position) => `lock ${position}`);
     const locks = await soon(world, Promise.all(names.map((name) => client.acquire(name))));
@@ -222,7 +222,7 @@ describe('close({ drain })', () => {
     expect(closing.state).toBe('fulfilled');
   });
 
-  test('a lock from a bare acquire counts as work until it is released', async () => {
+  test('waits for the release of a lock from a plain acquire', async () => {
     const { world, cluster, client } = await connected();
     const acquired = outcome(client.acquire('bare'));
     await world.settle();
@@ -235,7 +235,7 @@ describe('close({ drain })', () => {
     expect([closing.state, cluster.sessions.size]).toEqual(['fulfilled', 0]);
   });
 
-  test('a leader is asked to stop at once, and stays in office until it has returned', async () => {
+  test('aborts the signal of an elected leader at once, but keeps its lock until its body returns', async () => {
     const { world, cluster, client } = await connected();
     const term = work();
     const election = client.election('cron');
@@ -251,7 +251,7 @@ describe('close({ drain })', () => {
     expect([election.isLeader, running.state, closing.state]).toEqual([false, 'fulfilled', 'fulfilled']);
   });
 
-  test('a drain that is no duration is refused, and the client stays open', async () => {
+  test('rejects an invalid duration, and the client stays open', async () => {
     const { world, client } = await connected();
     await expect(client.close({ drain: 'soon' as never })).rejects.toMatchObject({ code: 'LOCKD_INVALID' });
     const acquired = outcome(client.acquire('a'));
@@ -414,7 +414,7 @@ describe('a job that runs at close()', () => {
 });
 
 /** vitest fails a run in which a rejection was not handled. */
-test('what nobody awaits does not end the process when its application closes the client or aborts its own signal', async () => {
+test('calls that are not awaited cause no unhandled rejection on close() or when their signal aborts', async () => {
   const { world, cluster, client } = await connected();
   cluster.occupy('busy');
   void client.semaphore('full', { limit: 1 }).acquire();

@@ -4,8 +4,8 @@ import { ScriptedCluster } from './support/scripted-cluster.ts';
 import { connected, connecting, outcome, soon } from './support/setup.ts';
 import { fixedRandom, World } from './support/world.ts';
 
-describe('a leader that is stopped', () => {
-  test('is left as soon as another one is elected, because a follower is asked beside it and says so', async () => {
+describe('a paused leader', () => {
+  test('is abandoned as soon as a probed follower reports a new leader', async () => {
     const { world, cluster, client } = await connected();
     cluster.stop('fake://n1');
     const acquiring = outcome(client.acquire('a'));
@@ -17,7 +17,7 @@ describe('a leader that is stopped', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('is left within 0.6 s where another one has been elected before', async () => {
+  test('is abandoned within about 0.6 s if a new leader is elected early', async () => {
     const { world, cluster, client } = await connected();
     cluster.stop('fake://n1');
     const acquiring = outcome(client.acquire('a'));
@@ -27,7 +27,7 @@ describe('a leader that is stopped', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('keeps its session until then: one attachment, under the next epoch', async () => {
+  test('keeps the session while other nodes are probed, and the session is then attached once', async () => {
     const { world, cluster, client } = await connected();
     cluster.frames.length = 0;
     cluster.stop('fake://n1');
@@ -40,7 +40,7 @@ describe('a leader that is stopped', () => {
     expect(cluster.sent('attach').map((message) => message[4])).toEqual([2]);
   });
 
-  test('that goes on is stayed with, and the probes go', async () => {
+  test('keeps its client if it resumes, and the probe connections close', async () => {
     const { world, cluster, client } = await connected();
     cluster.frames.length = 0;
     cluster.stop('fake://n1');
@@ -55,7 +55,7 @@ describe('a leader that is stopped', () => {
     expect(cluster.sent('attach')).toEqual([]);
   });
 
-  test('costs a bounded number of probes, and is given up after a sixth of the TTL', async () => {
+  test('causes at most three probes, and is disconnected after a sixth of the TTL', async () => {
     const { world, cluster, client } = await connected();
     const dials = cluster.dials.length;
     const events: string[] = [];
@@ -74,7 +74,7 @@ describe('a leader that is stopped', () => {
     expect((await soon(world, client.acquire('b'))).held).toBe(true);
   });
 
-  test('nothing is probed while nothing is wanted', async () => {
+  test('causes no probes while no request is pending', async () => {
     const { world, cluster } = await connected();
     const dials = cluster.dials.length;
     cluster.stop('fake://n1');
@@ -84,7 +84,7 @@ describe('a leader that is stopped', () => {
 });
 
 describe('a node that was switched off', () => {
-  test('and is still named as leader costs no time-out: the follower that names it is used meanwhile', async () => {
+  test('does not delay connect if a follower still reports it as the leader', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.stop('fake://n1');
@@ -97,7 +97,7 @@ describe('a node that was switched off', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n3');
   });
 
-  test('is noticed by a client that only waits for its turn, however long its session may last', async () => {
+  test('is detected by a client that only waits in a queue, even with a session TTL of an hour', async () => {
     const { world, cluster, client } = await connected({ sessionTtl: '1h' });
     const free = cluster.occupy('a');
     const waiting = outcome(client.acquire('a', { wait: '50m' }));
@@ -109,7 +109,7 @@ describe('a node that was switched off', () => {
     expect(waiting.value?.held).toBe(true);
   });
 
-  test('and stands first among the endpoints costs half a second: another one is dialled beside it', async () => {
+  test('delays connect only briefly, because other endpoints are dialed in parallel', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     cluster.elect('fake://n2');
@@ -124,10 +124,10 @@ describe('a node that was switched off', () => {
     expect(cluster.dials.length).toBeLessThanOrEqual(4);
   });
 
-  test('no dial is too slow for ever, where the network or the machine is', async () => {
+  test('dial timeouts allow for a slow network', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
-    // To open the connection, hello, and welcome.
+    // This delay applies to opening the connection, to the hello and to the welcome.
     world.delayMs = 800;
     const connect = outcome(connecting(world, cluster));
     await world.advance(10_000);
@@ -138,7 +138,7 @@ describe('a node that was switched off', () => {
     expect(acquiring.value?.held).toBe(true);
   });
 
-  test('a dial that is only slow is not given up for the second one', async () => {
+  test('a slow dial is not abandoned for a parallel one', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     world.delayMs = 350;
@@ -149,12 +149,12 @@ describe('a node that was switched off', () => {
   });
 });
 
-describe('a network on which each answer takes long', () => {
+describe('a network with high latency', () => {
   test.each([
     [2000, 350],
     [3000, 600],
     [15_000, 1000],
-  ])('is no reason to ask other nodes, nor to lose a lock: a TTL of %i ms, %i ms each way', async (ttl, delayMs) => {
+  ])('causes no probes and no lost lock: a TTL of %i ms, %i ms each way', async (ttl, delayMs) => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     world.delayMs = delayMs;
@@ -167,7 +167,7 @@ describe('a network on which each answer takes long', () => {
     expect(cluster.dials.length).toBe(dials);
   });
 
-  test('is connected over in time, though TCP and the upgrade take two round trips before the hello', async () => {
+  test('allows connect to succeed although TCP and the WebSocket upgrade take two extra round trips', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     world.delayMs = 1000;
@@ -189,7 +189,7 @@ describe('a network on which each answer takes long', () => {
     expect(connect.state).toBe('fulfilled');
   });
 
-  test('is what connect names where no session can be kept over it', async () => {
+  test('makes connect fail with a hint if `sessionTtl` is too short for it', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     world.delayMs = 1000;
@@ -203,7 +203,7 @@ describe('a network on which each answer takes long', () => {
 });
 
 describe('a node that is cut off from the others', () => {
-  test('and says so is left for one that knows the leader', async () => {
+  test('is abandoned for a node that has a leader', async () => {
     const { world, cluster, client } = await connected();
     cluster.believe('fake://n1', undefined);
     cluster.elect('fake://n2');
@@ -215,7 +215,7 @@ describe('a node that is cut off from the others', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n2');
   });
 
-  test('is left for another one behind the same address, where that is a load balancer and the only way', async () => {
+  test('is abandoned for another node behind the same load balancer', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     let behind = 'fake://n2';
@@ -236,7 +236,7 @@ describe('a node that is cut off from the others', () => {
     expect(cluster.session.connection?.endpoint).toBe('fake://n3');
   });
 
-  test('while nobody leads anywhere, it is stayed with, at a bounded rate of probes', async () => {
+  test('keeps its client while no node has a leader, and probes are rate-limited', async () => {
     const { world, cluster } = await connected();
     cluster.elect(undefined);
     const dials = cluster.dials.length;
@@ -245,7 +245,7 @@ describe('a node that is cut off from the others', () => {
     expect(cluster.connections.size).toBeLessThanOrEqual(2);
   });
 
-  test('a lookout that was let go is not gone back to when the link breaks', async () => {
+  test('a closed probe connection is not reused when the main connection breaks', async () => {
     const { world, cluster } = await connected();
     cluster.kill('fake://n3');
     cluster.elect(undefined);
@@ -253,20 +253,20 @@ describe('a node that is cut off from the others', () => {
     await world.advance(5000);
     const endpoints = (): string[] => [...cluster.connections].map(({ endpoint }) => endpoint).sort();
     expect(endpoints()).toEqual(['fake://n1', 'fake://n2']);
-    // Both name a leader that cannot be reached: n1 forwards, and n2 knows no more.
+    // Both report an unreachable leader. n1 forwards, so the probe of n2 is no longer needed.
     const [link, lookout] = [...cluster.connections];
     for (const connection of [link, lookout]) connection?.push(['leader', { name: 'n3', client: 'fake://n3' }]);
-    // Before n1 has said anything more.
+    // The connection breaks before n1 sends anything else.
     world.post(() => link?.break());
     const dials = cluster.dials.length;
     await world.settle();
-    // Somebody is dialled at once: n2 was taken leave of, and would be silent for ever.
+    // The client dials at once: it has sent goodbye to n2, which would never respond on that connection.
     expect(cluster.dials.length).toBe(dials + 1);
     await world.advance(1000);
     expect(endpoints()).toEqual(['fake://n2']);
   });
 
-  test('a probe that finds an old leader while the link speaks again is not followed', async () => {
+  test('the client ignores a probe that reports an old leader if its own node responds again', async () => {
     const { world, cluster, client } = await connected();
     cluster.elect('fake://n2');
     await world.advance(100);
@@ -282,14 +282,14 @@ describe('a node that is cut off from the others', () => {
   });
 });
 
-describe('whatever happens', () => {
+describe('under random faults', () => {
   test.each(Array.from({ length: 40 }, (_, index) => index + 1))(
-    'epochs rise, one hello at a time claims the session, and the client finds back (seed %i)',
+    'epochs increase, connections stay bounded, and the client returns to the leader (seed %i)',
     async (seed) => {
       const random = fixedRandom(seed * 7919);
       const { world, cluster, client } = await connected();
       const pick = <Value>(from: readonly Value[]): Value => from[Math.floor(random.next() * from.length)] as Value;
-      // One for the whole run, or frames would overtake each other.
+      // One delay for the whole run, or frames would be reordered.
       world.delayMs = pick([0, 0, 5, 200]);
       let most = 0;
       for (let step = 0; step < 40; step++) {
@@ -309,7 +309,7 @@ describe('whatever happens', () => {
         expect(epoch).toBeGreaterThan(epochs.get(id) ?? 1);
         epochs.set(id, epoch);
       }
-      // The link, the lookout, two dials, and what is being closed on a slow wire.
+      // The main connection, a probe, two dials, and connections that are still closing.
       expect(most).toBeLessThanOrEqual(6);
       cluster.views.clear();
       for (const endpoint of cluster.endpoints) cluster.resume(endpoint);

@@ -6,7 +6,7 @@ import { World } from './support/world.ts';
 const TTL_MS = 15_000;
 const FIRST = 1_800_000_000_000_000;
 
-test('a client goes over to the successor of its cluster once its session has ended, and to the next one', async () => {
+test('a client follows each successor of its cluster, but only after its session has expired', async () => {
   const { world, cluster, client } = await connected();
   const taking = client.acquire('a');
   await world.settle();
@@ -29,7 +29,7 @@ test('a client goes over to the successor of its cluster once its session has en
   }
 });
 
-test('a client that came before its node knew the cluster goes over to the next one too', async () => {
+test('a client that connected before its node had a cluster ID also follows the next successor', async () => {
   const world = new World();
   const cluster = new ScriptedCluster(world);
   cluster.recover('second', FIRST, { family: 'first', firstIndex: FIRST }, false);

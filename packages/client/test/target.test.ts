@@ -7,14 +7,14 @@ import { targetOf } from '../src/api/target.ts';
 
 afterEach(() => vi.unstubAllEnvs());
 
-describe('where `connect` goes', () => {
-  test('is read from the variables of the command if it is given no endpoints', () => {
+describe('the target of `connect`', () => {
+  test("comes from the CLI's environment variables if no endpoints are given", () => {
     vi.stubEnv('LOCKD_ENDPOINTS', 'a:1, b');
     vi.stubEnv('LOCKD_CLUSTER_ID', '"red"\n');
     vi.stubEnv('LOCKD_CREDENTIALS', 'secret');
     const { endpoints, clusterId, credentials } = targetOf({});
     expect([endpoints, clusterId, credentials()]).toEqual([['ws://a:1', 'ws://b:7101'], 'red', 'secret']);
-    // What the program says wins.
+    // Options override environment variables.
     expect(targetOf({ clusterId: 'blue', credentials: 'own' })).toMatchObject({ clusterId: 'blue' });
     expect(targetOf({ credentials: 'own' }).credentials()).toBe('own');
     // The variables may be about another cluster.
@@ -22,7 +22,7 @@ describe('where `connect` goes', () => {
     expect([other.endpoints, other.clusterId, other.credentials()]).toEqual([['ws://c:7101'], undefined, null]);
   });
 
-  test('credentials and certificates may be in files', () => {
+  test('can take its credentials and CA from files', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-target-'));
     const file = join(directory, 'file');
     writeFileSync(file, 'from a file\n');
@@ -37,7 +37,7 @@ describe('where `connect` goes', () => {
     rmSync(directory, { recursive: true });
   });
 
-  test('the file of LOCKD_CONFIG says what no variable says', () => {
+  test('comes from the LOCKD_CONFIG file, and environment variables override it', () => {
     const directory = mkdtempSync(join(tmpdir(), 'lockd-target-'));
     const file = join(directory, 'lockd.json');
     writeFileSync(file, '{ "endpoints": ["a", "b:1"], "Credentials": "in the file", "name": "n1", } // of a node, too');
@@ -57,20 +57,20 @@ describe('where `connect` goes', () => {
     ['LOCKD_CONFIG', '{"client-token": "SECRET"}'],
     ['LOCKD_TLS_KEY', '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----\n'],
     ['LOCKD_CREDENTIALS_FILE', 'SECRET0123456789abcdef'],
-  ])('%s has a path, and what should be in the file is not repeated', (variable, text) => {
+  ])('is rejected if %s contains a secret instead of a path, and the error omits the secret', (variable, text) => {
     vi.stubEnv('LOCKD_ENDPOINTS', 'a');
     vi.stubEnv(variable, text);
     expect(() => targetOf({})).toThrow(/there is no such file.*give the path/);
     expect(() => targetOf({})).not.toThrow(/SECRET/);
   });
 
-  test('the password of an endpoint lets in, unless there are other credentials', () => {
+  test('uses the password in an endpoint as credentials, unless `credentials` is set', () => {
     expect(targetOf({ endpoints: 'ws://:secret@a' }).credentials()).toBe('secret');
     expect(targetOf({ endpoints: 'ws://:secret@a', credentials: 'other' }).credentials()).toBe('other');
     expect(() => targetOf({ endpoints: 'a', credentials: 1234 as never })).toThrow(/`credentials` must be a string/);
   });
 
-  test('what cannot be an address is refused at once, or left out with a warning', () => {
+  test('is rejected if no endpoint is valid, and causes a warning if only some are', () => {
     const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     expect(() => targetOf({ endpoints: ['a;b'] })).toThrow(/`endpoints`: "a;b": a host name cannot contain ";"/);
     expect(() => targetOf({ endpoints: ['a', 'a;b'], strict: true })).toThrow(/cannot contain ";"/);
@@ -79,13 +79,13 @@ describe('where `connect` goes', () => {
     warnings.mockRestore();
   });
 
-  test('may be said without options', async () => {
+  test('can be a string or an array instead of an options object', async () => {
     const open = connect as unknown as (endpoints: string | readonly string[] | null) => Promise<unknown>;
     for (const endpoints of ['a;b', ['a;b']]) await expect(open(endpoints)).rejects.toThrow(/cannot contain ";"/);
     await expect(open(null)).rejects.toThrow(/connect needs `endpoints`.*LOCKD_ENDPOINTS/);
   });
 
-  test('a transport of another kind has addresses of its own', () => {
+  test('keeps the endpoints of a custom transport unparsed', () => {
     const transport = { open: () => ({ send() {}, close() {} }) };
     expect(targetOf({ endpoints: ['node 1'], transport }).endpoints).toEqual(['node 1']);
   });

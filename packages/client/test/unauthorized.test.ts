@@ -11,7 +11,7 @@ const directory = mkdtempSync(join(tmpdir(), 'lockd-credentials-'));
 const file = join(directory, 'token');
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** From now on its nodes let in only who shows this token. */
+/** Makes all nodes reject every token except this one. */
 function asksFor(cluster: ScriptedCluster, token: string): void {
   cluster.intercept = (connection, message) => {
     if (message[0] !== 'hello' || message[1].credentials === token) return false;
@@ -27,7 +27,7 @@ const REFUSED = {
 };
 
 describe('a client whose token is not accepted any more', () => {
-  test('reports that from an operation, and from a call with `timeout`', async () => {
+  test('gets LOCKD_UNAUTHORIZED from an operation, and from a call with `timeout`', async () => {
     const { world, cluster, client } = await connected({ credentials: 'old', requestTimeout: '2s' });
     asksFor(cluster, 'new');
     cluster.breakConnections();
@@ -36,7 +36,7 @@ describe('a client whose token is not accepted any more', () => {
     expect(calls.map(({ error }) => error)).toMatchObject([REFUSED, REFUSED]);
   });
 
-  test('hears exactly that: from a lost lock, and from whatever it asks for then', async () => {
+  test('gets LOCKD_UNAUTHORIZED from calls, and the same cause in the error of a lost lock', async () => {
     const { world, cluster, client } = await connected({ credentials: 'old', requestTimeout: '2s' });
     const acquiring = client.acquire('payroll');
     await world.settle();
@@ -60,7 +60,7 @@ describe('a client whose token is not accepted any more', () => {
     const later = [outcome(client.acquire('b', { wait: '1s' })), outcome(client.inspect('b'))];
     await world.advance(2500);
     expect(later.map(({ error }) => error)).toMatchObject([REFUSED, REFUSED]);
-    // The lock is as lost as before, and for the same reason, when nodes have another one.
+    // The lock stays lost, with the same cause, after the nodes accept the token again.
     cluster.intercept = undefined;
     const again = outcome(client.inspect('b'));
     await world.advance(3000);
@@ -68,7 +68,7 @@ describe('a client whose token is not accepted any more', () => {
     expect(() => lock.assertHeld()).toThrow(/this token is not accepted/);
   });
 
-  test('hears of a cluster that is down, once it is', async () => {
+  test('gets LOCKD_NO_QUORUM instead once the cluster is down', async () => {
     const { world, cluster, client } = await connected({ credentials: 'old', requestTimeout: '10s' });
     asksFor(cluster, 'new');
     cluster.breakConnections();
@@ -81,7 +81,7 @@ describe('a client whose token is not accepted any more', () => {
 });
 
 describe('credentials in a file', () => {
-  test('are its first line, read again for each connection; without the file the last ones are shown', async () => {
+  test('are reread from its first line for each connection, and the last value is used if the file is gone', async () => {
     writeFileSync(file, 'old\nnew\n');
     const { world, cluster, client } = await connected({ credentialsFile: file });
     const acquiring = client.acquire('payroll');
@@ -100,7 +100,7 @@ describe('credentials in a file', () => {
     expect([shown(), lock.held]).toEqual(['new', true]);
   });
 
-  test('have to be there when the client connects, and alone', async () => {
+  test('are rejected if the file is missing or empty, or if `credentials` is also set', async () => {
     const world = new World();
     const cluster = new ScriptedCluster(world);
     for (const [options, message] of [

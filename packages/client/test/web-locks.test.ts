@@ -11,7 +11,7 @@ const B = 'web-locks:b';
 
 const never = (): Promise<never> => new Promise(() => {});
 
-/** A program for browsers: to the compiler, too, `client.locks` is what it takes. */
+/** Code written for browsers. The compiler checks that `client.locks` is a `LockManager`. */
 async function writtenForBrowsers(locks: LockManager): Promise<unknown[]> {
   const name = await locks.request('seat', { mode: 'shared' }, async (lock) => lock?.name);
   const isFree: boolean = await locks.request('seat', { ifAvailable: true }, (lock) => lock !== null);
@@ -27,7 +27,7 @@ test('a program written for navigator.locks runs on it unchanged', async () => {
 });
 
 describe('a request', () => {
-  test('holds the lock until what its callback returns has settled, and settles after the release', async () => {
+  test("holds the lock until the callback's promise settles, and settles after the release", async () => {
     const { world, cluster, client } = await connected();
     const work = new Deferred<number>();
     const running = outcome(client.locks.request('a', () => work.promise).then((value) => [value, cluster.holder(A)]));
@@ -54,7 +54,7 @@ describe('a request', () => {
     expect(cluster.holder(A)).toBeUndefined();
   });
 
-  test('tells its callback what it holds, and the token that a browser does not have', async () => {
+  test('passes the name, mode and fencing token to its callback', async () => {
     const { world, cluster, client } = await connected();
     const seen: WebLock[] = [];
     const options: { mode: 'shared' | 'exclusive' } = { mode: 'shared' };
@@ -67,7 +67,7 @@ describe('a request', () => {
     expect(seen).toMatchObject([{ name: 'a', mode: 'shared', token: cluster.holder(A)?.token }]);
   });
 
-  test('of the same name from within the callback waits, as one that nobody awaits has to', async () => {
+  test('for the same name from inside the callback waits, and is not treated as a deadlock', async () => {
     const { world, cluster, client } = await connected();
     const order: string[] = [];
     const running = outcome(
@@ -79,11 +79,11 @@ describe('a request', () => {
     );
     await world.settle();
     expect([running.state, order]).toEqual(['fulfilled', ['outer', 'inner']]);
-    // A service that is told what the caller holds would refuse it as a deadlock.
+    // If the held locks were sent, the server would reject the request as a deadlock.
     expect(cluster.sent('acquire').map((message) => message[7])).toEqual([null, null]);
   });
 
-  test('waits without end: also when the longest wait of the service is over, or its session', async () => {
+  test('queues again when the server ends its wait or its session', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy(A);
     const running = outcome(client.locks.request('a', () => 'granted'));
@@ -99,7 +99,7 @@ describe('a request', () => {
     expect(running.value).toBe('granted');
   });
 
-  test('any string is a name, the empty one too, and none is that of a lock or semaphore of the SDK', async () => {
+  test('accepts any string as a name, including the empty one, in a namespace apart from other locks', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     const names: string[] = [];
@@ -113,7 +113,7 @@ describe('a request', () => {
 });
 
 describe('options', () => {
-  test('ifAvailable: null instead of a wait, and what the callback makes of it is the result', async () => {
+  test('ifAvailable calls the callback with null if the lock is busy, and returns its result', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy(A);
     const ask = (): Promise<string> =>
@@ -127,7 +127,7 @@ describe('options', () => {
     expect(available.value).toBe('free');
   });
 
-  test('ifAvailable: a cluster that does not answer has not said that the lock is taken', async () => {
+  test('ifAvailable rejects instead of passing null if the cluster does not respond', async () => {
     const { world, cluster, client } = await connected();
     for (const endpoint of cluster.endpoints) cluster.stop(endpoint);
     const callback = vi.fn<() => void>();
@@ -137,7 +137,7 @@ describe('options', () => {
     expect(callback).not.toHaveBeenCalled();
   });
 
-  test('steal is asked of the service', async () => {
+  test('steal is sent to the server', async () => {
     const { world, cluster, client } = await connected();
     const running = outcome(client.locks.request('a', { steal: true }, () => 'taken'));
     await world.settle();
@@ -162,7 +162,7 @@ describe('options', () => {
     expect([cluster.sent('acquire'), callback.mock.calls]).toEqual([[], []]);
   });
 
-  test('are converted as browsers do: inherited ones count, and any value is true or false', async () => {
+  test('are coerced as in browsers, including inherited properties and truthy values', async () => {
     const { world, cluster, client } = await connected();
     const free = cluster.occupy(A);
     const ask = (options: unknown): { readonly value?: unknown } =>
@@ -190,7 +190,7 @@ describe('options', () => {
     ['an unknown mode', ['a', { mode: 'open' }, () => {}], /'exclusive' or 'shared'/],
     ['a signal that is none', ['a', { signal: 'stop' }, () => {}], /an AbortSignal/],
     ['a name that is too long for the service', ['a'.repeat(503), () => {}], /at most 512 bytes/],
-  ])('%s is a TypeError that says what is right', async (_, args, message) => {
+  ])('%s is rejected with a TypeError that describes the valid input', async (_, args, message) => {
     const { world, cluster, client } = await connected();
     const running = outcome(client.locks.request(...(args as [string, () => void])));
     await world.settle();
@@ -201,7 +201,7 @@ describe('options', () => {
 });
 
 describe('a signal', () => {
-  test('that aborts ends the wait with its own reason, whatever that is, also where it had aborted before', async () => {
+  test('rejects a waiting request with its abort reason, even if it was aborted before the call', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy(A);
     const controller = new AbortController();
@@ -209,7 +209,7 @@ describe('a signal', () => {
     const ask = () => outcome(client.locks.request('a', { signal: controller.signal }, callback));
     const waiting = ask();
     await world.settle();
-    // As where the signal is that of another lock.
+    // The reason that the signal of another lock would have.
     const reason = new LockLost('stolen', 'other', 1);
     controller.abort(reason);
     const late = ask();
@@ -218,7 +218,7 @@ describe('a signal', () => {
     expect([cluster.waiters(A), callback.mock.calls]).toEqual([0, []]);
   });
 
-  test('that aborts between the grant and the callback gives the lock back, and nobody is called', async () => {
+  test('that aborts between the grant and the callback releases the lock, and skips the callback', async () => {
     const { world, cluster, client } = await connected();
     const controller = new AbortController();
     const callback = vi.fn<() => void>();
@@ -232,7 +232,7 @@ describe('a signal', () => {
     expect(cluster.grants).toHaveLength(2);
   });
 
-  test('that aborts after that has no effect', async () => {
+  test('that aborts after the callback has started has no effect', async () => {
     const { world, cluster, client } = await connected();
     const controller = new AbortController();
     const running = outcome(client.locks.request('a', { signal: controller.signal }, never));
@@ -244,8 +244,8 @@ describe('a signal', () => {
   });
 });
 
-describe('a lock that is taken from its holder', () => {
-  test('by a thief rejects the request at once with an AbortError, while the callback goes on and hears of it', async () => {
+describe('a lost lock', () => {
+  test('rejects the request at once with an AbortError if it is stolen, and aborts the signal of the running callback', async () => {
     const { world, cluster, client } = await connected();
     const work = new Deferred<string>();
     let lock: WebLock | undefined;
@@ -261,13 +261,13 @@ describe('a lock that is taken from its holder', () => {
     expect(running.error).toBeInstanceOf(DOMException);
     expect(running.error).toMatchObject({ name: 'AbortError', cause: { code: 'LOCKD_LOST', reason: 'stolen' } });
     expect(lock?.signal.aborted).toBe(true);
-    // Nobody hears of this any more, and nothing is unhandled.
+    // This late rejection is ignored, and is not unhandled.
     work.reject(new Error('too late'));
     await world.settle();
     expect(cluster.sent('release')).toEqual([]);
   });
 
-  test('before its callback could be called rejects the request, and nobody is called', async () => {
+  test('rejects the request and skips the callback if it is stolen before the callback starts', async () => {
     const { world, cluster, client } = await connected();
     cluster.intercept = (connection, message) => {
       if (message[0] !== 'acquire') return false;
@@ -282,7 +282,7 @@ describe('a lock that is taken from its holder', () => {
     expect(callback).not.toHaveBeenCalled();
   });
 
-  test('by the end of the lease rejects it in the same way, though nobody can be reached', async () => {
+  test('rejects the request if the session expires while no node responds', async () => {
     const { world, cluster, client } = await connected();
     const running = outcome(client.locks.request('a', never));
     await world.settle();
@@ -291,7 +291,7 @@ describe('a lock that is taken from its holder', () => {
     expect(running.error).toMatchObject({ name: 'AbortError', cause: { reason: 'session-expired' } });
   });
 
-  test('while its process was frozen rejects it, though the callback had finished its work', async () => {
+  test('rejects the request if it expired while the process was frozen, even though the callback resolves', async () => {
     const { world, client } = await connected();
     const work = new Deferred<string>();
     const running = outcome(client.locks.request('a', () => work.promise));
@@ -303,8 +303,8 @@ describe('a lock that is taken from its holder', () => {
   });
 });
 
-describe('the steps of one client are done in the order of its calls', () => {
-  test('a lock that is released after a request for it was not available to that', async () => {
+describe('the calls of one client take effect in order', () => {
+  test('an ifAvailable request that precedes a release gets null', async () => {
     const { world, client } = await connected();
     const work = new Deferred<void>();
     const first = outcome(client.locks.request('a', () => work.promise));
@@ -343,7 +343,7 @@ describe('the steps of one client are done in the order of its calls', () => {
     expect(query.error).toMatchObject({ code: 'LOCKD_NO_QUORUM' });
   });
 
-  test('a release does not wait for long for the answer to an earlier request', async () => {
+  test('a release waits only a bounded time for the response to an earlier request', async () => {
     const { world, cluster, client } = await connected({ releaseTimeout: '2s' });
     const work = new Deferred<void>();
     const running = outcome(client.locks.request('a', () => work.promise));
@@ -356,7 +356,7 @@ describe('the steps of one client are done in the order of its calls', () => {
   });
 });
 
-describe('a page that is left', () => {
+describe('leaving a browser page', () => {
   afterEach(() => vi.unstubAllGlobals());
 
   async function page(): Promise<Scene & { readonly leave: (persisted: boolean) => void }> {
@@ -367,7 +367,7 @@ describe('a page that is left', () => {
     return { ...scene, leave: (persisted) => [...listeners].forEach((listener) => listener({ persisted })) };
   }
 
-  test('frees its locks before another task of it could run', async () => {
+  test('sends the close request synchronously, which frees all locks', async () => {
     const { cluster, client, world, leave } = await page();
     void outcome(client.locks.request('a', never));
     void outcome(client.withLock('b', never));
@@ -379,7 +379,7 @@ describe('a page that is left', () => {
     await expect(client.acquire('c')).rejects.toMatchObject({ code: 'LOCKD_CLOSED' });
   });
 
-  test('and may return has lost them, and goes on', async () => {
+  test('for the back/forward cache loses its locks, but the client stays usable', async () => {
     const { cluster, client, world, leave } = await page();
     const held = outcome(client.locks.request('a', never));
     await world.settle();
@@ -394,7 +394,7 @@ describe('a page that is left', () => {
 });
 
 describe('query', () => {
-  test('tells who holds and who waits, of all clients, and nothing of other locks', async () => {
+  test('lists the holders and waiters of all clients, but only for Web Locks', async () => {
     const { world, cluster, client } = await connected();
     const other = await connecting(world, cluster, { random: fixedRandom(2) });
     void client.acquire('a');
@@ -416,7 +416,7 @@ describe('query', () => {
     });
   });
 
-  test('counts a crowd in full: pages that share a lock to be counted are many', async () => {
+  test('lists all 50 holders of a shared lock', async () => {
     const { world, client } = await connected();
     for (let page = 0; page < 50; page++) void client.locks.request('a', { mode: 'shared' }, never);
     await world.settle();

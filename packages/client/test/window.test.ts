@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { connected, outcome } from './support/setup.ts';
 
-describe('the window', () => {
-  test('at most 1024 operations are on their way past the acknowledged one; the rest waits here', async () => {
+describe('the send window', () => {
+  test('allows 1024 unacknowledged operations, and buffers the rest in the client', async () => {
     const { world, cluster, client } = await connected();
     cluster.isMute = true;
     const all = Array.from({ length: 3000 }, (_, index) => outcome(client.acquire(`k${index}`)));
@@ -17,7 +17,7 @@ describe('the window', () => {
     expect(cluster.grants).toHaveLength(3000);
   });
 
-  test('a wait counts as an answer: thousands may wait', async () => {
+  test('is not blocked by queued acquires, so 3,000 can wait', async () => {
     const { world, cluster, client } = await connected();
     cluster.occupy('a');
     for (let index = 0; index < 3000; index++) void outcome(client.acquire('a'));
@@ -25,7 +25,7 @@ describe('the window', () => {
     expect(cluster.waiters('a')).toBe(3000);
   });
 
-  test('one answer that is late holds the window, and loses nothing', async () => {
+  test('stalls behind one late response, and sends the rest when it arrives', async () => {
     const { world, cluster, client } = await connected();
     let release: (() => void) | undefined;
     cluster.intercept = (connection, message) => {
@@ -44,7 +44,7 @@ describe('the window', () => {
     expect(rest.every((one) => one.state === 'fulfilled')).toBe(true);
   });
 
-  test('what waits here is bounded', async () => {
+  test('rejects acquires beyond `maxPending` with LOCKD_OVERLOADED', async () => {
     const { world, cluster, client } = await connected({ maxPending: 10 });
     cluster.isDeaf = true;
     const all = Array.from({ length: 11 }, (_, index) => outcome(client.acquire(`k${index}`)));
@@ -54,7 +54,7 @@ describe('the window', () => {
     await world.settle();
   });
 
-  test('what was given up before it could be sent makes room', async () => {
+  test('frees the buffer space of acquires that time out before they are sent', async () => {
     const { world, cluster, client } = await connected({ maxPending: 3000 });
     for (const endpoint of cluster.endpoints) cluster.kill(endpoint);
     for (let round = 0; round < 5; round++) {
@@ -70,7 +70,7 @@ describe('the window', () => {
     expect(cluster.sent('acquire')).toHaveLength(1);
   });
 
-  test('whatever breaks, every operation takes effect exactly once and every lock is given back', async () => {
+  test('under random faults, every operation takes effect exactly once and every lock is released', async () => {
     const step = fc.constantFrom(
       'acquire',
       'acquire',

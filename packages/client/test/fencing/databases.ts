@@ -1,4 +1,4 @@
-/** The databases that fences are tested on, each behind the same few calls. */
+/** The databases that fences are tested on, behind a common interface. */
 import { rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import pg from 'pg';
 
 /** One connection. */
 export interface Session {
-  /** Returns what the driver does. */
+  /** Returns the driver's result. */
   readonly query: (sql: string, values?: string[]) => unknown;
   begin(level: string): Promise<void>;
   close(): Promise<void>;
@@ -28,7 +28,7 @@ export type DatabaseName = 'SQLite' | ServerProgram['name'];
 
 const installed: readonly ServerProgram[] = installedServers();
 
-/** The servers that are here. Where MySQL is installed, it is tested beside MariaDB. */
+/** The installed servers. If MySQL is installed, it is tested in addition to MariaDB. */
 export const SERVERS: readonly ServerProgram['name'][] = installed.map(({ name }) => name);
 export const MISSING: readonly DatabaseName[] = (['PostgreSQL', 'MariaDB'] as const).filter(
   (name) => !SERVERS.includes(name),
@@ -71,7 +71,7 @@ async function openPostgresql(program: ServerProgram): Promise<Database> {
     place: server.socket,
     async connect() {
       const client = new pg.Client({ host: server.socket, user: 'postgres', database: 'postgres' });
-      // A connection that the server ends says so here, too.
+      // The client emits an error if the server closes the connection.
       client.on('error', () => {});
       await client.connect();
       return {

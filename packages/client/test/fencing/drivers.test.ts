@@ -8,7 +8,7 @@ const failing = (error: unknown) => (): never => {
   throw error;
 };
 
-describe('the guard understands what drivers return', () => {
+describe('the guard accepts the result format of each driver', () => {
   const rows = (token: unknown): readonly unknown[] => [{ token }];
   test.each<[string, (token: unknown) => unknown]>([
     ['rows: postgres, Prisma, TypeORM, mariadb', rows],
@@ -24,7 +24,7 @@ describe('the guard understands what drivers return', () => {
   });
 
   test.each([[undefined], [[]], [[['7']]], [{ rowCount: 1 }], [[{ token: null }]], [[{ token: '6' }]]])(
-    'without the row, %j, nothing may be written',
+    'the guard throws for the result %j, which lacks the expected row',
     (result) => {
       expect(() => sqlFence('sqlite').guard(lock, () => result)).toThrow('must return the rows');
     },
@@ -39,7 +39,7 @@ test('a guard whose transaction has ended before its second statement warns, and
   expect(warnings).toEqual([expect.stringContaining('transaction is complete')]);
 });
 
-describe('what is worth repeating', () => {
+describe('retryable database errors', () => {
   test.each<[string, object]>([
     ['pg: serialization failure', { code: '40001' }],
     ['pg: ended while idle in a transaction', { code: '25P03' }],
@@ -57,7 +57,7 @@ describe('what is worth repeating', () => {
     expect(() => sqlFence('mysql').guard(lock, failing(error))).toThrow(FenceConflict);
   });
 
-  test('nothing else, and the guard passes it on as it is', () => {
+  test('other errors are not retryable, and the guard rethrows them unchanged', () => {
     const circular = new Error('in a circle');
     circular.cause = circular;
     const others = [
@@ -80,7 +80,7 @@ describe('what is worth repeating', () => {
   });
 });
 
-describe('a mistake is told before anything is written', () => {
+describe('invalid arguments are rejected before any query', () => {
   test.each<[string, unknown]>([
     ['no lock', undefined],
     ['no token', { name: 'a' }],
@@ -91,12 +91,12 @@ describe('a mistake is told before anything is written', () => {
     expect(guard).toThrow(expect.objectContaining({ code: 'LOCKD_INVALID' }));
   });
 
-  test('requireTransaction for a database in which it cannot work', () => {
+  test('requireTransaction is rejected for MySQL, or if it is not a boolean', () => {
     expect(() => sqlFence('mysql', { requireTransaction: true })).toThrow('needs PostgreSQL');
     expect(() => sqlFence('postgresql', { requireTransaction: 'no' as never })).toThrow('true or false');
   });
 
-  test('an unknown database, and a table whose name would need quotes', () => {
+  test('an unknown database, and a table name that would need quotes, are rejected', () => {
     expect(() => sqlFence('oracle' as never)).toThrow('postgresql, mysql, sqlite');
     expect(() => sqlFence('sqlite', { table: 'a; DROP TABLE b' })).toThrow('app.lockd_fences');
     expect(sqlFence('sqlite', { table: 'app.fences' }).createTable).toContain(' app.fences ');

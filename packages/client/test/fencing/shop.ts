@@ -31,7 +31,9 @@ export class Shop {
     await sqlFence(this.database.dialect).guard(lock, session.query);
   }
 
-  /** Runs `body` in a transaction behind the guard, as an application does: it repeats the whole while that is worth it. */
+  /**
+   * Runs `body` in a guarded transaction, and repeats the transaction after retryable errors, as an application would.
+   */
   async under<Value>(
     lock: FencedLock,
     session: Session,

@@ -4,7 +4,7 @@ import { type Database, type DatabaseName, levelsOf, MISSING, openDatabase, rows
 import { Shop } from './shop.ts';
 import { recordWarnings } from './warnings.ts';
 
-/** Near the end of what a number has exactly. */
+/** Close to `Number.MAX_SAFE_INTEGER`. */
 const TOKEN = 9_007_199_254_740_000;
 const older: FencedLock = { name: 'seat', token: TOKEN };
 const newer: FencedLock = { name: 'seat', token: TOKEN + 1 };
@@ -39,7 +39,7 @@ const each = (names: readonly DatabaseName[]): { name: DatabaseName; level: stri
 describe.each(each(['SQLite', ...SERVERS]))('in $name, $level', ({ name, level }) => {
   openShopIn(name);
 
-  test('who held the lock before is refused, and the holder writes more than once', async () => {
+  test('a former holder is rejected, and the current holder can write repeatedly', async () => {
     const { one, two } = shop;
     await shop.under(older, one, level, () => {});
     await shop.under(newer, two, level, () => {});
@@ -65,7 +65,7 @@ describe.each(each(['SQLite', ...SERVERS]))('in $name, $level', ({ name, level }
 describe.each(['SQLite', ...SERVERS] as const)('in %s', (name) => {
   openShopIn(name);
 
-  test('all names are told apart, and found again', async () => {
+  test('names that differ only in case, whitespace or encoding have separate fences', async () => {
     const { one } = shop;
     const longest = '\u{10ffff}'.repeat(128);
     const spaces = ['a', 'A', 'a ', ' a', ' ', '%20', 'a\0', '\0'];
@@ -113,7 +113,7 @@ describe.each(['SQLite', ...SERVERS] as const)('in %s', (name) => {
     await shop.guard(one, { name: 'pool', slot: 2, token: 9 });
     await shop.guard(one, { name: 'pool', slot: 1, token: 8 });
     await expect(shop.guard(one, { name: 'pool', slot: 2, token: 8 })).rejects.toBeInstanceOf(StaleToken);
-    // Several permits of one acquire: whoever had one of them before is refused.
+    // An acquire of several permits fences out the former holder of each slot.
     await shop.guard(one, { name: 'pool', slot: 2, slots: [2, 3], token: 12 });
     await expect(shop.guard(one, { name: 'pool', slot: 3, token: 11 })).rejects.toMatchObject({ highest: 12 });
     await shop.guard(one, { name: 'pool', slot: 3, token: 13 });
@@ -124,7 +124,7 @@ describe.each(['SQLite', ...SERVERS] as const)('in %s', (name) => {
 describe('in SQLite', () => {
   openShopIn('SQLite');
 
-  test('a transaction is to be repeated where another one writes', async () => {
+  test('the guard throws a retryable FenceConflict while another transaction writes', async () => {
     const { one, two } = shop;
     await one.begin('IMMEDIATE');
     await shop.guard(one, older);
@@ -136,14 +136,14 @@ describe('in SQLite', () => {
   });
 });
 
-/** Until a transaction waits for the lock of another one. */
+/** Resolves when a transaction waits for a database lock of another one. */
 async function somebodyWaits(name: DatabaseName): Promise<void> {
   const observer = await shop.database.connect();
   const sql =
     name === 'PostgreSQL'
       ? 'SELECT 1 FROM pg_locks WHERE NOT granted'
       : "SELECT 1 FROM information_schema.innodb_trx WHERE trx_state = 'LOCK WAIT'";
-  // MySQL takes a new look only if nobody has asked for 100 ms.
+  // MySQL refreshes this table only if it has not been read for 100 ms.
   const pace = { interval: 150, timeout: 20_000 };
   await expect.poll(async () => (await rowsOf(observer.query(sql))).length, pace).toBeGreaterThan(0);
   await observer.close();
@@ -155,7 +155,7 @@ describe.each(each(SERVERS))('in $name, $level', ({ name, level }) => {
   test.each([
     ['for the first time', false],
     ['again', true],
-  ])('what a frozen holder commits late is seen by the next one, who uses the fence %s', async (_, isKnown) => {
+  ])('the next holder sees the late commit of a paused holder, if the fence is used %s', async (_, isKnown) => {
     const { one, two } = shop;
     if (isKnown) await shop.guard(one, { name: 'seat', token: 1 });
     await one.begin(level);
@@ -168,7 +168,7 @@ describe.each(each(SERVERS))('in $name, $level', ({ name, level }) => {
     expect(await shop.stock(one)).toBe(0);
   });
 
-  test('a holder that was overtaken after its first look at the data is refused', async () => {
+  test('a holder is rejected if a newer token passes the fence after its first read', async () => {
     const { one, two } = shop;
     await shop.guard(two, { name: 'seat', token: 1 });
     await one.begin(level);
@@ -179,7 +179,7 @@ describe.each(each(SERVERS))('in $name, $level', ({ name, level }) => {
     await one.query('ROLLBACK');
   });
 
-  test('many first uses of a fence at once all come through', async () => {
+  test('concurrent first uses of a fence all succeed', async () => {
     const sessions = await Promise.all(Array.from({ length: 6 }, () => shop.database.connect()));
     const additions = sessions.map((session) =>
       shop.under(older, session, level, async () => {
@@ -196,12 +196,12 @@ describe.each(each(SERVERS))('in $name, $level', ({ name, level }) => {
 describe.each(SERVERS)('in %s', (name) => {
   openShopIn(name);
 
-  test('the transaction of a frozen holder ends at the limit for idle ones, and the next holder goes on', async () => {
+  test('the next holder proceeds when the idle timeout ends the transaction of a paused holder', async () => {
     const { one, two } = shop;
     const limits = {
       PostgreSQL: "SET idle_in_transaction_session_timeout = '1s'",
       MariaDB: 'SET SESSION idle_transaction_timeout = 1',
-      // It has no limit for transactions alone.
+      // MySQL has no idle timeout for transactions alone.
       MySQL: 'SET SESSION wait_timeout = 1',
     };
     await one.query(limits[name]);
@@ -214,7 +214,7 @@ describe.each(SERVERS)('in %s', (name) => {
     if (name === 'PostgreSQL') expect(isRetryable(failure)).toBe(true);
   });
 
-  test('the next holder does not wait for ever, and is told to repeat its transaction', async () => {
+  test('the next holder gets a retryable FenceConflict when its database lock wait times out', async () => {
     const { one, two } = shop;
     const isPostgresql = name === 'PostgreSQL';
     await one.begin('READ COMMITTED');
@@ -229,7 +229,7 @@ describe.each(SERVERS)('in %s', (name) => {
     expect(await shop.sell(newer, two, 'READ COMMITTED')).toBe(true);
   });
 
-  test('in a deadlock somebody is told to repeat the transaction, and the other one goes on', async () => {
+  test('in a deadlock, one transaction gets a FenceConflict and the other proceeds', async () => {
     const { one, two } = shop;
     const [a, b] = [
       { name: 'a', token: 1 },
@@ -256,7 +256,7 @@ describe.each(SERVERS)('in %s', (name) => {
 describe.each(SERVERS.filter((name) => name === 'PostgreSQL'))('in %s', (name) => {
   openShopIn(name);
 
-  test('the wait for a fence is bounded where the program has set no bound, and other waits are left alone', async () => {
+  test('the guard uses a lock_timeout of 30 s if none is set, and restores the setting afterwards', async () => {
     const { one } = shop;
     await one.query('CREATE TABLE seen (bound text)');
     await one.query(`CREATE FUNCTION see() RETURNS trigger LANGUAGE plpgsql AS
@@ -289,7 +289,7 @@ describe.each(SERVERS.filter((name) => name === 'PostgreSQL'))('in %s', (name) =
     await one.query('ROLLBACK');
   });
 
-  test('a transaction that read before the guard is to be repeated', async () => {
+  test('a REPEATABLE READ transaction that read stale data before the guard gets a FenceConflict', async () => {
     const { one, two } = shop;
     await two.begin('REPEATABLE READ');
     await shop.stock(two);

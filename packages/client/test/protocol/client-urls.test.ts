@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { passwordIn, readEndpoints } from '../../src/protocol/index.ts';
 
-describe('endpoints as people write them', () => {
+describe('parsing endpoints', () => {
   test.each<[string | string[], string[]]>([
     ['ws://a:1', ['ws://a:1']],
     ['a', ['ws://a:7101']],
@@ -13,7 +13,7 @@ describe('endpoints as people write them', () => {
     ['WS://A:1', ['ws://A:1']],
     ['http://a:1', ['ws://a:1']],
     ['HTTPS://a', ['wss://a']],
-    // 80 and 443, as in every URL.
+    // The default ports are 80 and 443, as in every URL.
     ['ws://a', ['ws://a']],
     ['[::1]', ['ws://[::1]:7101']],
     ['[::1]:1', ['ws://[::1]:1']],
@@ -25,19 +25,19 @@ describe('endpoints as people write them', () => {
     ],
     [['ws://a,ws://b'], ['ws://a', 'ws://b']],
     [['ws://a:1/,ws://b:2/'], ['ws://a:1/', 'ws://b:2/']],
-    // As URLs these were always taken.
+    // These are valid URLs, and earlier versions accepted them.
     [['ws://user:p,w@a:1'], ['ws://user:p,w@a:1']],
     [['wss://proxy/?to=a,b'], ['wss://proxy/?to=a,b']],
-  ])('%j', (given, urls) => {
+  ])('%j is accepted and normalized', (given, urls) => {
     expect(readEndpoints(given)).toEqual({ urls, problem: undefined, isUsable: true });
   });
 
-  test('with a certificate authority, what has no scheme is reached with TLS', () => {
+  test('an endpoint without a scheme uses wss:// if that is the default scheme', () => {
     expect(readEndpoints('a,ws://b', 'wss').urls).toEqual(['wss://a:7101', 'ws://b']);
   });
 
   test.each(['7101', ':7101', 'a;b', 'ftp://a', 'ws://', 'ws://[', 'a:99999', '10.0.0.256', '::1', 'ws://a/#b'])(
-    '%j cannot be an address',
+    '%j is rejected with a hint',
     (given) => {
       expect(readEndpoints(given)).toMatchObject({
         isUsable: false,
@@ -46,14 +46,14 @@ describe('endpoints as people write them', () => {
     },
   );
 
-  test('the error shows what was typed', () => {
+  test('the error quotes the input', () => {
     expect(readEndpoints('7101').problem).toBe(
       '"7101": a number alone is not an address: give HOST:PORT, such as 127.0.0.1:7101',
     );
     expect(readEndpoints('"a;b"').problem).toMatch(/^"a;b": a host name cannot contain ";"/);
   });
 
-  test('one that can be an address is enough, and the other is named', () => {
+  test('a list with one valid endpoint is usable, and the invalid one is reported', () => {
     expect(readEndpoints(['a', 'b;c'])).toMatchObject({ isUsable: true, problem: expect.stringMatching(/b;c/) });
     expect(readEndpoints([])).toMatchObject({ isUsable: false });
   });

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { toleratesProtocolError } from './tolerates.ts';
 
-/** Texts that the language or a library gives a meaning of its own. */
+/** Keys that have a special meaning in JavaScript or in a library. */
 const specialKey = fc.constantFrom(
   ...[
     '__proto__',
@@ -19,7 +19,7 @@ const specialKey = fc.constantFrom(
   ],
 );
 
-/** What may stand in a message: everything JSON can say with numbers that are exact. */
+/** Any value that a message may contain: JSON with exact numbers. */
 const value = fc.letrec((tie) => ({
   leaf: fc.oneof(
     fc.constant(null),
@@ -51,11 +51,11 @@ describe('numbers in MessagePack', () => {
     [Number.MAX_SAFE_INTEGER, 'cf001fffffffffffff'],
     [0.5, 'cb3fe0000000000000'],
     [-(2 ** 40), 'cbc270000000000000'],
-  ])('%d travels as %s: whole ones as unsigned integers, whatever their size', (value, bytes) => {
+  ])('%d is encoded as %s', (value, bytes) => {
     expect(hex(value)).toBe(`9192a178${bytes}`);
   });
 
-  test('are found behind text and maps, and text that looks like one stays', () => {
+  test('large integers are encoded as uint64 after strings and inside maps, and similar bytes in strings are unchanged', () => {
     const text = ['\u02c0'.repeat(10), '\u02c0'.repeat(100), '\u02c0'.repeat(1000), '\u02c0'.repeat(40_000)];
     const messages = [['x', ...text, { '\u02c0': 2 ** 40, list: Array.from({ length: 20 }, () => 2 ** 50) }, -1, null]];
     const frame = msgpackCodec.encode(messages) as Uint8Array;
@@ -81,17 +81,17 @@ describe.each([msgpackCodec, jsonCodec])('codec $subprotocol', (codec) => {
     );
   });
 
-  test('refuses a frame beyond its bound', () => {
+  test('rejects a frame above the size limit', () => {
     const large = codec.encode([['a', 'x'.repeat(100)]]);
     expect(() => codec.decode(large, 50)).toThrow(ProtocolError);
   });
 
-  test('refuses a frame of the other kind', () => {
+  test('rejects a frame of the other codec', () => {
     const other = codec === jsonCodec ? msgpackCodec : jsonCodec;
     expect(() => codec.decode(other.encode([]))).toThrow(ProtocolError);
   });
 
-  test('treats absent as null, and a message without a name as none', () => {
+  test('encodes undefined as null, and rejects a message without a name', () => {
     expect(codec.decode(codec.encode([['a', undefined]]))).toEqual([['a', null]]);
     expect(() => codec.decode(codec.encode([[]]))).toThrow(ProtocolError);
     expect(() => codec.decode(codec.encode([[1]]))).toThrow(ProtocolError);
@@ -129,7 +129,7 @@ describe('MessagePack', () => {
     expect(() => msgpackCodec.decode(bytes)).toThrow(/2\^53/);
   });
 
-  test('does not allocate what a length field claims', () => {
+  test('rejects a length field that exceeds the frame', () => {
     // An array of 2^32 - 1 elements in five bytes.
     expect(() => msgpackCodec.decode(Uint8Array.of(0xdd, 0xff, 0xff, 0xff, 0xff))).toThrow(ProtocolError);
     expect(() => msgpackCodec.decode(Uint8Array.of(0xdb, 0xff, 0xff, 0xff, 0xff))).toThrow(ProtocolError);
@@ -154,7 +154,7 @@ describe('MessagePack', () => {
     }
   });
 
-  test('sets no prototype by a key of that name', () => {
+  test('decodes the key __proto__ without changing the prototype', () => {
     const decoded = roundTrip(JSON.parse('{"__proto__":{"isAdmin":true}}')) as object;
     expect(Object.getPrototypeOf(decoded)).toBe(Object.prototype);
     expect(JSON.stringify(decoded)).toBe('{"__proto__":{"isAdmin":true}}');
@@ -167,11 +167,11 @@ describe('MessagePack', () => {
 
   test.each([
     ['1', 'é', '名', '🔒', 'a🔒', '\u{10ffff}', '\ud7ff\ue000', 'x'.repeat(7), '名'.repeat(5000), `${'x'.repeat(9)}é`],
-  ])('carries texts of every length and plane', (...texts) => {
+  ])('round-trips short and long strings, including characters beyond U+FFFF', (...texts) => {
     for (const text of texts) expect(roundTrip(text)).toBe(text);
   });
 
-  test('carries texts of 0 to 50 letters, each different', () => {
+  test('round-trips strings of every length from 0 to 50', () => {
     const letters = 'The quick brown fox jumps over the lazy dog, twice';
     for (let length = 0; length <= letters.length; length++) {
       for (const text of [letters.slice(0, length), `${letters.slice(0, length)}é`]) expect(roundTrip(text)).toBe(text);
@@ -185,12 +185,12 @@ test('a codec is found by its subprotocol', () => {
   expect(codecFor('mqtt')).toBeUndefined();
 });
 
-test('a frame at the bound of the protocol passes', () => {
+test('a frame just below the size limit is accepted', () => {
   const text = 'x'.repeat(LIMITS.maxFrameBytes - 20);
   expect(msgpackCodec.decode(msgpackCodec.encode([[text]]))).toEqual([[text]]);
 });
 
-describe('JSON that would be slow', () => {
+describe('JSON that would be slow to parse', () => {
   test.each([
     ['depth', `${'['.repeat(100_000)}${']'.repeat(100_000)}`, /deeper/],
     ['depth of maps', `${'{"a":'.repeat(100_000)}1${'}'.repeat(100_000)}`, /deeper/],
@@ -199,7 +199,7 @@ describe('JSON that would be slow', () => {
     expect(() => jsonCodec.decode(text)).toThrow(expected);
   });
 
-  test('is not what only looks like it: brackets and quotes in texts', () => {
+  test('is not confused with brackets and quotes inside strings', () => {
     const text = '[{"\\'.repeat(5000);
     expect(jsonCodec.decode(JSON.stringify([['a', text, '\\', text]]))).toEqual([['a', text, '\\', text]]);
   });

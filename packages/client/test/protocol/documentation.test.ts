@@ -5,11 +5,11 @@ import { describe, expect, test } from 'vitest';
 const page = readFileSync(new URL('../../../../docs/protocol.md', import.meta.url), 'utf8');
 const messages = readFileSync(new URL('../../src/protocol/messages.ts', import.meta.url), 'utf8');
 
-test('the types say how each message of a client is answered', () => {
+test('every member of ClientMessage has a docstring', () => {
   const [, union = ''] = /export type ClientMessage =\n(.*?);\n/s.exec(messages) ?? [];
   const members = union.split(/^ {2}\| /m);
   expect(members.length).toBeGreaterThan(20);
-  // The comment of a member stands at the end of the part before it.
+  // After the split, a member's docstring is at the end of the preceding part.
   expect(members.slice(0, -1).filter((before) => !before.trimEnd().endsWith('*/'))).toEqual([]);
 });
 
@@ -38,7 +38,7 @@ describe('docs/protocol.md', () => {
     expect(expected.filter((text) => !page.includes(text))).toEqual([]);
   });
 
-  test('its worked example is what both sides accept', () => {
+  test('has an example whose messages the client and the server can parse', () => {
     const lines = [...page.matchAll(/^([→←]) (\[\[.*\]\])/gm)].map(
       (match) =>
         [

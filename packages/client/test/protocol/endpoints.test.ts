@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { addressFailure, oneAtATime, withoutSecrets } from '../../src/protocol/endpoints.ts';
 
-test('the name of a node is looked up once at a time: more that nobody answers would keep the others waiting', () => {
+test('concurrent DNS lookups of one name share a query, so that a hanging name does not block others', () => {
   const asked: { readonly name: string; readonly answer: (address: string) => void }[] = [];
   const lookUp = oneAtATime((name, _options: object, callback: (address: string) => void) => {
     asked.push({ name, answer: (address) => callback(address) });
@@ -17,7 +17,7 @@ test('the name of a node is looked up once at a time: more that nobody answers w
   asked[0]?.answer('10.0.0.1');
   expect(heard).toEqual(['10.0.0.2', '10.0.0.1', '10.0.0.1', '10.0.0.1']);
 
-  // It may have moved since.
+  // Results are not cached, because the address may change.
   lookUp('gone', {}, hear);
   expect(asked).toHaveLength(3);
 });
@@ -39,7 +39,7 @@ test.each([
   expect(withoutSecrets(endpoint)).toBe(shown);
 });
 
-test('a platform that repeats the address in its error repeats no secret', () => {
+test('secrets are removed from a platform error that quotes the address', () => {
   const endpoint = 'ws://user:SECRET@$&:7101';
   expect(addressFailure(new SyntaxError(`Invalid URL: ${endpoint}`), endpoint)).toBe('Invalid URL: ws://$&:7101');
 });

@@ -16,11 +16,11 @@ test.each([
   ['[1, 2', ''],
   ['[1, 2', '}'],
   ['['.repeat(100_000), ''],
-])('%j can begin JSON, and %j cannot follow', (right, wrong) => {
+])('endOfJson accepts the prefix %j and stops at %j', (right, wrong) => {
   expect(endOfJson(right + wrong)).toBe(right.length);
 });
 
-test('all of what is JSON is', () => {
+test('endOfJson returns the full length of valid JSON', () => {
   fc.assert(
     fc.property(fc.jsonValue(), fc.constantFrom('', ' ', '\t', 2), (value, space) => {
       const text = JSON.stringify(value, null, space);
@@ -29,7 +29,7 @@ test('all of what is JSON is', () => {
   );
 });
 
-test('what is damaged has an end, up to which it can begin JSON', () => {
+test('endOfJson returns the length of a valid prefix of corrupt JSON', () => {
   const damaged = fc
     .tuple(fc.jsonValue(), fc.nat(), fc.constantFrom('', '"', ',', '}', 'x', '\n', '\\'))
     .map(([value, at, more]) => {

@@ -10,7 +10,7 @@ import {
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
-/** Arbitrary UTF-16, with the units that matter often. */
+/** Arbitrary UTF-16, biased toward surrogates and escape characters. */
 const utf16 = fc
   .array(
     fc.oneof(
@@ -23,7 +23,7 @@ const utf16 = fc
   .map((units) => String.fromCharCode(...units));
 
 describe('canonical names', () => {
-  test('come back as they were, from any UTF-16', () => {
+  test('round-trip for any UTF-16 string', () => {
     fc.assert(
       fc.property(utf16, (name) => {
         expect(originalName(canonicalName(name))).toBe(name);
@@ -31,7 +31,7 @@ describe('canonical names', () => {
     );
   });
 
-  test('survive the wire', () => {
+  test('round-trip through MessagePack', () => {
     fc.assert(
       fc.property(utf16, (name) => {
         const canonical = canonicalName(name);
@@ -40,7 +40,7 @@ describe('canonical names', () => {
     );
   });
 
-  test('differ where names differ', () => {
+  test('are different for different names', () => {
     fc.assert(
       fc.property(utf16, utf16, (a, b) => {
         expect(canonicalName(a) === canonicalName(b)).toBe(a === b);
@@ -49,7 +49,7 @@ describe('canonical names', () => {
     expect(canonicalName('x\ud800')).not.toBe(canonicalName('x\ud801'));
   });
 
-  test('pass the gateway unchanged, which is idempotent on anything', () => {
+  test("are unchanged by the gateway's escaping, which is idempotent", () => {
     fc.assert(
       fc.property(utf16, (name) => {
         const canonical = canonicalName(name);
@@ -60,7 +60,7 @@ describe('canonical names', () => {
     );
   });
 
-  test('a raw lone surrogate from another client means the same name', () => {
+  test("match the gateway's escaping of a raw lone surrogate from another client", () => {
     expect(escapeLoneSurrogates('a\ud800')).toBe(canonicalName('a\ud800'));
   });
 
@@ -108,7 +108,7 @@ describe('durations', () => {
     undefined,
     {},
     '99999999999999999999h',
-  ])('%s is none', (value) => {
+  ])('%s is not a duration', (value) => {
     expect(durationMs(value)).toBeUndefined();
   });
 });

@@ -25,7 +25,7 @@ describe('what a server accepts', () => {
     });
   });
 
-  test('hello with everything, and keys of a later version', () => {
+  test('hello with all fields, and unknown keys, which are dropped', () => {
     const hello = {
       version: 1,
       client: 'x/1',
@@ -57,7 +57,7 @@ describe('what a server accepts', () => {
     expect(parseClientMessage(['list', 1, 'p', 10])).toEqual(['list', 1, 'p', 10, null]);
   });
 
-  test('options keep what is known', () => {
+  test('unknown and null options are dropped', () => {
     const parsed = parseClientMessage(['acquire', 9, 1, 0, 'a', 0, null, { mode: 'shared', later: true, steal: null }]);
     expect(parsed?.[7 as never]).toEqual({ mode: 'shared' });
   });
@@ -82,18 +82,18 @@ describe('what a server accepts', () => {
     expect(() => parseClientMessage(raw as RawMessage)).toThrow(ProtocolError);
   });
 
-  test('metadata are texts by texts, whatever the keys mean elsewhere', () => {
+  test('metadata keeps keys such as __proto__ as plain strings', () => {
     const metadata = '{"__proto__":"a","constructor":"b","toJSON":"c","hasOwnProperty":"d","then":"e"}';
     const [acquire] = jsonCodec.decode(`[["acquire",9,1,0,"a",0,null,{"metadata":${metadata}}]]`);
     const options = parseClientMessage(acquire as RawMessage)?.[7 as never] as { readonly metadata: object };
     expect(JSON.stringify(options.metadata)).toBe(metadata);
   });
 
-  test('an unknown name is reported as such', () => {
+  test('an unknown message type parses to undefined', () => {
     expect(parseClientMessage(['frobnicate', 1])).toBeUndefined();
   });
 
-  test('nothing but a ProtocolError comes of any input', () => {
+  test('arbitrary input throws only ProtocolError', () => {
     const names = fc.constantFrom(
       'hello',
       'open',
@@ -139,7 +139,7 @@ describe('what a client accepts', () => {
     ]);
   });
 
-  test('an unknown message is ignored, an unknown code passes', () => {
+  test('an unknown message is ignored, and an unknown error code is accepted', () => {
     expect(parseServerMessage(['news', 1])).toBeUndefined();
     expect(parseServerMessage(['error', 0, 1, 'LOCKD_LATER', 'm', 'unknown', true, null])).toBeDefined();
     expect(isErrorCode('LOCKD_LATER')).toBe(false);
@@ -159,7 +159,7 @@ describe('what a client accepts', () => {
     expect(() => parseServerMessage(raw as RawMessage)).toThrow(ProtocolError);
   });
 
-  test('nothing but a ProtocolError comes of any input', () => {
+  test('arbitrary input throws only ProtocolError', () => {
     const names = fc.constantFrom(
       'welcome',
       'opened',

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { printable, printableJson } from '../../src/protocol/index.ts';
 
-/** What a terminal obeys, and what nobody sees. */
+/** Control characters and invisible characters. */
 const UNSEEN = /[\p{C}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]|(?! )\p{Zs}/u;
 const anyText = fc.oneof(
   fc.string({ unit: 'binary' }),
@@ -12,7 +12,7 @@ const anyText = fc.oneof(
   fc.array(fc.integer({ min: 0, max: 0xffff })).map((units) => String.fromCharCode(...units)),
 );
 
-describe('text of others, shown to people', () => {
+describe('displaying untrusted text', () => {
   test.each([
     ['a terminal code', '\u001b[31mred', '\\u001b[31mred'],
     ['a terminal code of one character', '\u009b31m', '\\u009b31m'],
@@ -34,7 +34,7 @@ describe('text of others, shown to people', () => {
     expect(printable(text, 'name')).toBe(text);
   });
 
-  test('nothing is left that a terminal obeys or nobody sees, and nothing is escaped twice', () => {
+  test('the output has no control or invisible characters, and escaping is idempotent', () => {
     fc.assert(
       fc.property(anyText, (text) => {
         const shown = printable(text);
@@ -44,7 +44,7 @@ describe('text of others, shown to people', () => {
     );
   });
 
-  test('JSON parses back to the very same text', () => {
+  test('printableJson parses back to the original text', () => {
     fc.assert(
       fc.property(anyText, (text) => {
         expect(JSON.parse(printableJson([text, { [text]: text }]))).toEqual([text, { [text]: text }]);
@@ -52,7 +52,7 @@ describe('text of others, shown to people', () => {
     );
   });
 
-  test('names that differ look different, however they are shown', () => {
+  test('different names are displayed differently, even after Unicode normalization', () => {
     fc.assert(
       fc.property(anyText, anyText, (a, b) => {
         fc.pre(a !== b);
@@ -67,7 +67,7 @@ describe('text of others, shown to people', () => {
     expect(printable(name, 'name')).toBe(JSON.stringify(name));
   });
 
-  test('one value cannot pass for two', () => {
+  test('a word that contains a space is quoted, so that it cannot look like two fields', () => {
     expect(printable('x owner=root', 'word')).toBe('"x owner=root"');
   });
 });

@@ -16,7 +16,7 @@ import { GatewayFixture } from '../../../lockd/test/support/gateway-fixture.ts';
 import { ScriptedConnection } from './scripted-connection.ts';
 import type { World } from './world.ts';
 
-/** A session that a client has opened, as the nodes have it. */
+/** The server-side state of a client's session. */
 interface SeenSession {
   readonly id: number;
   readonly epoch: number;
@@ -26,12 +26,12 @@ interface SeenSession {
 
 const DAY_MS = 24 * 3600 * 1000;
 
-/** What a muted node does not say. It still says who it is and who leads. */
+/** The messages that are dropped while `isMute` is set. Welcome and leader messages still pass. */
 const MUTED = new Set('opened attached renewed requests result granted waiting ok ended'.split(' '));
 
 /**
- * Gateways and lock tables of lockd, with a test between them and the clients that can intercept, delay and lose what
- * is said. The test says who leads. A node's endpoint is also its name.
+ * Real lockd gateways and lock tables, whose messages a test can intercept, delay and drop. The test chooses the
+ * leader. A node's endpoint is also its name.
  */
 export class ScriptedCluster extends GatewayFixture {
   readonly world: World;
@@ -39,24 +39,24 @@ export class ScriptedCluster extends GatewayFixture {
   readonly frames: { readonly endpoint: string; readonly messages: readonly ClientMessage[] }[] = [];
   readonly connections = new Set<ScriptedConnection>();
   readonly dials: string[] = [];
-  /** What clients have asked for in hellos and by itself, in the order sent. */
+  /** Attach requests, from hellos and from `attach` messages, in the order sent. */
   readonly attachesAsked: [session: number, epoch: number][] = [];
   /** Nodes that clients cannot dial. */
   readonly unreachable = new Set<string>();
-  /** Nodes do what they are asked, and their answers get lost. */
+  /** Nodes execute requests, but their responses are dropped. */
   isMute = false;
-  /** Nodes get nothing. */
+  /** Requests are dropped before they reach a node. */
   isDeaf = false;
   acknowledgesRenewals = true;
-  /** What nodes say, and no client hears. */
+  /** Returns true for server messages to drop. */
   loses: ((message: ServerMessage) => boolean) | undefined;
   /** Returns true if it has dealt with the message. The node then does not get it. */
   intercept: ((connection: ScriptedConnection, message: ClientMessage) => boolean) | undefined;
-  /** Tokens of what clients have been granted, in order. */
+  /** The tokens that were granted to clients, in order. */
   grants: number[] = [];
-  /** The locks as the log has them, whichever nodes run. */
+  /** The lock table at the end of the log, independent of which nodes run. */
   table = tableAt(LATEST_LEVEL);
-  /** The connection on which a client was last told that its session is opened or attached. */
+  /** For each session, the connection that last received `opened` or `attached`. */
   readonly #attached = new Map<number, ScriptedConnection>();
   /** Operations of each session, by number. */
   readonly #operations = new Map<number, string[]>();
@@ -84,9 +84,10 @@ export class ScriptedCluster extends GatewayFixture {
     };
   }
 
-  // What clients have said, and what came of it ------------------------------------------------------------------------
+  // Recorded requests and state
+  // ----------------------------------------------------------------------------------------
 
-  /** Everything of a kind that clients have sent. */
+  /** Returns all messages of this type that clients have sent. */
   sent<Name extends ClientMessage[0]>(name: Name): Extract<ClientMessage, readonly [Name, ...unknown[]]>[] {
     return this.frames.flatMap((frame) => frame.messages.filter((message) => message[0] === name)) as never;
   }
@@ -101,7 +102,7 @@ export class ScriptedCluster extends GatewayFixture {
     return alive;
   }
 
-  /** The newest of them. */
+  /** The newest open session. */
   get session(): SeenSession {
     return [...this.sessions.values()].at(-1) as SeenSession;
   }
@@ -125,7 +126,7 @@ export class ScriptedCluster extends GatewayFixture {
     this.turn();
   }
 
-  /** Lets a node believe that this one leads, and that these are the members. */
+  /** Overrides one node's view of the leader and the members. */
   believe(endpoint: string, leader: string | undefined, members = this.names): void {
     this.views.set(endpoint, { leader, members });
     this.node(endpoint).follow();
@@ -150,7 +151,7 @@ export class ScriptedCluster extends GatewayFixture {
     this.turn();
   }
 
-  /** All nodes begin anew with this log, as if nothing else had been on their disks. */
+  /** Restarts all nodes with only this log on their disks. */
   restore(log: GatewayFixture['log']): void {
     this.log = log;
     this.table = tableAt(LATEST_LEVEL);
@@ -167,13 +168,14 @@ export class ScriptedCluster extends GatewayFixture {
     this.recover(clusterId, 0, null, false);
   }
 
-  /** Another cluster stands at the same addresses, and begins after `beforeFirst`. */
+  /** Replaces the cluster with another one at the same addresses, whose log starts after `beforeFirst`. */
   recover(clusterId: string, beforeFirst: number, succession: Succession | null, isFounded = true): void {
     Object.assign(this, { clusterId, beforeFirst, succession: succession ?? undefined, isFounded });
     this.restore([]);
   }
 
-  // What others do -----------------------------------------------------------------------------------------------------
+  // Actions of other clients
+  // -------------------------------------------------------------------------------------------
 
   /** Adds a command to the log, whoever leads. Returns its index. */
   command(command: Command): number {
@@ -183,7 +185,7 @@ export class ScriptedCluster extends GatewayFixture {
     return index;
   }
 
-  /** Another client's lock, taken and given back by the test. */
+  /** Acquires the lock as another client. Returns a function that releases it. */
   occupy(name: string): () => void {
     const id = this.command([OP.open, `rival ${this.lastIndex}`, DAY_MS, 0, 0, []]);
     this.command([OP.acquire, id, 1, 1, 0, name, DAY_MS]);
@@ -204,18 +206,18 @@ export class ScriptedCluster extends GatewayFixture {
     if (connection !== undefined) this.passOn(connection, [['ended', session, handle, reason]]);
   }
 
-  /** Ends a request, waiting or granted, without a word. */
+  /** Ends a waiting or granted request without notifying its client. */
   drop(session: number, handle: number): void {
-    // The cluster takes it for an operation of the client, which has not come to this number.
+    // Submitted as an operation of the client, with a sequence number that the client has not reached.
     this.command([OP.cancel, session, this.table.epochOf(session) as number, 1000 + handle, 0, handle]);
   }
 
-  /** The newest session is attached under this epoch, and its client does not hear of it. */
+  /** Attaches the newest session under this epoch, without notifying its client. */
   attachElsewhere(epoch: number): void {
     this.command([OP.attach, this.session.id, this.sent('open').at(-1)?.[2] ?? '', epoch]);
   }
 
-  /** The wait of a request has been as long as the cluster allows. */
+  /** Ends the wait of a request, as the leader does when it times out. */
   endWait(session: number, handle: number): void {
     this.command([OP.endWait, session, handle, this.term]);
   }
@@ -227,7 +229,7 @@ export class ScriptedCluster extends GatewayFixture {
     this.loses = loses;
   }
 
-  /** Answers an operation with an error, as a node does that cannot hand it on: nothing was done. */
+  /** Responds to an operation with a `not-applied` error, like a node that cannot forward it. */
   refuse(
     connection: ScriptedConnection,
     message: ClientMessage,
@@ -241,7 +243,7 @@ export class ScriptedCluster extends GatewayFixture {
 
   // For connections ----------------------------------------------------------------------------------------------------
 
-  /** Over the wire, to a node that may be stopped by the time. */
+  /** Runs `action` on the node after the network delay. The node may be paused by then. */
   deliver(endpoint: string, action: () => void): void {
     this.world.post(() => {
       const node = this.nodes.get(endpoint);
@@ -250,7 +252,7 @@ export class ScriptedCluster extends GatewayFixture {
     });
   }
 
-  /** A client has sent this. */
+  /** Records a frame that a client has sent. */
   sees({ endpoint }: ScriptedConnection, messages: readonly ClientMessage[]): void {
     this.frames.push({ endpoint, messages });
     for (const message of messages) {
@@ -261,12 +263,12 @@ export class ScriptedCluster extends GatewayFixture {
     }
   }
 
-  /** A client's frame has come to its node. */
+  /** Delivers a client's frame to its node. */
   receive(connection: ScriptedConnection, messages: readonly ClientMessage[]): void {
     for (const message of messages) {
       if (!connection.isOpen || this.isDeaf) return;
       if (this.intercept?.(connection, message) !== true) connection.pass(message);
-      // What a test does to the next message may depend on what has become of this one.
+      // Apply each message separately, because `intercept` may depend on the result of the previous one.
       if (this.intercept !== undefined) this.turn();
     }
     this.turn();
@@ -281,7 +283,7 @@ export class ScriptedCluster extends GatewayFixture {
     for (const connection of this.connections) this.passOn(connection, connection.take());
   }
 
-  /** A node says this to a client. */
+  /** Sends a node's messages to a client, except those that the test drops. */
   passOn(connection: ScriptedConnection, messages: readonly ServerMessage[]): void {
     for (const message of messages)
       if (message[0] === 'opened' || message[0] === 'attached') this.#attached.set(message[2], connection);

@@ -52,7 +52,7 @@ export class ScriptedConnection implements Connection {
     this.#end?.send(message);
   }
 
-  /** Returns what the node has said since the last call. */
+  /** Returns the messages that the node has sent since the last call. */
   take(): ServerMessage[] {
     if (this.#end?.isCut === true) this.#cluster.world.post(() => this.break('closed by the node'));
     return this.#end?.received.splice(0) ?? [];

@@ -28,19 +28,19 @@ export async function connecting(
     random: fixedRandom(),
     ...options,
   });
-  // Looked at below; until then a failure has nobody.
+  // Prevent an unhandled rejection until the promise is returned.
   promise.catch(() => {});
   await world.settle();
   return promise;
 }
 
-/** The result of what needs no time to pass. */
+/** Delivers pending messages without advancing the clock, and returns the result of `promise`. */
 export async function soon<Value>(world: World, promise: Promise<Value>): Promise<Value> {
   await world.settle();
   return promise;
 }
 
-/** What has become of a promise, without waiting for it. */
+/** Returns an object that tracks the state of a promise, so that a test can check it without awaiting it. */
 export function outcome<Value>(promise: Promise<Value>): {
   state: 'pending' | 'fulfilled' | 'rejected';
   value?: Value;

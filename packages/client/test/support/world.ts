@@ -7,7 +7,7 @@ interface Timer {
   readonly keepsAlive: boolean;
 }
 
-/** Time that moves only when told. The wall clock can be moved on its own. */
+/** A clock that advances only when a test moves it. The wall clock can be moved separately. */
 export class VirtualClock implements Clock {
   #monotonicMs = 1000;
   #wallMs = 1_700_000_000_000;
@@ -33,13 +33,13 @@ export class VirtualClock implements Clock {
     this.turns.push(callback);
   }
 
-  /** Both clocks move and nothing runs: what a blocked event loop sees afterwards. */
+  /** Advances both clocks without running timers, like a blocked event loop. */
   freeze(ms: number): void {
     this.#monotonicMs += ms;
     this.#wallMs += ms;
   }
 
-  /** The host was suspended: the monotonic clock did not see it. */
+  /** Advances only the wall clock, like a suspended host. */
   suspend(ms: number): void {
     this.#wallMs += ms;
   }
@@ -66,7 +66,7 @@ export class VirtualClock implements Clock {
   }
 }
 
-/** Chance that repeats itself. */
+/** A seeded, deterministic `Random`. */
 export function fixedRandom(seed = 1): Random {
   let state = seed;
   const next = (): number => {
@@ -88,7 +88,7 @@ export function fixedRandom(seed = 1): Random {
 export class World {
   /** The clock of clients. */
   readonly clock = new VirtualClock();
-  /** Their nodes have clocks of their own. What is done to that of the clients leaves them alone. */
+  /** Nodes have their own clocks, so freezing or suspending the clients' clock does not affect them. */
   readonly clusters: { readonly waitMs: number; advance(ms: number): void }[] = [];
   readonly wire: (() => void)[] = [];
   /** Messages stay on the wire for this long; 0 delivers in the next turn. */

@@ -126,7 +126,7 @@ describe('over real WebSockets', () => {
     );
   });
 
-  test('closing while connecting tells once, and nothing opens', async () => {
+  test('closing while connecting calls onClose once, and never onOpen', async () => {
     const { endpoint } = await listen();
     const told: string[] = [];
     await new Promise<void>((resolve) => {
@@ -165,14 +165,14 @@ describe('over real WebSockets', () => {
     },
   );
 
-  // Elsewhere a full queue of connections does not keep the next one waiting.
+  // Only Linux makes a connection wait while the accept queue is full.
   test.skipIf(process.platform !== 'linux')(
-    'a name with several addresses is reached where a connection takes longer than Node gives each of them',
+    "a host name with several addresses is reached even if connecting takes longer than Node's per-address timeout",
     async () => {
       const node = spawn(process.execPath, ['--input-type=module', '-e', SLOW_NODE], { cwd: import.meta.dirname });
       const fillers: Socket[] = [];
       const lookup = vi.spyOn(dns, 'lookup').mockImplementation(((_name: string, _options: unknown, tell: Told) => {
-        // Nobody listens at the second one.
+        // Nothing listens at the second address.
         tell(null, [
           { address: '127.0.0.1', family: 4 },
           { address: '::1', family: 6 },
@@ -200,7 +200,7 @@ describe('over real WebSockets', () => {
             });
           });
         expect(await dial()).toMatch(/ETIMEDOUT/);
-        // Linux knocks again after a second.
+        // Linux retransmits the SYN after a second.
         const second = dial();
         await setTimeout(500);
         node.kill('SIGCONT');
@@ -214,12 +214,12 @@ describe('over real WebSockets', () => {
     20_000,
   );
 
-  test('a node that does not answer a close holds the process up for two seconds at most', async () => {
+  test('a connection closes even if the node never answers the close frame', async () => {
     const { endpoint } = await listen();
     const closed = new Promise<void>((resolve) => {
       const connection = webSocketTransport().open(endpoint, {
         onOpen() {
-          // Stopped, or cut off: it reads nothing any more.
+          // Simulate a paused or partitioned node.
           for (const server of servers) for (const socket of server.clients) socket.pause();
           connection.close();
         },
@@ -230,7 +230,7 @@ describe('over real WebSockets', () => {
     await closed;
   }, 20_000);
 
-  test('a listener holds nothing, whoever has set the timer that calls it', async () => {
+  test('an event listener does not count as holding a lock, even if its timer was set inside withLock', async () => {
     const { endpoint, received } = await listen();
     // This server acknowledges no renewals.
     const client = await connect({ endpoints: [endpoint], sessionTtl: '1s' });
