@@ -117,7 +117,10 @@ class Sampler {
     return this.#weight > 1;
   }
 
-  /** Returns the number of events that this one stands for, or 0 to skip it. An event uses a sample for each of its names. */
+  /**
+   * Returns the number of events that this sample represents, or 0 to skip it. An event uses a sample for each of its
+   * names.
+   */
   next(nameCount: number): number {
     const weight = this.#weight;
     if (weight > 1) {

@@ -1,4 +1,4 @@
-/** Names, and prefixes that stand for all names that begin with them. */
+/** Names, and prefixes that match all names that begin with them. */
 export interface Exceptions {
   readonly except?: readonly string[];
   readonly exceptPrefixes?: readonly string[];

@@ -70,7 +70,7 @@ export function roleOf({ configuration }: RaftStatus, node: NodeId): 'voter' | '
   return outgoing.includes(node) ? 'voter' : undefined;
 }
 
-/** Whether the leader has heard from the member within two election time-outs. */
+/** Whether the leader has had a response from the member within two election timeouts. */
 export function isReachable(cluster: Cluster, node: NodeId): boolean {
   if (node === cluster.self) return true;
   const progress = cluster.driver.progressOf(node);
@@ -107,7 +107,7 @@ export function replicationOf(cluster: Cluster, node: NodeId): { readonly progre
 
 /** Bounds of operators' requests. */
 export const OPERATION_LIMITS = {
-  /** Operators' requests that are under way on one node. */
+  /** Operator requests in progress on one node. */
   maxPending: 64,
   /** After this timeout, the operator gets an answer with the current state. */
   timeoutMs: 15_000,
@@ -115,6 +115,6 @@ export const OPERATION_LIMITS = {
   stepMs: 20,
   /** A learner that lacks more entries than this is not promoted, because commits would wait for it. */
   promoteLagEntries: 2000,
-  /** The log keeps no longer address. Without this check, a member would be added that nobody can reach. */
+  /** The longest address that the log can store. Without this check, an unreachable member would be added. */
   maxAddressLength: 1024,
 } as const;

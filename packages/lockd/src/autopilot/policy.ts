@@ -6,7 +6,7 @@ export const AUTOPILOT = {
   voters: 3,
   /** Voters and learners. Spare learners let a scale-down replace all voters at once. */
   seats: 7,
-  /** Bounds the members if instances crash in a loop, because a silent member occupies no seat. */
+  /** Bounds the members if instances crash in a loop, because a silent member does not count toward the target size. */
   maxMembers: 32,
   /** A voter has failed after this much silence or disk trouble. */
   failedAfterMs: 5000,
@@ -39,7 +39,7 @@ export interface Applicant extends Located {
   readonly name: NodeId;
 }
 
-/** The leader's view of a cluster in which no change is under way. */
+/** The leader's view of a cluster in which no change is in progress. */
 export type ClusterView = SeatsView | ListedView;
 
 /** A cluster of embedded instances, which come and go. */
@@ -49,7 +49,7 @@ export interface SeatsView {
   /** Time since it began to lead. */
   readonly ledMs: number;
   readonly members: readonly MemberView[];
-  /** Instances that ask for a seat, the first one first. */
+  /** Instances that have asked to join, oldest first. */
   readonly applicants: readonly Applicant[];
 }
 
@@ -170,8 +170,8 @@ function retirement({ members }: SeatsView): Change | undefined {
 }
 
 /**
- * The seats can be overfull, because failed members recover after their seats were given away, and because an instance
- * was admitted to improve the spread. Only healthy members count, so that a newcomer that never catches up displaces nobody.
+ * There can be too many members: a failed member may recover after it was replaced, or an instance was admitted to
+ * improve the spread. Only healthy members count, so that a new member that never catches up displaces no other.
  */
 function surplusLearner(members: readonly MemberView[]): MemberView | undefined {
   const healthy = members

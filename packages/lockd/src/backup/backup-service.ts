@@ -5,7 +5,7 @@ import type { Clock } from '../support/clock.ts';
 
 /** Number of backups that may be open on one node at a time. */
 const MAX_OPEN = 4;
-/** A backup is closed if nobody reads from it for this long. */
+/** A backup is closed if it is not read for this long. */
 const IDLE_MS = 60_000;
 /** Time within which a request is answered. If the snapshot takes longer, the operator's command asks again. */
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -88,7 +88,7 @@ export class BackupService {
       if (this.#open.size >= MAX_OPEN)
         return refused('busy', `${MAX_OPEN} backups are being read from ${self}: try again when they are done`);
       const source = await storage.openSnapshot();
-      // The node may have stopped meanwhile, and nobody would close it.
+      // If the node has stopped meanwhile, nothing would close the source later.
       if (source !== undefined && source.metadata.index >= atLeast && !this.#isStopped) return this.#keep(source);
       await source?.close();
       if (!isAsked && driver.status().appliedIndex >= atLeast) {

@@ -15,10 +15,10 @@ import type { TableState } from '../lock-table/state/state.ts';
 import { restMs } from '../lock-table/state/steps.ts';
 
 /**
- * Returns the table with which a recovered cluster starts at `index` and `term`. It has the `once` records, latches and reservations
- * of `table`, but no sessions, holders or waiters: locks released after the backup would be held for ever. A held lock counts as
- * lost by its holder, so its `minHold` and `lockDelay` become reservations. So does the lease of a keyed lock, because its holder does
- * not notice the loss. Every reservation restarts with its full duration.
+ * Returns the table with which a recovered cluster starts at `index` and `term`. It has the `once` records, latches and
+ * reservations of `table`, but no sessions, holders or waiters: locks released after the backup would be held forever.
+ * A held lock counts as lost by its holder, so its `minHold` and `lockDelay` become reservations. So does the lease of
+ * a keyed lock, because its holder does not notice the loss. Every reservation restarts with its full duration.
  */
 export function recoveredState(table: LockTable, index: number, term: number): LockTable {
   return table.derive((state) => recoveredRecords(state, index, term));

@@ -165,7 +165,7 @@ export function joinStatusOf(state: InstanceState, view: LocalView): Seat | unde
   return view.hasLeader ? 'caught-up' : undefined;
 }
 
-/** Returns the state after the instance was told to leave, or to stay after all. */
+/** Returns the state after a request to leave, or after that request was withdrawn. */
 export function withLeaving(state: InstanceState, view: LocalView, isLeaving: boolean): InstanceState {
   if (state.phase === 'stopped' || isLeaving === (state.phase !== 'staying')) return state;
   if (!isLeaving) return { ...state, phase: 'staying' };
@@ -173,7 +173,7 @@ export function withLeaving(state: InstanceState, view: LocalView, isLeaving: bo
   return { ...state, phase: mayBeMember ? 'leaving' : 'left' };
 }
 
-/** Brings the state up to date with the node. No change of the data directory may be under way. */
+/** Brings the state up to date with the node. No change of the data directory may be in progress. */
 export function observe(state: InstanceState, view: LocalView): InstanceState {
   const { nowMs, record, isRunning, hasLeader, leaderUrl: leader } = view;
   const { phase, contact } = state;

@@ -327,7 +327,7 @@ export class Member {
     this.#service.start({ client, peer: peerAddressOf(client) });
   }
 
-  /** The only voter has nobody to ask, and ends its doubt about a copied log at once. So the doubt is recorded first. */
+  /** A sole voter clears `isInDoubt` at once, so the mark of a copied log is stored before the node starts. */
   #openLog(): LogStorage {
     const { store } = this.#environment;
     const storage = store.openLog();

@@ -112,7 +112,8 @@ function isFork(own: Report, other: Report, secondLeader: SecondLeader | undefin
   if (isTwin(own, other) && !(isBacked(ours) && isBacked(theirs))) return true;
   if (ours.isServing && isLasting(other, secondLeader)) return true;
   if (!theirs.isServing || other.term <= own.term) return false;
-  // Nobody is elected without the only voter. A copy that has not applied its log may not know yet that it is that voter.
+  // No leader can be elected without the sole voter. A copy that has not applied its log may not know yet that it is
+  // that voter.
   const isUnlisted = other.members.length > 0 && !other.members.some(({ name }) => name === own.name);
   return ours.isSoleVoter || (ours.isCopy && !ours.hasLeader && isUnlisted);
 }

@@ -35,7 +35,7 @@ import {
 } from './locate.ts';
 import type { InstanceSettings } from './options.ts';
 
-/** The client's only endpoint is this machine's instance. This one stands for it if its address is not known yet. */
+/** The client's only endpoint is this machine's instance. This placeholder is used until its address is known. */
 const OWN_INSTANCE = 'wss://this-instance.invalid';
 /** Interval at which the state of the instance is read, for error messages and to replace its host. */
 const CHECK_MS = 1000;

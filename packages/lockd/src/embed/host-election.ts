@@ -76,7 +76,7 @@ export class HostElection<Server> {
     return server;
   }
 
-  /** Starts no server from now on. Resolves when a start that is under way has ended. Never rejects. */
+  /** Starts no server from now on. Resolves when a start in progress has ended. Never rejects. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#starting?.catch(() => {});

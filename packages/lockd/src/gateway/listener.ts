@@ -97,7 +97,7 @@ export class Listener {
       requestTimeout: requestTimeoutMs,
       connectionsCheckingInterval: Math.ceil(requestTimeoutMs / 4),
     };
-    // Without probes, a client that vanished without a word would keep its connection for ever.
+    // Without TCP keep-alive, the connection of a client that vanished would stay open forever.
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_AFTER_MS };
     const streams = new Streams({ maxConnections, maxOverflow, scarceFromHandle, onTurnedAway });
     const server = serverFor({ ...timeouts, ...keepAlive, IncomingMessage: Http1Request }, options, streams);

@@ -117,7 +117,7 @@ export class AutoInit {
     const { clock, dial, notify } = dependencies;
     this.#dependencies = dependencies;
     this.#plan = plan;
-    // A creation cannot tell a first start from the loss of every pod, so it is a replacement too.
+    // A first start cannot be distinguished from the loss of every pod, so a creation is a replacement too.
     const request = { replaces: plan.lost?.id ?? plan.family };
     this.#init = new Init(request, { clock, dial, notify, discover: async () => [] });
   }

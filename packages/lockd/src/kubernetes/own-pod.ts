@@ -65,7 +65,7 @@ export async function watchOwnPod(
     });
   };
   while (!signal.aborted) {
-    // A failure says nothing about the pod. In particular, a 401 may come from an expired token.
+    // A failure does not show the state of the pod. In particular, a 401 may come from an expired token.
     const problem = await api.watch({ name, selector }, onPod, watching.signal).then(
       () => undefined,
       (error: unknown) => (error as Error).message,

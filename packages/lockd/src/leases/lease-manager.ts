@@ -123,10 +123,12 @@ export class LeaseManager {
   }
 
   /**
-   * This node leads `term`, has applied its first entry, and accepts clients. Sessions and waits start again at their full
-   * length, because this node does not know what the last leader has heard. The table knows what is left of other deadlines.
+   * This node leads `term`, has applied its first entry, and accepts clients. Sessions and waits start again at their
+   * full length, because this node has no record of the renewals that the last leader received. The table has the
+   * remaining time of other deadlines.
    *
-   * With `starts`, every deadline continues from its start instead, and the caller counts the steps and minutes in the log.
+   * With `starts`, every deadline continues from its start instead, and the caller counts the steps and minutes in the
+   * log.
    */
   becameReady(term: number, nowMs: number, table: LeaseTable, starts?: DeadlineStarts): void {
     this.lostLeadership();

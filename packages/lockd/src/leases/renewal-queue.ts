@@ -44,7 +44,7 @@ export class RenewalQueue {
     return taken;
   }
 
-  /** Rounds under way no longer count, so all renewals wait for a new one. */
+  /** Rounds in progress no longer count, so all renewals wait for a new one. */
   forgetRounds(): void {
     this.#assigned = 0;
     this.#rounds = [];

@@ -141,7 +141,8 @@ export class LevelKeeper {
   /** Whether the waiting time is over. A new cluster does not wait, because it has no earlier version to go back to. */
   #isTime(): boolean {
     const { clock, driver, firstIndexMin, table } = this.#dependencies;
-    // Clients may have come before the last founder. When all founders have met, the first level is over for good.
+    // Clients may connect before the last initial member does. Once all initial members have met, the first level is
+    // never needed again.
     const isNew =
       firstIndexMin === undefined
         ? table.isUntouched

@@ -37,7 +37,7 @@ interface Round {
 /**
  * Compares the lock tables of all members at one entry of the log. That entry asks every replica for a hash of its
  * state, and the leader compares the hashes. Members whose hash differs from that of a majority must stop. If there is
- * no majority, nobody stops, because it is unknown who is right.
+ * no majority, no member stops, because the correct hash is unknown.
  */
 export class StateComparison {
   readonly #dependencies: StateComparisonDependencies;

@@ -411,7 +411,10 @@ export class LockTable {
     return this.#state.steps < this.#state.innerMinHoldEndStep;
   }
 
-  /** Number of `continue-work` commands that this replica has applied. Until it changes, the last one proposed is still on its way. */
+  /**
+   * Number of `continue-work` commands that this replica has applied. Until it changes, the last one proposed is still
+   * in flight.
+   */
   get workRounds(): number {
     return this.#workRounds;
   }

@@ -11,7 +11,9 @@ import { invariant } from '@lockd/raft';
 
 export type Labels = Readonly<Record<string, string>>;
 
-/** Whether the scraper may learn of a credential of the access file. Null stands for the names of no credential. */
+/**
+ * Whether the scraper may learn of a credential of the access file. Null means the names that belong to no credential.
+ */
 export type CredentialFilter = (credential: string | null) => boolean;
 
 /** Returns the current value at each scrape. An array gives one series per item, for label values that change, such as members. Undefined gives none. */

@@ -282,7 +282,7 @@ export function refusalOf(
           }`,
         };
   }
-  // Compare the lists only while the cluster is being founded. Later, the members are in the log.
+  // Compare the lists only while the cluster bootstraps. Later, the members are in the log.
   const isFounding = own.identity.clusterId === undefined && theirs.identity.clusterId === undefined;
   if (
     isFounding &&

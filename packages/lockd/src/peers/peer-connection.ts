@@ -12,7 +12,7 @@ export interface ConnectionContext {
   readonly log: PeerLog;
   /** Makes a link, not open yet, over a socket that was dialled for this peer. */
   readonly linkOver: (socket: FrameSocket, peer: NodeId) => PeerLink;
-  /** Called when the link to this peer has ended, and nobody answered when this node dialled again at once. */
+  /** Called when the link to this peer has closed, and an immediate reconnect got no response. */
   readonly onGone: (peer: NodeId) => void;
 }
 
@@ -29,7 +29,7 @@ export class PeerConnection {
   readonly dials: boolean;
   readonly #context: ConnectionContext;
   #addresses: readonly string[];
-  /** Number of attempts that nobody answered. After each, the next address is tried. */
+  /** Number of attempts without a response. After each, the next address is tried. */
   #turn = 0;
   #isAnswered = false;
   #link: PeerLink | undefined;
@@ -261,7 +261,7 @@ export class PeerConnection {
     log.logOnce(this.name, 'warn', 'cannot reach a peer', { address: this.#dialled, reason });
   }
 
-  /** Ends the trial, if there is one. `isGone` means that nobody was there. */
+  /** Ends the trial, if there is one. `isGone` means that the peer did not respond. */
   #concludeTrial(isGone: boolean): void {
     this.#cancelTrial?.();
     this.#cancelTrial = undefined;

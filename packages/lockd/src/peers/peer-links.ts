@@ -48,7 +48,7 @@ export class PeerLinks {
   readonly #peers = new Map<string, PeerConnection>();
   /** All links, also those in the handshake. */
   readonly #links = new Set<PeerLink>();
-  /** Inquiries under way. */
+  /** Inquiries in progress. */
   readonly #inquiries = new Set<{ cancel(): void }>();
   #dependencies: TransportDependencies | undefined;
   #isStopped = false;

@@ -33,13 +33,13 @@ const CHANGES: ReadonlyMap<string, string> = new Map([
 /** After one of these refusals the change may still happen. */
 const INDETERMINATE_REASONS: ReadonlySet<unknown> = new Set(['unknown', 'stopping']);
 
-/** Who asks, and why, in the caller's own words. Nothing checks them. */
+/** The caller's name and reason, as the caller supplied them. They are not verified. */
 export interface Statement {
   readonly by?: unknown;
   readonly reason?: unknown;
 }
 
-/** Who loses a lock. `token` is undefined if this node knows no such holder. */
+/** The holder that loses a lock. `token` is undefined if this node has no record of that holder. */
 interface Victim {
   readonly session: number;
   readonly token?: number | undefined;

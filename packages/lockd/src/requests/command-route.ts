@@ -26,9 +26,7 @@ export interface RouteDependencies {
   };
   readonly peers: AppSender;
   readonly metrics: MetricsRegistry;
-  /**
-   * Called when commands on their way may have been lost. Sessions that wait for an answer must attach again and ask.
-   */
+  /** Called when commands in flight may have been lost. Sessions that wait for an answer must attach again and ask. */
   onMayBeLost(): void;
 }
 
@@ -41,8 +39,8 @@ interface Waiting {
 }
 
 /**
- * Brings commands into the log. If this node leads, it proposes them. If another node leads, it forwards them. If
- * nobody leads, it keeps them for a moment. Commands keep their order. None is sent twice, or to a second leader.
+ * Brings commands into the log. If this node leads, it proposes them. If another node leads, it forwards them. If there
+ * is no leader, it buffers them briefly. Commands keep their order. None is sent twice, or to a second leader.
  */
 export class CommandRoute {
   readonly #dependencies: RouteDependencies;

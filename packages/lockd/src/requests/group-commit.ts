@@ -1,11 +1,8 @@
 import { GATEWAY_LIMITS } from './limits.ts';
 
-/**
- * This share of the commands that were under way makes a full batch. With many clients there is always one that is
- * late.
- */
+/** A batch is full with this share of the commands that were in flight. With many clients, one is always late. */
 const FULL_SHARE = 0.85;
-/** If fewer commands than this are under way, none waits for others. */
+/** If fewer commands than this are in flight, none waits for others. */
 const FEWEST = 8;
 /** The size of the last batch counts for this long. */
 const REMEMBERED_MS = 20;
@@ -23,7 +20,7 @@ const MOST_FAILURES = 6;
  */
 export class GroupCommit {
   #sinceMs: number | undefined;
-  /** The largest known number of commands under way at the same time since the last batch, which is included. */
+  /** The largest known number of commands in flight at the same time since the last batch, which is included. */
   #most = 0;
   #last = 0;
   #lastMs = 0;

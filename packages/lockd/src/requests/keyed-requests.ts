@@ -237,7 +237,7 @@ export class KeyedRequests {
 
   /**
    * The client has sent a FIN. It may still read, or it may have gone. So its acquires get the answer to a command that
-   * is already under way, but they wait neither for the lock nor for a leader.
+   * is already in flight, but they wait neither for the lock nor for a leader.
    */
   inputEnded(responder: Responder): void {
     this.#halfClosed.add(responder);

@@ -77,7 +77,7 @@ export class LocalSession implements CommandOwner {
     else if (seq <= this.answeredSeq && seq > this.#repeatedSeq) this.#repeatedSeq = seq;
   }
 
-  /** Whether an operation with this number may be on its way to the log from this attachment. */
+  /** Whether an operation with this number may be in flight to the log from this attachment. */
   mayBeInFlight(seq: number): boolean {
     return seq <= this.sentSeq && (seq > this.answeredSeq || seq <= this.#repeatedSeq);
   }

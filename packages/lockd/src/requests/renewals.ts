@@ -107,7 +107,7 @@ export class Renewals {
     this.#isReady = isReady;
     this.#leader = status.leader;
     this.#term = status.term;
-    // A new leader, or one that accepts renewals only now, has not heard of these renewals.
+    // A new leader, or one that accepts renewals only now, has not received these renewals.
     this.#forward = [];
     this.#again();
     const early = this.#early;

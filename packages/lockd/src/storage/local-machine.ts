@@ -18,7 +18,7 @@ export function localMachine(dataDir: string, clusterId: string): Machine {
     bootId: readText(LINUX_BOOT_ID)?.trim() ?? '',
     uptimeMs() {
       if (fineUptimeMs === undefined) return Math.floor(uptime()) * 1000;
-      // Without a free file descriptor, the uptime stands still, which credits nothing.
+      // If no file descriptor is free, keep the last value. No elapsed time is then credited, which is safe.
       fineUptimeMs = readFineUptimeMs() ?? fineUptimeMs;
       return fineUptimeMs;
     },

@@ -89,7 +89,7 @@ export class Internet {
     return socket;
   }
 
-  /** The process has ended. If `how` is `dark`, its machine has failed too, so nobody is told. */
+  /** The process has ended. If `how` is `dark`, its machine has failed too, so its peers are not notified. */
   ended(process: SimulatedProcess, how: 'closed' | 'dark'): void {
     for (const [address, { process: listener }] of this.#listeners)
       if (listener === process) this.#listeners.delete(address);
@@ -145,7 +145,8 @@ export class Internet {
   }
 
   /**
-   * Ends every connection between two hosts at once, and tells both sides. Returns the number of ends that `one` had.
+   * Ends every connection between two hosts at once, and notifies both sides. Returns the number of ends that `one`
+   * had.
    */
   reset(one: string, other: string): number {
     let count = 0;

@@ -1,9 +1,9 @@
 import { type FrameSocket, SOCKET_OPEN } from '../support/frame-socket.ts';
 import type { Direction, Internet, Party } from './internet.ts';
 
-/** Bytes that the kernel takes before the sender notices that nobody reads. */
+/** Bytes that the kernel buffers before the sender sees backpressure. */
 const KERNEL_BUFFER_BYTES = 262_144;
-/** After this time, a side that has closed the connection and hears nothing gives up. */
+/** After this time, a side that has closed the connection stops waiting for a response. */
 const CLOSE_TIMEOUT_US = 30_000_000;
 
 const CONNECTING = 0;
@@ -131,7 +131,7 @@ export class SimulatedSocket implements FrameSocket {
     this.break('closed by the other side');
   }
 
-  /** The process has ended. Its kernel tells the other side, after everything that was sent before. */
+  /** The process has ended. Its kernel notifies the other side, after everything that was sent before. */
   closeByKernel(): void {
     const remote = this.#remote;
     if (remote !== undefined && !this.#isDead) this.#internet.carry(this.outgoing, () => remote.break('reset'));
@@ -139,7 +139,7 @@ export class SimulatedSocket implements FrameSocket {
     this.readyState = CLOSED;
   }
 
-  /** The machine went dark, so nobody is told. */
+  /** The machine has failed, so the other side is not notified. */
   vanish(): void {
     this.#isDead = true;
     this.readyState = CLOSED;
@@ -150,7 +150,7 @@ export class SimulatedSocket implements FrameSocket {
     this.break('reset');
   }
 
-  /** The connection has ended, and this side is told. */
+  /** Ends the connection, and notifies this side. */
   break(reason: string): void {
     if (this.#isDead) return;
     this.#end(reason);

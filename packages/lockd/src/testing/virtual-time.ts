@@ -11,8 +11,8 @@ interface Waiter {
 }
 
 /**
- * Time that stands still until a caller advances it. Everything that is due now happens by itself, as soon as the
- * event loop gets to it. So a caller that awaits an answer which takes no time simply gets it.
+ * A clock that moves only when a caller advances it. Events that are already due run automatically on the event loop,
+ * so a caller can await a response that takes no simulated time.
  */
 export class VirtualTime extends World {
   /** Moves other clocks along. Called for each millisecond, before the events at its end happen here. */

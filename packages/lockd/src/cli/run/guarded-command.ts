@@ -16,8 +16,8 @@ const BACKGROUND_SILENCE_MS = 1000;
 /** Time for background processes to exit after SIGTERM. */
 const BACKGROUND_GRACE_MS = 5000;
 /**
- * Time before background processes get SIGTERM, if somebody has asked the command to stop. Shells let background
- * processes ignore Ctrl-C.
+ * Time before background processes get SIGTERM, if the command was asked to stop. Shells let background processes
+ * ignore Ctrl-C.
  */
 const INTERRUPTED_GRACE_MS = 200;
 /** Time for processes to exit after SIGKILL. */
@@ -83,7 +83,7 @@ class GuardedCommand {
   constructor(client: LockClient, lock: HeldLock, [program, ...args]: readonly string[]) {
     this.#client = client;
     this.#lock = lock;
-    // Do this before the command starts, because somebody who sees it run may want to stop it at once.
+    // Install the handlers before the command starts, because a user may suspend it at once.
     this.#stopTogether();
     this.#watchdog = new Watchdog(lock);
     this.#child = spawn(program as string, args, {
@@ -172,7 +172,7 @@ class GuardedCommand {
 
   /**
    * Waits for background processes after the command has exited. Processes that it has left in its group keep the lock,
-   * as with flock(1). They are stopped if somebody has asked the command to stop.
+   * as with flock(1). They are stopped if the command was asked to stop.
    */
   async #awaitBackground(group: ProcessGroup): Promise<void> {
     let left = await this.#remaining(group, this.#isInterrupted ? INTERRUPTED_GRACE_MS : BACKGROUND_SILENCE_MS);
@@ -209,7 +209,7 @@ class GuardedCommand {
     }
   }
 
-  /** Handles Ctrl-Z. The command has a process group of its own, and would go on while nobody renews its lock. */
+  /** Handles Ctrl-Z. The command has its own process group, and would keep running while its lock is not renewed. */
   #stopTogether(): void {
     process.on('SIGTSTP', () => void this.#stop());
     process.on('SIGCONT', () => {

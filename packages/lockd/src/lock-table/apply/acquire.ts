@@ -399,7 +399,10 @@ export function forgetLimit(state: TableState, record: NameRecord): void {
   record.sharing = undefined;
 }
 
-/** The smallest limit of those who hold permits, or the first waiter's if nobody holds the name. Undefined if the name is no semaphore now. */
+/**
+ * The smallest limit among the permit holders, or the first waiter's if there is no holder. Undefined if the name is
+ * not a semaphore now.
+ */
 export function limitInUse({ holder, queue, sharing }: NameRecord): number | undefined {
   if (holder !== undefined) return holder.mode === MODE.permit ? sharing?.limits?.smallest : undefined;
   return queue?.head?.mode === MODE.permit ? limitOf(queue.head) : undefined;

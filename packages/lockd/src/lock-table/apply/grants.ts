@@ -42,7 +42,7 @@ function canGrant(state: TableState, waiter: LockRequest): boolean {
   if (mode === MODE.latch) return isOpenFor(state, waiter);
   if (extra?.parts === undefined) return waiter.record.hasRoomFor(mode, limitOf(waiter), extra?.count);
   const { parts } = extra;
-  // An acquire-all gets its names all at once. It must have its turn on each of them, so that it overtakes nobody there.
+  // An acquire-all gets its names all at once. It must be next in each of their queues, so that it overtakes no waiter.
   const mayOvertake = extra.holding.length > 0;
   // Each of its names may be due in one entry. Beginning with the part that blocked it last keeps that linear.
   for (let step = 0; step < parts.length; step++) {
@@ -109,7 +109,7 @@ export function pump(state: TableState, record: NameRecord): void {
 
 /** Gives a waiter what it waits for. The caller has checked that it can have that now. */
 export function serve(state: TableState, part: LockRequest): void {
-  // Only the main part of an acquire-all is known by its flags and among the `entangled`.
+  // Only the main part of an acquire-all has its flags.
   const waiter = part.main;
   if (isDone(state, waiter) || waiter.mode === MODE.latch) {
     endWaiting(state, waiter, 'done');
@@ -450,13 +450,14 @@ export function addOrphan(state: TableState, request: LockRequest): void {
 }
 
 /**
- * Ends a hold for every handle that shares it. `reason` is undefined if its owner released it.
- * `isUnclean` means that the owner may still act as if it held the lock, so a lock-delay begins. The name `stolen` gets none: whoever steals it wants it now. A
- * grant that its owner never confirmed leaves no reservation.
+ * Ends a hold for every handle that shares it. `reason` is undefined if its owner released it. `isUnclean` means that
+ * the owner may still act as if it held the lock, so a lock-delay begins. The name `stolen` gets none: the stealer must
+ * get it at once. A grant that its owner never confirmed leaves no reservation.
  *
- * From level 2 on, an owner that loses one of several names gets time to learn of it. The other names stay reserved until its client has acknowledged the loss,
- * or for the TTL of its session and a grace period. From level 3 on each name waits for every handle that holds it, re-entries included. The other names
- * of a keyed lock stay reserved until it is released or its lease is over.
+ * From level 2 on, an owner that loses one of several names gets time to learn of it. The other names stay reserved
+ * until its client has acknowledged the loss, or for the TTL of its session and a grace period. From level 3 on each
+ * name waits for every handle that holds it, re-entries included. The other names of a keyed lock stay reserved until
+ * it is released or its lease is over.
  */
 export function endHold(
   state: TableState,

@@ -91,7 +91,7 @@ function spend(state: TableState, steps: number): boolean {
 
 /** The requests behind `first` that need not wait for it. Used when `first` cannot be granted yet. */
 export function* overtakers(state: TableState, first: LockRequest): Generator<LockRequest, void, void> {
-  // Nobody can join an exclusive holder.
+  // An exclusive hold cannot be shared.
   if (state.level < 2 || first.extra?.parts === undefined || first.record.holder?.mode === MODE.exclusive) return;
   if (first.record.queue?.nestedCount === 0) return;
   let count = 0;

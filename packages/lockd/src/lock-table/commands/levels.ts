@@ -23,7 +23,7 @@ export class LaterLevel extends Error {
 }
 
 /**
- * Lowest index at which the log of a new cluster begins: the time in microseconds, on 1 January 2026. The first release begins at 1, so a lower index shows
- * that it founded the cluster.
+ * Lowest index at which the log of a new cluster begins: the time in microseconds, on 1 January 2026. The first release
+ * begins at 1, so a lower index shows that it bootstrapped the cluster.
  */
 export const FIRST_INDEX_MIN = 1_767_225_600_000_000;

@@ -25,7 +25,7 @@ export class PinnedHolds {
   /** Work done so far: one step for each handle, name or holder that was examined. The caller bounds it. */
   steps = 0;
   readonly #state: TableState;
-  /** Undefined for a hold that can block no wait for ever. */
+  /** Undefined for a hold that cannot block a wait forever. */
   readonly #byHold: Map<LockRequest, Pin | undefined> = new Map();
   readonly #byName: Map<NameRecord, Map<LockRequest, Pin>> = new Map();
   readonly #byWait: Map<LockRequest, Pin[]> = new Map();

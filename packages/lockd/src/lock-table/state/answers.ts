@@ -69,7 +69,7 @@ export class AnswerWindow {
     return this.#slots[seq % this.#slots.length];
   }
 
-  /** Does nothing if `seq` is acknowledged already, because nobody will ask for it. */
+  /** Does nothing if `seq` is already acknowledged, because the client will not ask for it again. */
   set(seq: number, answer: Answer): void {
     if (seq <= this.acked) return;
     if (seq > this.acked + this.#slots.length) this.#grow(seq);

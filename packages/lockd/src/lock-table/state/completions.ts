@@ -60,7 +60,8 @@ export function complete(state: TableState, key: string, keepMs: number, keys?: 
 
 /** How long a new leader still has to keep the record. It is never too short, but too long by the time that no leader has counted. */
 export function restMs(state: TableState, completion: Completion): number {
-  // The record may have come late in the first of these minutes, and its client may have heard of it in the second.
+  // The record may have been written late in the first of these minutes, and its client may have got the response in
+  // the second.
   const ageMinutes = Math.max(0, state.minutes - completion.minute - 2);
   return Math.max(0, completion.keepMs - ageMinutes * MINUTE_MS);
 }

@@ -118,7 +118,7 @@ export function requestBytes({ extra, mode }: SizedRequest): number {
     // An extension leaves the earlier deadline in the leader's heap for a while.
     (leaseMs > 0 ? 2 * BYTES.deadline : 0) +
     (maxHoldMs > 0 ? BYTES.deadline : 0) +
-    // These reservations begin when the session expires, which nobody can refuse.
+    // These reservations begin when the session expires, which cannot be rejected for lack of memory.
     (lockDelayMs > 0 ? (nameCount - 1) * BYTES.reservation : 0) +
     permitBytes(mode, count) +
     textsBytes(metadata, BYTES.metadataEntry) +
@@ -127,7 +127,9 @@ export function requestBytes({ extra, mode }: SizedRequest): number {
   );
 }
 
-/** What a waiter will need for its `minHold` once it is granted, which nobody can refuse. */
+/**
+ * The bytes that a waiter needs for its `minHold` once it is granted. The grant cannot be rejected for lack of memory.
+ */
 export function waiterBytes({ extra }: SizedRequest): number {
   return extra === undefined || extra.minHoldMs === 0 ? 0 : (extra.parts?.length ?? 1) * BYTES.reservation;
 }

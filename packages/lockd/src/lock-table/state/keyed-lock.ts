@@ -14,7 +14,7 @@ export const KEYED_HANDLE = 0;
 export class KeyedLock extends Session {
   /** Hash of the names and the secret key. Empty for a lock of the Redis adapter, which has a `value` instead. */
   readonly key: string;
-  /** Secret. Whoever knows it may extend and release this lock of the Redis adapter. */
+  /** A secret that authorizes extending and releasing this lock of the Redis adapter. */
   readonly value: string;
   /** The latest acquire that waited. Only its connection can detach the waiter. */
   attempt = 0;

@@ -9,7 +9,7 @@ const NO_IDENTITY: readonly string[] = [];
 /** A client's session, with everything it holds or waits for. Its id is the index of the entry that opened it. */
 export class Session {
   readonly id: number;
-  /** Secret. Whoever knows it may attach to the session. */
+  /** A secret that authorizes attaching to the session. */
   readonly nonce: string;
   readonly ttlMs: number;
   /** Bits of OPEN_FLAG. */
