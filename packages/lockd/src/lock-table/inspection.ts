@@ -208,8 +208,9 @@ export function* listNames(
     if (isVisible?.(name) === false) return;
     found.add(name);
     if (found.size < 2 * kept) return;
-    // Sort and cut only now and then: that is a comparison or two for each name. Keep more than `limit`, because some may go meanwhile.
-    // The table reports a new name after it has added it, so this drops only names that have gone.
+    // Sort and truncate only periodically, which costs one or two comparisons per name. Keep more than `limit`, because
+    // names may be released meanwhile. The table reports a new name after adding it, so this drops only names that are
+    // no longer in use.
     const first = [...found].filter(isInUse).sort(byCodeUnits).slice(0, kept);
     if (first.length === kept) worst = first.at(-1);
     found = new Set(first);
@@ -226,7 +227,7 @@ export function* listNames(
   }
   names.observers.delete(visit);
   const standing = [...found].filter(isInUse).sort(byCodeUnits);
-  // So many names have gone that some of those cut off belong in the list. Search again, and keep more of them.
+  // So many names were released that some truncated ones belong in the list. Search again, and keep more of them.
   if (standing.length < limit && worst !== undefined) {
     yield;
     return yield* listNames(state, prefix, limit, after, wallMs, isVisible, 2 * kept);
@@ -318,7 +319,7 @@ function shownWaiter(state: TableState, waiter: LockRequest, room: Room, positio
   };
 }
 
-/** What the waiter whose turn it is needs besides its turn. */
+/** Describes what still blocks the first waiter of the queue. */
 function needsOf(state: TableState, waiter: LockRequest, { work }: Room): Partial<WaiterInfo> {
   const { mode, extra, record } = waiter;
   if (mode === MODE.permit) return { permits: extra?.count ?? 1, limit: limitOf(waiter) };

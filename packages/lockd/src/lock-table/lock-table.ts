@@ -370,7 +370,7 @@ export class LockTable {
     return this.#state.completions.size > 0;
   }
 
-  /** True if the leader should propose a `noteTime` command. From these notes people learn since when a lock is held. */
+  /** True if the leader should propose a `noteTime` command. These commands provide the times shown as "held since". */
   get wantsTimeNote(): boolean {
     return this.#hasNewOperations && this.#state.level >= 2;
   }
@@ -448,7 +448,10 @@ export class LockTable {
     return mayBlockOthers(this.#state, session, handle);
   }
 
-  /** Returns false if the session is alive and has another nonce. A nonce never changes, so false is right on every replica. */
+  /**
+   * Returns false if the session is alive and has another nonce. A nonce never changes, so false is valid on every
+   * replica.
+   */
   mayKnow(session: number, nonce: string): boolean {
     return (liveSession(this.#state, session)?.nonce ?? nonce) === nonce;
   }

@@ -23,7 +23,7 @@ export function open(state: TableState, command: CommandOf<'open'>): void {
       sink.openRefused(nonce, 'LOCKD_SESSION_EXPIRED', message);
       return;
     }
-    // The first answer was lost with its connection. The next connection asks again, and speaks as epoch 1 too.
+    // The first response was lost with its connection. The next connection repeats the open, also as epoch 1.
     if (before.epoch === 1 && before.isDetached) resumeSession(state, before);
     sink.sessionOpened(before.id, nonce, before.ttlMs);
     return;
@@ -196,8 +196,8 @@ function missing(state: TableState, id: number): string {
 }
 
 /**
- * Returns the session if the operation must take effect now. Returns undefined if the operation is repeated, stale or refused. Does everything that
- * at-most-once needs.
+ * Enforces at-most-once execution. Returns the session if the operation must take effect now, and undefined if it is a
+ * duplicate, stale or refused.
  */
 export function admit(state: TableState, command: SessionCommand): Session | undefined {
   const id = command[SESSION_COMMAND.session];

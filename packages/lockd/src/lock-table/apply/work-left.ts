@@ -42,7 +42,7 @@ function step(state: TableState, item: WorkItem): boolean {
       if (session.isDead) return true;
       const found = session.next(item.after, state.budget, waits);
       const visited = withinBudget(state, found);
-      // Do this for all of them before any is granted, because some may be over when it is their turn.
+      // Do this for all waiters before any is granted, because some may have ended by the time they are visited.
       if (session.isEligible)
         for (const request of visited) for (const part of partsOf(request)) part.record.becameEligible(part);
       // No waiter is left after these. Their queues need not be searched from the front any more, past all waiters that are still away.

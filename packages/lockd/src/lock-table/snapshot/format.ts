@@ -26,7 +26,7 @@ export function encodeBlock(records: readonly StateRecord[]): Uint8Array {
   return block;
 }
 
-/** Throws if the checksum is wrong, or if the payload is no list of records. */
+/** Throws if the checksum is wrong, or if the payload is not a list of records. */
 export function decodeBlock(payload: Uint8Array, checksum: number): readonly StateRecord[] {
   if (crc32(payload) !== checksum) throw new Error('a block of the snapshot has a wrong checksum');
   const records = readMsgpack(payload, STORED_RULES);

@@ -4,7 +4,7 @@ import type { TableState } from '../state/state.ts';
 import { BLOCK_HEADER_BYTES, decodeBlock, MAX_BLOCK_BYTES, SNAPSHOT_NAME, TRAILER } from './format.ts';
 import type { Restoration } from './restoration.ts';
 
-/** One call of `settle` puts so many requests, nonces and the like in their places. That takes well below 1 ms. */
+/** Requests, nonces and similar records that one call of `settle` links. That takes well below 1 ms. */
 const SETTLED_AT_ONCE = 300;
 
 /**

@@ -67,7 +67,7 @@ export const BYTES = {
   pointer: 8,
 } as const;
 
-/** A wait is indexed under at most so many of the locks that it declares. This bounds the cost of ending it. */
+/** A wait is indexed under at most this many of the locks that it declares. This bounds the cost of ending it. */
 export const INDEXED_HANDLES = 64;
 /** What the index needs for a wait under one key, at most. */
 const INDEX_BYTES = BYTES.waitGroup + BYTES.indexedWait;

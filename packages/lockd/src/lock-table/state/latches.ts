@@ -10,7 +10,10 @@ export function latchKey(name: string): string {
   return `latch:${name}`;
 }
 
-/** Beginning of the names of latch queues from cluster level 3 on. It is no canonical name, and the gateway refuses it, so no lock can share such a queue. */
+/**
+ * Beginning of the names of latch queues from cluster level 3 on. It is not a canonical name, and the gateway refuses
+ * it, so no lock can share such a queue.
+ */
 export const LATCH_QUEUE_PREFIX = '\ufdd0latch:';
 
 /** Name whose queue contains the requests that began at this cluster level and wait for `count` keys. */

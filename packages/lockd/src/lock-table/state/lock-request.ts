@@ -20,7 +20,9 @@ export const FLAG = {
   /** Reservations that the leader has yet to end. */
   minHoldPending: 256,
   delayPending: 512,
-  /** The owner has yet to confirm that it knows of the grant. A grant that ends before then leaves no reservation. */
+  /**
+   * The owner has yet to confirm that it has received the grant. A grant that ends before then leaves no reservation.
+   */
   unconfirmed: 1024,
   /** Waits in front, and has asked the holders to release. Becomes a `steal` after `extra.stealAfterMs`. */
   asks: 2048,

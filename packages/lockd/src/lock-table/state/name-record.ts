@@ -4,7 +4,10 @@ import type { LockRequest } from './lock-request.ts';
 import { INDEXED_LENGTH, QueueIndex } from './queue-index.ts';
 import { Slots } from './slots.ts';
 
-/** Places in a queue are counted up to this bound. A waiter further back learns only that it is behind so many. The last one always learns its place. */
+/**
+ * Queue positions are counted up to this limit. A waiter further back gets only this lower bound, except for the last
+ * one, whose position is always exact.
+ */
 export const POSITIONS_COUNTED = 1000;
 
 /** Waiters for a name, in the order in which they will get it. */
@@ -216,7 +219,7 @@ export class NameRecord {
     if (--queue.count === 0) this.queue = undefined;
   }
 
-  /** Place of a waiter, 1 for the first. Counting stops after POSITIONS_COUNTED, so that a question never costs more. */
+  /** Place of a waiter, 1 for the first. Counting stops after POSITIONS_COUNTED, which bounds the cost of a query. */
   positionOf(request: LockRequest): number {
     const queue = this.queue as WaitQueue;
     if (request.next === undefined) return queue.count;

@@ -2,7 +2,10 @@ import { type Footprint, recordsOfRequest, requestBytes } from './footprint.ts';
 import { HandleTable } from './handle-table.ts';
 import type { LockRequest } from './lock-request.ts';
 
-/** Up to so many requests are in one table. More are spread over pages, each for so many consecutive handles. They fill three quarters of 1024 slots. */
+/**
+ * Up to this many requests are in one table. More are spread over pages, each for this many consecutive handles. They
+ * fill three quarters of 1024 slots.
+ */
 const PAGE_HANDLES = 768;
 
 /** Pages of every session that has none. Never changed. An empty Map takes 184 bytes, and there can be a million sessions. */

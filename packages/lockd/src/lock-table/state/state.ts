@@ -101,8 +101,9 @@ export const SILENT_SINK: TableSink = {
 };
 
 /**
- * Everything the table knows, and the entry that is being applied. Replicated: two tables that applied the same entries have the same content, even if one was
- * restored from a snapshot. Before you change a record, call its `touch` method: a running snapshot may need the old content.
+ * The whole state of the table, and the entry that is being applied. Replicated: two tables that applied the same
+ * entries have the same content, even if one was restored from a snapshot. Before you change a record, call its `touch`
+ * method: a running snapshot may need the old content.
  */
 export class TableState {
   readonly limits: TableLimits;

@@ -7,7 +7,9 @@ import type { TableState } from './state.ts';
  */
 export const STEP_MS = 2000;
 
-/** Steps that do not count towards an age: the one in which it begins, and the one that may be proposed already. */
+/**
+ * Steps that do not count toward an age: the step in which it begins, and the next one, which may already be proposed.
+ */
 export const UNCERTAIN_STEPS = 2;
 
 /**
