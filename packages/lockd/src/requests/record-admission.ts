@@ -70,7 +70,8 @@ export function recordRefusal(demand: RecordDemand, room: RecordRoom): RecordRef
   }
   const lenience = demand.records === 0 ? LATCH_LENIENCE : 1;
   const usedBytes = memory.tableBytes + memory.inFlightBytes + demand.bytes;
-  if (usedBytes > memory.budgetBytes * (1 - FREE_SHARE / lenience)) {
+  const restBytes = memory.budgetBytes * (1 - FREE_SHARE / lenience) - usedBytes;
+  if (restBytes < 0) {
     const message = `the cluster refuses new jobs and latches, because the last tenth of the lock table's memory is kept for locks and sessions: ${memoryText(memory)}`;
     return { cause: 'memory', message };
   }
@@ -78,7 +79,8 @@ export function recordRefusal(demand: RecordDemand, room: RecordRoom): RecordRef
   if (demand.records > 0 && account.records > SHARE_FACTOR * (free - inFlight - demand.records))
     return { cause: 'count', isShare: true, message: shareText('these names', 'count') };
   const freeBytes = Math.max(0, memory.budgetBytes * (1 - FREE_SHARE) - usedBytes);
-  return account.bytes > SHARE_FACTOR * lenience * freeBytes
+  // When others have used up the room for new records, a small account can still finish its latches.
+  return account.bytes > Math.max(SHARE_FACTOR * lenience * freeBytes, restBytes)
     ? { cause: 'memory', isShare: true, message: shareText('these names', 'memory') }
     : undefined;
 }

@@ -8,6 +8,7 @@ import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { RecordTally } from '../../src/lock-table/state/record-tally.ts';
 import { ShardedMap } from '../../src/lock-table/state/sharded-map.ts';
 import type { Completion } from '../../src/lock-table/state/state.ts';
+import { recordRefusal } from '../../src/requests/record-admission.ts';
 import { RECENT_MS } from '../../src/requests/refusals.ts';
 import { AccessFixture, type Client, type Entries, kindOf, messageOf, ROOT } from './access-fixture.ts';
 
@@ -119,6 +120,20 @@ test('a growing latch leaves room for the jobs of other credentials, and still a
   while (key < 2000 && count(key) === 'ok') key++;
   expect([count(key), count(0)]).toEqual(['LOCKD_OVERLOADED', 'ok']);
   expect(runJob(search, 'search/index')).toBeUndefined();
+});
+
+test('a small credential can finish its latch after others have used up the room for new records', () => {
+  const use = fixtureAt('memory').node('n2').gateway.memory.use();
+  const refusalAt = (usedShare: number, ownShare: number, records = 0) => {
+    const memory = { ...use, tableBytes: usedShare * BUDGET };
+    const account = { records: 1, bytes: ownShare * BUDGET };
+    const room = { stored: 1, reserved: 0, limit: 400, inFlight: 0, memberCount: 1, isLeader: true, memory, account };
+    return recordRefusal({ records, bytes: 100 }, room);
+  };
+  expect(refusalAt(0.92, 0.001)).toBeUndefined();
+  expect(refusalAt(0.92, 0.8)).toMatchObject({ cause: 'memory', isShare: true });
+  expect(refusalAt(0.92, 0.001, 1)).toMatchObject({ cause: 'memory' });
+  expect(refusalAt(0.96, 0.001)).toMatchObject({ cause: 'memory' });
 });
 
 test('records count toward the credential with the longest matching prefix, and are recounted after a reload', () => {
