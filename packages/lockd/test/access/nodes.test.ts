@@ -146,6 +146,9 @@ test('history --prefix lists only the lost locks that a credential may see, and 
     });
     expect((await run('oncall', ...args)).stderr).toBe('');
   }
+  const watching = new Process(['watch', one, '--endpoints', clientUrl], { LOCKD_CREDENTIALS: tokenOf('viewer') });
+  onTestFinished(() => void watching.child.kill());
+  await until('the note of watch', () => watching.stderr.includes(note) && watching.stdout.includes('is free'));
 
   await Promise.all([billing.acquire(one), secret.acquire('app:secret:1')]);
   for (const name of [one, 'app:secret:1']) await oncall.acquire(name, { steal: true });

@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { PastHold } from '@lockd/client/protocol';
 import { nodeId } from '@lockd/raft';
@@ -288,4 +288,16 @@ test('a history file of version 0.3 can be queried by name and by prefix', async
     holds: [{ name: 'a' }],
     gaps: [{ since: 0, until: START_MS }],
   });
+});
+
+test('the compacted history files of version 0.4 can be queried, with a gap only for the removed holds', async () => {
+  const path = directory();
+  cpSync(new URL('fixtures/history-0.4', import.meta.url), join(path, 'history'), { recursive: true });
+  const { history } = node(undefined, new HistoryFiles(path));
+  expect(await history('billing/payout')).toMatchObject({
+    holds: [{ token: 100, cause: 'stolen', identity: { credential: 'billing' } }],
+    gaps: [{ since: 7000 }, { until: 1000 }],
+  });
+  expect(await history('search/1')).toMatchObject({ holds: [], gaps: [{ since: 7000 }, { until: 5901 }] });
+  expect(await history('search/6')).toMatchObject({ holds: [{ token: 6 }] });
 });
