@@ -16,6 +16,7 @@ export const CONDITION_EFFECTS = {
   'no-record-room': 'refuses-requests',
   'unacknowledged-answers': 'refuses-requests',
   'pending-requests': 'refuses-requests',
+  'connection-limit': 'refuses-requests',
   'table-limit': 'refuses-requests',
   'access-file-invalid': 'prevents-restart',
   'token-file-invalid': 'prevents-restart',

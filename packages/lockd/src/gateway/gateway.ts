@@ -170,7 +170,7 @@ export class Gateway {
       turns,
     });
     this.refusals = new Refusals(clock, metrics);
-    const onLimit = (): void => this.refusals.noteTableLimit();
+    const onLimit = (): void => this.refusals.noteLimit('table-limit');
     const audit = new Audit(dependencies.log, clock);
     this.audit = audit;
     this.sessions = new Sessions({
@@ -183,7 +183,7 @@ export class Gateway {
       hasRoomFor: (bytes) => this.memory.hasRoomFor(bytes, CEILING.normal),
       lowestTtlMs: Math.max(LIMITS.minTtlMs, 4 * electionTimeoutMs),
     });
-    const onOverloaded = (): void => this.#dispatcher.noteOverloaded();
+    const onOverloaded = (): void => this.refusals.note('pending-requests');
     this.#reads = new Reads({ ...common, table, onOverloaded, timeoutMs: electionTimeoutMs * 2 });
     const quotas = new Quotas(table);
     this.keyed = new KeyedRequests({
@@ -249,6 +249,7 @@ export class Gateway {
       requests: this.#requests,
       authenticator: this.#authenticator,
       dispatcher: this.#dispatcher,
+      refusals: this.refusals,
       keyed: this.keyed,
       whyNotServing: this.#whyNotServing,
       whyOut: () => {
@@ -299,6 +300,7 @@ export class Gateway {
     // Overflow connections have their own limit, in the listener.
     const isFull = !isOverflow && this.#connections.size >= GATEWAY_LIMITS.maxConnections;
     if (this.#isStopping || isFull) {
+      if (isFull) this.refusals.noteLimit('connection-limit');
       // The client may keep sending until it receives the close frame. An 'error' event without a listener would end
       // the process.
       socket.on('error', () => {});
@@ -311,6 +313,7 @@ export class Gateway {
     const connection: Connection = new Connection(socket, codec, cancel, this.#events);
     connection.isOverflow = isOverflow;
     connection.whyNotServing = this.#whyNotServing;
+    connection.refusals = this.refusals;
     connection.caller = origin;
     this.#connections.add(connection);
     if (refusal !== undefined) this.#refuse(connection, refusal);
@@ -323,6 +326,11 @@ export class Gateway {
     const { role, reason } = health.status([]);
     return reason === null ? undefined : `no leader, because ${self} is not serving (${role}): ${reason}`;
   };
+
+  #rejectOverflow(connection: Connection): void {
+    this.refusals.noteLimit('connection-limit');
+    connection.reject(TOO_MANY);
+  }
 
   #refuse(connection: Connection, reason: string): void {
     this.#authenticator.noteRefused(connection.caller);
@@ -497,7 +505,7 @@ export class Gateway {
         if (message[TYPE] !== 'hello') throw new ProtocolError('the first message of a connection must be hello');
         this.#onHello(connection, message[REQUEST.hello.hello]);
       } else if (connection.isOverflow && entryOf(message).kind !== 'query') {
-        connection.reject(TOO_MANY);
+        this.#rejectOverflow(connection);
       } else {
         this.#dispatcher.dispatch(connection, message);
       }
@@ -529,7 +537,7 @@ export class Gateway {
     if (connection.isOverflow) {
       // A client sets `onlyLeader` when it selects a node for its sessions. Operators get in even at the bound.
       if (hello.onlyLeader === true && !isOperator(caller)) {
-        connection.reject(TOO_MANY);
+        this.#rejectOverflow(connection);
         return;
       }
       connection.isOverflow = !isOperator(caller);

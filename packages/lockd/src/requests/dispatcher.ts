@@ -197,11 +197,6 @@ export class Dispatcher {
     this.#overload = isBehind ? { cause: 'overloaded', message: `${self} has too many requests in flight` } : undefined;
   }
 
-  /** Counts a request that was refused at a limit which is checked elsewhere. */
-  noteOverloaded(): void {
-    this.#dependencies.refusals.note('pending-requests');
-  }
-
   #note({ caller }: Responder, cause: RefusalCause): void {
     this.#dependencies.refusals.note(cause, caller.credential?.name);
   }

@@ -120,8 +120,9 @@ export class Queries {
     const members = cluster.members().map(({ name }) => name);
     void reports.history(members, query).then((history) => {
       responder.requestCount--;
-      if (history !== undefined) responder.send(['result', id, history]);
-      else responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many history requests are pending', 'not-applied', true);
+      if (history !== undefined) return responder.send(['result', id, history]);
+      responder.refusals?.noteLimit('pending-requests');
+      responder.sendError(0, id, 'LOCKD_OVERLOADED', 'too many history requests are pending', 'not-applied', true);
     });
   }
 

@@ -20,11 +20,15 @@ export const REFUSAL_CAUSES = {
     'the lock table had no room for answers that a client has not acknowledged. Send fewer operations at a time',
   'pending-requests':
     'a session, a connection or the node was at its limit of pending requests. Send fewer requests at a time',
+  'connection-limit':
+    'the node was at its limit of connections, or a connection at its limit of sessions. Share one client in each process, or raise the limit of open files',
   'table-limit':
     'the lock table was at one of its limits, such as the waiters of one lock. The errors of the clients name the limit',
 } as const;
 
 export type RefusalCause = keyof typeof REFUSAL_CAUSES;
+
+export type LimitCause = Extract<RefusalCause, 'pending-requests' | 'connection-limit' | 'table-limit'>;
 
 const OF_CREDENTIAL: ReadonlySet<RefusalCause> = new Set(['record-share', 'quota', 'forbidden']);
 
@@ -62,9 +66,9 @@ export class Refusals {
     this.#remember(cause, OF_CREDENTIAL.has(cause) ? credential : '');
   }
 
-  /** Notes that the lock table itself has refused a request of this node's client with LOCKD_LIMIT. */
-  noteTableLimit(): void {
-    this.#remember('table-limit', '');
+  /** Notes a refusal at a fixed limit that `lockd_refused_overloaded_total` does not count. */
+  noteLimit(cause: LimitCause): void {
+    this.#remember(cause, '');
   }
 
   #remember(cause: RefusalCause, credential: string): void {

@@ -2,6 +2,7 @@ import type { ErrorCode, ErrorDetail, Hello, Outcome, ServerMessage } from '@loc
 import type { Credential } from '../access/credential.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import type { LocalSession, PendingOpen } from './local-session.ts';
+import type { Refusals } from './refusals.ts';
 
 const NO_LEADER = 'no leader: the cluster has no quorum, or is electing a leader; try again';
 
@@ -37,6 +38,8 @@ export abstract class Responder {
   attachCount = 0;
   /** Returns why this node cannot serve even if the cluster is healthy, with the remedy, or undefined. */
   whyNotServing: (() => string | undefined) | undefined;
+  /** Records the refusals at the limits for one client. */
+  refusals: Pick<Refusals, 'noteLimit'> | undefined;
 
   /** Whether the client is gone. Messages to it are then dropped. */
   abstract get isClosed(): boolean;
@@ -49,6 +52,7 @@ export abstract class Responder {
   /** Adds the request `id` to `requestCount`, or refuses it. Returns whether it was counted. */
   admit(id: number): boolean {
     if (this.requestCount >= GATEWAY_LIMITS.maxRequestsPerConnection) {
+      this.refusals?.noteLimit('pending-requests');
       this.sendError(
         0,
         id,

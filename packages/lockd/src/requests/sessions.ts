@@ -97,6 +97,7 @@ export class Sessions {
   open(responder: Responder, message: RequestOf<'open'>): void {
     const id = message[REQUEST.open.id];
     if (responder.sessions.size + responder.requestCount >= LIMITS.maxSessionsPerConnection) {
+      responder.refusals?.noteLimit('connection-limit');
       const text = `a connection can have at most ${LIMITS.maxSessionsPerConnection} sessions`;
       responder.sendError(0, id, 'LOCKD_LIMIT', text, 'not-applied', false);
       return;
@@ -133,6 +134,7 @@ export class Sessions {
     const refuse = (code: ErrorCode, text: string): void =>
       responder.sendError(id === 0 ? session : 0, id, code, text, 'not-applied', false);
     if (responder.sessions.size >= LIMITS.maxSessionsPerConnection && !responder.sessions.has(session)) {
+      responder.refusals?.noteLimit('connection-limit');
       refuse('LOCKD_LIMIT', `a connection can have at most ${LIMITS.maxSessionsPerConnection} sessions`);
       return;
     }
@@ -149,6 +151,7 @@ export class Sessions {
       return;
     }
     if (responder.attachCount >= GATEWAY_LIMITS.maxRequestsPerConnection) {
+      responder.refusals?.noteLimit('pending-requests');
       refuse('LOCKD_LIMIT', 'too many attaches are pending: wait for earlier ones');
       return;
     }

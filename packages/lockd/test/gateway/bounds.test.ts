@@ -1,7 +1,7 @@
 import { LIMITS } from '@lockd/client/protocol';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { GATEWAY_LIMITS } from '../../src/requests/limits.ts';
-import { GatewayFixture } from '../support/gateway-fixture.ts';
+import { FixtureConnection, GatewayFixture } from '../support/gateway-fixture.ts';
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, position) => position + 1);
 
@@ -16,6 +16,51 @@ function connected() {
   const refusals = () => client.all('error').map((error) => [error[2], error[3], error[5], error[6]]);
   return { fixture, client, session, refusals };
 }
+
+describe('a refusal at a limit for connections or their requests', () => {
+  type Stage = (setting: ReturnType<typeof connected>) => void;
+  const { maxRequestsPerConnection, maxConnections } = GATEWAY_LIMITS;
+  const tooMany = upTo(maxRequestsPerConnection + 1);
+  const open = (id: number) => ['open', id, `nonce ${id}`, 15_000, 0, null];
+
+  test.each<[string, string, Stage]>([
+    ['reads', 'pending-requests', ({ client }) => client.send(...tooMany.map((id) => ['inspect', id, 'x']))],
+    [
+      'attaches',
+      'pending-requests',
+      ({ client }) => client.send(...tooMany.map((id) => ['attach', id, 77, 'guess', id + 1])),
+    ],
+    ['history requests', 'pending-requests', ({ client }) => client.send(['history', 2, 'x', null, null, 1])],
+    ['sessions', 'connection-limit', ({ client }) => client.send(...upTo(LIMITS.maxSessionsPerConnection).map(open))],
+    [
+      'overflow connections',
+      'connection-limit',
+      ({ fixture }) => fixture.connect('n1', { isVisitor: true }, { onlyLeader: true }),
+    ],
+    [
+      'requests of overflow connections',
+      'connection-limit',
+      ({ fixture }) => fixture.connect('n1', { isVisitor: true }).send(open(1)),
+    ],
+    [
+      'connections',
+      'connection-limit',
+      ({ fixture }) => {
+        Object.assign(GATEWAY_LIMITS, { maxConnections: 1 });
+        onTestFinished(() => void Object.assign(GATEWAY_LIMITS, { maxConnections }));
+        expect(new FixtureConnection(fixture.node('n1')).isCut).toBe(true);
+      },
+    ],
+  ])('is a condition of the node: %s', async (_what, code, stage) => {
+    const setting = connected();
+    const { refusals } = setting.fixture.node('n1').gateway;
+    expect(refusals.conditions()).toEqual([]);
+    stage(setting);
+    setting.fixture.turn();
+    await Promise.resolve();
+    expect(refusals.conditions()).toMatchObject([{ code }]);
+  });
+});
 
 test('sessions of connections that close together are detached over several turns', () => {
   const fixture = new GatewayFixture(['n1']);

@@ -1,12 +1,15 @@
 /** Provokes every cause of a refusal on real nodes, and checks that each place where an operator looks reports it. */
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect, type LockClient } from '@lockd/client';
+import { SUBPROTOCOL_MSGPACK } from '@lockd/client/protocol';
 import { until } from '@lockd/testkit';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { WebSocket } from 'ws';
 import { LockTable } from '../../src/lock-table/lock-table.ts';
 import { TABLE_LIMITS } from '../../src/lock-table/state/limits.ts';
 import { NodeService } from '../../src/node/node-service.ts';
@@ -195,6 +198,18 @@ const CAUSES: readonly (readonly [
     ({ keyed }) => {
       lower(GATEWAY_LIMITS, { maxKeyedPerNode: 0 });
       return keyed('billing/1');
+    },
+  ],
+  [
+    'connection-limit',
+    'its limit of connections',
+    ...REQUESTS,
+    ({ leader }) => {
+      const { maxConnections } = GATEWAY_LIMITS;
+      lower(GATEWAY_LIMITS, { maxConnections: 0 });
+      const socket = new WebSocket(leader.clientUrl, SUBPROTOCOL_MSGPACK);
+      // `lockd status` must get in afterwards.
+      return once(socket, 'close').finally(() => Object.assign(GATEWAY_LIMITS, { maxConnections }));
     },
   ],
   [

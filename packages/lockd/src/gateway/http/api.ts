@@ -7,6 +7,7 @@ import type { Counter, CredentialFilter, MetricsRegistry } from '../../metrics/r
 import type { Dispatcher } from '../../requests/dispatcher.ts';
 import type { KeyedRequests } from '../../requests/keyed-requests.ts';
 import { GATEWAY_LIMITS } from '../../requests/limits.ts';
+import type { Refusals } from '../../requests/refusals.ts';
 import type { Responder } from '../../requests/responder.ts';
 import type { Authenticator, HttpArrival } from '../authentication.ts';
 import { BadInput, CALLS, type Call, fieldsOfBody, fieldsOfQuery } from './calls.ts';
@@ -30,6 +31,7 @@ export interface HttpApiDependencies {
   readonly requests: Counter;
   readonly authenticator: Authenticator;
   readonly dispatcher: Dispatcher;
+  readonly refusals: Refusals;
   readonly keyed: KeyedRequests;
   readonly whyNotServing: Responder['whyNotServing'];
   /** Returns why this node serves no requests any more, or undefined. */
@@ -189,6 +191,7 @@ export class HttpApi {
       });
     }
     if (open.size >= GATEWAY_LIMITS.maxPipelinedRequests) {
+      this.#dependencies.refusals.noteLimit('pending-requests');
       exchange.refuse(503, 'LOCKD_OVERLOADED', 'too many pipelined requests on this connection');
       return false;
     }
@@ -216,7 +219,7 @@ export class HttpApi {
     if (message[TYPE] === 'keyed-acquire') {
       const isWait = message[REQUEST['keyed-acquire'].waitMs] > 0;
       if (isVisitor === true || (isWait && this.#waits.size >= GATEWAY_LIMITS.maxHttpWaits)) {
-        this.#dependencies.dispatcher.noteOverloaded();
+        this.#dependencies.refusals.note(isVisitor === true ? 'connection-limit' : 'pending-requests');
         const limit = isVisitor === true ? 'connection limit' : `limit of ${GATEWAY_LIMITS.maxHttpWaits} open waits`;
         exchange.refuse(
           503,
@@ -228,6 +231,7 @@ export class HttpApi {
       if (isWait) this.#waits.add(exchange);
     }
     exchange.isDispatched = true;
+    exchange.refusals = this.#dependencies.refusals;
     exchange.whyNotServing = this.#dependencies.whyNotServing;
     this.#dependencies.dispatcher.dispatch(exchange, message);
   }
