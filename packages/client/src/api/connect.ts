@@ -121,7 +121,7 @@ export async function connect(given?: TargetOptions | string | readonly string[]
     holding.outsideOf(() => core.connectInBackground());
     return client;
   }
-  const target = { onAbort: () => core.cancelOpening(signal?.reason) };
+  const target = { onAbort: () => (core.isOpening ? core.failOpening(signal?.reason) : undefined) };
   if (signal !== undefined) onAbort(signal, target);
   try {
     await settledAs(

@@ -1,6 +1,6 @@
 import { Deferred } from '../errors/deferred.ts';
 import { LockLost } from '../errors/errors.ts';
-import type { ReleaseTimeout } from '../requests/release-timeout.ts';
+import type { RequestHost } from '../requests/request-host.ts';
 import { ChurnMap } from '../session/churn-map.ts';
 import { HeldLock, type LockBody } from './held-lock.ts';
 import type { HoldingContext } from './holding.ts';
@@ -15,17 +15,17 @@ export class CriticalSections {
   onEnd: () => void = () => {};
   readonly jobs: Jobs;
   readonly #holding: HoldingContext;
-  readonly #releaseTimeout: ReleaseTimeout;
+  readonly #host: RequestHost;
   readonly #awaitsRelease: boolean;
   readonly #running = new ChurnMap<HeldLock, HeldLock>();
   readonly #leading = new Set<HeldLock>();
   /** The running bodies from which `close()` was called, and the promise that those calls wait for. */
   #closers: { readonly locks: Set<HeldLock>; readonly done: Deferred<void> } | undefined;
 
-  constructor(holding: HoldingContext, releaseTimeout: ReleaseTimeout, awaitsRelease: boolean) {
+  constructor(holding: HoldingContext, host: RequestHost, awaitsRelease: boolean) {
     this.jobs = new Jobs(holding);
     this.#holding = holding;
-    this.#releaseTimeout = releaseTimeout;
+    this.#host = host;
     this.#awaitsRelease = awaitsRelease;
   }
 
@@ -139,7 +139,7 @@ export class CriticalSections {
 
   readonly #reportLoss = (loss: LockLost | undefined): void => {
     // `close()` reports its own losses.
-    if (loss !== undefined && loss.reason !== 'client-closed') this.#releaseTimeout.report(loss);
+    if (loss !== undefined && loss.reason !== 'client-closed') this.#host.reportReleaseError(loss);
   };
 
   /** Called when the body has returned, and its lock is released or being released in the background. */

@@ -242,7 +242,7 @@ export class HeldLock implements AsyncDisposable {
       released.markHandled();
       // If the release failed immediately, `await` has not called `then` yet.
       queueMicrotask(() => {
-        if (!released.isAwaited) this.#hold.host.releaseTimeout.report(error);
+        if (!released.isAwaited) this.#hold.host.reportReleaseError(error);
       });
     }
   }
@@ -305,7 +305,7 @@ export class HeldLock implements AsyncDisposable {
     const loss = await HeldLock.dispose(this);
     if (loss === undefined || this.#isLossReported) return;
     this.#isLossReported = true;
-    this.#hold.host.releaseTimeout.report(loss);
+    this.#hold.host.reportReleaseError(loss);
   }
 
   /**

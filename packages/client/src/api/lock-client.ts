@@ -86,7 +86,7 @@ export class LockClient implements AsyncDisposable {
   /** @internal */
   constructor(core: ClientCore, holding: HoldingContext, settings: LockClientSettings) {
     const names = new Names(core.prefix);
-    const sections = new CriticalSections(holding, core.releaseTimeout, settings.awaitsRelease);
+    const sections = new CriticalSections(holding, core, settings.awaitsRelease);
     const shutdown = new Shutdown(core, sections);
     const acquiring = new Acquiring({ core, names, holding, sections, shutdown }, settings.deadlockAfterMs);
     this.#parts = { core, names, holding, sections, shutdown, acquiring };

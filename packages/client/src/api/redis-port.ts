@@ -127,7 +127,7 @@ export class RedisPort {
     const spec: CallSpec = {
       timeoutMs,
       onUncertain: (operation) =>
-        onUncertain?.(() => operation !== undefined && !operation.isAnswered && !core.confirmEnd(operation.session)),
+        onUncertain?.(() => operation?.isAnswered === false && !core.sessions.confirmEnd(operation.session)),
     };
     return countOf(await core.calls.call('redis-extend', fields, spec)) > 0;
   }

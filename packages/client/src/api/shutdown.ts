@@ -129,7 +129,7 @@ export class Shutdown {
       return;
     }
     // Before the signals abort: a listener may call `close()` or release the last lock, which ends this stage.
-    this.#endStageIn(this.#core.releaseTimeout.ms, now, () => this.#abandon());
+    this.#endStageIn(this.#core.releaseTimeoutMs, now, () => this.#abandon());
     const roots = new Set(this.#sections.running.map((lock) => HeldLock.holdOf(lock).root));
     for (const hold of [...this.#core.holds(now)]) {
       if (this.#isDrained || hold.spec.isInside || roots.has(hold.root)) hold.askToStop();
@@ -159,7 +159,7 @@ export class Shutdown {
     this.#endStage();
     this.#stage = 'closing';
     const spentMs = now.monotonicMs - this.#stoppedAtMs;
-    void this.#core.close(Math.max(1, this.#core.releaseTimeout.ms - spentMs)).then(this.#done.resolve);
+    void this.#core.close(Math.max(1, this.#core.releaseTimeoutMs - spentMs)).then(this.#done.resolve);
   }
 
   /**
@@ -172,7 +172,7 @@ export class Shutdown {
     const held = [...this.#core.holds(this.#core.timers.now())];
     const names = held.slice(0, MAX_NAMES_SHOWN).map((hold) => JSON.stringify(hold.spec.name));
     const others = held.length > names.length ? ` and ${held.length - names.length} others` : '';
-    const message = `work under ${names.join(', ')}${others} did not finish within ${this.#core.releaseTimeout.ms} ms after close() aborted its signals: the locks stay held until the session TTL expires`;
+    const message = `work under ${names.join(', ')}${others} did not finish within ${this.#core.releaseTimeoutMs} ms after close() aborted its signals: the locks stay held until the session TTL expires`;
     const disconnect = this.#core.leave(
       new LockdError('LOCKD_CLOSED', message, { retryable: false, outcome: 'unknown' }),
     );

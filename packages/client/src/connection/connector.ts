@@ -1,6 +1,7 @@
 import { type Hello, PROTOCOL_VERSION, type ServerMessage, type Succession, type Welcome } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
+import type { ClusterIdCheck } from './cluster-id-check.ts';
 import { ClusterIdentity } from './cluster-identity.ts';
 import { EndpointResolver, RESOLVE_INTERVAL_MS } from './endpoint-resolver.ts';
 import { FailureDetector, SUSPECT_MS } from './failure-detector.ts';
@@ -11,10 +12,14 @@ import type { Transport } from './transport.ts';
 
 /** The connector's interface to its client. */
 export interface ConnectorOwner {
-  /**
-   * Returns the sessions to resume in a hello, each with its next epoch. Not called again until that hello is answered.
-   */
-  claimSessions(): readonly (readonly [session: number, nonce: string, epoch: number])[];
+  readonly sessions: {
+    /** Returns the sessions to resume in a hello, each with its next epoch. Not called again until it is answered. */
+    claim(): readonly (readonly [session: number, nonce: string, epoch: number])[];
+    /** Whether the client has an open session. Its locks belong to the cluster in which it was opened. */
+    readonly hasSession: boolean;
+  };
+  /** Receives the cluster IDs that nodes report, and the endpoints that were resolved. */
+  readonly clusterIdCheck: ClusterIdCheck | undefined;
   /**
    * Called when a link becomes the active one. `isAttaching` means that its node is already attaching the sessions of
    * the hello.
@@ -24,14 +29,8 @@ export interface ConnectorOwner {
   onUnlinked(link: Link, reason: string, now: Instant): void;
   /** Whether the client can switch to a better link without losing anything. */
   readonly mayMove: boolean;
-  /** Whether the client has an open session. Its locks belong to the cluster in which it was opened. */
-  readonly hasSession: boolean;
-  /** Called when a node reports its cluster ID. It is empty if the node has none yet. */
-  onClusterId(endpoint: string, clusterId: string): void;
   /** Called if no endpoint belongs to the configured cluster. */
   onWrongCluster(message: string): void;
-  /** Called when DNS or the application's function has returned endpoints. */
-  onEndpoints(endpoints: readonly string[]): void;
   onMessage(link: Link, message: ServerMessage): void;
   onFrameEnd(): void;
   /** Called when `dueMs` may have changed, so that the timer is set again. */
@@ -347,7 +346,7 @@ export class Connector implements LinkOwner {
 
   onResolved(endpoints: readonly string[]): void {
     if (this.#isStopped) return;
-    this.#owner.onEndpoints(endpoints);
+    this.#owner.clusterIdCheck?.setEndpoints(endpoints);
     if (this.#routing.configure(endpoints)) this.#search(this.#timers.now());
   }
 
@@ -388,7 +387,7 @@ export class Connector implements LinkOwner {
    */
   helloOf(link: Link): Hello {
     const mayClaim = this.#link === undefined && this.#claim === undefined;
-    const sessions = mayClaim ? this.#owner.claimSessions() : [];
+    const sessions = mayClaim ? this.#owner.sessions.claim() : [];
     if (sessions.length > 0) this.#claim = link;
     link.openedMs = this.#timers.now().monotonicMs;
     return {
@@ -398,7 +397,7 @@ export class Connector implements LinkOwner {
       credentials: this.#options.credentials,
       // Send the learned ID, not the configured one: for a wrong configured ID, a welcome gives a better error than a
       // rejection. Without a session, a successor cluster is acceptable too.
-      clusterId: this.#owner.hasSession ? this.#identity.id : null,
+      clusterId: this.#owner.sessions.hasSession ? this.#identity.id : null,
       sessions,
       onlyLeader: true,
     };
@@ -435,10 +434,10 @@ export class Connector implements LinkOwner {
 
   /** Checks a node's cluster id. Links to other clusters are given up. */
   #isOfCluster(link: Link, clusterId: string, succession?: Succession): boolean {
-    this.#owner.onClusterId(link.endpoint, clusterId);
+    this.#owner.clusterIdCheck?.record(link.endpoint, clusterId);
     if (this.#isStopped) return false;
     if (clusterId === '') return true;
-    const expected = this.#identity.expectedInsteadOf(clusterId, succession, this.#owner.hasSession);
+    const expected = this.#identity.expectedInsteadOf(clusterId, succession, this.#owner.sessions.hasSession);
     if (expected === undefined) {
       const { rollback } = this.#identity;
       if (rollback !== undefined) link.fail(rollback);
@@ -502,7 +501,6 @@ export class Connector implements LinkOwner {
   /** Keeps the connection as the standby if the link is missing or suspect. Otherwise closes it. */
   #keepAsStandby(link: Link, now: Instant): void {
     if (this.#link !== undefined && !this.#isSuspect(this.#link, now)) {
-      if (link === this.#standby) this.#standby = undefined;
       this.#leave(link);
     } else if (link !== this.#standby) {
       if (this.#standby !== undefined) this.#leave(this.#standby);
@@ -628,9 +626,5 @@ export class Connector implements LinkOwner {
   #reachable(leader: Welcome['leader']): Welcome['leader'] {
     if (leader === null || leader.client === null || this.#routing.isAllowed(leader.client)) return leader;
     return { ...leader, client: null };
-  }
-
-  membersChanged(link: Link, members: Welcome['members']): void {
-    this.#routing.learnMembers(members, (link.welcome?.leader ?? null) !== null);
   }
 }

@@ -1,6 +1,6 @@
 import { CallPipeline } from '../calls/pipeline.ts';
 import { CALLS } from '../calls/table.ts';
-import { ClusterIdCheck } from '../connection/cluster-id-check.ts';
+import { ClusterIdCheck, type ClusterIdCheckOptions } from '../connection/cluster-id-check.ts';
 import { Connector, type ConnectorOptions } from '../connection/connector.ts';
 import { LeaderRouting } from '../connection/leader-routing.ts';
 import type { Link } from '../connection/link.ts';
@@ -14,23 +14,23 @@ import {
   noQuorumError,
   type Refusal,
   refusalError,
+  releaseTimeoutError,
   unacknowledgedError,
   unauthorizedError,
 } from '../errors/errors.ts';
 import { countAsHandled } from '../errors/expected-errors.ts';
 import { warnOf } from '../errors/warnings.ts';
-import { type ClientMessage, type OpenOptions, type Outcome, type ServerMessage } from '../protocol/index.ts';
+import type { ClientMessage, Outcome, ServerMessage } from '../protocol/index.ts';
 import type { Answers } from '../requests/answers.ts';
 import { Blockers } from '../requests/blockers.ts';
 import { traceWait } from '../requests/diagnostics-channels.ts';
 import type { Hold } from '../requests/hold.ts';
 import { LockRequest } from '../requests/lock-request.ts';
-import { ReleaseTimeout } from '../requests/release-timeout.ts';
 import type { RequestHost } from '../requests/request-host.ts';
 import { newestFeature, type RequestSpec } from '../requests/request-spec.ts';
 import { Emitter } from '../session/events.ts';
 import type { Session } from '../session/session.ts';
-import { SessionManager, STALL_MS } from '../session/session-manager.ts';
+import { SessionManager, type SessionManagerOptions, STALL_MS } from '../session/session-manager.ts';
 import type { Clock, Instant } from '../time/clock.ts';
 import type { KeepContext } from '../time/context.ts';
 import type { Random } from '../time/random.ts';
@@ -38,20 +38,15 @@ import { TimerQueue } from '../time/timer-queue.ts';
 import { IncomingMessages } from './incoming-messages.ts';
 
 /** The client's options, with all defaults applied. */
-export interface CoreOptions extends Pick<RequestHost, 'isStrict' | 'isOnRealTime' | 'prefix'> {
-  readonly endpoints: readonly string[];
-  readonly resolveEndpoints: (() => Promise<readonly string[]>) | undefined;
+export interface CoreOptions
+  extends ConnectorOptions,
+    ClusterIdCheckOptions,
+    SessionManagerOptions,
+    Pick<RequestHost, 'isStrict' | 'isOnRealTime' | 'prefix' | 'releaseTimeoutMs'> {
   /** The endpoints as error messages show them. */
   readonly endpointsText: string;
-  readonly clusterId: string | undefined;
-  readonly ttlMs: number;
-  readonly openOptions: OpenOptions | null;
-  readonly credentials: string | null;
-  readonly clientName: string;
-  readonly identity: ConnectorOptions['identity'];
   readonly connectTimeoutMs: number;
   readonly requestTimeoutMs: number;
-  readonly releaseTimeoutMs: number;
   readonly maxPending: number;
   readonly onReleaseError: (error: unknown) => void;
   readonly onListenerError: (error: unknown) => void;
@@ -71,28 +66,30 @@ export interface CoreParts {
 export class ClientCore implements RequestHost {
   readonly prefix: string;
   readonly requestTimeoutMs: number;
+  readonly releaseTimeoutMs: number;
   readonly maxPending: number;
   readonly isOnRealTime: boolean;
   readonly isStrict: boolean;
   readonly events: Emitter;
   readonly timers: TimerQueue;
   readonly connector: Connector;
-  readonly releaseTimeout: ReleaseTimeout;
+  readonly sessions: SessionManager;
+  /** Checks that all endpoints belong to one cluster. Undefined if `clusterId` was given, or there is one endpoint. */
+  readonly clusterIdCheck: ClusterIdCheck | undefined;
   readonly random: Random;
   readonly calls: CallPipeline = new CallPipeline(this);
   readonly keepContext: KeepContext;
   readonly blockers: Blockers = new Blockers((wireName) => this.calls.read('inspect', [wireName]));
   /** False until a client that connects in the background has a session, and has checked its endpoints. */
   isReady = true;
+  isClosing = false;
+  /** The cluster level that a node has reported last. */
+  level = 1;
 
   readonly #options: CoreOptions;
   readonly #transport: UnrefTransport;
   readonly #clock: Clock;
-  readonly #routing: LeaderRouting;
-  readonly #sessionManager: SessionManager;
   readonly #incoming: IncomingMessages;
-  /** Checks that all endpoints belong to one cluster. Undefined if `clusterId` was given, or there is one endpoint. */
-  readonly #clusterIdCheck: ClusterIdCheck | undefined;
   /** Called when locks may have been released. */
   onProgress: () => void = () => {};
   /** Whether the client has schedules, which keep the process alive unless it is unreferenced. */
@@ -107,7 +104,6 @@ export class ClientCore implements RequestHost {
   #opening: Deferred<void> | undefined;
   #closed: Promise<void> | undefined;
   readonly #closeDelays = new Set<Promise<unknown>>();
-  #isClosing = false;
   #isStopped = false;
   #cancelConnectWarning: (() => void) | undefined;
   /** Whether work of the program keeps an unreferenced client alive. */
@@ -118,6 +114,7 @@ export class ClientCore implements RequestHost {
     this.#options = options;
     this.prefix = options.prefix;
     this.requestTimeoutMs = options.requestTimeoutMs;
+    this.releaseTimeoutMs = options.releaseTimeoutMs;
     this.maxPending = options.maxPending;
     this.isOnRealTime = options.isOnRealTime;
     this.isStrict = options.isStrict;
@@ -127,23 +124,22 @@ export class ClientCore implements RequestHost {
     this.random = parts.random;
     this.events = new Emitter(options.onListenerError, parts.keepContext);
     const random = (): number => parts.random.next();
-    this.#routing = new LeaderRouting(options.endpoints, random);
+    const routing = new LeaderRouting(options.endpoints, random);
     this.timers = new TimerQueue(parts.clock, this);
-    this.connector = new Connector(this, options, this.#routing, {
+    this.connector = new Connector(this, options, routing, {
       timers: this.timers,
       transport: this.#transport,
       random,
     });
     this.connector.ttlMs = options.ttlMs;
-    this.#sessionManager = new SessionManager(this, options, parts.random);
-    this.releaseTimeout = new ReleaseTimeout(options);
-    this.#incoming = new IncomingMessages(this, this.#routing, this.#sessionManager);
+    this.sessions = new SessionManager(this, options, parts.random);
+    this.#incoming = new IncomingMessages(this, routing);
     if (options.clusterId === undefined && (options.endpoints.length > 1 || options.resolveEndpoints !== undefined))
-      this.#clusterIdCheck = new ClusterIdCheck(this, options, { clock: parts.clock, transport: this.#transport });
+      this.clusterIdCheck = new ClusterIdCheck(this, options, { clock: parts.clock, transport: this.#transport });
   }
 
   get session(): Session {
-    return this.#sessionManager.current;
+    return this.sessions.current;
   }
 
   /** Resolves after `ms`. Keeps the process alive, because the caller waits for what comes next. */
@@ -184,7 +180,7 @@ export class ClientCore implements RequestHost {
   }
 
   #checkReady(): void {
-    if (this.isReady || !this.hasSession || !this.isOneCluster) return;
+    if (this.isReady || !this.sessions.hasSession || !this.isOneCluster) return;
     this.isReady = true;
     this.#failUnsupported();
   }
@@ -238,22 +234,17 @@ export class ClientCore implements RequestHost {
 
   /** Whether an operation would be sent before the end of the session. This stays true while `close` is delayed. */
   get acceptsOperations(): boolean {
-    return !this.#isClosing || !(this.#isStopped || this.session.isOver || this.session.closing !== undefined);
-  }
-
-  /** The cluster level, as far as this client knows it. */
-  get level(): number {
-    return this.#incoming.level;
+    return !this.isClosing || !(this.#isStopped || this.session.isOver || this.session.closing !== undefined);
   }
 
   /** Whether the endpoints are known to belong to one cluster. */
   get isOneCluster(): boolean {
-    const check = this.#clusterIdCheck;
+    const check = this.clusterIdCheck;
     return check === undefined || (check.isDecided && check.refusal === undefined);
   }
 
   get twoClustersError(): LockdError | undefined {
-    return this.#clusterIdCheck?.refusal;
+    return this.clusterIdCheck?.refusal;
   }
 
   noResponse(timeoutMs: number, outcome: Outcome): LockdError {
@@ -266,20 +257,15 @@ export class ClientCore implements RequestHost {
       : unauthorizedError(this.connector.authFailure, outcome);
   }
 
-  /** See `SessionManager.confirmEnd`. */
-  confirmEnd(session: Session): boolean {
-    return this.#sessionManager.confirmEnd(session, this.timers.now());
-  }
-
   requests(): readonly LockRequest[] {
-    return this.#sessionManager.requests().filter((request) => request instanceof LockRequest);
+    return this.sessions.requests().filter((request) => request instanceof LockRequest);
   }
 
   /** Lazily yields the locks under which work may run: held ones, and unreleased ones of a session that an operator is ending. */
   *holds(now: Instant): Generator<Hold, undefined> {
     for (const request of this.session.requests.values())
       if (request instanceof LockRequest && request.hold?.isHeld(now) === true) yield request.hold;
-    yield* this.#sessionManager.lingering() as Iterable<Hold>;
+    yield* this.sessions.lingering() as Iterable<Hold>;
   }
 
   /**
@@ -299,9 +285,17 @@ export class ClientCore implements RequestHost {
       closeLink = undefined;
     };
     const cancelTimer = closeLink && this.#clock.after(this.session.ttlMs, disconnect, false);
-    this.releaseTimeout.report(why);
+    this.reportReleaseError(why);
     this.#stop(true);
     return disconnect;
+  }
+
+  reportReleaseError(error: unknown): void {
+    try {
+      this.#options.onReleaseError(error);
+    } catch (hookError) {
+      this.#options.onListenerError(hookError);
+    }
   }
 
   /** See `Clock.afterStandstill`. */
@@ -318,15 +312,15 @@ export class ClientCore implements RequestHost {
   async #close(timeoutMs: number): Promise<void> {
     // First, because this may add releases.
     this.calls.close();
-    this.#isClosing = true;
+    this.isClosing = true;
     const now = this.timers.now();
     this.timers.enforce(now);
     const { session } = this;
-    this.#sessionManager.dropRequests();
-    let ended = this.#sessionManager.closeEnding();
+    this.sessions.dropRequests();
+    let ended = this.sessions.closeEnding();
     if (session.id !== 0 && !session.isOver) {
       // Queued after pending releases, so that their callers get the real outcome.
-      const finish = (): Promise<void> => (this.session.isOver ? Promise.resolve() : this.#sessionManager.finish());
+      const finish = (): Promise<void> => (this.session.isOver ? Promise.resolve() : this.sessions.finish());
       const own = this.#closeDelays.size === 0 ? finish() : this.#whenIdle().then(finish);
       ended = ended?.then(() => own) ?? own;
     }
@@ -338,7 +332,7 @@ export class ClientCore implements RequestHost {
     return new Promise((resolve) => {
       const alarm = this.timers.alarmIn(timeoutMs, now, () => {
         const what = 'the end of the session was not acknowledged';
-        this.releaseTimeout.report(this.releaseTimeout.error(what, 'it expires after its TTL', timeoutMs));
+        this.reportReleaseError(releaseTimeoutError(what, 'it expires after its TTL', timeoutMs));
         resolve(false);
       });
       void ended.then(() => {
@@ -354,16 +348,12 @@ export class ClientCore implements RequestHost {
 
   /** Frees the locks when the page is left. Sends at once, because an unloading page runs no later task. */
   #leavePage(mayReturn: boolean): void {
-    if (mayReturn) this.#sessionManager.startAnew(this.timers.now());
-    else void this.close(this.#options.releaseTimeoutMs);
+    if (mayReturn) this.sessions.startAnew(this.timers.now());
+    else void this.close(this.releaseTimeoutMs);
     this.#flush();
   }
 
-  /** Aborts `connect`. Does nothing once a session is open. */
-  cancelOpening(reason: unknown): void {
-    if (this.isOpening) this.failOpening(reason);
-  }
-
+  /** Whether `connect` still waits for the first session. */
   get isOpening(): boolean {
     return this.#opening !== undefined;
   }
@@ -376,21 +366,21 @@ export class ClientCore implements RequestHost {
   }
 
   #stop(isClean: boolean): void {
-    this.#isClosing = true;
-    this.#sessionManager.stop(isClean ? closedError() : unacknowledgedError());
+    this.isClosing = true;
+    this.sessions.stop(isClean ? closedError() : unacknowledgedError());
     this.#isStopped = true;
     this.calls.stop();
     this.#cancelConnectWarning?.();
     this.#forgetPage();
     this.timers.stop();
     this.connector.stop();
-    this.#clusterIdCheck?.stop();
+    this.clusterIdCheck?.stop();
   }
 
   // Time.
 
   enforce(now: Instant): void {
-    this.#sessionManager.enforce(now);
+    this.sessions.enforce(now);
   }
 
   get isAlone(): boolean {
@@ -411,21 +401,21 @@ export class ClientCore implements RequestHost {
   }
 
   onTime(now: Instant): void {
-    this.#sessionManager.checkDeadlines(now);
+    this.sessions.checkDeadlines(now);
     const { link } = this.connector;
-    if (link !== undefined && this.#sessionManager.isAttachStalled(now)) {
+    if (link !== undefined && this.sessions.isAttachStalled(now)) {
       this.connector.giveUp(link, `${link.address} did not attach the session within ${STALL_MS} ms`, now);
     }
     this.connector.onTime(now);
-    this.#clusterIdCheck?.onTime(now);
+    this.clusterIdCheck?.onTime(now);
     this.calls.resume();
     this.onProgress();
     this.arm(now);
   }
 
   arm(now: Instant): void {
-    const checkDueMs = this.#clusterIdCheck?.dueMs() ?? Number.POSITIVE_INFINITY;
-    const dueMs = Math.min(this.#sessionManager.dueMs(now), this.connector.dueMs(now), checkDueMs);
+    const checkDueMs = this.clusterIdCheck?.dueMs() ?? Number.POSITIVE_INFINITY;
+    const dueMs = Math.min(this.sessions.dueMs(now), this.connector.dueMs(now), checkDueMs);
     if (dueMs !== Number.POSITIVE_INFINITY) this.timers.wakeAt(dueMs);
   }
 
@@ -466,7 +456,7 @@ export class ClientCore implements RequestHost {
     // An attached session shows that this node belongs to the right cluster.
     const isVerified = this.mayAcquire && this.session.isAttached;
     if (isVerified) requests.take('keyed', now.monotonicMs, out);
-    this.#sessionManager.take(now, out);
+    this.sessions.take(now, out);
     // Before the watches are added, because a node that does not respond to those is not silent.
     if (out.length > 0) link.silentSinceMs ??= now.monotonicMs;
     if (isVerified) requests.take('watch', now.monotonicMs, out);
@@ -482,7 +472,7 @@ export class ClientCore implements RequestHost {
   // Events of the cluster ID check.
 
   get mayAcquire(): boolean {
-    return this.isReady && this.#clusterIdCheck?.isDecided !== false;
+    return this.isReady && this.clusterIdCheck?.isDecided !== false;
   }
 
   onOneCluster(): void {
@@ -498,55 +488,39 @@ export class ClientCore implements RequestHost {
 
   // From the connector.
 
-  onClusterId(endpoint: string, clusterId: string): void {
-    this.#clusterIdCheck?.record(endpoint, clusterId);
-  }
-
-  onEndpoints(endpoints: readonly string[]): void {
-    this.#clusterIdCheck?.setEndpoints(endpoints);
-  }
-
   onWrongCluster(message: string): void {
     if (this.#opening !== undefined)
       this.failOpening(new LockdError('LOCKD_PROTOCOL', message, { retryable: false, outcome: 'not-applied' }));
   }
 
-  claimSessions(): readonly (readonly [session: number, nonce: string, epoch: number])[] {
-    return this.#sessionManager.claim();
-  }
-
-  get hasSession(): boolean {
-    return this.#sessionManager.hasSession;
-  }
-
   get mayMove(): boolean {
     return (
       this.#options.openOptions?.releaseOnDisconnect !== true ||
-      !(this.hasRequests || this.#sessionManager.lingering().next().done !== true)
+      !(this.hasRequests || this.sessions.lingering().next().done !== true)
     );
   }
 
   onLink(link: Link, isAttaching: boolean, now: Instant): void {
-    this.#incoming.linked(link);
+    this.level = Math.max(this.level, link.welcome?.level ?? 1);
     this.#control.length = 0;
-    this.#sessionManager.linked(isAttaching, new Set(link.hello?.sessions?.map(([session]) => session)), now);
+    this.sessions.linked(isAttaching, new Set(link.hello?.sessions?.map(([session]) => session)), now);
     this.calls.requests.repeatAll();
-    this.#clusterIdCheck?.begin(now);
+    this.clusterIdCheck?.begin(now);
     this.flushSoon();
     this.arm(now);
   }
 
   onUnlinked(link: Link, reason: string, now: Instant): void {
     this.#control.length = 0;
-    this.#sessionManager.unlinked(now);
+    this.sessions.unlinked(now);
     this.#incoming.unlinked(link, reason);
   }
 
   onFrameEnd(): void {
     // Responses end holds and make room in the window, and repeats may be due.
     this.calls.resume();
-    if (this.#sessionManager.hasWork || this.calls.requests.hasWork) this.flushSoon();
-    if (this.#isClosing) this.#sessionManager.checkAllReleased();
+    if (this.sessions.hasWork || this.calls.requests.hasWork) this.flushSoon();
+    if (this.isClosing) this.sessions.checkAllReleased();
     this.onProgress();
   }
 
@@ -562,15 +536,11 @@ export class ClientCore implements RequestHost {
     this.#cancelConnectWarning?.();
     // The session may be the first one in a successor cluster.
     if (this.isReady) this.#failUnsupported();
-    this.#clusterIdCheck?.sessionOpened(now);
+    this.clusterIdCheck?.sessionOpened(now);
     this.#checkReady();
   }
 
   // Events of the session manager.
-
-  get isClosing(): boolean {
-    return this.#isClosing;
-  }
 
   /** Fails `connect` if a retry cannot help. After the first session, the client always retries. */
   onOpenRefused(refusal: Refusal): boolean {

@@ -213,6 +213,12 @@ export function unacknowledgedError(): LockdError {
   return markExpected(new LockdError('LOCKD_OUTCOME_UNKNOWN', message, { retryable: false, outcome: 'unknown' }));
 }
 
+/** The error for a release that has taken too long. */
+export function releaseTimeoutError(what: string, consequence: string, timeoutMs: number): LockdError {
+  const message = `${what} within ${timeoutMs} ms; ${consequence}`;
+  return new LockdError('LOCKD_OUTCOME_UNKNOWN', message, { retryable: false, outcome: 'unknown' });
+}
+
 /** The error for calls that the end of the session has cut short. `outcome` is `not-applied` if nothing was sent. */
 export function expiredError(outcome: Outcome = 'unknown'): LockdError {
   const message =

@@ -271,7 +271,7 @@ export class Hold implements Deadline {
    * the program goes on before that.
    */
   async releaseQuietly(isInBackground: boolean): Promise<LockLost | undefined> {
-    const { timers, releaseTimeout, calls } = this.host;
+    const { timers, releaseTimeoutMs, calls } = this.host;
     const now = timers.now();
     timers.enforce(now);
     const loss = this.loss('applied', now);
@@ -279,13 +279,13 @@ export class Hold implements Deadline {
     if (loss !== undefined || this.isReleased) return loss;
     const release = new TimedRelease(this);
     if (isInBackground) release.backgroundNumber = calls.backgroundReleases.add(this.root.spec.wireNames);
-    timers.waits.add(release, now.monotonicMs + releaseTimeout.ms);
+    timers.waits.add(release, now.monotonicMs + releaseTimeoutMs);
     timers.wakeAt(release.dueMs);
     try {
       await this.#release(release);
     } catch (error) {
       // The caller gets the loss from `lossWhileHeld`, so it is not also reported as a failed release.
-      if (this.lossWhileHeld === undefined) releaseTimeout.report(error);
+      if (this.lossWhileHeld === undefined) this.host.reportReleaseError(error);
     }
     return this.lossWhileHeld;
   }

@@ -2,7 +2,7 @@
  * Operations that end a wait or a grant. Each is retried until it is acknowledged or the session ends, so that no lock
  * leaks.
  */
-import type { LockdError, LockLost, Refusal } from '../errors/errors.ts';
+import { type LockdError, type LockLost, type Refusal, releaseTimeoutError } from '../errors/errors.ts';
 import type { ClientMessage } from '../protocol/index.ts';
 import { AwaitedOperation, isWorthRetrying, Operation } from '../session/operation.ts';
 import type { Deadline } from '../time/deadline-heap.ts';
@@ -83,7 +83,7 @@ export class Release extends AwaitedOperation<void> {
 }
 
 interface QuietlyReleased extends Released {
-  readonly host: Pick<RequestHost, 'timers' | 'releaseTimeout' | 'calls'>;
+  readonly host: Pick<RequestHost, 'timers' | 'releaseTimeoutMs' | 'calls'>;
   readonly spec: { readonly name: string };
 }
 
@@ -107,7 +107,7 @@ export class TimedRelease extends Release implements Deadline {
   onDue(): void {
     const { host, spec } = this.#hold;
     const what = `the release of ${JSON.stringify(spec.name)} was not acknowledged`;
-    this.deferred.fail(host.releaseTimeout.error(what, 'it continues in the background'));
+    this.deferred.fail(releaseTimeoutError(what, 'it continues in the background', host.releaseTimeoutMs));
   }
 
   override succeeded(): void {

@@ -4,13 +4,13 @@ import type { KeepContext } from '../time/context.ts';
 import type { TimerQueue } from '../time/timer-queue.ts';
 import type { Blockers } from './blockers.ts';
 import type { Hold } from './hold.ts';
-import type { ReleaseTimeout } from './release-timeout.ts';
 
 /** The parts of a client that its requests and locks work with. */
 export interface RequestHost {
   readonly timers: TimerQueue;
   readonly connector: Connector;
-  readonly releaseTimeout: ReleaseTimeout;
+  /** How long a disposal or a close waits for its releases. */
+  readonly releaseTimeoutMs: number;
   readonly calls: CallPipeline;
   /** For listeners of the program. */
   readonly keepContext: KeepContext;
@@ -23,6 +23,8 @@ export interface RequestHost {
   readonly prefix: string;
   /** Called whenever the program reads the `signal` of a lock. */
   onSignalRead(hold: Hold): void;
+  /** Calls `onReleaseError`. If that throws, calls `onListenerError`. */
+  reportReleaseError(error: unknown): void;
   /** Sends everything that was submitted at the end of this turn. */
   flushSoon(): void;
 }

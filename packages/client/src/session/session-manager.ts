@@ -442,8 +442,9 @@ export class SessionManager {
    * Returns whether the cluster has confirmed the end of the session, after which none of its operations can be applied.
    * If not, asks the cluster, so call it again later. The client gives up a session before the cluster does.
    */
-  confirmEnd(session: Session, now: Instant): boolean {
+  confirmEnd(session: Session): boolean {
     if (session.isEndConfirmed) return true;
+    const now = this.#host.timers.now();
     // A probe would replace the attachment through which the session is being closed.
     const mayProbe = session.isOver && this.#isLinked && !this.#closing.includes(session);
     if (mayProbe && now.monotonicMs - session.probedMs >= PROBE_MS) {
