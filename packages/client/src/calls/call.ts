@@ -5,6 +5,7 @@ import { Operation } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
 import type { Alarm } from '../time/deadline-heap.ts';
 import type { Barrier, WireNames } from './pending-writes.ts';
+import type { CallPipeline } from './pipeline.ts';
 import type { CallPolicy, CallType } from './table.ts';
 
 /** The caller's `timeout` and `signal`, validated. */
@@ -81,26 +82,19 @@ export function outcomeOf({ policy, uncertainCount, operation }: Call): Outcome 
   return uncertainCount > 0 || (operation?.seq ?? 0) !== 0 ? 'unknown' : 'not-applied';
 }
 
-/** Receives what happens to the operation of a call. */
-export interface OperationHandler {
-  answered(call: Call, value: unknown): void;
-  refused(call: Call, refusal: Refusal): 'retry' | undefined;
-  abandoned(call: Call, error: LockdError): void;
-}
-
 /** A call in the queue of a session. */
 export class CallOperation extends Operation {
   readonly session: Session;
   /** Whether it has its final response, even if its call failed before that. */
   isAnswered = false;
   readonly #call: Call;
-  readonly #handler: OperationHandler;
+  readonly #pipeline: CallPipeline;
 
-  constructor(session: Session, call: Call, handler: OperationHandler) {
+  constructor(session: Session, call: Call, pipeline: CallPipeline) {
     super();
     this.session = session;
     this.#call = call;
-    this.#handler = handler;
+    this.#pipeline = pipeline;
   }
 
   message(session: number, seq: number, acked: number): ClientMessage {
@@ -109,17 +103,17 @@ export class CallOperation extends Operation {
 
   succeeded(value: unknown): void {
     this.isAnswered = true;
-    this.#handler.answered(this.#call, value);
+    this.#pipeline.answered(this.#call, value);
   }
 
   refused(refusal: Refusal): 'retry' | undefined {
-    const next = this.#handler.refused(this.#call, refusal);
+    const next = this.#pipeline.refused(this.#call, refusal);
     this.isAnswered = next !== 'retry';
     return next;
   }
 
   abandoned(error: LockdError): void {
-    this.#handler.abandoned(this.#call, error);
+    this.#pipeline.abandoned(this.#call, error);
   }
 }
 

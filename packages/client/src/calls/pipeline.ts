@@ -13,7 +13,7 @@ import { countAsHandled } from '../errors/expected-errors.ts';
 import { LIMITS, type Outcome } from '../protocol/index.ts';
 import { isWorthRetrying } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
-import { type Call, CallOperation, type CallResult, type CallSpec, type OperationHandler, outcomeOf } from './call.ts';
+import { type Call, CallOperation, type CallResult, type CallSpec, outcomeOf } from './call.ts';
 import { PendingRequests, type RequestsHost } from './pending-requests.ts';
 import { type Barrier, PendingWrites, type WireNames } from './pending-writes.ts';
 import {
@@ -64,7 +64,7 @@ export interface PipelineHost extends RequestsHost {
  * 5. Settle it with the response, or at its deadline, its signal or `close()`. Nothing is sent for it afterwards: an
  *    operation that was queued during an outage could undo what other clients have done since.
  */
-export class CallPipeline implements OperationHandler {
+export class CallPipeline {
   readonly backgroundReleases: PendingWrites<Call>;
   readonly requests: PendingRequests;
   /** Throws LOCKD_CLOSED if only running bodies may call, and the caller is none. Returns whether it is one. */

@@ -3,14 +3,8 @@ import type { LeaseRenewer } from '../session/lease-renewer.ts';
 import type { Instant } from '../time/clock.ts';
 import { Alarm } from '../time/deadline-heap.ts';
 import { laterOf } from '../time/lease-clock.ts';
-import type { RequestHost } from './request-host.ts';
-import { firstWireName, type RequestSpec } from './request-spec.ts';
-
-interface WaitingRequest {
-  readonly spec: RequestSpec;
-  readonly handle: number;
-  readonly session: { readonly id: number };
-}
+import type { LockRequest } from './lock-request.ts';
+import { firstWireName } from './request-spec.ts';
 
 /**
  * Keeps a recent lower bound on the grant time of a waiting request with `maxHold`, which counts from that bound. On a
@@ -18,8 +12,7 @@ interface WaitingRequest {
  * linearizable read must find the request still waiting.
  */
 export class GrantTimeBound {
-  readonly #host: RequestHost;
-  readonly #request: WaitingRequest;
+  readonly #request: LockRequest;
   readonly #renewer: LeaseRenewer;
   readonly #intervalMs: number;
   readonly #alarm: Alarm = new Alarm((now) => this.#check(now));
@@ -27,21 +20,21 @@ export class GrantTimeBound {
   /** When the last read that found the request waiting was sent. */
   #since: Instant | undefined;
 
-  constructor(host: RequestHost, request: WaitingRequest, renewer: LeaseRenewer, maxHoldMs: number) {
-    this.#host = host;
+  constructor(request: LockRequest, renewer: LeaseRenewer, maxHoldMs: number) {
     this.#request = request;
     this.#renewer = renewer;
     this.#intervalMs = Math.max(maxHoldMs / 4, 50);
     renewer.requestInterval(this.#intervalMs);
-    const now = host.timers.now();
-    host.timers.wakeAt(renewer.dueMs(now));
-    this.#scheduleCheck(now);
+    const { timers } = request.host;
+    const now = timers.now();
+    timers.wakeAt(renewer.dueMs(now));
+    timers.schedule(this.#alarm, now.monotonicMs + this.#intervalMs);
   }
 
   /** Called when the request has left the queue. */
   stop(): void {
     this.#renewer.withdrawInterval(this.#intervalMs);
-    this.#host.timers.waits.remove(this.#alarm);
+    this.#request.host.timers.waits.remove(this.#alarm);
   }
 
   /**
@@ -52,18 +45,13 @@ export class GrantTimeBound {
     return laterOf(laterOf(since, this.#since), isLeadersPush ? this.#renewer.since : undefined);
   }
 
-  #scheduleCheck(now: Instant): void {
-    const { timers } = this.#host;
-    timers.waits.add(this.#alarm, now.monotonicMs + this.#intervalMs);
-    timers.wakeAt(this.#alarm.dueMs);
-  }
-
   #check(now: Instant): void {
-    this.#scheduleCheck(now);
-    if (this.#isReading || this.#host.connector.isAtLeader) return;
+    const { timers, connector, calls } = this.#request.host;
+    timers.schedule(this.#alarm, now.monotonicMs + this.#intervalMs);
+    if (this.#isReading || connector.isAtLeader) return;
     this.#isReading = true;
     const name = firstWireName(this.#request.spec.wireNames);
-    this.#host.calls
+    calls
       .read('inspect', [name])
       .then((info) => {
         if (this.#isIn(info as NameInfo | null)) this.#since = now;

@@ -1,16 +1,13 @@
-/** Operations of a holder on a grant that it keeps. */
-import { type LockdError, type LockLost, type LossReason, type Refusal, refusalError } from '../errors/errors.ts';
+/**
+ * Operations that change a grant, or end a wait or a grant. The latter are retried until they are acknowledged or the
+ * session ends, so that no lock leaks.
+ */
+
+import { type LockdError, type Refusal, refusalError, releaseTimeoutError } from '../errors/errors.ts';
 import type { ClientMessage } from '../protocol/index.ts';
 import { AwaitedOperation, isWorthRetrying, Operation } from '../session/operation.ts';
-import type { Instant } from '../time/clock.ts';
-
-/** The hold that an operation is about. */
-interface ChangedHold {
-  isHeld(): boolean;
-  lose(reason: LossReason): void;
-  /** Returns the loss, if the lock was lost, as the error of a call with this outcome. */
-  loss(outcome: 'not-applied'): LockLost | undefined;
-}
+import type { Deadline } from '../time/deadline-heap.ts';
+import type { Hold } from './hold.ts';
 
 interface Change {
   message(session: number, seq: number, acked: number): ClientMessage;
@@ -20,10 +17,10 @@ interface Change {
 
 /** An extension, upgrade or downgrade. It rejects with the loss if the lock is lost before its response. */
 export class HoldOperation extends AwaitedOperation<void> {
-  readonly #hold: ChangedHold;
+  readonly #hold: Hold;
   readonly #change: Change;
 
-  constructor(hold: ChangedHold, change: Change) {
+  constructor(hold: Hold, change: Change) {
     super();
     this.#hold = hold;
     this.#change = change;
@@ -56,44 +53,107 @@ export class HoldOperation extends AwaitedOperation<void> {
   }
 }
 
-interface Confirmed {
-  readonly handle: number;
-  /** Called when the grant is confirmed. If that has restarted the lease, the lease counts from `since`. */
-  confirmed(since: Instant | undefined): void;
-  /** Called if the grant had ended before it could be confirmed. */
-  notConfirmed(refusal: Refusal): void;
-}
-
 /**
- * Acknowledges a grant before the caller receives it. If `leaseMs` is set, it also restarts the lock's own lease, of
- * which an unknown part has elapsed.
+ * Ends an unwanted wait or grant. If `wasHeld` is false, its caller never received the lock, and it leaves no
+ * reservation. `onDone` receives the response, which is 'granted' if the lock was granted before.
  */
-export class Confirmation extends Operation {
-  readonly #request: Confirmed;
-  readonly #leaseMs: number | undefined;
+export class Discard extends Operation {
+  readonly #handle: number;
+  readonly #wasHeld: boolean;
+  readonly #onDone: ((value: unknown) => void) | undefined;
 
-  constructor(request: Confirmed, leaseMs: number | undefined) {
+  constructor(handle: number, wasHeld: boolean, onDone?: (value: unknown) => void) {
     super();
-    this.#request = request;
-    this.#leaseMs = leaseMs;
+    this.#handle = handle;
+    this.#wasHeld = wasHeld;
+    this.#onDone = onDone;
   }
 
   message(session: number, seq: number, acked: number): ClientMessage {
-    const { handle } = this.#request;
-    return this.#leaseMs === undefined
-      ? ['confirm', session, seq, acked, handle]
-      : ['extend', session, seq, acked, handle, this.#leaseMs];
+    return [this.#wasHeld ? 'release' : 'cancel', session, seq, acked, this.#handle];
   }
 
-  succeeded(): void {
-    this.#request.confirmed(this.#leaseMs === undefined ? undefined : this.firstSentAt);
+  succeeded(value: unknown): void {
+    this.#onDone?.(value);
   }
 
   refused(refusal: Refusal): 'retry' | undefined {
     if (isWorthRetrying(refusal)) return 'retry';
-    this.#request.notConfirmed(refusal);
+    // Whatever the reason, nothing may stay behind.
+    this.#onDone?.('granted');
     return undefined;
   }
 
   abandoned(): void {}
+}
+
+/** The holder's own release. */
+export class Release extends AwaitedOperation<void> {
+  protected readonly hold: Hold;
+
+  constructor(hold: Hold) {
+    super();
+    this.hold = hold;
+  }
+
+  message(session: number, seq: number, acked: number): ClientMessage {
+    return ['release', session, seq, acked, this.hold.handle];
+  }
+
+  succeeded(): void {
+    this.hold.released();
+    this.deferred.resolve();
+  }
+
+  override refused(refusal: Refusal): 'retry' | undefined {
+    if (isWorthRetrying(refusal)) return 'retry';
+    const loss = this.hold.releasedBefore();
+    if (loss === undefined) return super.refused(refusal);
+    this.deferred.fail(loss);
+    return undefined;
+  }
+
+  override abandoned(error: LockdError): void {
+    // The session was closed, which releases everything: what was asked for.
+    if (error.code === 'LOCKD_CLOSED') this.deferred.resolve();
+    else super.abandoned(error);
+  }
+}
+
+/**
+ * The release at the end of a body or block. It rejects after `releaseTimeout`, and continues. As a heap entry, it
+ * represents that timeout.
+ */
+export class TimedRelease extends Release implements Deadline {
+  dueMs = 0;
+  heapIndex = -1;
+  /** Its number among the background releases, if it is one. */
+  backgroundNumber: number | undefined;
+
+  onDue(): void {
+    const { host, spec } = this.hold;
+    const what = `the release of ${JSON.stringify(spec.name)} was not acknowledged`;
+    this.deferred.fail(releaseTimeoutError(what, 'it continues in the background', host.releaseTimeoutMs));
+  }
+
+  override succeeded(): void {
+    this.#settle();
+    super.succeeded();
+  }
+
+  override refused(refusal: Refusal): 'retry' | undefined {
+    if (!isWorthRetrying(refusal)) this.#settle();
+    return super.refused(refusal);
+  }
+
+  override abandoned(error: LockdError): void {
+    this.#settle();
+    super.abandoned(error);
+  }
+
+  #settle(): void {
+    const { timers, calls } = this.hold.host;
+    timers.waits.remove(this);
+    if (this.backgroundNumber !== undefined) calls.backgroundReleases.settled(this.backgroundNumber);
+  }
 }

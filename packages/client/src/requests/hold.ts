@@ -3,15 +3,15 @@ import { rejection } from '../errors/deferred.ts';
 import { type Interruption, LockdError, LockLost, type LossReason, withoutStack } from '../errors/errors.ts';
 import { markExpected } from '../errors/expected-errors.ts';
 import type { EndReason, ForcedBy, GrantDetail, Outcome } from '../protocol/index.ts';
+import type { LeaseRenewer } from '../session/lease-renewer.ts';
 import type { AwaitedOperation } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Deadline } from '../time/deadline-heap.ts';
 import { publishHoldEnd, traceHoldStart } from './diagnostics-channels.ts';
 import type { Extension, GrantDeadline } from './grant-deadline.ts';
-import { HoldOperation } from './hold-operations.ts';
+import { Discard, HoldOperation, Release, TimedRelease } from './hold-operations.ts';
 import { ListenedSignal } from './listened-signal.ts';
-import { Discard, Release, TimedRelease } from './release-operations.ts';
 import type { RequestHost } from './request-host.ts';
 import type { RequestSpec } from './request-spec.ts';
 
@@ -76,8 +76,8 @@ export class Hold implements Deadline {
   #lost: ListenedSignal | undefined;
   #wanted: ListenedSignal | undefined;
   #isAskedToStop = false;
-  /** Whether the lock counts in `observedCount` of its session. */
-  #isObserved = false;
+  /** Set while the lock counts in this renewer's `listenerCount`. */
+  #countedIn: LeaseRenewer | undefined;
   /** When the hold began, on the monotonic clock. Undefined if there were no diagnostics subscribers. */
   #heldFromMs: number | undefined;
 
@@ -279,8 +279,7 @@ export class Hold implements Deadline {
     if (loss !== undefined || this.isReleased) return loss;
     const release = new TimedRelease(this);
     if (isInBackground) release.backgroundNumber = calls.backgroundReleases.add(this.root.spec.wireNames);
-    timers.waits.add(release, now.monotonicMs + releaseTimeoutMs);
-    timers.wakeAt(release.dueMs);
+    timers.schedule(release, now.monotonicMs + releaseTimeoutMs);
     try {
       await this.#release(release);
     } catch (error) {
@@ -419,9 +418,9 @@ export class Hold implements Deadline {
       this.#lost = new ListenedSignal(this.host.keepContext());
       if (loss !== undefined) this.#abort(loss.reason);
       else if (this.#isAskedToStop) this.#abort('client-closed');
-      else if (this.isHeld(now)) {
-        this.#isObserved = true;
-        this.session.observedCount++;
+      else if (this.isHeld(now) && this.session.renewer !== undefined) {
+        this.#countedIn = this.session.renewer;
+        this.#countedIn.listenerCount++;
         this.host.timers.wakeAt(now.monotonicMs + this.remainingMs(now));
       }
     }
@@ -436,8 +435,8 @@ export class Hold implements Deadline {
   }
 
   #unobserve(): void {
-    if (this.#isObserved) this.session.observedCount--;
-    this.#isObserved = false;
+    if (this.#countedIn !== undefined) this.#countedIn.listenerCount--;
+    this.#countedIn = undefined;
   }
 
   /** Called when the client closes. Aborts the signal, but the lock is held until the work under it has returned. */

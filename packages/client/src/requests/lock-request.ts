@@ -6,7 +6,7 @@ import { countAsHandled } from '../errors/expected-errors.ts';
 import { shownHolder } from '../errors/shown.ts';
 import type { ClientMessage, EndReason, ForcedBy, GrantDetail, HolderInfo, Outcome } from '../protocol/index.ts';
 import { Acquire } from '../session/acquire.ts';
-import { PlainOperation } from '../session/operation.ts';
+import { isWorthRetrying, Operation, PlainOperation } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
 import type { Instant } from '../time/clock.ts';
 import type { Deadline } from '../time/deadline-heap.ts';
@@ -16,8 +16,7 @@ import { forgottenLocks } from './forgotten-locks.ts';
 import { GrantDeadline } from './grant-deadline.ts';
 import { GrantTimeBound } from './grant-time-bound.ts';
 import { Hold } from './hold.ts';
-import { Confirmation } from './hold-operations.ts';
-import { Discard } from './release-operations.ts';
+import { Discard } from './hold-operations.ts';
 import type { RequestHost } from './request-host.ts';
 import {
   endError,
@@ -62,10 +61,10 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
 
   readonly host: RequestHost;
   readonly spec: RequestSpec;
+  session: Session;
   deferred: Deferred<unknown> = new Deferred<unknown>();
 
   readonly #answers: Answers<unknown>;
-  #session: Session;
   #state: State = 'pending';
   /** The lock, from its grant on. */
   #hold: Hold | undefined;
@@ -93,13 +92,9 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   constructor(host: RequestHost, session: Session, spec: RequestSpec, answers: Answers<unknown>) {
     super();
     this.host = host;
-    this.#session = session;
+    this.session = session;
     this.spec = spec;
     this.#answers = answers;
-  }
-
-  get session(): Session {
-    return this.#session;
   }
 
   get handle(): number {
@@ -151,7 +146,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       this.abandoned(error);
       return false;
     }
-    this.#session = session;
+    this.session = session;
     return true;
   }
 
@@ -170,14 +165,14 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (this.#state !== 'pending') return;
     this.#state = 'waiting';
     this.#answerUntilMs = Number.POSITIVE_INFINITY;
-    this.#session.requests.set(this.seq, this);
+    this.session.requests.set(this.seq, this);
     this.spec.onWaiting?.();
     // The check for a self-deadlock finds nothing if it is due before this answer.
-    if (this.#stuckFromMs < this.dueMs && !this.#isCancelled) this.#scheduleCheckAt(this.#stuckFromMs);
+    if (this.#stuckFromMs < this.dueMs && !this.#isCancelled) this.host.timers.schedule(this, this.#stuckFromMs);
     const maxHoldMs = this.spec.options?.maxHoldMs;
-    const { renewer } = this.#session;
+    const { renewer } = this.session;
     if (maxHoldMs !== undefined && renewer !== undefined && !this.#isCancelled)
-      this.#grantTimeBound = new GrantTimeBound(this.host, this, renewer, maxHoldMs);
+      this.#grantTimeBound = new GrantTimeBound(this, renewer, maxHoldMs);
   }
 
   granted(token: number, detail: GrantDetail | null, isImmediate: boolean, isLeadersPush: boolean): void {
@@ -192,7 +187,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
   }
 
   #take(token: number, detail: GrantDetail | null, isImmediate: boolean, isLeadersPush: boolean): void {
-    this.#session.requests.set(this.seq, this);
+    this.session.requests.set(this.seq, this);
     const root = detail?.shares === undefined ? undefined : this.#rootOf(detail.shares);
     if (detail?.shares !== undefined && root === undefined) {
       // The hold that it was to share has ended here while the response travelled, and will end at the server in a
@@ -209,9 +204,9 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       const firstSentAt = this.firstSentAt as Instant;
       const since = isImmediate
         ? firstSentAt
-        : (this.#session.notBefore(detail?.after ?? this.seq, this) ?? firstSentAt);
+        : (this.session.notBefore(detail?.after ?? this.seq, this) ?? firstSentAt);
       const maxHoldSince = this.#grantTimeBound?.notBefore(since, isLeadersPush) ?? since;
-      const hasGrace = this.#session.renewer?.hasGrace === true;
+      const hasGrace = this.session.renewer?.hasGrace === true;
       deadline = new GrantDeadline(leaseMs, since, maxHoldMs, maxHoldSince, hasGrace);
     }
     this.#hold = new Hold(this, token, detail, deadline, root);
@@ -222,7 +217,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     const isRestarted = leaseMs !== undefined && root === undefined && !isImmediate;
     if (isRestarted || detail?.unconfirmed === true) {
       this.#state = 'confirming';
-      this.#session.submitUrgent(new Confirmation(this, isRestarted ? leaseMs : undefined));
+      this.session.submitUrgent(new Confirmation(this, isRestarted ? leaseMs : undefined));
       this.host.flushSoon();
       return;
     }
@@ -231,7 +226,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
 
   /** Returns the hold to share with this handle, or undefined if it is over. */
   #rootOf(handle: number): Hold | undefined {
-    const holder = this.#session.requests.get(handle);
+    const holder = this.session.requests.get(handle);
     return holder instanceof LockRequest ? holder.#hold?.root : undefined;
   }
 
@@ -275,7 +270,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       // The request reached the front while the client was disconnected, and the job was done or the latch open.
       // Sending it again returns that result.
       this.#leaveQueue();
-      this.#session.requests.delete(this.seq);
+      this.session.requests.delete(this.seq);
       this.#askAnew();
       return;
     }
@@ -296,7 +291,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.seq = 0;
     this.isRepeated = false;
     this.#state = 'pending';
-    this.#session.submit(this);
+    this.session.submit(this);
     this.host.flushSoon();
   }
 
@@ -333,7 +328,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       const { holder, because, retryAfterMs } = refusal.detail ?? {};
       this.deferred.resolve(this.#answers.busy({ holder: holder && shownHolder(holder), because, retryAfterMs }));
     } else {
-      this.deferred.fail(refusalError(rewordRefusal(refusal, this.spec, this.host.prefix, this.#session.id)));
+      this.deferred.fail(refusalError(rewordRefusal(refusal, this.spec, this.host.prefix, this.session.id)));
     }
     return undefined;
   }
@@ -350,7 +345,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       const lowering = new PlainOperation((session, seq, acked) => ['set-limit', session, seq, acked, name, wanted]);
       // If this fails, the next response carries the current limit.
       countAsHandled(lowering.deferred.promise);
-      this.#session.submitUrgent(lowering);
+      this.session.submitUrgent(lowering);
     }
     this.#state = 'pending';
     if (++this.#limitsTried > MAX_QUICK_LIMITS) return 'retry';
@@ -368,8 +363,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
 
   /** Called when the user's signal aborts. */
   onAbort(): void {
-    const { timers } = this.host;
-    timers.enforce(timers.now());
+    this.host.timers.enforceNow();
     countAsHandled(this.deferred.promise);
     this.cancel(this.spec.signal?.reason);
   }
@@ -389,7 +383,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (this.#isCancelled) return;
     if (this.seq === 0) {
       this.#state = 'over';
-      this.#session.withdraw(this);
+      this.session.withdraw(this);
       return;
     }
     this.#isCancelled = true;
@@ -398,7 +392,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
       this.#discard();
       this.#finish();
     } else {
-      this.#session.submitUrgent(new Discard(this.seq, false, (value) => this.#cancelled(value)));
+      this.session.submitUrgent(new Discard(this.seq, false, (value) => this.#cancelled(value)));
     }
     this.host.flushSoon();
   }
@@ -421,9 +415,9 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
 
   /** Releases a grant that its caller never received. Idempotent; the release is retried until it is acknowledged. */
   #discard(): void {
-    if (this.#isDiscarded || this.#session.isOver) return;
+    if (this.#isDiscarded || this.session.isOver) return;
     this.#isDiscarded = true;
-    this.#session.submitUrgent(new Discard(this.seq, false));
+    this.session.submitUrgent(new Discard(this.seq, false));
     this.host.flushSoon();
   }
 
@@ -433,7 +427,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#rejectWithTimeout('unknown');
     this.#leaveQueue();
     this.#rest();
-    if (this.seq !== 0) this.#session.requests.delete(this.seq);
+    if (this.seq !== 0) this.session.requests.delete(this.seq);
     this.#hold?.neverBegan();
   }
 
@@ -454,13 +448,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     let dueMs = this.#timeoutAtMs;
     for (const ms of [this.#answerUntilMs, this.#stuckFromMs, this.#askFromMs])
       if (ms > now.monotonicMs) dueMs = Math.min(dueMs, ms);
-    this.#scheduleCheckAt(dueMs);
-  }
-
-  #scheduleCheckAt(dueMs: number): void {
-    const { timers } = this.host;
-    timers.waits.add(this, dueMs);
-    timers.wakeAt(dueMs);
+    this.host.timers.schedule(this, dueMs);
   }
 
   onDue(now: Instant): void {
@@ -486,7 +474,7 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     if (this.#state === 'waiting' && this.#answers.busy === undefined && connector.link !== undefined) {
       this.#isTimedOut = true;
       this.#withdraw();
-      this.#scheduleCheckAt(now.monotonicMs + CANCEL_ANSWER_MS);
+      this.host.timers.schedule(this, now.monotonicMs + CANCEL_ANSWER_MS);
       return;
     }
     const outcome = this.seq === 0 ? 'not-applied' : 'unknown';
@@ -501,20 +489,20 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     this.#askFromMs = Number.POSITIVE_INFINITY;
     const { blockers, prefix, connector } = this.host;
     if (this.#state !== 'waiting' || connector.link === undefined) return;
-    const lookup = blockers.find(this.spec.wireNames, this.#session.id, prefix).then(async (blocker) => {
+    const lookup = blockers.find(this.spec.wireNames, this.session.id, prefix).then(async (blocker) => {
       this.#blocker = blocker;
       this.#noteHolder(blocker?.holder);
       // A session that has no other request holds nothing, so it is in no cycle.
-      if (blocker !== undefined && this.#session.requests.size > 1)
-        this.#blocker = await blockers.withCycle(blocker, this.#session.id, prefix);
+      if (blocker !== undefined && this.session.requests.size > 1)
+        this.#blocker = await blockers.withCycle(blocker, this.session.id, prefix);
     });
     countAsHandled(lookup);
   }
 
   /** Called with the holder of the name, if that is known. */
   #noteHolder(holder: HolderInfo | undefined): void {
-    if (holder?.session !== this.#session.id) return;
-    const request = this.#session.requests.get(holder.handle);
+    if (holder?.session !== this.session.id) return;
+    const request = this.session.requests.get(holder.handle);
     // A release may be on its way.
     if (request instanceof LockRequest && request.hold?.isHeld() === true) forgottenLocks.isInTheWay(request.hold);
   }
@@ -544,4 +532,38 @@ export class LockRequest extends Acquire implements Deadline, AbortTarget {
     const { holder, because, retryAfterMs } = this.#blocker ?? {};
     this.deferred.resolve(busy({ holder, because, retryAfterMs }));
   }
+}
+
+/**
+ * Acknowledges a grant before the caller receives it. If `leaseMs` is set, it also restarts the lock's own lease, of
+ * which an unknown part has elapsed.
+ */
+class Confirmation extends Operation {
+  readonly #request: LockRequest;
+  readonly #leaseMs: number | undefined;
+
+  constructor(request: LockRequest, leaseMs: number | undefined) {
+    super();
+    this.#request = request;
+    this.#leaseMs = leaseMs;
+  }
+
+  message(session: number, seq: number, acked: number): ClientMessage {
+    const { handle } = this.#request;
+    return this.#leaseMs === undefined
+      ? ['confirm', session, seq, acked, handle]
+      : ['extend', session, seq, acked, handle, this.#leaseMs];
+  }
+
+  succeeded(): void {
+    this.#request.confirmed(this.#leaseMs === undefined ? undefined : this.firstSentAt);
+  }
+
+  refused(refusal: Refusal): 'retry' | undefined {
+    if (isWorthRetrying(refusal)) return 'retry';
+    this.#request.notConfirmed(refusal);
+    return undefined;
+  }
+
+  abandoned(): void {}
 }

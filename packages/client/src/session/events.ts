@@ -58,11 +58,8 @@ export class Emitter {
     if (!Object.hasOwn(EVENTS, name))
       warnOnce(`there is no event ${JSON.stringify(name)}: the events are ${Object.keys(EVENTS).join(', ')}`);
     if (typeof listener !== 'function') warnOnce(`on(${JSON.stringify(name)}, listener) needs a function to call`);
-    let listeners = this.#listeners.get(name);
-    if (listeners === undefined) {
-      listeners = new Map();
-      this.#listeners.set(name, listeners);
-    }
+    const listeners = this.#listeners.get(name) ?? new Map<(event: never) => void, Registration>();
+    this.#listeners.set(name, listeners);
     const inContext = this.#keepContext();
     const registration = listeners.get(listener) ?? { count: 0, inContext };
     registration.count++;

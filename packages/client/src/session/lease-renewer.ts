@@ -112,12 +112,7 @@ export class LeaseRenewer {
     this.#lastSentAt = now;
     this.#unansweredSince ??= now;
     this.#sent.set(stamp, now);
-    if (this.#sent.size > MAX_UNANSWERED) {
-      for (const oldest of this.#sent.keys()) {
-        this.#sent.delete(oldest);
-        break;
-      }
-    }
+    this.#sent.delete(stamp - MAX_UNANSWERED);
     return stamp;
   }
 

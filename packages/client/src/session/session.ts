@@ -70,7 +70,6 @@ export class Session {
   /** Lost grants with a `lockDelay`, until the server reports that it has ended them. */
   readonly #endingWithDelay = new Set<number>();
 
-  #observedCount = 0;
   #nextSeq = 1;
   #acked = 0;
   /** Unanswered operations by `seq & MASK`. */
@@ -99,10 +98,6 @@ export class Session {
     return this.endReason !== undefined;
   }
 
-  get acked(): number {
-    return this.#acked;
-  }
-
   get unansweredCount(): number {
     return this.#unansweredCount;
   }
@@ -121,21 +116,11 @@ export class Session {
 
   /** Whether a caller awaits a response, or may be listening for a loss. */
   get isAwaited(): boolean {
-    return this.#observedCount > 0 || this.#awaitedCount > 0 || this.#urgent.awaitedCount > 0;
+    return (this.renewer?.listenerCount ?? 0) > 0 || this.#awaitedCount > 0 || this.#urgent.awaitedCount > 0;
   }
 
   get #hasRoom(): boolean {
     return this.#nextSeq <= this.#acked + WINDOW;
-  }
-
-  /** Held locks whose signal somebody may listen to. All of them have to abort before the server ends the session. */
-  get observedCount(): number {
-    return this.#observedCount;
-  }
-
-  set observedCount(count: number) {
-    this.#observedCount = count;
-    if (this.renewer !== undefined) this.renewer.listenerCount = count;
   }
 
   submit(operation: Operation): void {

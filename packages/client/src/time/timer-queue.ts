@@ -1,6 +1,6 @@
 import type { Interruption } from '../errors/errors.ts';
 import type { Clock, Instant } from './clock.ts';
-import { Alarm, DeadlineHeap } from './deadline-heap.ts';
+import { Alarm, type Deadline, DeadlineHeap } from './deadline-heap.ts';
 
 /** The timer queue's interface to its client. */
 export interface TimerQueueOwner {
@@ -133,11 +133,16 @@ export class TimerQueue {
     this.#cancelTimer = this.#clock.after(delayMs, this.#onTimer, this.#timerKeepsAlive);
   }
 
+  /** Adds the deadline to `waits`, or moves it, and sets the timer for it. */
+  schedule(deadline: Deadline, dueMs: number): void {
+    this.waits.add(deadline, dueMs);
+    this.wakeAt(dueMs);
+  }
+
   /** Calls `callback` after `delayMs`, unless what is returned is removed from `waits` before. */
   alarmIn(delayMs: number, now: Instant, callback: (now: Instant) => void): Alarm {
     const alarm = new Alarm(callback);
-    this.waits.add(alarm, now.monotonicMs + delayMs);
-    this.wakeAt(alarm.dueMs);
+    this.schedule(alarm, now.monotonicMs + delayMs);
     return alarm;
   }
 
