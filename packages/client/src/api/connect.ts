@@ -1,8 +1,7 @@
 import { ClientCore } from '../core/client-core.ts';
 import { offAbort, onAbort } from '../errors/abort-relay.ts';
-import { showCallers } from '../errors/callers.ts';
 import { settledAs } from '../errors/deferred.ts';
-import { invalid } from '../errors/errors.ts';
+import { invalid, showCallers } from '../errors/errors.ts';
 import { warnOfLoss, warnOnce } from '../errors/warnings.ts';
 import { canonicalName, DEFAULT_SESSION_TTL_MS, type Duration, LIMITS, shortened } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';

@@ -1,7 +1,6 @@
 import type { CallType } from '../calls/table.ts';
-import { isReasonOf, rejection } from '../errors/deferred.ts';
+import { isExpected, isReasonOf, rejection } from '../errors/deferred.ts';
 import { invalid, LockdError, type LockLost } from '../errors/errors.ts';
-import { isExpected } from '../errors/expected-errors.ts';
 import { ownName } from '../errors/shown.ts';
 import { WatchedPromise } from '../errors/watched-promise.ts';
 import type { Duration } from '../protocol/index.ts';

@@ -1,7 +1,7 @@
 import { MAY_MOVE } from '../connection/transport.ts';
 import type { ClientCore } from '../core/client-core.ts';
 import { rejection, settledAs } from '../errors/deferred.ts';
-import { invalid, LockdError } from '../errors/errors.ts';
+import { finalError, invalid, LockdError } from '../errors/errors.ts';
 import {
   DEFAULT_SESSION_TTL_MS,
   type Duration,
@@ -506,11 +506,7 @@ export class LockClient implements AsyncDisposable {
     while (rows.length < limit) {
       const pageLimit: number = Math.min(limit - rows.length, LIMITS.maxRowsPerList);
       const page: unknown = await this.#core.calls.call('list', [canonicalPrefix, pageLimit, after], bounds);
-      if (!Array.isArray(page))
-        throw new LockdError('LOCKD_PROTOCOL', 'the response to `list` is not an array', {
-          retryable: false,
-          outcome: 'not-applied',
-        });
+      if (!Array.isArray(page)) throw finalError('LOCKD_PROTOCOL', 'the response to `list` is not an array');
       for (const row of page) rows.push(this.#names.info(row));
       if (page.length < pageLimit) break;
       // Use the wire form, because names are sorted by it.

@@ -1,4 +1,4 @@
-import { invalid, LockdError } from '../errors/errors.ts';
+import { finalError, invalid } from '../errors/errors.ts';
 import { ownName, shownInfo } from '../errors/shown.ts';
 import type { NameInfo } from '../protocol/index.ts';
 import { checkName } from './checks.ts';
@@ -50,7 +50,7 @@ export class Names {
 
 function nameInfo(row: unknown): NameInfo {
   if (typeof row !== 'object' || row === null || typeof (row as NameInfo).name !== 'string') {
-    throw new LockdError('LOCKD_PROTOCOL', 'a row has no name', { retryable: false, outcome: 'not-applied' });
+    throw finalError('LOCKD_PROTOCOL', 'a row has no name');
   }
   return shownInfo(row as NameInfo);
 }

@@ -1,7 +1,6 @@
 import type { ClientCore } from '../core/client-core.ts';
-import { Deferred } from '../errors/deferred.ts';
+import { countAsHandled, Deferred } from '../errors/deferred.ts';
 import { closedError, LockdError } from '../errors/errors.ts';
-import { countAsHandled } from '../errors/expected-errors.ts';
 import type { NameInfo, WatchResult, WatchScope } from '../protocol/index.ts';
 import { realClock } from '../time/clock.ts';
 import type { CriticalSections } from './critical-sections.ts';

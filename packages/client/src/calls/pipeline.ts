@@ -1,15 +1,15 @@
 import { offAbort, onAbort } from '../errors/abort-relay.ts';
-import { Deferred } from '../errors/deferred.ts';
+import { countAsHandled, Deferred } from '../errors/deferred.ts';
 import {
   closedError,
   expiredError,
+  finalError,
   LockdError,
   overloadedError,
   type Refusal,
   refusalError,
   unsupportedError,
 } from '../errors/errors.ts';
-import { countAsHandled } from '../errors/expected-errors.ts';
 import { LIMITS, type Outcome } from '../protocol/index.ts';
 import { isWorthRetrying } from '../session/operation.ts';
 import type { Session } from '../session/session.ts';
@@ -206,7 +206,7 @@ export class CallPipeline {
     if (kind === undefined || (kind === 'early operations' && host.isReady)) return;
     if (kind === 'watches' && count >= LIMITS.maxWatches) {
       const message = `this client already has ${LIMITS.maxWatches} watches: end some of them, or use another client`;
-      throw new LockdError('LOCKD_LIMIT', message, { retryable: false, outcome: 'not-applied' });
+      throw finalError('LOCKD_LIMIT', message);
     }
     if (kind !== 'watches' && count >= host.maxPending)
       throw overloadedError(

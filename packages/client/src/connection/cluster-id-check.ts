@@ -1,4 +1,4 @@
-import { LockdError } from '../errors/errors.ts';
+import { finalError, LockdError } from '../errors/errors.ts';
 import { type Hello, PROTOCOL_VERSION, type Welcome, withoutSecrets } from '../protocol/index.ts';
 import type { Clock, Instant } from '../time/clock.ts';
 import { Link, type LinkOwner } from './link.ts';
@@ -207,5 +207,5 @@ function twoClustersError(answers: ReadonlyMap<string, readonly string[]>): Lock
     ([clusterId, endpoints]) => `${endpoints.map(withoutSecrets).join(', ')} to cluster ${clusterId}`,
   );
   const message = `the endpoints belong to two clusters, which do not share locks: ${clusters.join('; ')}. Remove the wrong addresses, or select a cluster with the \`clusterId\` option or --cluster-id`;
-  return new LockdError('LOCKD_PROTOCOL', message, { retryable: false, outcome: 'not-applied' });
+  return finalError('LOCKD_PROTOCOL', message);
 }

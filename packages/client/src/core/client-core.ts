@@ -6,19 +6,19 @@ import { LeaderRouting } from '../connection/leader-routing.ts';
 import type { Link } from '../connection/link.ts';
 import type { Transport } from '../connection/transport.ts';
 import { UnrefTransport } from '../connection/unref-transport.ts';
-import { showCallers } from '../errors/callers.ts';
-import { Deferred, rejection, settledAs } from '../errors/deferred.ts';
+import { countAsHandled, Deferred, rejection, settledAs } from '../errors/deferred.ts';
 import {
   closedError,
+  finalError,
   LockdError,
   noQuorumError,
   type Refusal,
   refusalError,
   releaseTimeoutError,
+  showCallers,
   unacknowledgedError,
   unauthorizedError,
 } from '../errors/errors.ts';
-import { countAsHandled } from '../errors/expected-errors.ts';
 import { warnOf } from '../errors/warnings.ts';
 import type { ClientMessage, Outcome, ServerMessage } from '../protocol/index.ts';
 import type { Answers } from '../requests/answers.ts';
@@ -489,8 +489,7 @@ export class ClientCore implements RequestHost {
   // From the connector.
 
   onWrongCluster(message: string): void {
-    if (this.#opening !== undefined)
-      this.failOpening(new LockdError('LOCKD_PROTOCOL', message, { retryable: false, outcome: 'not-applied' }));
+    if (this.#opening !== undefined) this.failOpening(finalError('LOCKD_PROTOCOL', message));
   }
 
   get mayMove(): boolean {

@@ -1,6 +1,6 @@
 import type { LeaderRouting } from '../connection/leader-routing.ts';
 import type { Link } from '../connection/link.ts';
-import { LockdError, type Refusal } from '../errors/errors.ts';
+import { finalError, type Refusal } from '../errors/errors.ts';
 import { shownForcedBy } from '../errors/shown.ts';
 import {
   isErrorCode,
@@ -227,7 +227,7 @@ export class IncomingMessages {
     const isLast = !this.#routing.hasAnother(link.endpoint, this.#core.timers.now().monotonicMs);
     if (isFinal && isLast && this.#core.isOpening) {
       const message = `${link.address}: ${text}`;
-      this.#core.failOpening(new LockdError(code, message, { retryable: false, outcome: 'not-applied' }));
+      this.#core.failOpening(finalError(code, message));
     } else if (code === 'LOCKD_UNAUTHORIZED') {
       this.#core.connector.rejectUnauthorized(link, text);
     } else {

@@ -1,4 +1,25 @@
-import { countAsHandled, isExpected } from './expected-errors.ts';
+/**
+ * Errors that the program caused itself, by closing its client or aborting a signal, or was notified of in another way.
+ * A promise that rejects with one counts as handled, so it does not crash the process.
+ */
+const expected = new WeakSet<object>();
+
+export function markExpected<Failure extends object>(error: Failure): Failure {
+  expected.add(error);
+  return error;
+}
+
+/** Whether `error` or its cause is expected. An AbortError has the abort reason as its cause. */
+export function isExpected(error: unknown): boolean {
+  if (typeof error !== 'object' || error === null) return false;
+  return expected.has(error) || (error instanceof Error && isExpected(error.cause));
+}
+
+export function countAsHandled(promise: Promise<unknown>): void {
+  promise.catch(ignore);
+}
+
+function ignore(): void {}
 
 type Resolve<Value> = (value: Value) => void;
 type Reject = (reason: unknown) => void;
@@ -27,7 +48,7 @@ export class Deferred<Value> {
     capturedReject = undefined;
   }
 
-  /** Rejects the promise. It counts as handled if the error is expected; see `expected-errors.ts`. */
+  /** Rejects the promise. It counts as handled if the error is expected; see `expected`. */
   fail(error: unknown): void {
     if (isExpected(error)) countAsHandled(this.promise);
     this.reject(error);
@@ -43,7 +64,7 @@ export function rejection(error: unknown): Promise<never> {
 
 /**
  * Returns a promise that settles like `result`. It counts as handled if it rejects with the reason of a signal in
- * `args`; see `expected-errors.ts`. `onError` is called first.
+ * `args`; see `expected`. `onError` is called first.
  */
 export function settledAs<Value>(
   result: Promise<Value>,

@@ -9,7 +9,7 @@ import {
   originalName,
   printable,
 } from '../protocol/index.ts';
-import { markExpected } from './expected-errors.ts';
+import { markExpected } from './deferred.ts';
 import { shownHolder } from './shown.ts';
 
 export interface LockdErrorOptions {
@@ -165,6 +165,28 @@ export function withoutStack<Failure extends Error>(make: () => Failure): Failur
   }
 }
 
+/** Many requests may fail with the same error of these kinds, and it cannot show the caller of each. */
+const SHARED: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'LOCKD_SESSION_EXPIRED',
+  'LOCKD_CLOSED',
+  'LOCKD_OUTCOME_UNKNOWN',
+  'LOCKD_UNAUTHORIZED',
+  'LOCKD_PROTOCOL',
+]);
+
+interface StackCapture {
+  readonly captureStackTrace?: (error: Error, above: (error: unknown) => void) => void;
+}
+
+/**
+ * Replaces an error's stack with that of the functions that await it. The original stack only shows a socket or timer
+ * callback. V8 only.
+ */
+export function showCallers(error: unknown): void {
+  if (error instanceof LockdError && !SHARED.has(error.code))
+    (Error as StackCapture).captureStackTrace?.(error, showCallers);
+}
+
 /** A server's error response to an operation or a request. */
 export interface Refusal {
   readonly code: ErrorCode;
@@ -197,8 +219,13 @@ export function noQuorumError(message: string, outcome: Outcome): LockdError {
   return new LockdError('LOCKD_NO_QUORUM', message, { retryable: true, outcome });
 }
 
+/** The error for a call that had no effect, and that a retry cannot help. */
+export function finalError(code: ErrorCode, message: string): LockdError {
+  return new LockdError(code, message, { retryable: false, outcome: 'not-applied' });
+}
+
 export function invalid(message: string): LockdError {
-  return new LockdError('LOCKD_INVALID', message, { retryable: false, outcome: 'not-applied' });
+  return finalError('LOCKD_INVALID', message);
 }
 
 /**
@@ -237,7 +264,7 @@ export function unauthorizedError(authFailure: string, outcome: Outcome): LockdE
  */
 export function unsupportedError(what: string, needed: number, level: number): LockdError {
   const message = `${what} needs a cluster of lockd ${needed < 3 ? '0.2' : '0.3'} or later, and this one is at level ${level}: upgrade all nodes, then run lockd finish-upgrade`;
-  return new LockdError('LOCKD_UNSUPPORTED', message, { retryable: false, outcome: 'not-applied' });
+  return finalError('LOCKD_UNSUPPORTED', message);
 }
 
 /** The error for a request that this client refuses itself, before anything was sent. */

@@ -1,8 +1,8 @@
 import type { LockClient } from '../api/lock-client.ts';
 import { checkNames, type Kinds } from '../api/option-names.ts';
 import { REDIS_PORT, type RedisPort } from '../api/redis-port.ts';
+import { countAsHandled, isExpected } from '../errors/deferred.ts';
 import { invalid, type LockdError } from '../errors/errors.ts';
-import { countAsHandled, isExpected } from '../errors/expected-errors.ts';
 import { printable } from '../protocol/index.ts';
 import { counted, scriptArguments, textsOf, unsupported } from './command-arguments.ts';
 import { type AdapterContext, COMMANDS, type Command, OTHER_COMMANDS } from './commands.ts';

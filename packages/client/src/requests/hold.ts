@@ -1,7 +1,13 @@
 import { abortedSignals } from '../errors/aborted-signals.ts';
-import { rejection } from '../errors/deferred.ts';
-import { type Interruption, LockdError, LockLost, type LossReason, withoutStack } from '../errors/errors.ts';
-import { markExpected } from '../errors/expected-errors.ts';
+import { markExpected, rejection } from '../errors/deferred.ts';
+import {
+  finalError,
+  type Interruption,
+  LockdError,
+  LockLost,
+  type LossReason,
+  withoutStack,
+} from '../errors/errors.ts';
 import type { EndReason, ForcedBy, GrantDetail, Outcome } from '../protocol/index.ts';
 import type { LeaseRenewer } from '../session/lease-renewer.ts';
 import type { AwaitedOperation } from '../session/operation.ts';
@@ -259,10 +265,7 @@ export class Hold implements Deadline {
 
   /** The error for calls that need a lock which its holder has released. */
   releasedError(): LockdError {
-    return new LockdError('LOCKD_NOT_HELD', `lock ${JSON.stringify(this.spec.name)} has been released already`, {
-      retryable: false,
-      outcome: 'not-applied',
-    });
+    return finalError('LOCKD_NOT_HELD', `lock ${JSON.stringify(this.spec.name)} has been released already`);
   }
 
   /**

@@ -1,8 +1,7 @@
 import { CALLS } from '../calls/table.ts';
 import { type AbortTarget, offAbort, onAbort } from '../errors/abort-relay.ts';
-import { Deferred } from '../errors/deferred.ts';
+import { countAsHandled, Deferred } from '../errors/deferred.ts';
 import { type LockdError, type LossReason, type Refusal, refusalError, unauthorizedError } from '../errors/errors.ts';
-import { countAsHandled } from '../errors/expected-errors.ts';
 import { shownHolder } from '../errors/shown.ts';
 import type { ClientMessage, EndReason, ForcedBy, GrantDetail, HolderInfo, Outcome } from '../protocol/index.ts';
 import { Acquire } from '../session/acquire.ts';

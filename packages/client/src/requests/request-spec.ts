@@ -1,6 +1,6 @@
 /** The parameters of an acquire, and its errors. */
 import type { Feature } from '../calls/table.ts';
-import { LockdError, noQuorumError, type Refusal } from '../errors/errors.ts';
+import { finalError, LockdError, noQuorumError, type Refusal } from '../errors/errors.ts';
 import { ownName } from '../errors/shown.ts';
 import { type AcquireOptions, type EndReason, LIMITS, type Outcome } from '../protocol/index.ts';
 import type { Instant } from '../time/clock.ts';
@@ -166,7 +166,7 @@ export function endedEarlyError(spec: RequestSpec): LockdError {
 /** The error for a request that has waited long enough for its own caller's lock. */
 export function selfDeadlockError({ name, isShareable }: OwnLock): LockdError {
   const message = `${JSON.stringify(name)} is already held by an enclosing call that has not returned: ${waysOut(isShareable)}`;
-  return new LockdError('LOCKD_SELF_DEADLOCK', message, { retryable: false, outcome: 'not-applied' });
+  return finalError('LOCKD_SELF_DEADLOCK', message);
 }
 
 /** The error for a request that timed out before its first response. `silence` explains why there was none. */
