@@ -17,13 +17,12 @@ import {
   checkLease,
   checkWait,
   DEFAULT_WAIT_MS,
+  type Extra,
   stealAfterOf,
   wireOptions,
 } from './options.ts';
 import { LOCK } from './results.ts';
 import type { Shutdown } from './shutdown.ts';
-
-type Extra = Pick<AcquireOptions, 'permits' | 'onceKey' | 'skipIfRunning' | 'count' | 'latch'>;
 
 interface Hooks {
   /** Called when the request has been queued. */
@@ -85,7 +84,6 @@ export class Acquiring {
     }
   }
 
-  /** `extra` holds the wire options that only some calls set. */
   acquire<Answer>(
     answers: Answers<Answer>,
     name: string,

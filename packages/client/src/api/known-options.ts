@@ -1,8 +1,7 @@
 /** The options that each call has. */
 
 import { warnOnce } from '../errors/warnings.ts';
-import type { ForceOptions, RevokeOptions } from './call-options.ts';
-import { CALL_OPTIONS } from './call-options.ts';
+import { CALL_OPTIONS, type ForceOptions, type RevokeOptions } from './call-options.ts';
 import type { ConnectOptions } from './connect-options.ts';
 import type { CronJobOptions } from './cron-job.ts';
 import { checkNames, type Kind, type Kinds } from './option-names.ts';
@@ -44,11 +43,8 @@ const ACQUIRE: Kinds<AcquireLockOptions> = {
   steal: 'flag or duration',
 };
 const ONCE: Kinds<OnceOptions> = { key: 'any', keep: 'any', ...ACQUIRE };
-const CRON_JOB: Kinds<CronJobOptions> = { ...ONCE, skipIfRunning: 'flag' };
 const FORCE: Kinds<ForceOptions> = { ...CALL_OPTIONS, metadata: 'any' };
-const REVOKE: Kinds<RevokeOptions> = { ...FORCE, lockDelay: 'any' };
 const WATCH: Kinds<WatchOptions> = { signal: 'any' };
-const CLOSE: Kinds<CloseOptions> = { drain: 'any', force: 'flag' };
 const CONNECT: Kinds<ConnectOptions> = {
   endpoints: 'any',
   clusterId: 'any',
@@ -85,16 +81,16 @@ const KNOWN: Readonly<Record<Call, Readonly<Record<string, Kind>>>> = {
   connect: CONNECT,
   acquire: ACQUIRE,
   once: ONCE,
-  cronJob: CRON_JOB,
+  cronJob: { ...ONCE, skipIfRunning: 'flag' } satisfies Kinds<CronJobOptions>,
   schedule: { timeZone: 'any', catchUp: 'any', onError: 'any' } satisfies Kinds<ScheduleOptions>,
   resetCompletion: FORCE,
   unreserve: FORCE,
-  revokePermit: REVOKE,
+  revokePermit: { ...FORCE, lockDelay: 'any' } satisfies Kinds<RevokeOptions>,
   'latch.reset': FORCE,
   list: { limit: 'any', after: 'any', ...CALL_OPTIONS },
   watch: WATCH,
   observe: WATCH,
-  close: CLOSE,
+  close: { drain: 'any', force: 'flag' } satisfies Kinds<CloseOptions>,
   semaphore: { limit: 'any' },
   latch: { count: 'any', keep: 'any' },
   'latch.wait': { wait: 'any', signal: 'any' },

@@ -140,12 +140,13 @@ function checkHold(duration: Duration, what: string, minMs: number): number {
   return checkDuration(duration, what, minMs, LIMITS.maxDurationMs, '', advice);
 }
 
+/** The wire options that only some calls set. */
+export type Extra = Pick<AcquireOptions, 'permits' | 'onceKey' | 'skipIfRunning' | 'count' | 'latch'>;
+
 /** Returns the options map of the wire message, or null if it is empty. */
 export function wireOptions(
   options: AcquireLockOptions,
-  extra:
-    | Pick<AcquireOptions, 'permits' | 'reenter' | 'holding' | 'onceKey' | 'skipIfRunning' | 'count' | 'latch'>
-    | undefined,
+  extra: (Extra & Pick<AcquireOptions, 'reenter' | 'holding'>) | undefined,
 ): AcquireOptions | null {
   const { mode, metadata, maxHold, minHold, lockDelay, steal } = options;
   // Fast path for the usual case.

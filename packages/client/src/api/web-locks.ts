@@ -84,7 +84,7 @@ export class WebLocks {
    * Unanswered requests and releases, by name. The standard processes them in one queue, but the server may reorder
    * different calls.
    */
-  readonly #underWay = new Map<string, Set<Step>>();
+  readonly #underWay = new Map<string, Set<Deferred<void>>>();
 
   static {
     lossesFirst(WebLocks, (locks) => locks.#parts.core.timers);
@@ -146,21 +146,21 @@ export class WebLocks {
         return held.signal;
       },
     };
-    const release = new Step(clusterName);
+    const release = new Deferred<void>();
     const execute = async (): Promise<Awaited<Value>> => {
       try {
         return await callback(lock);
       } finally {
         // Earlier requests must find the lock still held.
         const before = this.#before(clusterName);
-        this.#begin(release);
+        this.#begin(clusterName, release);
         if (before !== undefined) await Promise.race([before, this.#parts.core.pause(LONGEST_STEP_MS)]);
       }
     };
     try {
       return await whileHeld(held, () => this.#parts.sections.execute(held, execute));
     } finally {
-      this.#end(release);
+      this.#end(clusterName, release);
     }
   }
 
@@ -191,13 +191,13 @@ export class WebLocks {
   /** Returns undefined if the lock is not available. */
   async #acquire(name: string, { mode, ifAvailable, steal, signal }: Converted): Promise<HeldLock | undefined> {
     const { acquiring } = this.#parts;
-    const step = new Step(name);
-    this.#begin(step);
+    const step = new Deferred<void>();
+    this.#begin(name, step);
     try {
       if (!ifAvailable) {
         // The standard never rejects a request as a deadlock.
         const options = { mode, steal, signal, wait: Infinity, background: true };
-        return await acquiring.acquire(LOCK, name, options, undefined, { onWaiting: () => this.#end(step) });
+        return await acquiring.acquire(LOCK, name, options, undefined, { onWaiting: () => this.#end(name, step) });
       }
       const result = await askUntilAnswered(signal, () => acquiring.acquire(TRY, name, { mode }, undefined));
       return result?.ok === true ? result.lock : undefined;
@@ -206,7 +206,7 @@ export class WebLocks {
         throw new TypeError(error.message, { cause: error });
       throw error;
     } finally {
-      this.#end(step);
+      this.#end(name, step);
     }
   }
 
@@ -218,30 +218,20 @@ export class WebLocks {
       name === undefined
         ? [...this.#underWay.values()].flatMap((each) => [...each])
         : [...(this.#underWay.get(name) ?? [])];
-    return steps.length === 0 ? undefined : Promise.all(steps.map(({ answered }) => answered.promise));
+    return steps.length === 0 ? undefined : Promise.all(steps.map((step) => step.promise));
   }
 
-  #begin(step: Step): void {
-    const steps = this.#underWay.get(step.name);
-    if (steps === undefined) this.#underWay.set(step.name, new Set([step]));
+  #begin(name: string, step: Deferred<void>): void {
+    const steps = this.#underWay.get(name);
+    if (steps === undefined) this.#underWay.set(name, new Set([step]));
     else steps.add(step);
   }
 
-  #end(step: Step): void {
-    const steps = this.#underWay.get(step.name);
+  #end(name: string, step: Deferred<void>): void {
+    const steps = this.#underWay.get(name);
     steps?.delete(step);
-    if (steps?.size === 0) this.#underWay.delete(step.name);
-    step.answered.resolve();
-  }
-}
-
-/** A request or a release without a response yet. */
-class Step {
-  readonly name: string;
-  readonly answered: Deferred<void> = new Deferred<void>();
-
-  constructor(name: string) {
-    this.name = name;
+    if (steps?.size === 0) this.#underWay.delete(name);
+    step.resolve();
   }
 }
 

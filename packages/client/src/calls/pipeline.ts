@@ -1,10 +1,11 @@
+import type { ClusterIdCheck } from '../connection/cluster-id-check.ts';
 import { offAbort, onAbort } from '../errors/abort-relay.ts';
 import { countAsHandled, Deferred } from '../errors/deferred.ts';
 import {
   closedError,
   expiredError,
   finalError,
-  LockdError,
+  type LockdError,
   overloadedError,
   type Refusal,
   refusalError,
@@ -43,8 +44,8 @@ export interface PipelineHost extends RequestsHost {
   readonly isReady: boolean;
   /** Whether the endpoints are known to belong to one cluster. */
   readonly isOneCluster: boolean;
-  /** Set if they belong to two. */
-  readonly twoClustersError: LockdError | undefined;
+  /** Its `refusal` is set if they belong to two. */
+  readonly clusterIdCheck: ClusterIdCheck | undefined;
   readonly isClosing: boolean;
   /** Whether an operation would be sent before the end of the session. This stays true while `close` is delayed. */
   readonly acceptsOperations: boolean;
@@ -201,7 +202,7 @@ export class CallPipeline {
     if (host.isClosing && !isOnHeldLock && !(policy.close === 'await' && host.acceptsOperations))
       throw closedError('not-applied');
     if (signal?.aborted === true) throw signal.reason;
-    if (host.twoClustersError !== undefined && this.#waitsForCluster(policy)) throw host.twoClustersError;
+    if (host.clusterIdCheck?.refusal !== undefined && this.#waitsForCluster(policy)) throw host.clusterIdCheck.refusal;
     const kind = policy.counts;
     if (kind === undefined || (kind === 'early operations' && host.isReady)) return;
     if (kind === 'watches' && count >= LIMITS.maxWatches) {

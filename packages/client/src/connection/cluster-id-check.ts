@@ -1,4 +1,4 @@
-import { finalError, LockdError } from '../errors/errors.ts';
+import { finalError, type LockdError } from '../errors/errors.ts';
 import { type Hello, PROTOCOL_VERSION, type Welcome, withoutSecrets } from '../protocol/index.ts';
 import type { Clock, Instant } from '../time/clock.ts';
 import { Link, type LinkOwner } from './link.ts';

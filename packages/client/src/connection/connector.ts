@@ -31,7 +31,7 @@ export interface ConnectorOwner {
   readonly mayMove: boolean;
   /** Called if no endpoint belongs to the configured cluster. */
   onWrongCluster(message: string): void;
-  onMessage(link: Link, message: ServerMessage): void;
+  readonly incoming: Pick<LinkOwner, 'onMessage'>;
   onFrameEnd(): void;
   /** Called when `dueMs` may have changed, so that the timer is set again. */
   arm(now: Instant): void;
@@ -586,7 +586,7 @@ export class Connector implements LinkOwner {
   }
 
   onMessage(link: Link, message: ServerMessage): void {
-    this.#owner.onMessage(link, message);
+    this.#owner.incoming.onMessage(link, message);
   }
 
   onFrameEnd(): void {

@@ -10,7 +10,7 @@ import { countAsHandled, Deferred, rejection, settledAs } from '../errors/deferr
 import {
   closedError,
   finalError,
-  LockdError,
+  type LockdError,
   noQuorumError,
   type Refusal,
   refusalError,
@@ -20,7 +20,7 @@ import {
   unauthorizedError,
 } from '../errors/errors.ts';
 import { warnOf } from '../errors/warnings.ts';
-import type { ClientMessage, Outcome, ServerMessage } from '../protocol/index.ts';
+import type { ClientMessage, Outcome } from '../protocol/index.ts';
 import type { Answers } from '../requests/answers.ts';
 import { Blockers } from '../requests/blockers.ts';
 import { traceWait } from '../requests/diagnostics-channels.ts';
@@ -74,6 +74,7 @@ export class ClientCore implements RequestHost {
   readonly timers: TimerQueue;
   readonly connector: Connector;
   readonly sessions: SessionManager;
+  readonly incoming: IncomingMessages;
   /** Checks that all endpoints belong to one cluster. Undefined if `clusterId` was given, or there is one endpoint. */
   readonly clusterIdCheck: ClusterIdCheck | undefined;
   readonly random: Random;
@@ -89,7 +90,6 @@ export class ClientCore implements RequestHost {
   readonly #options: CoreOptions;
   readonly #transport: UnrefTransport;
   readonly #clock: Clock;
-  readonly #incoming: IncomingMessages;
   /** Called when locks may have been released. */
   onProgress: () => void = () => {};
   /** Whether the client has schedules, which keep the process alive unless it is unreferenced. */
@@ -133,7 +133,7 @@ export class ClientCore implements RequestHost {
     });
     this.connector.ttlMs = options.ttlMs;
     this.sessions = new SessionManager(this, options, parts.random);
-    this.#incoming = new IncomingMessages(this, routing);
+    this.incoming = new IncomingMessages(this, routing);
     if (options.clusterId === undefined && (options.endpoints.length > 1 || options.resolveEndpoints !== undefined))
       this.clusterIdCheck = new ClusterIdCheck(this, options, { clock: parts.clock, transport: this.#transport });
   }
@@ -243,18 +243,13 @@ export class ClientCore implements RequestHost {
     return check === undefined || (check.isDecided && check.refusal === undefined);
   }
 
-  get twoClustersError(): LockdError | undefined {
-    return this.clusterIdCheck?.refusal;
-  }
-
   noResponse(timeoutMs: number, outcome: Outcome): LockdError {
     return this.#noAnswer(`no response within ${timeoutMs} ms: ${this.connector.silence}`, outcome);
   }
 
   #noAnswer(message: string, outcome: Outcome = 'not-applied'): LockdError {
-    return this.connector.authFailure === undefined
-      ? noQuorumError(message, outcome)
-      : unauthorizedError(this.connector.authFailure, outcome);
+    const { authFailure } = this.connector;
+    return authFailure === undefined ? noQuorumError(message, outcome) : unauthorizedError(authFailure, outcome);
   }
 
   requests(): readonly LockRequest[] {
@@ -512,7 +507,7 @@ export class ClientCore implements RequestHost {
   onUnlinked(link: Link, reason: string, now: Instant): void {
     this.#control.length = 0;
     this.sessions.unlinked(now);
-    this.#incoming.unlinked(link, reason);
+    this.incoming.unlinked(link, reason);
   }
 
   onFrameEnd(): void {
@@ -521,10 +516,6 @@ export class ClientCore implements RequestHost {
     if (this.sessions.hasWork || this.calls.requests.hasWork) this.flushSoon();
     if (this.isClosing) this.sessions.checkAllReleased();
     this.onProgress();
-  }
-
-  onMessage(link: Link, message: ServerMessage): void {
-    this.#incoming.onMessage(link, message);
   }
 
   // From the messages.

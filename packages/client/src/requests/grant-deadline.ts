@@ -44,15 +44,10 @@ export class GrantDeadline {
     return this.#leaseMs !== undefined;
   }
 
-  /** The lease was restarted, with the same length, by a message that was sent at `since`. */
-  restarted(since: Instant): void {
-    this.#leaseSince = since;
-  }
-
-  /** The lease is kept by this client alone, and was restarted now. */
-  restartedHere(leaseMs: number, now: Instant): void {
+  /** The lease was restarted at `since`. It keeps its length, unless it is a lease that only this client keeps. */
+  restarted(since: Instant, leaseMs: number | undefined = this.#leaseMs): void {
     this.#leaseMs = leaseMs;
-    this.#leaseSince = now;
+    this.#leaseSince = since;
   }
 
   /**

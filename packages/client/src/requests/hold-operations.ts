@@ -101,12 +101,14 @@ export class Release extends AwaitedOperation<void> {
   }
 
   succeeded(): void {
+    this.onSettled();
     this.hold.released();
     this.deferred.resolve();
   }
 
   override refused(refusal: Refusal): 'retry' | undefined {
     if (isWorthRetrying(refusal)) return 'retry';
+    this.onSettled();
     const loss = this.hold.releasedBefore();
     if (loss === undefined) return super.refused(refusal);
     this.deferred.fail(loss);
@@ -114,10 +116,14 @@ export class Release extends AwaitedOperation<void> {
   }
 
   override abandoned(error: LockdError): void {
+    this.onSettled();
     // The session was closed, which releases everything: what was asked for.
     if (error.code === 'LOCKD_CLOSED') this.deferred.resolve();
     else super.abandoned(error);
   }
+
+  /** Called first when the release has its final response, or its session is over. */
+  protected onSettled(): void {}
 }
 
 /**
@@ -136,22 +142,7 @@ export class TimedRelease extends Release implements Deadline {
     this.deferred.fail(releaseTimeoutError(what, 'it continues in the background', host.releaseTimeoutMs));
   }
 
-  override succeeded(): void {
-    this.#settle();
-    super.succeeded();
-  }
-
-  override refused(refusal: Refusal): 'retry' | undefined {
-    if (!isWorthRetrying(refusal)) this.#settle();
-    return super.refused(refusal);
-  }
-
-  override abandoned(error: LockdError): void {
-    this.#settle();
-    super.abandoned(error);
-  }
-
-  #settle(): void {
+  protected override onSettled(): void {
     const { timers, calls } = this.hold.host;
     timers.waits.remove(this);
     if (this.backgroundNumber !== undefined) calls.backgroundReleases.settled(this.backgroundNumber);

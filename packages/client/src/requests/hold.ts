@@ -3,7 +3,7 @@ import { markExpected, rejection } from '../errors/deferred.ts';
 import {
   finalError,
   type Interruption,
-  LockdError,
+  type LockdError,
   LockLost,
   type LossReason,
   withoutStack,
@@ -194,7 +194,7 @@ export class Hold implements Deadline {
   /** Restarts the lock's own lease. */
   extend(leaseMs: number, now: Instant): Promise<void> {
     if (this.root !== this && this.#deadline?.hasLease === true) {
-      this.#deadline.restartedHere(leaseMs, now);
+      this.#deadline.restarted(now, leaseMs);
       this.#scheduleDeadline(now);
       return Promise.resolve();
     }
