@@ -23,11 +23,14 @@ export const publicPackages = [
 
 const nameOf = (path) => (path === '.' ? 'index' : path.slice(2));
 
+/** The entries of a package's `exports`, without the one that only the harness imports. */
+const publishedExports = (sources) =>
+  Object.entries(readJson(sources, 'package.json').exports).filter(([path]) => path !== './simulator');
+
 /** The source files of the entry points, by name. `index` is the package itself. */
 export function entriesOf({ sources }) {
-  const { exports } = readJson(sources, 'package.json');
   return Object.fromEntries(
-    Object.entries(exports)
+    publishedExports(sources)
       .filter(([, to]) => typeof to === 'object')
       .map(([path, to]) => [nameOf(path), join(sources, to['lockd-source'])]),
   );
@@ -35,9 +38,8 @@ export function entriesOf({ sources }) {
 
 /** The field `exports` of the published package.json. */
 export function exportsOf({ sources, inBrowsers }) {
-  const { exports } = readJson(sources, 'package.json');
   return Object.fromEntries(
-    Object.entries(exports).map(([path, to]) => {
+    publishedExports(sources).map(([path, to]) => {
       const name = nameOf(path);
       return [path, typeof to === 'object' ? conditions(name, inBrowsers.includes(name)) : to];
     }),

@@ -124,7 +124,7 @@ const areas: readonly Area[] = [
 ];
 
 /** Test-only code is under testing/. These entry points are test-only too. */
-const entriesForTests = new Set(['packages/lockd/src/service.ts']);
+const entriesForTests = new Set(['packages/lockd/src/service.ts', 'packages/lockd/src/simulator.ts']);
 
 /** Checks all modules, given by path from the root. */
 export function checkArchitecture(

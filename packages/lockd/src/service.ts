@@ -1,6 +1,6 @@
 /**
  * `lockd/service`: a node without listeners and data directory, for callers that bring their own network, disk and time. It also exports the simulator's
- * network.
+ * network. Its exports are frozen: what else the simulator needs goes into `simulator.ts`.
  */
 export { type BackupHeader, writeBackup } from './backup/backup-file.ts';
 export { BackupService } from './backup/backup-service.ts';
@@ -15,9 +15,6 @@ export { type InitRequest, type InitResult, initCluster } from './discovery/init
 export { InitError } from './discovery/init-error.ts';
 export type { MemberRecord, MemberStore } from './discovery/member.ts';
 export { SUBPROTOCOL_CONTROL } from './discovery/protocol.ts';
-export { findOwnPod } from './kubernetes/own-pod.ts';
-export { failureDomainOf, type Pod, type PodApi, type PodIdentity, type PodQuery } from './kubernetes/pod.ts';
-export { openPodController } from './kubernetes/pod-platform.ts';
 export { decodeCommand } from './lock-table/commands/command.ts';
 export { COMMAND, type Command, MODE, OP, OPCODE, OPTION, SESSION_COMMAND } from './lock-table/commands/definitions.ts';
 export { FIRST_LEVEL, LATEST_LEVEL } from './lock-table/commands/levels.ts';
@@ -27,7 +24,6 @@ export type { ServiceConfiguration, ServiceEnvironment } from './node/node-parts
 export { NodeService, type ServiceAddresses } from './node/node-service.ts';
 export { GATEWAY_LIMITS } from './requests/limits.ts';
 export { type FrameSocket, SOCKET_OPEN } from './support/frame-socket.ts';
-export { chainFrom, explain } from './support/lock-text.ts';
 export { silentLogger } from './support/log.ts';
 export { Internet, type Listening, type Party, type StreamShape } from './testing/internet.ts';
 export { ClientClock, clientRandom, simulatedTransport } from './testing/sdk-parts.ts';

@@ -1,5 +1,5 @@
 import type { Chance } from '@lockd/raft/testing';
-import { findOwnPod, openPodController } from 'lockd/service';
+import { findOwnPod, openPodController } from 'lockd/simulator';
 import type { Fleet } from '../embedded/fleet.ts';
 import { clientUrlAt, type Pod, type PodSetup } from '../embedded/pod.ts';
 import { Volume } from '../embedded/volume.ts';

@@ -14,8 +14,8 @@ export interface NewCluster {
   readonly clusterId: string;
   /** Id of the first cluster in the line of recoveries that this cluster continues. Undefined if it begins a line. */
   readonly family: string | undefined;
-  /** ID of the cluster whose data is recovered. Empty if it is unknown. */
-  readonly source: string;
+  /** ID of the cluster whose data is recovered. Empty or absent if it is unknown. */
+  readonly source?: string;
   /** State with which the cluster begins. `index` and `term` are those at which its log begins. */
   readonly table: LockTable;
   readonly index: number;
@@ -35,7 +35,7 @@ export interface Recovery extends Pick<NewCluster, 'clusterId' | 'index' | 'foun
 export function recoveredCluster(
   source: Pick<RecoverySource, 'clusterId' | 'family' | 'term' | 'table'>,
   { isSuccessor, ...decided }: Recovery,
-): NewCluster {
+): Required<NewCluster> {
   const term = source.term + 1;
   const table = recoveredState(source.table, decided.index, term);
   return { ...decided, term, table, source: source.clusterId ?? '', family: isSuccessor ? source.family : undefined };
@@ -70,7 +70,7 @@ export async function makeNewCluster(dataDir: string, cluster: NewCluster, clock
  * `StorageError` on failure.
  */
 export function beginCluster(storage: LogStorage, cluster: NewCluster): Promise<void> {
-  const { clusterId, family, source, table, index, term, founder, others } = cluster;
+  const { clusterId, family, source = '', table, index, term, founder, others } = cluster;
   return beginLog(storage, {
     clusterId,
     family,

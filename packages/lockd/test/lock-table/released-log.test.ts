@@ -57,3 +57,27 @@ test.each([
     { numRuns: Number(process.env['FC_RUNS'] ?? 200) },
   );
 });
+
+test('a sink with only the methods of release 2201029 gives the same state as a complete one', () => {
+  fc.assert(
+    fc.property(fc.oneof(script(120), story), (steps) => {
+      const books = new LeaderBooks(tableAt(3));
+      const writer = books.writer();
+      const table = tableAt(3);
+      const { keyedAnswered: _answered, keyedExtended: _extended, ...olderSink } = recordingSink();
+      for (const step of steps) {
+        const command = writer.next(step);
+        if (command === undefined) continue;
+        books.table.apply(command, writer.index, writer.term, books.sink);
+        books.note(books.sink.take());
+        table.apply(command, writer.index, writer.term, olderSink);
+      }
+      expect(table.describe()).toEqual(books.table.describe());
+    }),
+  );
+});
+
+test('lockd/service exports the same names as in release 8708b40', async () => {
+  const [released, current] = await Promise.all([releasedService('8708b40'), import('../../src/service.ts')]);
+  expect(Object.keys(current).sort()).toEqual(Object.keys(released).sort());
+});

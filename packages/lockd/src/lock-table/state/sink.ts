@@ -72,12 +72,12 @@ export interface TableSink extends Partial<LockObserver> {
    * Answers the command `attempt` of a keyed lock, or ends the wait that it began. `lock` is the lock's id, or 0 if there is none. A waiter's grant is reported
    * by `granted`, with the lock's id as session and `KEYED_HANDLE` as handle.
    */
-  keyedAnswered(lock: number, attempt: number, answer: KeyedAnswer): void;
+  keyedAnswered?(lock: number, attempt: number, answer: KeyedAnswer): void;
   /**
    * The lease of a keyed lock now lasts at least `lengthMs`, and no shorter than before. A leader that does not know the earlier deadline uses `restMs`, which
    * covers both.
    */
-  keyedExtended(lock: number, name: string, lengthMs: number, restMs: number, generation: number): void;
+  keyedExtended?(lock: number, name: string, lengthMs: number, restMs: number, generation: number): void;
 
   /** A deadline that the leader tracks was started, or restarted with another length. {@link DeadlineKind} describes what identifies it. */
   deadlineStarted(
