@@ -1,5 +1,6 @@
 /** Every public call of the SDK, with what `call-rules.test.ts` expects of it. */
 import type { HeldLock, LockClient } from '@lockd/client';
+import { redisForLocks } from 'lockd/redis';
 
 /** The target of a call. Each call has its own lock name. */
 export interface Subject {
@@ -64,9 +65,10 @@ const KEYED = {
 const REDIS = { ...READ, hasTimeout: false, hasSignal: false, level: 3, draining: 'ok' } as const;
 
 /** The calls that a client offers to the Redis adapter. No entry point exports their type. */
-type RedisPort = Record<'acquire' | 'extend' | 'release' | 'get', (...args: unknown[]) => Promise<unknown>>;
+type RedisPort = Record<'extend' | 'get', (...args: unknown[]) => Promise<unknown>>;
 
 export const portOf = (client: LockClient): RedisPort => Reflect.get(client, Symbol.for('lockd.redisPort'));
+const adapterOf = (client: LockClient) => redisForLocks(client, { onError: () => {} });
 const semaphore = ({ client, name }: Subject) => client.semaphore(name, { limit: 2 });
 const latch = ({ client, name }: Subject) => client.latch(name, { count: 1 });
 
@@ -190,10 +192,10 @@ export const ROWS: Readonly<Record<string, Row>> = {
   'redis.acquire': {
     ...REDIS,
     draining: 'LOCKD_CLOSED',
-    call: ({ client, name }) => portOf(client).acquire([name], 'v', 60_000),
+    call: ({ client, name }) => adapterOf(client).set(name, 'v', 'PX', 60_000, 'NX'),
   },
   'redis.extend': { ...REDIS, call: ({ client, name }) => portOf(client).extend([name], 'v', null, 60_000, 10_000) },
-  'redis.release': { ...REDIS, call: ({ client, name }) => portOf(client).release([name], 'v', null) },
+  'redis.release': { ...REDIS, call: ({ client, name }) => adapterOf(client).del(name) },
   'redis.get': { ...REDIS, call: ({ client, name }) => portOf(client).get(name) },
 };
 
@@ -213,7 +215,12 @@ export const WITHOUT_ROW: Readonly<Record<string, readonly string[]>> = {
     'redis.pause',
     'redis.within',
     'redis.expectCommand',
+    'redis.admitAcquire',
+    'redis.delayClose',
+    'redis.endOfTurn',
   ],
+  'sends the request of `client.inspect`': ['redis.longestRestMs'],
+  'has no caller that waits for it, and is tested with the adapter': ['redis.releaseInBackground'],
   'repeats its requests until it is stopped, and has tests of its own': ['client.schedule'],
   'is one of the rules': ['client.close', 'client.Symbol(Symbol.asyncDispose)'],
   'is called by the rows of `watch` and `observe`': ['watch.next'],

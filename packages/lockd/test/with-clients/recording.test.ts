@@ -242,11 +242,12 @@ describe.each([
       expect(atAbort).toEqual(['short', 'nested']);
     });
 
-    test.runIf(trackHolding)('a drain of another client waits for this client’s job', async () => {
-      const leader = await cluster.connect();
-      const program = leader.election('x').run(({ signal }) => job(() => work(signal)));
-      expect(await run(program, () => leader.close({ drain: '20s' }))).toEqual({ job: 'recorded' });
-    });
+    if (trackHolding)
+      test('a drain of another client waits for this client’s job', async () => {
+        const leader = await cluster.connect();
+        const program = leader.election('x').run(({ signal }) => job(() => work(signal)));
+        expect(await run(program, () => leader.close({ drain: '20s' }))).toEqual({ job: 'recorded' });
+      });
 
     test('a drain with `force` records a job only if it ends in time', async () => {
       const program = lead(({ signal }) =>
@@ -314,18 +315,22 @@ describe.each([
       expect(started.map((key) => outcomes[key])).toEqual(Array(trackHolding ? 3 : 5).fill('recorded'));
     });
 
-    test.runIf(trackHolding).each([
-      ['20s', 'recorded'],
-      ['1s', 'client-closed'],
-    ] as const)('a drain of %s rejects a new job only when the signal aborts', async (time, outcome) => {
-      let wasAborted: boolean | undefined;
-      const program = lead(({ signal }) => {
-        const late = cluster.sleep('1s').then(() => job(() => work(), 'late'));
-        return Promise.all([job(() => work()), late.then(() => (wasAborted = signal.aborted && !('job' in outcomes)))]);
+    if (trackHolding)
+      test.each([
+        ['20s', 'recorded'],
+        ['1s', 'client-closed'],
+      ] as const)('a drain of %s rejects a new job only when the signal aborts', async (time, outcome) => {
+        let wasAborted: boolean | undefined;
+        const program = lead(({ signal }) => {
+          const late = cluster.sleep('1s').then(() => job(() => work(), 'late'));
+          return Promise.all([
+            job(() => work()),
+            late.then(() => (wasAborted = signal.aborted && !('job' in outcomes))),
+          ]);
+        });
+        expect(await run(program, () => client.close({ drain: time }))).toEqual({ job: outcome, late: 'LOCKD_CLOSED' });
+        expect([wasAborted, started]).toEqual([true, ['job']]);
       });
-      expect(await run(program, () => client.close({ drain: time }))).toEqual({ job: outcome, late: 'LOCKD_CLOSED' });
-      expect([wasAborted, started]).toEqual([true, ['job']]);
-    });
   });
 
   test('in a leadership term whose signal was not read, a drain lets new jobs run', async () => {
