@@ -66,6 +66,13 @@ function textOf(outcome: Outcome): string {
   return 'error' in outcome ? outcome.error.message : (JSON.stringify(outcome.value) ?? '');
 }
 
+/** Removes `lastIndex` from the runs of entries. It is derived, and was a getter in the first release. */
+function withoutLastIndex(items: unknown): unknown {
+  for (const { message } of items as { readonly message?: { readonly runs?: readonly { lastIndex?: number }[] } }[])
+    for (const run of message?.runs ?? []) delete run.lastIndex;
+  return items;
+}
+
 /**
  * Compares the current decoder with the released one. `isMeant` receives both outcomes as text, and returns true if a
  * difference is intended.
@@ -136,7 +143,7 @@ describe('odd input', () => {
       fc.property(fc.array(peerItem, { maxLength: 3 }), edits, (items, changes) => {
         const bytes = edited(released.peers.packFrame(items), changes);
         compare(
-          ({ peers }) => peers.unpackFrame(bytes, 'n1', 'n2'),
+          ({ peers }) => withoutLastIndex(peers.unpackFrame(bytes, 'n1', 'n2')),
           'MalformedFrame',
           (text) => hasExtension(bytes) || isNewItem(text),
         );

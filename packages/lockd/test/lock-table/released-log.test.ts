@@ -64,7 +64,9 @@ test('a sink with only the methods of release 2201029 gives the same state as a 
       const books = new LeaderBooks(tableAt(3));
       const writer = books.writer();
       const table = tableAt(3);
-      const { keyedAnswered: _answered, keyedExtended: _extended, ...olderSink } = recordingSink();
+      const olderSink = recordingSink();
+      delete olderSink.keyedAnswered;
+      delete olderSink.keyedExtended;
       for (const step of steps) {
         const command = writer.next(step);
         if (command === undefined) continue;

@@ -52,7 +52,7 @@ describe.skipIf(LACKS_CHROMIUM)('the dashboard in Chromium', { timeout: 90_000 }
     await Promise.all([exports.acquire({ permits: 2 }), exports.acquire()]);
     const { page } = await browser.open(node, { view: 'lock/exports' });
     await page.getByText('semaphore of 3').waitFor();
-    await page.getByText('2 permits', { exact: true }).waitFor();
+    await page.getByText('2 permits', { exact: true }).first().waitFor();
     const bars = page.locator('.timeline .info');
     expect([await bars.first().getAttribute('style'), await bars.last().getAttribute('style')]).toEqual([
       expect.stringContaining('top: 0%'),
