@@ -242,6 +242,7 @@ describe.each([
       expect(atAbort).toEqual(['short', 'nested']);
     });
 
+    // oxlint-disable-next-line vitest/no-conditional-tests -- This needs tracking, and CI counts a skipped test as failed.
     if (trackHolding)
       test('a drain of another client waits for this client’s job', async () => {
         const leader = await cluster.connect();
@@ -315,6 +316,7 @@ describe.each([
       expect(started.map((key) => outcomes[key])).toEqual(Array(trackHolding ? 3 : 5).fill('recorded'));
     });
 
+    // oxlint-disable-next-line vitest/no-conditional-tests -- This needs tracking, and CI counts a skipped test as failed.
     if (trackHolding)
       test.each([
         ['20s', 'recorded'],
