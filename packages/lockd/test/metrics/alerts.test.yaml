@@ -191,7 +191,10 @@ tests:
     input_series:
       - { series: 'lockd_condition{job="lockd", code="table-full", effect="refuses-locks"}', values: 1x20 }
       - { series: 'lockd_condition{job="lockd", code="record-share", effect="refuses-jobs"}', values: 1x20 }
-      - { series: 'lockd_condition{job="lockd", code="quota", effect="refuses-requests"}', values: 1 0 0 0 1 0 0 0 1 0 0 0 1 0 0 0 1 0 }
+      - {
+          series: 'lockd_condition{job="lockd", code="quota", effect="refuses-requests"}',
+          values: 1 0 0 0 1 0 0 0 1 0 0 0 1 0 0 0 1 0,
+        }
       - { series: 'lockd_condition{job="lockd", code="forbidden", effect="refuses-requests"}', values: 0x10 1 0x10 }
       - { series: 'lockd_condition{job="lockd", code="access-file-invalid", effect="prevents-restart"}', values: 1x20 }
       - { series: 'lockd_condition{job="lockd", code="access-files-differ", effect="warning"}', values: 1x20 }
