@@ -162,7 +162,7 @@ function completedAt(
   { generation, minute }: Completion,
   wallMs: number,
 ): Pick<CompletionInfo, 'completedAt'> {
-  if (state.level < 2 || state.times.isTooOld(generation)) return {};
+  if (!state.rules.recordsTimes || state.times.isTooOld(generation)) return {};
   // Both are upper bounds. The time notes are more precise, but they begin anew after a recovery.
   const byMinutes = wallMs - Math.max(0, state.minutes - minute - 1) * MINUTE_MS;
   return { completedAt: Math.min(state.times.timeOf(generation) ?? wallMs, byMinutes) };
@@ -250,7 +250,7 @@ function nameInfo(state: TableState, record: NameRecord, shown: number, room: Ro
     if (!holder.isReservation) holders.push(shownHolder(state, holder, room, holders.length === 0));
     else if (room.skips-- <= 0) break;
   }
-  const limit = state.level < 2 ? record.limit || undefined : limitInUse(record);
+  const limit = state.rules.limitPerRequest ? limitInUse(record) : record.limit || undefined;
   const waiters = [];
   const next = room.isList ? undefined : state.firstEligible(record);
   for (let waiter = record.queue?.head; waiter !== undefined && waiters.length < shown; waiter = waiter.next) {
@@ -268,7 +268,7 @@ function nameInfo(state: TableState, record: NameRecord, shown: number, room: Ro
     ...reservationsOn(state, record, holderCount, room),
     ...(limit !== undefined &&
       !room.isList &&
-      state.level >= 2 && { semaphore: semaphoreInfo(record, limit, room.work) }),
+      state.rules.limitPerRequest && { semaphore: semaphoreInfo(record, limit, room.work) }),
     index: state.index,
   };
 }
@@ -376,7 +376,7 @@ export function shownSince(
   index: number,
   { wallMs }: Pick<Room, 'wallMs'>,
 ): Pick<HolderInfo, 'since'> {
-  if (wallMs === undefined || state.level < 2 || state.times.isTooOld(index)) return {};
+  if (wallMs === undefined || !state.rules.recordsTimes || state.times.isTooOld(index)) return {};
   return { since: state.times.timeOf(index) ?? wallMs };
 }
 

@@ -171,10 +171,11 @@ export class LockTable {
   raiseLevel(level: number, index: number, term: number): void {
     this.skip(index, term);
     const state = this.#state;
-    if (state.level < 3 && level >= 3) {
+    const before = state.rules;
+    state.level = Math.max(state.level, level);
+    if (state.rules.tracksLongestTtl && !before.tracksLongestTtl) {
       for (const { ttlMs } of state.sessions.values()) state.longestTtlMs = Math.max(state.longestTtlMs, ttlMs);
     }
-    state.level = Math.max(state.level, level);
   }
 
   get level(): number {
@@ -372,17 +373,17 @@ export class LockTable {
 
   /** True if the leader should propose a `noteTime` command. These commands provide the times shown as "held since". */
   get wantsTimeNote(): boolean {
-    return this.#hasNewOperations && this.#state.level >= 2;
+    return this.#hasNewOperations && this.#state.rules.recordsTimes;
   }
 
   /** True if a session or a grant is newer than the last `noteTime` command, so that it has no age yet. */
   get lacksTimeNote(): boolean {
-    return this.#hasNewStarts && this.#state.level >= 2;
+    return this.#hasNewStarts && this.#state.rules.recordsTimes;
   }
 
   /** True if there are waits that `searchDeadlocks` would examine. */
   get mayDeadlock(): boolean {
-    return this.#state.deadlockCandidates.size > 0 && this.#state.level >= 2;
+    return this.#state.deadlockCandidates.size > 0 && this.#state.rules.detectsDeadlocks;
   }
 
   /** Yields each deadlock among the requests up to the entry `upTo`, and undefined after each slice of work. Entries may be applied between the steps. */
@@ -403,7 +404,7 @@ export class LockTable {
 
   /** Steps of `STEP_MS` that leaders have counted, or undefined below level 2. */
   get steps(): number | undefined {
-    return this.#state.level < 2 ? undefined : this.#state.steps;
+    return this.#state.rules.countsSteps ? this.#state.steps : undefined;
   }
 
   /** Whether the `minHold` of a re-entry may still need steps. */

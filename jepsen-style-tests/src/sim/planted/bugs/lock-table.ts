@@ -48,7 +48,7 @@ export const LOCK_TABLE_BUGS: readonly PlantedBug[] = [
       { module: 'client/dist/api/held-lock', find: 'if (this.holdCount > 1)', replace: 'if (this.holdCount > 1000)' },
       {
         module: 'lockd/dist/lock-table/apply/operations',
-        find: 'if (state.level >= 2 && holdCount(holder) > 1)',
+        find: 'if (state.rules.downgradeNeedsSoleHandle && holdCount(holder) > 1)',
         replace: 'if (holdCount(holder) > 1000)',
       },
     ],

@@ -61,7 +61,7 @@ export function acquire(
     if (!hasRoomToWait(state, session, seq, record)) return;
   }
   const extra = leaseMs > 0 || options !== undefined ? extraOf(state, session, leaseMs, options) : undefined;
-  if (extra !== undefined && limit > 0 && state.level >= 2) {
+  if (extra !== undefined && limit > 0 && state.rules.limitPerRequest) {
     extra.limit = limit;
     extra.count = count;
     extra.askedAt = state.index;
@@ -130,7 +130,7 @@ export function acquireAll(
       missing++;
       continue;
     }
-    if (record.limit > 0 && state.level < 2) {
+    if (record.limit > 0 && !state.rules.limitPerRequest) {
       refuseKind(state, session, seq, record);
       return;
     }
@@ -303,7 +303,7 @@ function holdsItself(holds: ReadonlySet<LockRequest>, record: NameRecord, mode: 
  * this caller anyway. A grant that bypassed the queue gives no such right, or overlapping readers could starve a writer.
  */
 function sharesAlready(state: TableState, session: Session, holding: readonly number[], record: NameRecord): boolean {
-  if (state.level < 3 || holding.length === 0) return false;
+  if (!state.rules.sharedBypassesQueue || holding.length === 0) return false;
   return grantsOn(holdsOf(session, holding), record).some(
     (held) => held.mode === MODE.shared && (held.flags & FLAG.bypassed) === 0,
   );
@@ -336,7 +336,7 @@ function reenterHold(state: TableState, session: Session, seq: number, held: Loc
   root.flags = (root.flags | FLAG.shared) & ~FLAG.unconfirmed;
   const extra = new RequestExtra();
   extra.root = root;
-  if (state.level >= 2) {
+  if (state.rules.reentryExtendsDelays) {
     root.extra.lockDelayMs = Math.max(root.extra.lockDelayMs, options[OPTION.lockDelayMs]);
     if (minHoldMs > restMs(state, root.extra.innerMinHoldMs, root.extra.innerStep)) {
       root.extra.innerMinHoldMs = minHoldMs;
@@ -345,7 +345,7 @@ function reenterHold(state: TableState, session: Session, seq: number, held: Loc
     }
   }
   state.footprint.bytes += requestBytes(root);
-  const flags = (state.level >= 2 ? mode : held.mode) | FLAG.granted | FLAG.reentry;
+  const flags = (state.rules.reentryKeepsMode ? mode : held.mode) | FLAG.granted | FLAG.reentry;
   const request = new LockRequest(session, seq, held.record, flags, ++state.grantCount, 0, extra, state.freshStamp);
   request.token = held.token;
   root.extra.children.push(request);
@@ -368,7 +368,7 @@ function extraOf(state: TableState, session: Session, leaseMs: number, options: 
   extra.lockDelayMs = options[OPTION.lockDelayMs];
   extra.metadata = options[OPTION.metadata];
   const isHeld = (handle: number): boolean => session.requests.get(handle)?.isGranted === true;
-  extra.holding = state.level < 2 ? options[OPTION.holding] : options[OPTION.holding].filter(isHeld);
+  extra.holding = state.rules.holdingListsOnlyGrants ? options[OPTION.holding].filter(isHeld) : options[OPTION.holding];
   extra.onceKey = options[OPTION.onceKey];
   return extra;
 }
@@ -380,10 +380,10 @@ function extraOf(state: TableState, session: Session, leaseMs: number, options: 
 function fixLimit(state: TableState, session: Session, seq: number, record: NameRecord, limit: number): boolean {
   if (record.isEmpty) {
     forgetLimit(state, record);
-    if (limit > 0 && state.level < 2) record.sharingOf(limit).stamp = state.freshStamp;
+    if (limit > 0 && !state.rules.limitPerRequest) record.sharingOf(limit).stamp = state.freshStamp;
     return true;
   }
-  if (state.level >= 2) return true;
+  if (state.rules.limitPerRequest) return true;
   if (limit === 0 || record.limit === 0) {
     refuseKind(state, session, seq, record);
     return false;
@@ -409,7 +409,7 @@ export function limitInUse({ holder, queue, sharing }: NameRecord): number | und
 }
 
 export function refuseKind(state: TableState, session: Session, seq: number, record: NameRecord): void {
-  const limit = state.level < 2 ? record.limit : (limitInUse(record) ?? 0);
+  const limit = state.rules.limitPerRequest ? (limitInUse(record) ?? 0) : record.limit;
   const kind = limit > 0 ? `a semaphore of ${limit}` : 'a lock';
   state.refuse(
     session,
@@ -464,7 +464,9 @@ export function describeBlocker(
   const reservation = record.holder;
   if (reservation === undefined) return {};
   const { why, restMs, isPermanent } = reservationInfo(state, reservation);
-  return state.level < 2 || isPermanent === true ? { because: why } : { because: why, retryAfterMs: restMs };
+  return !state.rules.reportsRetryAfter || isPermanent === true
+    ? { because: why }
+    : { because: why, retryAfterMs: restMs };
 }
 
 export function keyedMark({ session }: LockRequest): Pick<HolderInfo, 'isKeyed'> {

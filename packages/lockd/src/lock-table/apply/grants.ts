@@ -76,10 +76,10 @@ export function pump(state: TableState, record: NameRecord): void {
   for (;;) {
     let waiter = state.firstEligible(record);
     if (waiter === undefined) break;
-    if (waiter.order < 0 && state.level >= 3) waiter = nextStealer(waiter);
+    if (waiter.order < 0 && state.rules.readyStealerGoesFirst) waiter = nextStealer(waiter);
     const isRefused = exceedsLimit(waiter);
     // From level 3 on `serve` refuses it, within the entry's budget.
-    if (isRefused && state.level < 3) {
+    if (isRefused && !state.rules.serveRefusesOverLimit) {
       refuseWaiting(state, waiter);
       continue;
     }
@@ -113,7 +113,7 @@ export function serve(state: TableState, part: LockRequest): void {
   const waiter = part.main;
   if (isDone(state, waiter) || waiter.mode === MODE.latch) {
     endWaiting(state, waiter, 'done');
-  } else if (state.level >= 3 && exceedsLimit(waiter)) {
+  } else if (state.rules.serveRefusesOverLimit && exceedsLimit(waiter)) {
     refuseWaiting(state, waiter);
   } else {
     leaveQueue(state, waiter);
@@ -258,7 +258,7 @@ function hold(state: TableState, part: LockRequest): void {
     // Shared grants that overlap are one phase. They all have the fencing token of the entry that opened it.
     if (sharing.sharedCount++ === 0 || !isReallyShared(state, record)) sharing.phaseToken = state.index;
     part.token = sharing.phaseToken;
-    if (state.level >= 2 && part.extra !== undefined) part.extra.grantedAt = state.index;
+    if (state.rules.recordsTimes && part.extra !== undefined) part.extra.grantedAt = state.index;
   } else if (mode === MODE.permit) {
     const sharing = record.sharingOf(0);
     sharing.slots ??= new Slots();
@@ -495,8 +495,8 @@ export function endHold(
     session.answers.set(child.handle, endedAnswer(reason ?? 'cancelled'));
     if (reason !== undefined) state.sink.ended(session.id, child.handle, reason, by);
   }
-  const mayBelieve = stolen !== undefined && state.level >= 2 && !session.isDead;
-  const believers = mayBelieve && state.level >= 3 ? handlesByName(request) : undefined;
+  const mayBelieve = stolen !== undefined && state.rules.stealReservesOtherNames && !session.isDead;
+  const believers = mayBelieve && state.rules.stealReservesPerHandle ? handlesByName(request) : undefined;
   extra.children = [];
   if (extra.leaseMs > 0) state.sink.deadlineEnded('lease', session.id, handle, request.name);
   if (extra.maxHoldMs > 0) state.sink.deadlineEnded('max-hold', session.id, handle, request.name);
@@ -559,7 +559,7 @@ function becomeReservation(
   reservationExtra.revokedFrom = revokedFrom;
   // Keep who forced a release, and why. Other metadata would only cost memory.
   const metadata = part.extra?.metadata ?? [];
-  if (state.level >= 3 && metadata.some((text, at) => at % 2 === 0 && text === 'by'))
+  if (state.rules.reservationKeepsForcedBy && metadata.some((text, at) => at % 2 === 0 && text === 'by'))
     reservationExtra.metadata = metadata;
   if (handles !== undefined) reservationExtra.holding = handles;
   part.disown();

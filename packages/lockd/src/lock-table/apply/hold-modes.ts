@@ -30,6 +30,6 @@ export function setMode(state: TableState, part: LockRequest, mode: number): voi
  */
 export function shareIfEnough(state: TableState, holder: LockRequest): void {
   const isReleased = (holder.flags & FLAG.orphan) !== 0;
-  if (state.level < 2 || !isReleased || holder.mode !== MODE.exclusive) return;
+  if (!state.rules.reentryKeepsMode || !isReleased || holder.mode !== MODE.exclusive) return;
   if (holder.extra?.children.every((child) => child.mode === MODE.shared) === true) makeShared(state, holder);
 }

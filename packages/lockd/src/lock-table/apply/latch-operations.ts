@@ -37,8 +37,8 @@ export function countDown(
   state.countRecords(latch.key, 0, latchKeyBytes(key));
   // Only this queue is due. Requests that wait for fewer keys have been answered, and those that wait for more are in other queues.
   // Requests from before level 3 are still in the queue of level 2.
-  for (const level of state.level < 3 ? [2] : [2, 3]) {
-    const record = state.recordOf(latchQueue(name, latch.keys.size, level));
+  for (const hasReservedName of state.rules.latchQueuesHaveReservedNames ? [false, true] : [false]) {
+    const record = state.recordOf(latchQueue(name, latch.keys.size, hasReservedName));
     if (record !== undefined) state.markDue(record);
   }
   state.done(session, seq, { counted: latch.keys.size });
@@ -64,10 +64,10 @@ export function awaitLatch(
     return;
   }
   if (!hasRoomForRequest(state, session, seq)) return;
-  let record = state.recordOf(latchQueue(name, count, state.level));
+  let record = state.recordOf(latchQueue(name, count, state.rules.latchQueuesHaveReservedNames));
   if (record === undefined) {
     if (!hasRoomForNames(state, session, seq, 1)) return;
-    record = new NameRecord(latchQueue(name, count, state.level));
+    record = new NameRecord(latchQueue(name, count, state.rules.latchQueuesHaveReservedNames));
     state.names.add(record);
   } else if (!hasRoomToWait(state, session, seq, record)) {
     return;

@@ -62,12 +62,12 @@ export function cancel(state: TableState, session: Session, seq: number, handle:
       session.answers.set(handle, endedAnswer('cancelled'));
     }
   } else if (request.isGranted) {
-    if (state.level >= 2) {
+    if (state.rules.cancelUndoesGrant) {
       state.touchRequest(request);
       request.flags |= FLAG.unconfirmed;
     }
     releaseGrant(state, request);
-    if (state.level >= 2) {
+    if (state.rules.cancelUndoesGrant) {
       // The owner may have been away when it was granted. Others were refused because of that.
       state.done(session, seq, 'granted');
       return;
@@ -106,7 +106,7 @@ export function downgrade(state: TableState, session: Session, seq: number, hand
     state.refuse(session, seq, 'LOCKD_INVALID', 'a permit cannot be downgraded');
     return;
   }
-  if (state.level >= 2 && holdCount(holder) > 1) {
+  if (state.rules.downgradeNeedsSoleHandle && holdCount(holder) > 1) {
     const message = `${holdCount(holder)} handles share this hold, and another one may need it exclusively: release them first`;
     state.refuse(session, seq, 'LOCKD_CONFLICT', message);
     return;
@@ -138,7 +138,7 @@ export function upgrade(state: TableState, session: Session, seq: number, handle
       setMode(state, part, MODE.exclusive);
       part.token = state.index;
     }
-  } else if (state.level >= 3) {
+  } else if (state.rules.upgradesSharedReentry) {
     // A shared re-entry of an exclusive hold. Without this the hold would become shared when its outer handle is released.
     state.touchRequest(request);
     request.flags = (request.flags & ~FLAG.mode) | MODE.exclusive;
@@ -157,7 +157,7 @@ export function setLimit(state: TableState, session: Session, seq: number, name:
     state.refuse(session, seq, 'LOCKD_CONFLICT', message);
     return;
   }
-  if (state.level < 2 && record.limit === 0) {
+  if (!state.rules.limitPerRequest && record.limit === 0) {
     refuseKind(state, session, seq, record);
     return;
   }
@@ -171,7 +171,7 @@ export function setLimit(state: TableState, session: Session, seq: number, name:
   else sharing.stamp = state.freshStamp;
   sharing.limit = limit;
   state.changeListener?.changed(name);
-  if (state.level >= 2) sharing.limitSetAt = state.index;
+  if (state.rules.limitPerRequest) sharing.limitSetAt = state.index;
   sharing.limits?.replaceAll(limit);
   state.markDue(record);
   state.done(session, seq, { limit });
@@ -210,5 +210,5 @@ export function completeOnce(
     return;
   }
   state.acknowledge(session, seq);
-  if (state.level >= 3 && !answerCompleted(state, key)) state.work.push({ type: 'answer', key });
+  if (state.rules.completionAnswersWaiters && !answerCompleted(state, key)) state.work.push({ type: 'answer', key });
 }

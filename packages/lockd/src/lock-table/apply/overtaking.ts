@@ -33,7 +33,7 @@ export class Overtaking {
   mayOvertake(first: LockRequest): boolean {
     const state = this.#state;
     const parts = first.extra?.parts;
-    if (state.level < 2 || parts === undefined || this.#holding.length === 0) return false;
+    if (!state.rules.holderOvertakesAcquireAll || parts === undefined || this.#holding.length === 0) return false;
     this.#answers ??= new Map();
     let answer = this.#answers.get(first.main);
     if (answer === undefined) {
@@ -84,7 +84,7 @@ export function overtakingOf(state: TableState, waiter: LockRequest): Overtaking
 
 /** Takes `steps` from the entry's budget. Returns false if the budget is used up. Level 2 has no budget. */
 function spend(state: TableState, steps: number): boolean {
-  if (state.level < 3) return true;
+  if (!state.rules.overtakingHasBudget) return true;
   state.overtakingBudget -= steps;
   return state.overtakingBudget >= 0;
 }
@@ -92,7 +92,12 @@ function spend(state: TableState, steps: number): boolean {
 /** The requests behind `first` that need not wait for it. Used when `first` cannot be granted yet. */
 export function* overtakers(state: TableState, first: LockRequest): Generator<LockRequest, void, void> {
   // An exclusive hold cannot be shared.
-  if (state.level < 2 || first.extra?.parts === undefined || first.record.holder?.mode === MODE.exclusive) return;
+  if (
+    !state.rules.holderOvertakesAcquireAll ||
+    first.extra?.parts === undefined ||
+    first.record.holder?.mode === MODE.exclusive
+  )
+    return;
   if (first.record.queue?.nestedCount === 0) return;
   let count = 0;
   for (let next = first.next; next !== undefined && count < MAX_OVERTAKERS; next = next.next, count++) {

@@ -59,7 +59,7 @@ export function open(state: TableState, command: CommandOf<'open'>): void {
   state.addSession(session);
   state.byNonce.set(nonce, session);
   state.liveSessionCount++;
-  if (state.level >= 3) state.longestTtlMs = Math.max(state.longestTtlMs, ttlMs);
+  if (state.rules.tracksLongestTtl) state.longestTtlMs = Math.max(state.longestTtlMs, ttlMs);
   sink.sessionOpened(index, nonce, ttlMs);
 }
 

@@ -55,7 +55,7 @@ function step(state: TableState, item: WorkItem): boolean {
         if (request.isGranted) continue;
         const isWaiting = session.requests.get(request.handle) === request;
         if (isWaiting && session.ending !== undefined) endWaiting(state, request, 'session-ended');
-        else if (state.level >= 3 && isWaiting && session.isEligible && isDone(state, request))
+        else if (state.rules.completionAnswersWaiters && isWaiting && session.isEligible && isDone(state, request))
           endWaiting(state, request, 'done');
         for (const part of partsOf(request)) state.markDue(part.record);
         settleDue(state);
@@ -77,7 +77,7 @@ function step(state: TableState, item: WorkItem): boolean {
 
 /** Below level 3 an acquire-all counts once, although each of its names is visited. */
 function costOfVisiting(state: TableState, request: LockRequest): number {
-  return state.level < 3 ? 1 : partsOf(request).length;
+  return state.rules.visitCostsPerName ? partsOf(request).length : 1;
 }
 
 /** Returns the first requests, up to the one that uses up the entry's budget. */

@@ -27,10 +27,12 @@ export function breakDeadlock(state: TableState, term: number, pairs: readonly n
   if (verdict === undefined || first === undefined) {
     state.refusedEnds++;
   } else if (verdict.type === 'refuse') {
-    const cycle = verdict.cycle.slice(0, state.level < 3 ? undefined : MAX_CYCLE_NAMES).map((wait) => wait.name);
+    const cycle = verdict.cycle
+      .slice(0, state.rules.boundsReportedCycle ? MAX_CYCLE_NAMES : undefined)
+      .map((wait) => wait.name);
     const message = `the wait for ${JSON.stringify(first.name)} would never end: its holder waits for what the caller holds`;
     endWaitingRefused(state, first, 'LOCKD_DEADLOCK', message, { cycle });
-  } else if (state.level < 3 ? hasRoom(first) : canBeServed(first)) {
+  } else if (state.rules.serveRefusesOverLimit ? canBeServed(first) : hasRoom(first)) {
     serve(state, first);
   }
 }
@@ -42,7 +44,7 @@ function hasRoom(wait: LockRequest): boolean {
 
 /** Returns what to do with the first of `waits`, or undefined unless each of them is blocked by the others. */
 export function verdictOn(state: TableState, waits: ReadonlySet<LockRequest>): Verdict | undefined {
-  if (state.level < 3) return verdictAtLevel2(state, waits);
+  if (!state.rules.verdictUsesPinnedHolds) return verdictAtLevel2(state, waits);
   const pinned = new PinnedHolds(state);
   /** For each name the `order` of the first of these waits that can block a queue. */
   const fronts = new Map<NameRecord, number>();

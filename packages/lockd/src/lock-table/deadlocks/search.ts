@@ -159,7 +159,7 @@ class StuckWaits {
     }
     if (!this.#isOrdered) return [];
     // Level 3 ignores overtaking here, because an entry may have run out of budget for it.
-    const overtaking = this.#state.level < 3 ? overtakingOf(this.#state, wait) : undefined;
+    const overtaking = this.#state.rules.overtakingHasBudget ? undefined : overtakingOf(this.#state, wait);
     for (const part of partsOf(wait)) {
       if (overtaking?.hasTurn(part) === true) continue;
       const first = yield* this.#firstStuckIn(part.record);

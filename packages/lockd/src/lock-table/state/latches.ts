@@ -16,9 +16,9 @@ export function latchKey(name: string): string {
  */
 export const LATCH_QUEUE_PREFIX = '\ufdd0latch:';
 
-/** Name whose queue contains the requests that began at this cluster level and wait for `count` keys. */
-export function latchQueue(name: string, count: number, level: number): string {
-  return `${level < 3 ? 'latch:' : LATCH_QUEUE_PREFIX}${count}:${name}`;
+/** Name whose queue contains the requests that wait for `count` keys. See the rule `latchQueuesHaveReservedNames`. */
+export function latchQueue(name: string, count: number, hasReservedName: boolean): string {
+  return `${hasReservedName ? LATCH_QUEUE_PREFIX : 'latch:'}${count}:${name}`;
 }
 
 /** Number of different keys that the latch has counted. */

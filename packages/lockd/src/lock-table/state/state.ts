@@ -1,4 +1,5 @@
 import type { ErrorCode, ErrorDetail } from '@lockd/client/protocol';
+import { type LevelRules, rulesAt } from '../commands/level-rules.ts';
 import { FIRST_LEVEL } from '../commands/levels.ts';
 import { DONE } from './answers.ts';
 import { EndedNonces } from './ended-nonces.ts';
@@ -172,8 +173,9 @@ export class TableState {
   refusedEnds = 0;
   unreadableCommands = 0;
 
-  /** Cluster level. It decides what commands mean: see levels.ts. */
-  level: number = FIRST_LEVEL;
+  #level: number = FIRST_LEVEL;
+  /** The rules that apply at `level`. Only the setter of `level` assigns it. */
+  rules: LevelRules = rulesAt(FIRST_LEVEL);
 
   /** Index and term of the last entry applied, or of the one being applied. */
   index = 0;
@@ -195,6 +197,16 @@ export class TableState {
     this.limits = limits;
     this.endedNonces = new EndedNonces(limits.maxEndedNonces);
     this.endedKeys = new EndedKeys(limits.maxEndedNonces);
+  }
+
+  /** Cluster level. It decides what commands mean: see levels.ts. */
+  get level(): number {
+    return this.#level;
+  }
+
+  set level(level: number) {
+    this.#level = level;
+    this.rules = rulesAt(level);
   }
 
   /** Returns the holders and waiters of a name, or undefined if it has none. Makes the record if one request has held the name alone until now. */
