@@ -5,7 +5,7 @@ import { type Located, machineWithQuorum, mostSpread } from './failure-domains.t
 export const AUTOPILOT = {
   voters: 3,
   /** Voters and learners. Spare learners let a scale-down replace all voters at once. */
-  seats: 7,
+  targetSize: 7,
   /** Bounds the members if instances crash in a loop, because a silent member does not count toward the target size. */
   maxMembers: 32,
   /** A voter has failed after this much silence or disk trouble. */
@@ -40,11 +40,11 @@ export interface Applicant extends Located {
 }
 
 /** The leader's view of a cluster in which no change is in progress. */
-export type ClusterView = SeatsView | ListedView;
+export type ClusterView = EmbeddedView | ListedView;
 
 /** A cluster of embedded instances, which come and go. */
-export interface SeatsView {
-  readonly mode: 'seats';
+export interface EmbeddedView {
+  readonly mode: 'embedded';
   readonly leader: NodeId;
   /** Time since it began to lead. */
   readonly ledMs: number;
@@ -75,8 +75,8 @@ export type Change =
  * - `member`: the instance is a member that has not caught up. `caught-up`: it has.
  * - `removed`: the instance is not a member, and the cluster does not need its data.
  */
-export const SEATS = ['waiting', 'member', 'caught-up', 'full', 'removed', 'unsupported-level'] as const;
-export type Seat = (typeof SEATS)[number];
+export const JOIN_STATUSES = ['waiting', 'member', 'caught-up', 'full', 'removed', 'unsupported-level'] as const;
+export type JoinStatus = (typeof JOIN_STATUSES)[number];
 
 /** The autopilot's policy: returns the next change of the members, or undefined if there is nothing to do. */
 export function nextChange(view: ClusterView): Change | undefined {
@@ -90,9 +90,9 @@ export function nextChange(view: ClusterView): Change | undefined {
  */
 export function hasRoomFor(applicant: Applicant, ahead: readonly Applicant[], members: readonly MemberView[]): boolean {
   if (members.length + ahead.length >= AUTOPILOT.maxMembers) return false;
-  const seated: Located[] = [...members.filter(isSeated), ...ahead];
-  if (seated.length < AUTOPILOT.seats) return true;
-  return hasDomain(applicant) && mostSpread([...seated, applicant], AUTOPILOT.voters).includes(applicant);
+  const counted: Located[] = [...members.filter(countsTowardSize), ...ahead];
+  if (counted.length < AUTOPILOT.targetSize) return true;
+  return hasDomain(applicant) && mostSpread([...counted, applicant], AUTOPILOT.voters).includes(applicant);
 }
 
 /** Returns a warning for each condition under which one more failure stops an embedded cluster. */
@@ -112,7 +112,7 @@ export function voterWarnings(members: readonly MemberView[]): string[] {
   return warnings;
 }
 
-function newVoters({ leader, ledMs, members }: SeatsView): Change | undefined {
+function newVoters({ leader, ledMs, members }: EmbeddedView): Change | undefined {
   if (ledMs < AUTOPILOT.keepVotersMs) return undefined;
   const voters = members.filter(({ isVoter }) => isVoter);
   const eligible = members
@@ -157,12 +157,12 @@ function withVoters(voters: readonly MemberView[]): Change {
   return { type: 'voters', voters: voters.map(({ name }) => name) };
 }
 
-function admission({ members, applicants }: SeatsView): Change | undefined {
+function admission({ members, applicants }: EmbeddedView): Change | undefined {
   const name = applicants.find((applicant) => hasRoomFor(applicant, [], members))?.name;
   return name === undefined ? undefined : { type: 'add', name };
 }
 
-function retirement({ members }: SeatsView): Change | undefined {
+function retirement({ members }: EmbeddedView): Change | undefined {
   const learners = members.filter(({ isVoter }) => !isVoter);
   const gone = learners.find((learner) => isLeaving(learner) || learner.silentMs >= AUTOPILOT.removeAfterMs);
   const name = (gone ?? surplusLearner(members))?.name;
@@ -177,7 +177,7 @@ function surplusLearner(members: readonly MemberView[]): MemberView | undefined 
   const healthy = members
     .filter(isEligible)
     .sort((one, other) => Number(other.isVoter) - Number(one.isVoter) || one.startedMs - other.startedMs);
-  if (healthy.length <= AUTOPILOT.seats) return undefined;
+  if (healthy.length <= AUTOPILOT.targetSize) return undefined;
   const needed = mostSpread(healthy, AUTOPILOT.voters);
   return healthy.findLast((member) => !member.isVoter && !needed.includes(member));
 }
@@ -211,6 +211,6 @@ function hasFailed({ silentMs, stalledMs, diskFullMs }: MemberView): boolean {
   return Math.max(silentMs, stalledMs, diskFullMs) >= AUTOPILOT.failedAfterMs;
 }
 
-function isSeated(member: MemberView): boolean {
+function countsTowardSize(member: MemberView): boolean {
   return !isLeaving(member) && !hasFailed(member);
 }

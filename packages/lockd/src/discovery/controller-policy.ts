@@ -1,10 +1,17 @@
 /** The decisions of an instance's `Controller`, as pure functions of its state. The controller only carries them out. */
 import type { AdminAnswer } from '@lockd/client/protocol';
-import type { Seat } from '../autopilot/policy.ts';
+import type { JoinStatus } from '../autopilot/policy.ts';
 import { conclude } from './discovery-result.ts';
 import type { MemberRecord } from './member.ts';
 import type { ProbePlan, ProbeResults, Unreachable } from './prober.ts';
-import { addressOf, type ClusterRecord, isLater, isSeatAnswer, type Report, type SeatAnswer } from './protocol.ts';
+import {
+  addressOf,
+  type ClusterRecord,
+  isLater,
+  isMembershipAnswer,
+  type MembershipAnswer,
+  type Report,
+} from './protocol.ts';
 import { type Evidence, secondLeaderAmong, suspectsAmong } from './split-brain.ts';
 
 /** Durations are in milliseconds. */
@@ -73,7 +80,7 @@ export interface InstanceState {
   /** The leader, according to the running node, or else to the last probe or answer. */
   readonly target: Target | undefined;
   /** The leader's last answer. `sinceMs` is when the leader first gave that answer. */
-  readonly contact: (SeatAnswer & Target & { readonly atMs: number; readonly sinceMs: number }) | undefined;
+  readonly contact: (MembershipAnswer & Target & { readonly atMs: number; readonly sinceMs: number }) | undefined;
   /** Whether a leader has reached this instance's peer port. */
   readonly isReached: boolean;
   /** When this instance last had a leader. */
@@ -114,7 +121,7 @@ export type Action = { readonly probe: ProbeKind | undefined } & (
 
 /** A change of the data directory. */
 export type DirectoryChange =
-  | { readonly type: 'join'; readonly cluster: ClusterRecord; readonly members: SeatAnswer['members'] }
+  | { readonly type: 'join'; readonly cluster: ClusterRecord; readonly members: MembershipAnswer['members'] }
   /** The cluster does not need a directory of this instance, which only remembers the cluster. */
   | { readonly type: 'vacate'; readonly cluster: ClusterRecord };
 
@@ -160,7 +167,7 @@ export function freshContact(state: InstanceState, view: LocalView): InstanceSta
 }
 
 /** The leader's answer that is in force. A member that has caught up sends no requests while its node has a leader. */
-export function joinStatusOf(state: InstanceState, view: LocalView): Seat | undefined {
+export function joinStatusOf(state: InstanceState, view: LocalView): JoinStatus | undefined {
   if (state.contact?.seat !== 'caught-up') return freshContact(state, view)?.seat;
   return view.hasLeader ? 'caught-up' : undefined;
 }
@@ -252,7 +259,7 @@ export function afterAnswer(
   const { op, target } = request;
   const isReplaced = 'cluster' in discovery.result && isLater(discovery.result.cluster, target.cluster);
   if (isReplaced || phase === 'stopped' || view.isReserved) return { state, delayMs: TIMING.minRepeatMs };
-  if (!isSeatAnswer(answer)) return afterRefusal(state, target, answer);
+  if (!isMembershipAnswer(answer)) return afterRefusal(state, target, answer);
 
   const { nowMs: atMs } = view;
   const { seat } = answer;
@@ -294,7 +301,7 @@ function directoryChange(
   { phase }: InstanceState,
   { record, isRunning }: LocalView,
   { op, target: { cluster } }: LeaderRequest,
-  { seat, members }: SeatAnswer,
+  { seat, members }: MembershipAnswer,
 ): DirectoryChange | undefined {
   // A node that has failed asks under a new name, but may recover, and the quorum may depend on its vote.
   const isListed = members.some(({ name }) => name === record?.name);

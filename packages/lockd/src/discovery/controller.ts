@@ -1,7 +1,7 @@
 import { type AdminAnswer, codecFor, type NodeStatus, SUBPROTOCOL_JSON } from '@lockd/client/protocol';
 import { nodeId } from '@lockd/raft';
 import { refused } from '../admin/operation.ts';
-import type { SeatRequest } from '../autopilot/seats.ts';
+import type { MembershipRequest } from '../autopilot/embedded-members.ts';
 import { clientUrlProblem } from '../config/addresses.ts';
 import { isNodeName } from '../config/config.ts';
 import type { Arrival } from '../gateway/authentication.ts';
@@ -47,9 +47,9 @@ import {
   addressOf,
   type ClusterRecord,
   isReport,
+  type MembershipAnswer,
   peerAddressOf,
   type Report,
-  type SeatAnswer,
   SUBPROTOCOL_CONTROL,
 } from './protocol.ts';
 import { forkWarnings, isEvidence, isTwin, type Verdict, verdictOn } from './split-brain.ts';
@@ -280,7 +280,7 @@ export class Controller {
       ...discovery,
       listedMs: hasFixedPeers === true ? discovery.noClusterMs : discovery.listedMs,
       phase,
-      seat: joinStatusOf(state, view),
+      joinStatus: joinStatusOf(state, view),
       leaderlessMs: cluster === undefined ? Number.POSITIVE_INFINITY : leaderlessMs,
       askFailure: state.askFailure,
       storeFailure: state.storeFailure?.reason,
@@ -402,7 +402,7 @@ export class Controller {
       ...(before ?? { name: this.#nextName }),
     };
     const answer =
-      target.leader === client ? this.#answerSeat(op, args) : await this.#prober.ask(target.leader, op, args);
+      target.leader === client ? this.#answerMembership(op, args) : await this.#prober.ask(target.leader, op, args);
     // The answer is about the node and the log that the request described.
     const now = this.#member.identity();
     if (now?.name !== before?.name) return TIMING.minRepeatMs;
@@ -506,7 +506,7 @@ export class Controller {
 
   async #control(op: string, args: Readonly<Record<string, unknown>>, connection: Connection): Promise<AdminAnswer> {
     if (op === 'report') return this.#answerProbe(args);
-    if (op === 'join' || op === 'leave') return this.#answerSeat(op, args);
+    if (op === 'join' || op === 'leave') return this.#answerMembership(op, args);
     if (op === 'abandon') return this.#answerAbandon(args);
     const { processes } = this.#environment;
     if (op === 'process' && processes !== undefined) return processes.answer(args, connection);
@@ -536,10 +536,10 @@ export class Controller {
     return { ok: true };
   }
 
-  #answerSeat(op: 'join' | 'leave', args: Readonly<Record<string, unknown>>): AdminAnswer {
+  #answerMembership(op: 'join' | 'leave', args: Readonly<Record<string, unknown>>): AdminAnswer {
     const { service, record } = this.#member;
     const view = this.#view();
-    const request = seatRequestIn(args);
+    const request = membershipRequestIn(args);
     if (request === undefined) return refused('invalid', 'the request is malformed');
     // The address may belong to another instance by now.
     if (args['clusterId'] !== clusterOf(this.#state, view)?.id)
@@ -550,11 +550,11 @@ export class Controller {
     if (service === undefined || seat === undefined)
       return refused('not-leader', 'it is not the leader', { leader: view.leaderUrl });
     const { term, members, lastIndex: index } = service.status();
-    const answer: SeatAnswer = { seat, term, members, index, ...check };
+    const answer: MembershipAnswer = { seat, term, members, index, ...check };
     return { ok: true, ...answer };
   }
 
-  #checkPort({ client, peer }: SeatRequest): PortCheck {
+  #checkPort({ client, peer }: MembershipRequest): PortCheck {
     // Behind NAT, the leader may be unable to dial itself.
     return client === this.#environment.client ? { isReached: true } : this.#portChecks.check(peer);
   }
@@ -589,7 +589,7 @@ class Pause {
   }
 }
 
-function seatRequestIn(args: Readonly<Record<string, unknown>>): SeatRequest | undefined {
+function membershipRequestIn(args: Readonly<Record<string, unknown>>): MembershipRequest | undefined {
   const { name, client, level, directory, failureDomain, lastIndex = 0 } = args;
   if (typeof name !== 'string' || !isNodeName(name) || !isCount(level) || !isCount(lastIndex)) return undefined;
   if (typeof client !== 'string' || clientUrlProblem(client) !== undefined) return undefined;

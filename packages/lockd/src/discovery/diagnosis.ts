@@ -1,4 +1,4 @@
-import type { Seat } from '../autopilot/policy.ts';
+import type { JoinStatus } from '../autopilot/policy.ts';
 import type { InstanceState } from './controller-policy.ts';
 import { type DiscoveryResult, describeSharedAddress, describeSplit, describeUnreachable } from './discovery-result.ts';
 import type { Outage } from './member.ts';
@@ -17,7 +17,7 @@ export const HAS_LEFT = 'this instance has left the cluster: it gets locks as a 
 export interface Situation {
   readonly phase: InstanceState['phase'];
   /** The leader's answer to the last request. Undefined if the instance is not in contact with a leader. */
-  readonly seat: Seat | undefined;
+  readonly joinStatus: JoinStatus | undefined;
   readonly result: DiscoveryResult;
   /** For how long the probes have found no cluster, without the time in which discovery failed. */
   readonly noClusterMs: number;
@@ -46,24 +46,24 @@ export interface Situation {
 
 /** Returns the state of an instance, and unless it is ready, the cause and the remedy. */
 export function diagnose(situation: Situation): Pick<Report, 'state' | 'reason'> {
-  const { phase, seat, result, storeFailure, diskShortage, portProblem, nodeProblem, askFailure } = situation;
+  const { phase, joinStatus, result, storeFailure, diskShortage, portProblem, nodeProblem, askFailure } = situation;
   const pending = (reason: string): Pick<Report, 'state' | 'reason'> => ({ state: 'pending', reason });
   if (phase === 'leaving' || phase === 'stopped') return pending('this instance is shutting down');
-  if (seat !== undefined && phase === 'left') return { state: 'ready', reason: null };
-  if (seat !== undefined && diskShortage !== undefined)
+  if (joinStatus !== undefined && phase === 'left') return { state: 'ready', reason: null };
+  if (joinStatus !== undefined && diskShortage !== undefined)
     return pending(
       `the disk is too full for a node: ${diskShortage}. Free some space, or put \`dataDir\` on a larger volume`,
     );
-  if (seat === 'caught-up' || seat === 'full') return { state: 'ready', reason: null };
-  if (seat !== undefined && portProblem !== undefined)
+  if (joinStatus === 'caught-up' || joinStatus === 'full') return { state: 'ready', reason: null };
+  if (joinStatus !== undefined && portProblem !== undefined)
     return pending(
       `this instance is joining the cluster, but the leader cannot reach its peer port at ${situation.peerAddress} (${portProblem}). Open that port between all instances`,
     );
-  if (seat === 'unsupported-level')
+  if (joinStatus === 'unsupported-level')
     return pending('the cluster is at a level that this version of lockd does not support. Deploy a later version');
-  if (seat !== undefined && storeFailure !== undefined)
+  if (joinStatus !== undefined && storeFailure !== undefined)
     return pending(`the data directory cannot be used: ${storeFailure}`);
-  if (seat !== undefined) {
+  if (joinStatus !== undefined) {
     const detail = nodeProblem === undefined ? '' : ` (${nodeProblem})`;
     return pending(
       `this instance is joining the cluster${detail}. If this lasts, check that its peer port is reachable`,

@@ -1,7 +1,7 @@
 import { nodeId } from '@lockd/raft';
 import { DRIVER_DEFAULTS, type LogStorage } from '@lockd/raft/node';
 import type { HistoryStore } from '../activity/history-lines.ts';
-import type { SeatRequest } from '../autopilot/seats.ts';
+import type { MembershipRequest } from '../autopilot/embedded-members.ts';
 import { firstIndex } from '../backup/first-index.ts';
 import { beginCluster, recoveredCluster } from '../backup/new-cluster.ts';
 import type { RecoverySource } from '../backup/recovery-source.ts';
@@ -166,7 +166,7 @@ export class Member {
   }
 
   /** The fields of a join or leave request that describe the running node. */
-  identity(): Pick<SeatRequest, 'name' | 'directory' | 'lastIndex'> | undefined {
+  identity(): Pick<MembershipRequest, 'name' | 'directory' | 'lastIndex'> | undefined {
     if (this.#service === undefined) return undefined;
     const { name, driver } = this.#service;
     return { name: nodeId(name), directory: driver.identity()?.instanceId, lastIndex: driver.status().lastIndex };

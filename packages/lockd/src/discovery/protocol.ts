@@ -4,7 +4,7 @@
  * Instances of different versions meet in every deploy, so fields may be added but never changed.
  */
 import type { Member } from '@lockd/client/protocol';
-import { SEATS, type Seat } from '../autopilot/policy.ts';
+import { JOIN_STATUSES, type JoinStatus } from '../autopilot/policy.ts';
 import type { PauseCoverage } from '../backup/pause.ts';
 import { PEER_PORT_OFFSET } from '../config/addresses.ts';
 import { isCount } from '../lock-table/commands/shape.ts';
@@ -123,8 +123,8 @@ export interface Report {
  * The leader's answer to `join` and `leave`. It has the result of a port check if the request had `isReached: false`.
  * Version 0.3 neither asks for that check nor makes it.
  */
-export interface SeatAnswer extends Pick<Report, 'term' | 'members' | 'index'>, Partial<PortCheck> {
-  readonly seat: Seat;
+export interface MembershipAnswer extends Pick<Report, 'term' | 'members' | 'index'>, Partial<PortCheck> {
+  readonly seat: JoinStatus;
 }
 
 /** Answer to `quarantine`. */
@@ -209,8 +209,8 @@ export function isReport(fields: Fields): fields is Fields & Report {
   );
 }
 
-export function isSeatAnswer(fields: Fields): fields is Fields & SeatAnswer {
-  return SEATS.some((known) => known === fields['seat']) && hasProgress(fields);
+export function isMembershipAnswer(fields: Fields): fields is Fields & MembershipAnswer {
+  return JOIN_STATUSES.some((known) => known === fields['seat']) && hasProgress(fields);
 }
 
 export function isLogSummary(fields: Fields): fields is Fields & LogSummary {

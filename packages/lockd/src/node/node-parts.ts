@@ -15,8 +15,8 @@ import { ClusterHistory } from '../activity/cluster-history.ts';
 import type { HistoryStore } from '../activity/history-lines.ts';
 import { Operations } from '../admin/operations.ts';
 import { Autopilot } from '../autopilot/autopilot.ts';
+import { EmbeddedMembers } from '../autopilot/embedded-members.ts';
 import { ListedMembers } from '../autopilot/listed-members.ts';
-import { Seats } from '../autopilot/seats.ts';
 import { BackupService } from '../backup/backup-service.ts';
 import { DEFAULTS, type NodeConfiguration } from '../config/settings.ts';
 import { ClientTokens } from '../gateway/credentials.ts';
@@ -158,7 +158,7 @@ export interface NodeParts {
   readonly operations: Operations;
   /** Undefined if an operator manages the members. */
   readonly autopilot: Autopilot | undefined;
-  readonly seats: Seats | undefined;
+  readonly embeddedMembers: EmbeddedMembers | undefined;
   readonly backups: BackupService;
   readonly health: Health;
   readonly levels: LevelKeeper;
@@ -249,7 +249,7 @@ export async function openParts(
   const { pid, problem } = environment;
   const version = software.software;
   const piloting = { self, own: software, clock, log, metrics, electionTimeoutMs, driver, transport, addresses };
-  const seats = hasSeats ? new Seats({ ...piloting, turns, levels }) : undefined;
+  const embeddedMembers = hasSeats ? new EmbeddedMembers({ ...piloting, turns, levels }) : undefined;
   const health: Health = new Health({
     configuration,
     driver,
@@ -276,7 +276,7 @@ export async function openParts(
     problem,
     accessFile,
     hasSeats,
-    autopilot: seats?.autopilot,
+    autopilot: embeddedMembers?.autopilot,
     isSingleNode: environment.isSingleNode,
   });
   declareHealthMetrics(
@@ -287,7 +287,7 @@ export async function openParts(
   const autopilot =
     configuration.autopilot === true
       ? new Autopilot(piloting, new ListedMembers({ ...piloting, initialCluster }))
-      : seats?.autopilot;
+      : embeddedMembers?.autopilot;
   const backups = new BackupService({ self, clock, driver, storage, version });
   metrics.gauge(
     'lockd_last_backup_timestamp_seconds',
@@ -356,7 +356,7 @@ export async function openParts(
     gateway,
     operations,
     autopilot,
-    seats,
+    embeddedMembers,
     backups,
     health,
     levels,

@@ -3,7 +3,7 @@ import { codecFor, type NodeStatus } from '@lockd/client/protocol';
 import type { NodeId } from '@lockd/raft';
 import type { OpenDriver } from '@lockd/raft/node';
 import type { HistoryQuery } from '../activity/history-lines.ts';
-import type { Seats } from '../autopilot/seats.ts';
+import type { EmbeddedMembers } from '../autopilot/embedded-members.ts';
 import { DEFAULTS } from '../config/settings.ts';
 import type { Arrival } from '../gateway/authentication.ts';
 import type { HttpApi } from '../gateway/http/api.ts';
@@ -84,7 +84,7 @@ export class NodeService {
           gateway.onPeerUp();
         },
         onPeerDown: (peer) => {
-          if (parts.seats !== undefined) addresses.refresh();
+          if (parts.embeddedMembers !== undefined) addresses.refresh();
           operations.onPeerDown(peer);
           gateway.onPeerDown(peer);
         },
@@ -152,8 +152,8 @@ export class NodeService {
   }
 
   /** Takes the join and leave requests of embedded instances. Undefined unless `hasSeats` is set. */
-  get seats(): Pick<Seats, 'join' | 'leave'> | undefined {
-    return this.#parts.seats;
+  get seats(): Pick<EmbeddedMembers, 'join' | 'leave'> | undefined {
+    return this.#parts.embeddedMembers;
   }
 
   /** Takes the peer addresses at which members were found, by name. */

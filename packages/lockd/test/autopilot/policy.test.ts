@@ -97,7 +97,7 @@ describe('embedded instances, with A as the leader', () => {
     ['A@1 B@1:quiet C@2 d@1 e@1 f@2 g@2 h@2 i@3', '', 'remove h'],
   ])('with the members %s and the applicants "%s", the next change is: %s', (text, applicants, expected) => {
     const view = {
-      mode: 'seats',
+      mode: 'embedded',
       leader: nodeId('A'),
       members: members(text),
       applicants: applying(applicants),
@@ -106,7 +106,7 @@ describe('embedded instances, with A as the leader', () => {
   });
 
   test('a new leader admits new instances, but promotes none until leaving members have had time to announce it', () => {
-    const view = { mode: 'seats', leader: nodeId('A'), ledMs: 499, members: members('A b c') } as const;
+    const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 499, members: members('A b c') } as const;
     expect(shown(nextChange({ ...view, applicants: [] }))).toBe('nothing');
     expect(shown(nextChange({ ...view, applicants: applying('x') }))).toBe('add x');
   });
@@ -115,7 +115,7 @@ describe('embedded instances, with A as the leader', () => {
     ['A B C:silent d e f', 'voters A B d'],
     ['A B C d e f g h', 'remove h'],
   ])('members %s are ranked by start time, not by their order in the configuration', (text, expected) => {
-    const view = { mode: 'seats', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
+    const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
     expect(shown(nextChange({ ...view, members: members(text).toReversed() }))).toBe(expected);
   });
 
@@ -125,7 +125,7 @@ describe('embedded instances, with A as the leader', () => {
     fc.assert(
       fc.property(fc.array(domain, { minLength: 3, maxLength: 7 }), (domains) => {
         let all = members(domains.map((each, at) => `${'ABCdefg'[at]}@${each}`).join(' '));
-        const view = { mode: 'seats', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
+        const view = { mode: 'embedded', leader: nodeId('A'), ledMs: 500, applicants: [] } as const;
         for (let swaps = 0; swaps < 2; swaps++) {
           const change = nextChange({ ...view, members: all });
           if (change?.type !== 'voters') break;
@@ -157,7 +157,7 @@ describe('embedded instances, with A as the leader', () => {
   test('instances that crash in a loop do not grow the cluster without bound', () => {
     const crashed = Array.from({ length: 29 }, (_, at) => `x${at}:silent`).join(' ');
     const view = { leader: nodeId('A'), members: members(`A B C ${crashed}`), applicants: applying('y') };
-    expect(nextChange({ mode: 'seats', ledMs: 500, ...view })).toBeUndefined();
+    expect(nextChange({ mode: 'embedded', ledMs: 500, ...view })).toBeUndefined();
   });
 });
 

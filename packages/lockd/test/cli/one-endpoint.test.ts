@@ -41,11 +41,11 @@ async function lockd(...args: string[]): Promise<[number, string]> {
 }
 
 /** Starts the client port of an embedded instance that runs no node, and reports the members of `cluster`. */
-async function seatlessInstance(more: Partial<NodeStatus> = {}): Promise<string> {
+async function instanceWithoutNode(more: Partial<NodeStatus> = {}): Promise<string> {
   const leader = await cluster.leader();
   const control = new ControlServer({
     clock: realClock,
-    status: () => ({ ...leader.status(), name: 'seatless', ...more }),
+    status: () => ({ ...leader.status(), name: 'no-node', ...more }),
     turnAway: () => 'this instance runs no node',
     control: () => Promise.reject(new Error('unused')),
     onClosed: () => {},
@@ -58,11 +58,11 @@ async function seatlessInstance(more: Partial<NodeStatus> = {}): Promise<string>
 }
 
 test.each(COMMANDS)('%s works through an instance that runs no node', async (...command) => {
-  expect(await lockd(...command, '--endpoints', await seatlessInstance())).toEqual([0, expect.any(String)]);
+  expect(await lockd(...command, '--endpoints', await instanceWithoutNode())).toEqual([0, expect.any(String)]);
 });
 
 test.each(COMMANDS)("%s does not use another cluster that runs at a member's address", async (...command) => {
-  const endpoint = await seatlessInstance({ clusterId: 'production' });
+  const endpoint = await instanceWithoutNode({ clusterId: 'production' });
   const [code] = await lockd(...command, '--endpoints', endpoint);
   expect(code).toBe(69);
 });

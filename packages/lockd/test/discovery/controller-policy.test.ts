@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Seat } from '../../src/autopilot/policy.ts';
+import type { JoinStatus } from '../../src/autopilot/policy.ts';
 import {
   afterAnswer,
   afterProbe,
@@ -30,11 +30,11 @@ function instance(given: Given): [InstanceState, LocalView] {
   ];
 }
 
-const answerOf = (seat: Seat, ...names: string[]) => ({
+const answerOf = (seat: JoinStatus, ...names: string[]) => ({
   ...{ ok: true as const, seat, term: 1, index: 11 },
   members: names.map((name) => ({ name, client: null, role: 'voter' as const })),
 });
-const answered = (seat: Seat, agoMs = 0): Given => ({
+const answered = (seat: JoinStatus, agoMs = 0): Given => ({
   ...{ target, joined: cluster, ledMs: NOW - agoMs },
   contact: { ...answerOf(seat), ...target, atMs: NOW - agoMs, sinceMs: NOW - agoMs },
 });

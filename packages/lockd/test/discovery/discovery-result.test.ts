@@ -146,13 +146,13 @@ describe('the state of an instance without a leader', () => {
 });
 
 test.each<[Partial<Situation>, string, RegExp]>([
-  [{ seat: 'caught-up' }, 'ready', /^$/],
-  [{ seat: 'full' }, 'ready', /^$/],
-  [{ seat: 'caught-up', diskShortage: '1 MiB' }, 'pending', /too full for a node: 1 MiB/],
-  [{ seat: 'removed', diskShortage: '1 MiB' }, 'pending', /too full for a node: 1 MiB/],
-  [{ seat: 'waiting', portProblem: 'no response' }, 'pending', /peer port at a:101 \(no response\)/],
-  [{ seat: 'waiting', phase: 'leaving' }, 'pending', /shutting down/],
-  [{ seat: 'removed', phase: 'left', diskShortage: '1 MiB' }, 'ready', /^$/],
+  [{ joinStatus: 'caught-up' }, 'ready', /^$/],
+  [{ joinStatus: 'full' }, 'ready', /^$/],
+  [{ joinStatus: 'caught-up', diskShortage: '1 MiB' }, 'pending', /too full for a node: 1 MiB/],
+  [{ joinStatus: 'removed', diskShortage: '1 MiB' }, 'pending', /too full for a node: 1 MiB/],
+  [{ joinStatus: 'waiting', portProblem: 'no response' }, 'pending', /peer port at a:101 \(no response\)/],
+  [{ joinStatus: 'waiting', phase: 'leaving' }, 'pending', /shutting down/],
+  [{ joinStatus: 'removed', phase: 'left', diskShortage: '1 MiB' }, 'ready', /^$/],
 ])('an instance that has a leader and %o is %s', (given, state, reason) => {
   const diagnosis = diagnose({ phase: 'staying', peerAddress: 'a:101', ...given } as Situation);
   expect([diagnosis.state, diagnosis.reason ?? '']).toEqual([state, expect.stringMatching(reason)]);

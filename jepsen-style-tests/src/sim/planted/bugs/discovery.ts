@@ -53,9 +53,9 @@ export const DISCOVERY_BUGS: readonly PlantedBug[] = [
   bug('ready-with-full-disk', 'an instance with a full disk lets a rollout continue', 'rollout onto full disks', [
     {
       module: `${DISCOVERY}/diagnosis`,
-      find: 'if (seat !== undefined && diskShortage !== undefined)',
+      find: 'if (joinStatus !== undefined && diskShortage !== undefined)',
       replace:
-        "if (seat !== undefined && diskShortage !== undefined) return { state: 'ready', reason: null }; if (false)",
+        "if (joinStatus !== undefined && diskShortage !== undefined) return { state: 'ready', reason: null }; if (false)",
     },
   ]),
   bug(

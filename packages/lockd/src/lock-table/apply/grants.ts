@@ -495,8 +495,8 @@ export function endHold(
     session.answers.set(child.handle, endedAnswer(reason ?? 'cancelled'));
     if (reason !== undefined) state.sink.ended(session.id, child.handle, reason, by);
   }
-  const mayBelieve = stolen !== undefined && state.rules.stealReservesOtherNames && !session.isDead;
-  const believers = mayBelieve && state.rules.stealReservesPerHandle ? handlesByName(request) : undefined;
+  const mayStillHold = stolen !== undefined && state.rules.stealReservesOtherNames && !session.isDead;
+  const unnotifiedHandles = mayStillHold && state.rules.stealReservesPerHandle ? handlesByName(request) : undefined;
   extra.children = [];
   if (extra.leaseMs > 0) state.sink.deadlineEnded('lease', session.id, handle, request.name);
   if (extra.maxHoldMs > 0) state.sink.deadlineEnded('max-hold', session.id, handle, request.name);
@@ -505,8 +505,8 @@ export function endHold(
   const isKeyed = session instanceof KeyedLock;
   const noticeMs = isKeyed ? restOfLeaseMs(state, extra.leaseMs, extra.countedStep) : session.ttlMs;
   for (const part of partsOf(request)) {
-    const handles = believers?.get(part.name);
-    const isRevoked = mayBelieve && handles?.length !== 0;
+    const handles = unnotifiedHandles?.get(part.name);
+    const isRevoked = mayStillHold && handles?.length !== 0;
     const delayMs = Math.max(ownDelayMs, isRevoked ? withGrace(noticeMs) : 0);
     const isFreed = isUnconfirmed || part.name === stolen;
     if (delayMs > 0 && !isFreed) part.flags |= FLAG.delayPending;

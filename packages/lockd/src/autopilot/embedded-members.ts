@@ -3,19 +3,19 @@ import type { MemberAddress, TurnSchedule } from '@lockd/raft/node';
 import type { LevelKeeper } from '../levels/level-keeper.ts';
 import type { PeerAddresses } from '../peers/peer-addresses.ts';
 import { Autopilot, type AutopilotDependencies, type Roster } from './autopilot.ts';
-import { type Applicant, hasRoomFor, type MemberView, type Seat, type SeatsView } from './policy.ts';
+import { type Applicant, type EmbeddedView, hasRoomFor, type JoinStatus, type MemberView } from './policy.ts';
 
 /** A join or leave request counts for this long. The instance repeats it, so it ends with the process. */
 const REQUEST_VALID_MS = 2000;
 
-export interface SeatsDependencies extends AutopilotDependencies {
+export interface EmbeddedMembersDependencies extends AutopilotDependencies {
   readonly turns: Pick<TurnSchedule, 'wake'>;
   readonly levels: Pick<LevelKeeper, 'requiredLevel'>;
   readonly addresses: Pick<PeerAddresses, 'onDiscovered'>;
 }
 
 /** A join or leave request of an embedded instance. */
-export interface SeatRequest {
+export interface MembershipRequest {
   readonly name: NodeId;
   readonly peer: string;
   readonly client: string;
@@ -31,21 +31,21 @@ export interface SeatRequest {
 }
 
 /** Answers the join and leave requests of embedded instances, on the leader. Every request can be repeated. */
-export class Seats implements Roster {
+export class EmbeddedMembers implements Roster {
   readonly autopilot: Autopilot;
-  readonly #dependencies: SeatsDependencies;
+  readonly #dependencies: EmbeddedMembersDependencies;
   readonly #applicants = new Map<NodeId, Applicant & { readonly address: MemberAddress; readonly lastMs: number }>();
   readonly #leaving = new Map<NodeId, { readonly firstMs: number; readonly lastMs: number }>();
   /** When each member last reported that its peer port was not reached. */
   readonly #unreached = new Map<NodeId, number>();
 
-  constructor(dependencies: SeatsDependencies) {
+  constructor(dependencies: EmbeddedMembersDependencies) {
     this.#dependencies = dependencies;
     this.autopilot = new Autopilot(dependencies, this);
   }
 
   /** Returns undefined if this node is not the leader. */
-  join(request: SeatRequest): Seat | undefined {
+  join(request: MembershipRequest): JoinStatus | undefined {
     const { clock, driver, levels, addresses } = this.#dependencies;
     if (!driver.status().isReady) return undefined;
     const { name, peer, client, failureDomain, isUnreached = false } = request;
@@ -83,7 +83,7 @@ export class Seats implements Roster {
   }
 
   /** Returns undefined if this node is not the leader. */
-  leave(request: SeatRequest): Seat | undefined {
+  leave(request: MembershipRequest): JoinStatus | undefined {
     const { clock, driver } = this.#dependencies;
     const { isReady, configuration } = driver.status();
     if (!isReady) return undefined;
@@ -105,10 +105,10 @@ export class Seats implements Roster {
     return nowMs - leaving.lastMs < REQUEST_VALID_MS ? nowMs - leaving.firstMs : undefined;
   }
 
-  view(members: readonly MemberView[], ledMs: number): SeatsView {
+  view(members: readonly MemberView[], ledMs: number): EmbeddedView {
     this.#expire(members);
     return {
-      mode: 'seats',
+      mode: 'embedded',
       leader: this.#dependencies.self,
       ledMs,
       members: members.map((member) => (this.#unreached.has(member.name) ? { ...member, isHealthy: false } : member)),
@@ -125,7 +125,7 @@ export class Seats implements Roster {
    * deposed. Both proofs come from applied entries, and names are never reused. The second one covers directories that
    * the registry has forgotten: this node has applied the entry that added the member, if the member has it at all.
    */
-  #wasRemoved({ directory, lastIndex }: SeatRequest): boolean {
+  #wasRemoved({ directory, lastIndex }: MembershipRequest): boolean {
     const { driver } = this.#dependencies;
     if (!driver.isConfigurationConfirmed()) return false;
     if (directory !== undefined && driver.hasRemoved(directory)) return true;
