@@ -268,7 +268,7 @@ describe('verdicts of a run', () => {
     change(collector);
     const verdicts = judgeRun({
       collector,
-      expiry: { ttlNs: 2.5 * s, leadersSinceNs: [], excuses: [] },
+      expiry: { ttlNs: 2.5 * s, leadersSinceNs: [], exemptions: [] },
       stored: new Map(),
       frozenUnfencedHolders: 0,
       leftovers: [],
@@ -355,7 +355,7 @@ describe('the expiry bound for a dead holder’s lock', () => {
       queued: 2.1 * s,
     },
   ];
-  const options = { ttlNs: 2.5 * s, leadersSinceNs: [], excuses: [] };
+  const options = { ttlNs: 2.5 * s, leadersSinceNs: [], exemptions: [] };
 
   test('the expiry check fails if a dead holder’s lock is not free within the session TTL', () => {
     expect(checkExpiryBound(history(5 * s), options).outcome).toBe('pass');
@@ -374,9 +374,9 @@ describe('the expiry bound for a dead holder’s lock', () => {
   });
 
   test('the expiry check allows a limited extra delay after a node fault', () => {
-    const excuses = [{ fromNs: 5 * s, toNs: 6 * s }];
-    expect(checkExpiryBound(history(10 * s), { ...options, excuses }).outcome).toBe('pass');
-    expect(checkExpiryBound(history(12 * s), { ...options, excuses }).outcome).toBe('fail');
+    const exemptions = [{ fromNs: 5 * s, toNs: 6 * s }];
+    expect(checkExpiryBound(history(10 * s), { ...options, exemptions }).outcome).toBe('pass');
+    expect(checkExpiryBound(history(12 * s), { ...options, exemptions }).outcome).toBe('fail');
   });
 });
 
@@ -393,7 +393,7 @@ describe('bounds for lock options and steals', () => {
     holder: null,
     ...fields,
   });
-  const options = { ttlNs: 2.5 * s, leadersSinceNs: [], excuses: [] };
+  const options = { ttlNs: 2.5 * s, leadersSinceNs: [], exemptions: [] };
   /** c1 gets the lock at 1.1 s, and c2 waits from 1.3 s on. */
   const history = (first: Partial<HistoryLine>, end: readonly HistoryLine[], grantedAtNs: number): HistoryLine[] => [
     line({ token: 5, return: 1.1 * s, result: 'ok', ...first }),
@@ -445,9 +445,9 @@ describe('bounds for lock options and steals', () => {
   });
 
   test('a fault that affects only an unrelated client does not relax the expiry bound', () => {
-    const excuse = { fromNs: 2 * s, toNs: 3 * s };
+    const exemption = { fromNs: 2 * s, toNs: 3 * s };
     const run = (client: string): string =>
-      checkExpiryBound(history({ maxHold: 1 * s }, lost, 5 * s), { ...options, excuses: [{ ...excuse, client }] })
+      checkExpiryBound(history({ maxHold: 1 * s }, lost, 5 * s), { ...options, exemptions: [{ ...exemption, client }] })
         .outcome;
     expect(run('c3')).toBe('fail');
     expect(run('c2')).toBe('nothing');
@@ -459,13 +459,15 @@ describe('bounds for lock options and steals', () => {
       line({ op: 'expire', call: 9 * s, told: lastHeld + 1e6, lastHeld }),
       line({ client: 'c2', owner: 'c2/1', call: 2 * s, token: 6, return: 2.1 * s, result: 'ok', steal: true }),
     ];
-    const told = { ttlNs: 2.5 * s, excuses: [], withinNs: 3 * s };
+    const told = { ttlNs: 2.5 * s, exemptions: [], withinNs: 3 * s };
     expect(checkStolenTold(robbed(4 * s), told).outcome).toBe('pass');
     expect(checkStolenTold(robbed(6 * s), told).outcome).toBe('fail');
-    const excuse = { fromNs: 3 * s, toNs: 4 * s };
-    expect(checkStolenTold(robbed(6 * s), { ...told, excuses: [{ ...excuse, client: 'c1' }] }).outcome).toBe('nothing');
-    expect(checkStolenTold(robbed(7 * s), { ...told, excuses: [excuse] }).outcome).toBe('pass');
-    expect(checkStolenTold(robbed(8 * s), { ...told, excuses: [excuse] }).outcome).toBe('fail');
+    const exemption = { fromNs: 3 * s, toNs: 4 * s };
+    expect(checkStolenTold(robbed(6 * s), { ...told, exemptions: [{ ...exemption, client: 'c1' }] }).outcome).toBe(
+      'nothing',
+    );
+    expect(checkStolenTold(robbed(7 * s), { ...told, exemptions: [exemption] }).outcome).toBe('pass');
+    expect(checkStolenTold(robbed(8 * s), { ...told, exemptions: [exemption] }).outcome).toBe('fail');
   });
 
   test('the steal check skips a holder that released its lock, or had lost it before the steal', () => {
@@ -481,7 +483,7 @@ describe('bounds for lock options and steals', () => {
     const judged = (...end: readonly HistoryLine[]): number =>
       checkStolenTold([line({ token: 5, return: 1.1 * s, result: 'ok' }), ...end, thief], {
         ttlNs: 2.5 * s,
-        excuses: [],
+        exemptions: [],
         withinNs: 3 * s,
       }).judged;
     const refused = line({ op: 'release', call: 2.2 * s, return: 2.3 * s, result: 'fail' });

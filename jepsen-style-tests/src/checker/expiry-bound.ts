@@ -1,6 +1,6 @@
 import { groupBy } from '../group-by.ts';
 import { type HistoryLine, modeOf } from '../history/history-line.ts';
-import { delayNs, type Excuse } from './excuses.ts';
+import { delayNs, type Exemption } from './exemptions.ts';
 import { Findings } from './findings.ts';
 import { grantsOf } from './tokens.ts';
 import type { Verdict } from './verdict.ts';
@@ -10,7 +10,7 @@ export interface ExpiryBoundOptions {
   /** When each leader was first observed. A new leader restarts every deadline at its full length. */
   readonly leadersSinceNs: readonly number[];
   /** Faults that may delay the service, or the answer to a client. */
-  readonly excuses: readonly Excuse[];
+  readonly exemptions: readonly Exemption[];
   /** Extra time that is allowed for one commit, one push and a busy machine. @default 2 s */
   readonly slackNs?: number;
 }
@@ -58,7 +58,7 @@ export function checkExpiryBound(lines: readonly HistoryLine[], options: ExpiryB
         call < next.return && (until ?? call + UNANSWERED_NS) + options.ttlNs + slackNs > grant.return;
       if (unknown.some(mayHaveHeld)) continue;
       const fromNs = Math.min(expire.call, freeNs) - options.ttlNs;
-      const putOffNs = delayNs(options.excuses, fromNs, next.return, next.client, BY_BROKEN_NODES_NS);
+      const putOffNs = delayNs(options.exemptions, fromNs, next.return, next.client, BY_BROKEN_NODES_NS);
       if (putOffNs === undefined) continue;
       findings.judged++;
       const allowedNs = slackNs + putOffNs;

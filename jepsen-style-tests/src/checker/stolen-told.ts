@@ -1,6 +1,6 @@
 import { groupBy } from '../group-by.ts';
 import type { HistoryLine } from '../history/history-line.ts';
-import { delayNs, type Excuse } from './excuses.ts';
+import { delayNs, type Exemption } from './exemptions.ts';
 import { Findings } from './findings.ts';
 import { grantsOf } from './tokens.ts';
 import type { Verdict } from './verdict.ts';
@@ -12,7 +12,7 @@ import type { Verdict } from './verdict.ts';
  */
 export function checkStolenTold(
   lines: readonly HistoryLine[],
-  options: { readonly ttlNs: number; readonly excuses: readonly Excuse[]; readonly withinNs: number },
+  options: { readonly ttlNs: number; readonly exemptions: readonly Exemption[]; readonly withinNs: number },
 ): Verdict {
   const findings = new Findings(lines);
   for (const [key, ofKey] of groupBy(lines, (line) => line.key)) {
@@ -27,7 +27,7 @@ export function checkStolenTold(
       // If the holder had lost the lock before the steal, the steal did not affect it.
       if (thief.steal !== true || victim === undefined || expire?.told === undefined || expire.told < thief.call)
         continue;
-      const putOffNs = delayNs(options.excuses, thief.call, expire.told, victim.client, options.ttlNs);
+      const putOffNs = delayNs(options.exemptions, thief.call, expire.told, victim.client, options.ttlNs);
       if (putOffNs === undefined) continue;
       const heldForNs = (expire.lastHeld ?? 0) - thief.return;
       const isLate = heldForNs > options.withinNs + putOffNs;

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '@lockd/client';
-import type { Excuse } from '../checker/excuses.ts';
+import type { Exemption } from '../checker/exemptions.ts';
 import type { Verdict } from '../checker/verdict.ts';
 import { every, monotonicNs, sleep, waitFor, wallMs, within } from '../clock.ts';
 import { Cluster, type ClusterEvent, nodeNames } from '../cluster/cluster.ts';
@@ -26,8 +26,8 @@ import { type Enough, isEnough, judgedTooLittle } from './thresholds.ts';
  * Bounds of the recovery phase: the time without faults at the end of a run. It lasts until every client has been
  * served.
  */
-const CALM_MIN_MS = 3000;
-const CALM_MAX_MS = 15_000;
+const RECOVERY_PHASE_MIN_MS = 3000;
+const RECOVERY_PHASE_MAX_MS = 15_000;
 /** How long a fault may disturb clients after it was healed. */
 const AFTERMATH_MS = 1000;
 /**
@@ -113,7 +113,7 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
   let frozenUnfencedHolders = 0;
   let leftovers: readonly string[] | undefined;
   let silentClients: string[] = [];
-  const calmExcuses: Excuse[] = [];
+  const recoveryExemptions: Exemption[] = [];
   let faults: readonly Fault[] = [];
   const stored = new Map<string, readonly string[]>();
   let beginNs = startNs;
@@ -194,15 +194,16 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
     network.heal();
     if (!(await cluster.waitForHealth(20_000)))
       troubles.push('20 s after the last fault the cluster was not whole again');
-    if (faults.length > 0) calmExcuses.push(...(await leaveHoldersBehind(clients, Random.split(seed, 'calm'), ttlMs)));
+    if (faults.length > 0)
+      recoveryExemptions.push(...(await leaveHoldersBehind(clients, Random.split(seed, 'calm'), ttlMs)));
     await sleep(ttlMs + 1000);
-    const calmNs = monotonicNs();
+    const recoveryPhaseNs = monotonicNs();
     const unserved = (): string[] =>
       clients.alive
-        .filter(({ name, isReady }) => !isReady || (collector.lastOperationNs.get(name) ?? 0) < calmNs)
+        .filter(({ name, isReady }) => !isReady || (collector.lastOperationNs.get(name) ?? 0) < recoveryPhaseNs)
         .map(({ name }) => name);
-    await sleep(CALM_MIN_MS);
-    await waitFor(() => unserved().length === 0, CALM_MAX_MS - CALM_MIN_MS);
+    await sleep(RECOVERY_PHASE_MIN_MS);
+    await waitFor(() => unserved().length === 0, RECOVERY_PHASE_MAX_MS - RECOVERY_PHASE_MIN_MS);
     silentClients = unserved();
     stopProgress();
     print(`${atSeconds()}  faults are over; ending the clients`);
@@ -229,13 +230,13 @@ export async function runJepsen(options: JepsenOptions, print: (line: string) =>
     expiry: {
       ttlNs: ttlMs * 1e6,
       leadersSinceNs: cluster.events.filter(({ status }) => status?.role === 'leader').map(({ atNs }) => atNs),
-      excuses: spans
+      exemptions: spans
         .map(({ startNs: fromNs, endNs: toNs, track, target }) => ({
           fromNs,
           toNs: toNs + AFTERMATH_MS * 1e6,
           ...(track === 'client' ? { client: target } : {}),
         }))
-        .concat(calmExcuses),
+        .concat(recoveryExemptions),
     },
     stored,
     frozenUnfencedHolders,
@@ -288,7 +289,7 @@ export function commandOf(options: JepsenOptions): string {
  * Kills one client and freezes another while all nodes are healthy, so that the expiry check can be strict: their locks
  * must be freed in time. Resolves to the exemptions for the frozen client.
  */
-async function leaveHoldersBehind(clients: ClientPool, random: Random, ttlMs: number): Promise<readonly Excuse[]> {
+async function leaveHoldersBehind(clients: ClientPool, random: Random, ttlMs: number): Promise<readonly Exemption[]> {
   // Their last renewals must also be in this time without faults.
   await sleep(AFTERMATH_MS + ttlMs / 2);
   const fromNs = monotonicNs();

@@ -58,11 +58,11 @@ export async function runSnapshots(
     rows.push(['… leader changes meanwhile', String((term ?? 0) - (before.term ?? 0))]);
     const load = await LockLoad.start(set.endpoints);
     await sleep(3000);
-    const calm = load.lap();
-    const calmDelay = longestDelay(probe, monotonicNs() - 3e9);
+    const baseline = load.lap();
+    const baselineDelay = longestDelay(probe, monotonicNs() - 3e9);
     rows.push([
       'before: longest event-loop delay / time without a grant, ms',
-      `${calmDelay} / ${Math.round(calm.gapMs)}`,
+      `${baselineDelay} / ${Math.round(baseline.gapMs)}`,
     ]);
 
     startNs = monotonicNs();

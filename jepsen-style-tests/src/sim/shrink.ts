@@ -64,39 +64,39 @@ class Search {
 
   /** Repeats all steps, because one removal may make another possible. */
   async run(): Promise<void> {
-    await this.#lastStrikes();
+    await this.#lastFaults();
     let before: SimulationRequest | undefined;
     while (before !== this.#request && !this.#isOver()) {
       before = this.#request;
       // The first steps make every later run shorter.
-      await this.#calmer();
+      await this.#lessNoise();
       await this.#fewerNodes();
       await this.#fewerClients();
-      await this.#fewerStrikes();
+      await this.#fewerFaults();
       await this.#shorter();
     }
     this.#isMinimal = before === this.#request && !this.#isOver();
   }
 
-  get #strikes(): readonly string[] {
+  get #faultNames(): readonly string[] {
     return this.#result.strikes.map(({ name }) => name);
   }
 
   /** A violation usually depends on the last faults. */
-  async #lastStrikes(): Promise<void> {
-    const strikes = this.#strikes;
-    for (let kept = 0; kept < strikes.length; kept = 2 * kept + 1)
-      if (await this.#fails({ only: kept === 0 ? [] : strikes.slice(-kept) })) return;
+  async #lastFaults(): Promise<void> {
+    const names = this.#faultNames;
+    for (let kept = 0; kept < names.length; kept = 2 * kept + 1)
+      if (await this.#fails({ only: kept === 0 ? [] : names.slice(-kept) })) return;
   }
 
   /** Delta debugging: removes large parts of the list first, then smaller ones, down to single faults. */
-  async #fewerStrikes(): Promise<void> {
-    let size = Math.max(1, this.#strikes.length >> 1);
+  async #fewerFaults(): Promise<void> {
+    let size = Math.max(1, this.#faultNames.length >> 1);
     for (;;) {
       let at = 0;
-      while (at < this.#strikes.length) {
-        const strikes = this.#strikes;
-        const rest = [...strikes.slice(0, at), ...strikes.slice(at + size)];
+      while (at < this.#faultNames.length) {
+        const names = this.#faultNames;
+        const rest = [...names.slice(0, at), ...names.slice(at + size)];
         // If this part can be removed, the next part moves into its position.
         if (!(await this.#fails({ only: rest }))) at += size;
         if (this.#isOver()) return;
@@ -106,10 +106,10 @@ class Search {
     }
     // This removes the faults that had no effect.
     const { only } = this.#limits;
-    if (only === undefined || only.length > this.#strikes.length) await this.#fails({ only: this.#strikes });
+    if (only === undefined || only.length > this.#faultNames.length) await this.#fails({ only: this.#faultNames });
   }
 
-  async #calmer(): Promise<void> {
+  async #lessNoise(): Promise<void> {
     const calm = this.#limits.calm ?? [];
     const restless = this.#result.restless.filter((part) => !calm.includes(part));
     if (restless.length === 0 || (await this.#fails({ calm: [...calm, ...restless] }))) return;
@@ -127,7 +127,7 @@ class Search {
   async #shorter(): Promise<void> {
     const { gapMs = Number.POSITIVE_INFINITY } = this.#limits;
     for (const gap of GAPS_MS)
-      if (gap < gapMs && this.#strikes.length > 0 && (await this.#fails({ gapMs: gap }))) break;
+      if (gap < gapMs && this.#faultNames.length > 0 && (await this.#fails({ gapMs: gap }))) break;
     const { faultsEndedMs = 0 } = this.#result;
     for (const share of SHARES) {
       const untilMs = Math.floor((faultsEndedMs * share) / 1000);

@@ -37,7 +37,7 @@ export interface SimulationRequest {
 }
 
 /** A fault that happened. Its name stays the same if other things are left out of the run. */
-export interface Strike {
+export interface InjectedFault {
   readonly name: string;
   readonly what: string;
   /** The simulated time at which the fault happened. */
@@ -69,7 +69,7 @@ export interface SimulationResult {
   readonly traceHash: string;
   readonly counts: Readonly<Record<string, number>>;
   /** The faults that happened, in order. */
-  readonly strikes: readonly Strike[];
+  readonly strikes: readonly InjectedFault[];
   /** The sources of background noise that were active in this run. */
   readonly restless: readonly string[];
   readonly failure: Failure | undefined;

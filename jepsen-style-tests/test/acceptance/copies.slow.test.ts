@@ -6,7 +6,7 @@ import type { Cluster } from '../../src/cluster/cluster.ts';
 import { lockdOrThrow } from '../../src/operations/lockd-cli.ts';
 import { Random } from '../../src/random.ts';
 import { CopiedCluster } from '../support/copied-cluster.ts';
-import { Keepsakes } from '../support/keepsakes.ts';
+import { LockFixtures } from '../support/lock-fixtures.ts';
 import { LockLoad } from '../support/lock-load.ts';
 import { withRealCluster } from '../support/real-cluster.ts';
 
@@ -34,7 +34,7 @@ const ORIGINAL_STATES: readonly (readonly [
 test('nodes started from copied data directories never serve, whether the originals keep running, freeze or restart', async () => {
   await withRealCluster(async ({ cluster, endpoints, directory }) => {
     const load = await LockLoad.start(endpoints, { clients: 2, workers: 4, names: 3 });
-    const keeper = await Keepsakes.take(await connect({ endpoints: [...endpoints], sessionTtl: '60s' }), 'kept');
+    const keeper = await LockFixtures.take(await connect({ endpoints: [...endpoints], sessionTtl: '60s' }), 'kept');
     for (const [what, away, back] of ORIGINAL_STATES) {
       const victim = (await cluster.waitForLeader(20_000)) as string;
       const others = cluster.names.filter((name) => name !== victim);

@@ -6,7 +6,7 @@ import { type Endpoint, Network, type NetworkShape } from '../../src/sim/world/n
 const exact = { originMs: 0, ratePpm: 0 };
 
 describe('simulated links', () => {
-  const calm: NetworkShape = {
+  const faultFree: NetworkShape = {
     minDelayUs: 100,
     maxDelayUs: 100,
     lossPerMille: 0,
@@ -24,7 +24,7 @@ describe('simulated links', () => {
     seen: string[];
   } {
     const world = new World();
-    const network = new Network<string>(world, Chance.of(1, 'network'), { ...calm }, new Counters());
+    const network = new Network<string>(world, Chance.of(1, 'network'), { ...faultFree }, new Counters());
     const seen: string[] = [];
     const end = (name: string): Endpoint<string> => ({
       name,

@@ -10,7 +10,7 @@ import { askAdmin } from '../../src/cluster/admin.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { LOCKD_BIN } from '../../src/cluster/command.ts';
 import type { NodeProcess } from '../../src/cluster/node-process.ts';
-import { Keepsakes } from './keepsakes.ts';
+import { LockFixtures } from './lock-fixtures.ts';
 import { LockLoad } from './lock-load.ts';
 import { withRealCluster } from './real-cluster.ts';
 
@@ -29,8 +29,8 @@ export async function checkRollingUpgrade(release: Release, level: number): Prom
         await LockLoad.start(endpoints, { ...LOAD, connect: released.connect }),
       ];
       const keepers = [
-        await Keepsakes.take(await connect({ endpoints, sessionTtl: '60s' }), 'today'),
-        await Keepsakes.take(await released.connect({ endpoints, sessionTtl: '60s' }), 'released'),
+        await LockFixtures.take(await connect({ endpoints, sessionTtl: '60s' }), 'today'),
+        await LockFixtures.take(await released.connect({ endpoints, sessionTtl: '60s' }), 'released'),
       ];
       const checkProgress = async (): Promise<void> => {
         for (const load of loads) {

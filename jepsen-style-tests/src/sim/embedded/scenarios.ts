@@ -226,18 +226,18 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     async run(fleet) {
       const { chance, context } = fleet;
       const all = [...fleet.pods];
-      for (let strikes = 0; strikes < 14; strikes++) {
+      for (let faults = 0; faults < 14; faults++) {
         const [pod, ...others] = chance.sample(fleet.pods, 4);
-        const strike =
+        const fault =
           pod === undefined
             ? 'start'
             : chance.pick(['start', 'start', 'leave', 'leave', 'kill', 'stall', 'cut', 'mend']);
-        if (strike === 'start') all.push(fleet.start({ volume: chance.oneIn(2) ? unusedVolumes(all)[0] : undefined }));
-        else if (strike === 'leave' && pod !== undefined) pod.terminate();
-        else if (strike === 'kill') pod?.kill();
-        else if (strike === 'stall') pod?.process.stall(1000 * chance.between(100, 7000));
-        else if (strike === 'cut') for (const { host } of others) context.internet.cut(pod?.host ?? '', host);
-        else if (strike === 'mend') context.internet.mendAll();
+        if (fault === 'start') all.push(fleet.start({ volume: chance.oneIn(2) ? unusedVolumes(all)[0] : undefined }));
+        else if (fault === 'leave' && pod !== undefined) pod.terminate();
+        else if (fault === 'kill') pod?.kill();
+        else if (fault === 'stall') pod?.process.stall(1000 * chance.between(100, 7000));
+        else if (fault === 'cut') for (const { host } of others) context.internet.cut(pod?.host ?? '', host);
+        else if (fault === 'mend') context.internet.mendAll();
         await fleet.pass(chance.pick([10, 200, 1100, 2500]));
       }
       context.internet.mendAll();

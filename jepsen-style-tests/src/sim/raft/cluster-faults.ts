@@ -1,7 +1,7 @@
 import type { Chance } from '@lockd/raft/testing';
-import type { Limits, Strike } from '../simulation.ts';
+import type { InjectedFault, Limits } from '../simulation.ts';
+import { type Drawn, FaultInjector } from '../world/fault-injector.ts';
 import { CHAOS_US } from '../world/run.ts';
-import { type Drawn, Strikes } from '../world/strikes.ts';
 import { Losses } from './losses.ts';
 import { LostData } from './lost-data.ts';
 import type { Member, MemberContext } from './member.ts';
@@ -25,7 +25,7 @@ export interface FaultDrawing {
 
 /** The member faults that the Raft and service simulations share, and the operator who repairs the cluster. */
 export class ClusterFaults<Node extends Member> {
-  readonly strikes: Strikes;
+  readonly injector: FaultInjector;
   readonly members: MemberFaults<Node>;
   readonly losses: Losses<Node>;
   readonly lostData: LostData<Node>;
@@ -40,7 +40,7 @@ export class ClusterFaults<Node extends Member> {
     { chance, ambushChance, limits }: FaultDrawing,
     hooks: MembershipHooks<Node>,
   ) {
-    const strikes = new Strikes(context, {
+    const injector = new FaultInjector(context, {
       enabled: names.filter((name) => profile.faults.has(name)),
       everyUs: profile.faultEveryUs,
       untilUs: CHAOS_US,
@@ -48,18 +48,18 @@ export class ClusterFaults<Node extends Member> {
       ambushChance,
       limits,
     });
-    const members = new MemberFaults(context.world, strikes, nodes);
+    const members = new MemberFaults(context.world, injector, nodes);
     const losses = new Losses(context.checker, nodes);
-    this.strikes = strikes;
+    this.injector = injector;
     this.members = members;
     this.losses = losses;
-    this.lostData = new LostData(context, strikes, members, losses, nodes.slice(0, profile.nodes));
-    this.membership = new Membership(context, strikes, nodes, losses, chance.split('operator'), hooks);
+    this.lostData = new LostData(context, injector, members, losses, nodes.slice(0, profile.nodes));
+    this.membership = new Membership(context, injector, nodes, losses, chance.split('operator'), hooks);
   }
 
   /** The injected faults, in order. */
-  get cameAbout(): readonly Strike[] {
-    return this.strikes.cameAbout;
+  get cameAbout(): readonly InjectedFault[] {
+    return this.injector.cameAbout;
   }
 
   /** Nodes whose data is lost. */
@@ -68,9 +68,9 @@ export class ClusterFaults<Node extends Member> {
   }
 
   /** Starts the faults, and the operator who repairs the cluster. */
-  start(strike: (drawn: Drawn) => void): void {
-    this.strikes.start((drawn) => {
-      strike(drawn);
+  start(inject: (drawn: Drawn) => void): void {
+    this.injector.start((drawn) => {
+      inject(drawn);
       this.membership.care();
     });
     this.membership.operate();

@@ -1,14 +1,14 @@
 import type { TraceEvent } from '@lockd/raft';
-import type { Strike } from '../simulation.ts';
-import type { Drawn, Strikes } from '../world/strikes.ts';
+import type { InjectedFault } from '../simulation.ts';
+import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
 import { ClusterFaults, type FaultDrawing } from './cluster-faults.ts';
 import { type MemberFaults, SECOND_US } from './member-faults.ts';
 import { OlderCopies } from './older-copies.ts';
 import type { SimContext, SimNode } from './sim-node.ts';
 
 /**
- * Each fault has a case in `#strike`. It draws only from its own `chance`, and calls `Strikes.struck`
- * when it takes effect, so that it can be omitted from a run. Lasting effects are undone through `Strikes.later`.
+ * Each fault has a case in `#inject`. It draws only from its own `chance`, and calls `FaultInjector.struck`
+ * when it takes effect, so that it can be omitted from a run. Lasting effects are undone through `FaultInjector.later`.
  * A fault that destroys data checks `Losses.canLose` first.
  */
 export const FAULTS: readonly string[] = [
@@ -52,7 +52,7 @@ export class Faults {
   readonly #context: SimContext;
   readonly #nodes: readonly SimNode[];
   readonly #cluster: ClusterFaults<SimNode>;
-  readonly #strikes: Strikes;
+  readonly #injector: FaultInjector;
   readonly #members: MemberFaults<SimNode>;
   readonly #olderCopies: OlderCopies;
 
@@ -65,13 +65,13 @@ export class Faults {
       tended: () => undefined,
     });
     this.#cluster = cluster;
-    this.#strikes = cluster.strikes;
+    this.#injector = cluster.injector;
     this.#members = cluster.members;
-    this.#olderCopies = new OlderCopies(context, cluster.strikes, cluster.members, cluster.losses, nodes);
+    this.#olderCopies = new OlderCopies(context, cluster.injector, cluster.members, cluster.losses, nodes);
   }
 
   /** The injected faults, in order. */
-  get strikes(): readonly Strike[] {
+  get strikes(): readonly InjectedFault[] {
     return this.#cluster.cameAbout;
   }
 
@@ -81,12 +81,12 @@ export class Faults {
   }
 
   start(): void {
-    this.#cluster.start((strike) => this.#strike(strike));
+    this.#cluster.start((drawn) => this.#inject(drawn));
   }
 
   /** Ends all faults that last, and starts no new ones. */
   heal(): void {
-    this.#strikes.end();
+    this.#injector.end();
     this.#context.network.cuts.mendAll();
   }
 
@@ -107,14 +107,14 @@ export class Faults {
     if (ambushPerMille === 0) return;
     const occasion = occasionOf(event);
     if (occasion === undefined) return;
-    const drawn = this.#strikes.ambush(node.id, occasion, ambushPerMille);
+    const drawn = this.#injector.ambush(node.id, occasion, ambushPerMille);
     if (drawn === undefined) return;
     const { name, chance } = drawn;
     const what = chance.pick(['kill', 'power', 'power', 'pause', 'isolate', 'mute', 'disk']);
     const { process } = node;
     this.#context.world.in(chance.pick([0, 0, 200, 1_000, 5_000, 20_000]), () => {
-      if (node.process !== process || this.#strikes.isOver) return;
-      this.#strikes.struck({ name, fault: `ambush: ${what}` });
+      if (node.process !== process || this.#injector.isOver) return;
+      this.#injector.struck({ name, fault: `ambush: ${what}` });
       if (what === 'kill') this.#members.crash(node, false, chance.pick([1_000, 20_000, SECOND_US]));
       else if (what === 'power') this.#members.crash(node, true, chance.pick([1_000, 20_000, SECOND_US]));
       else if (what === 'pause') this.#members.pause(node, chance.between(100_000, 2 * SECOND_US));
@@ -124,8 +124,8 @@ export class Faults {
     });
   }
 
-  #strike(strike: Drawn): void {
-    const { fault, chance } = strike;
+  #inject(drawn: Drawn): void {
+    const { fault, chance } = drawn;
     const { network } = this.#context;
     const up = this.#nodes.filter((node) => node.isUp);
     const node = chance.pick(this.#nodes);
@@ -134,11 +134,11 @@ export class Faults {
     const lastsUs = chance.pick([50_000, 300_000, SECOND_US, 3 * SECOND_US, 8 * SECOND_US]);
     switch (fault) {
       case 'isolation':
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         this.#isolate(chance.oneIn(2) ? (leader ?? node) : node, lastsUs);
         break;
       case 'one-way cut': {
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         const others = chance.sample(this.#members.others(node), chance.between(1, this.#nodes.length - 1));
         const isInbound = chance.oneIn(2);
         this.#cutAll(
@@ -148,14 +148,14 @@ export class Faults {
         break;
       }
       case 'halves': {
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         const some = chance.sample(this.#nodes, chance.between(1, this.#nodes.length - 1));
         const rest = this.#nodes.filter((other) => !some.includes(other));
         this.#cutBetween(some, rest, lastsUs);
         break;
       }
       case 'ring': {
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         const ring = chance.sample(this.#nodes, this.#nodes.length);
         const pairs: [SimNode, SimNode][] = [];
         ring.forEach((left, position) => {
@@ -168,20 +168,20 @@ export class Faults {
         break;
       }
       case 'bridge': {
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         const [, ...rest] = chance.sample(this.#nodes, this.#nodes.length);
         const half = rest.length >> 1;
         this.#cutBetween(rest.slice(0, half), rest.slice(half), lastsUs);
         break;
       }
       case 'closed link': {
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         const other = chance.pick(this.#members.others(node));
         network.close(node.id, other.id);
         break;
       }
       case 'closed link that cannot be dialled': {
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         const other = chance.pick(this.#members.others(node));
         network.close(node.id, other.id);
         // The links are cut after the other node has noticed the end of the connection.
@@ -191,29 +191,29 @@ export class Faults {
       case 'kill':
       case 'loss of power':
         if (running === undefined) return;
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         this.#members.crash(running, fault !== 'kill', lastsUs);
         break;
       case 'kill of the leader':
       case 'loss of power at the leader':
         if (leader === undefined) return;
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         this.#members.crash(leader, fault !== 'kill of the leader', lastsUs);
         break;
       case 'minority down': {
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         const some = chance.sample(this.#nodes, Math.max(1, (this.#nodes.length - 1) >> 1));
         for (const member of some) this.#members.crash(member, chance.oneIn(2), chance.between(1_000, lastsUs));
         break;
       }
       case 'all down at once':
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         for (const member of this.#nodes) this.#members.crash(member, true, chance.between(1_000, SECOND_US));
         break;
       case 'pause':
       case 'event-loop stall':
         if (running === undefined) return;
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         this.#members.pause(
           running,
           fault === 'pause' ? chance.between(300_000, 4 * SECOND_US) : chance.between(20_000, 400_000),
@@ -221,7 +221,7 @@ export class Faults {
         break;
       case 'leader wakes up out of reach':
         if (leader === undefined) return;
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         this.#wakesUpOutOfReach(
           leader,
           this.#context.profile.electionTimeoutMs * chance.between(3_000, 6_000),
@@ -229,63 +229,63 @@ export class Faults {
         );
         break;
       case 'disk stall':
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         this.#members.stallDisk(chance.oneIn(2) ? (leader ?? node) : node, chance.between(50_000, 3 * SECOND_US));
         break;
       case 'slow disk':
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         this.#members.slowDisk(node, chance, lastsUs);
         break;
       case 'write error':
         if (running === undefined) return;
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         this.#members.failWrite(running, chance);
         break;
       case 'full disk':
         if (running === undefined) return;
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         this.#members.fillDisk(running, chance, lastsUs);
         break;
       case 'lossy network':
-        this.#strikes.struck(strike);
-        this.#strikes.raise(network.shape, 'lossPerMille', chance.pick([50, 200, 500]), lastsUs);
+        this.#injector.struck(drawn);
+        this.#injector.raise(network.shape, 'lossPerMille', chance.pick([50, 200, 500]), lastsUs);
         break;
       case 'duplicating network':
-        this.#strikes.struck(strike);
-        this.#strikes.raise(network.shape, 'duplicatePerMille', chance.pick([200, 700]), lastsUs);
+        this.#injector.struck(drawn);
+        this.#injector.raise(network.shape, 'duplicatePerMille', chance.pick([200, 700]), lastsUs);
         break;
       case 'reordering network':
-        this.#strikes.struck(strike);
-        this.#strikes.raise(network.shape, 'reorderPerMille', chance.pick([200, 700]), lastsUs);
+        this.#injector.struck(drawn);
+        this.#injector.raise(network.shape, 'reorderPerMille', chance.pick([200, 700]), lastsUs);
         break;
       case 'slow network':
-        this.#strikes.struck(strike);
-        this.#strikes.raise(network.shape, 'extraDelayUs', chance.pick([20_000, 200_000, 800_000]), lastsUs);
+        this.#injector.struck(drawn);
+        this.#injector.raise(network.shape, 'extraDelayUs', chance.pick([20_000, 200_000, 800_000]), lastsUs);
         break;
       case 'leadership transfer': {
         if (leader === undefined) return;
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         const to = chance.oneIn(3) ? undefined : chance.pick(this.#members.others(leader)).id;
         leader.process?.arrive(() => leader.driver?.transferLeadership(to));
         if (chance.oneIn(4)) this.#mute(leader, lastsUs);
         break;
       }
       case 'membership change':
-        if (leader !== undefined) this.#cluster.membership.change(leader, strike);
+        if (leader !== undefined) this.#cluster.membership.change(leader, drawn);
         break;
       case 'restart':
         if (running?.driver === undefined || running.condition === 'damaged') return;
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         running.stop();
         break;
       case 'bit rot':
-        this.#cluster.lostData.rot(node, strike);
+        this.#cluster.lostData.rot(node, drawn);
         break;
       case 'wiped directory':
-        this.#cluster.lostData.wipe(node, strike);
+        this.#cluster.lostData.wipe(node, drawn);
         break;
       case 'rolled-back directory':
-        this.#olderCopies.rollBack(node, strike);
+        this.#olderCopies.rollBack(node, drawn);
         break;
       default:
         throw new Error(`unknown fault ${fault}`);
@@ -299,10 +299,10 @@ export class Faults {
    */
   #wakesUpOutOfReach(leader: SimNode, sleepsUs: number, lastsUs: number): void {
     const { network, world } = this.#context;
-    this.#strikes.raise(network.shape, 'extraDelayUs', SLOW_US, 5 * SLOW_US);
+    this.#injector.raise(network.shape, 'extraDelayUs', SLOW_US, 5 * SLOW_US);
     const soon = (run: () => void): void => {
       world.in(SLOW_US, () => {
-        if (!this.#strikes.isOver && leader.isUp) run();
+        if (!this.#injector.isOver && leader.isUp) run();
       });
     };
     // By now answers are in flight.
@@ -340,9 +340,9 @@ export class Faults {
 
   #cutAll(pairs: readonly (readonly [SimNode, SimNode])[], lastsUs: number): void {
     const { network } = this.#context;
-    this.#strikes.log('cuts', pairs.map(([from, to]) => `${from.id}>${to.id}`).join(' '), pairs.length);
+    this.#injector.log('cuts', pairs.map(([from, to]) => `${from.id}>${to.id}`).join(' '), pairs.length);
     const mends = pairs.map(([from, to]) => network.cuts.cut(from.id, to.id));
-    this.#strikes.later(lastsUs, () => {
+    this.#injector.later(lastsUs, () => {
       for (const mend of mends) mend();
     });
   }

@@ -1,4 +1,4 @@
-import type { Drawn, Strikes } from '../world/strikes.ts';
+import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
 import type { Losses } from './losses.ts';
 import type { Member, MemberContext } from './member.ts';
 import { type MemberFaults, SECOND_US } from './member-faults.ts';
@@ -6,48 +6,48 @@ import { type MemberFaults, SECOND_US } from './member-faults.ts';
 /** Faults that destroy a node's directory. They are injected only if the cluster can tolerate the loss. */
 export class LostData<Node extends Member> {
   readonly #context: MemberContext;
-  readonly #strikes: Strikes;
+  readonly #injector: FaultInjector;
   readonly #faults: MemberFaults<Node>;
   readonly #losses: Losses<Node>;
   readonly #founders: readonly Node[];
 
   constructor(
     context: MemberContext,
-    strikes: Strikes,
+    injector: FaultInjector,
     faults: MemberFaults<Node>,
     losses: Losses<Node>,
     founders: readonly Node[],
   ) {
     this.#context = context;
-    this.#strikes = strikes;
+    this.#injector = injector;
     this.#faults = faults;
     this.#losses = losses;
     this.#founders = founders;
   }
 
-  rot(node: Node, strike: Drawn): void {
-    const { chance } = strike;
+  rot(node: Node, drawn: Drawn): void {
+    const { chance } = drawn;
     if (!this.#losses.canLose(node)) return;
     if (node.durable.lastIndex === 0) return;
-    this.#strikes.struck(strike);
+    this.#injector.struck(drawn);
     this.#losses.lost.add(node);
     node.kill();
     const { keys, files } = node.disk.names();
     const targets = [...keys.map((key) => ({ key })), ...files.map((file) => ({ file }))];
     const target = chance.pick(targets);
-    this.#strikes.log('spoils', `${JSON.stringify(target)} of ${node.id}`);
+    this.#injector.log('spoils', `${JSON.stringify(target)} of ${node.id}`);
     node.disk.flipBit(target, chance.below(1_000_000));
     this.#context.checker.spoilt(node.id);
     this.#faults.restartSoon(node, chance.between(1_000, SECOND_US));
   }
 
-  wipe(node: Node, strike: Drawn): void {
+  wipe(node: Node, drawn: Drawn): void {
     if (!this.#losses.canLose(node) || this.#couldBeFoundedAgain(node)) return;
-    this.#strikes.struck(strike);
+    this.#injector.struck(drawn);
     this.#losses.lost.add(node);
     node.kill();
     node.wipe();
-    this.#faults.restartSoon(node, strike.chance.between(1_000, SECOND_US));
+    this.#faults.restartSoon(node, drawn.chance.between(1_000, SECOND_US));
   }
 
   /**

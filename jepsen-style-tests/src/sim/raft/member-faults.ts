@@ -1,6 +1,6 @@
 import { StorageError } from '@lockd/raft/node';
 import type { Chance, World } from '@lockd/raft/testing';
-import type { Strikes } from '../world/strikes.ts';
+import type { FaultInjector } from '../world/fault-injector.ts';
 import type { Member } from './member.ts';
 
 export const SECOND_US = 1_000_000;
@@ -13,7 +13,7 @@ const LEADER_RUNS_US = 30_000;
 /** Faults of a single member. Each ends by itself. */
 export class MemberFaults<Node extends Member> {
   readonly #world: World;
-  readonly #strikes: Strikes;
+  readonly #injector: FaultInjector;
   readonly #nodes: readonly Node[];
   readonly #heldDown = new Set<Node>();
   /** How long the leader is stopped each time, see `limitLeader`. 0: it is not limited. */
@@ -22,9 +22,9 @@ export class MemberFaults<Node extends Member> {
   /** When each node may start again. If several faults have ended it, the latest time counts. */
   readonly #startsUs = new Map<Node, number>();
 
-  constructor(world: World, strikes: Strikes, nodes: readonly Node[]) {
+  constructor(world: World, injector: FaultInjector, nodes: readonly Node[]) {
     this.#world = world;
-    this.#strikes = strikes;
+    this.#injector = injector;
     this.#nodes = nodes;
     // A supervisor restarts a process that ended by itself.
     for (const node of nodes) node.onExit = () => this.restartSoon(node, 2 * SECOND_US);
@@ -50,14 +50,14 @@ export class MemberFaults<Node extends Member> {
   }
 
   pause(node: Node, lastsUs: number): void {
-    this.#strikes.log('stalls', `${node.id} for ${Math.floor(lastsUs / 1000)} ms`, lastsUs);
+    this.#injector.log('stalls', `${node.id} for ${Math.floor(lastsUs / 1000)} ms`, lastsUs);
     node.process?.stall(lastsUs);
   }
 
   /** Throttles the leader, as a container's CPU limit does: it is repeatedly paused for `stoppedUs`. */
   limitLeader(stoppedUs: number, lastsUs: number): void {
-    this.#strikes.log('limits', `the leader: stopped for ${Math.floor(stoppedUs / 1000)} ms at a time`, stoppedUs);
-    this.#strikes.hold(this, 'stopped', stoppedUs, lastsUs, (longestUs) => {
+    this.#injector.log('limits', `the leader: stopped for ${Math.floor(stoppedUs / 1000)} ms at a time`, stoppedUs);
+    this.#injector.hold(this, 'stopped', stoppedUs, lastsUs, (longestUs) => {
       this.#leaderStoppedUs = longestUs;
       if (!this.#isLeaderLimited) this.#stopLeader();
     });
@@ -72,8 +72,8 @@ export class MemberFaults<Node extends Member> {
 
   stallDisk(node: Node, lastsUs: number): void {
     const { disk } = node;
-    this.#strikes.log('stalls the disk of', node.id, lastsUs);
-    this.#strikes.hold(disk, 'syncs', 1, lastsUs, (isHeld) => {
+    this.#injector.log('stalls the disk of', node.id, lastsUs);
+    this.#injector.hold(disk, 'syncs', 1, lastsUs, (isHeld) => {
       if (isHeld > 0) {
         disk.holdSyncs();
         return;
@@ -85,12 +85,12 @@ export class MemberFaults<Node extends Member> {
 
   /** Suspends the node's host, so that its monotonic clock stands still too. */
   suspend(node: Node, lastsUs: number): void {
-    this.#strikes.log('suspends', `${node.id} for ${Math.floor(lastsUs / 1000)} ms`, lastsUs);
+    this.#injector.log('suspends', `${node.id} for ${Math.floor(lastsUs / 1000)} ms`, lastsUs);
     node.process?.suspend(lastsUs);
   }
 
   slowDisk(node: Node, chance: Chance, lastsUs: number): void {
-    this.#strikes.raise(node, 'diskFactor', chance.pick([10, 50, 200]), lastsUs);
+    this.#injector.raise(node, 'diskFactor', chance.pick([10, 50, 200]), lastsUs);
   }
 
   /** Makes the next write of some kind fail. The write may have been carried out. */
@@ -101,7 +101,7 @@ export class MemberFaults<Node extends Member> {
   /** The device reports that it is full. Sometimes a write also fails. */
   fillDisk(node: Node, chance: Chance, lastsUs: number): void {
     const { disk } = node;
-    this.#strikes.hold(disk, 'full', 1, lastsUs, (isFull) => {
+    this.#injector.hold(disk, 'full', 1, lastsUs, (isFull) => {
       disk.freeBytes = isFull > 0 ? 0 : Number.MAX_SAFE_INTEGER;
     });
     if (chance.oneIn(2)) disk.failNext('batch', new StorageError('STORAGE_FULL', 'simulated: no space left on device'));
@@ -115,7 +115,7 @@ export class MemberFaults<Node extends Member> {
 
   /** Breaks the node for the rest of the run. Returns false if the caller must do that by cutting links. */
   leave(node: Node, how: string): boolean {
-    this.#strikes.log('leaves', `${node.id} ${how}`);
+    this.#injector.log('leaves', `${node.id} ${how}`);
     switch (how) {
       case 'dead':
         this.holdDown(node);

@@ -1,7 +1,7 @@
 import type { Configuration, ConfigurationChange, NodeId } from '@lockd/raft';
 import { changeConfiguration, isVoter, membersOf } from '@lockd/raft';
 import type { Chance } from '@lockd/raft/testing';
-import type { Drawn, Strikes } from '../world/strikes.ts';
+import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
 import type { Losses } from './losses.ts';
 import type { Member, MemberContext } from './member.ts';
 import { SECOND_US } from './member-faults.ts';
@@ -19,7 +19,7 @@ export interface MembershipHooks<Node> {
 /** Changes members at random. An operator also replaces members whose data is lost. */
 export class Membership<Node extends Member> {
   readonly #context: MemberContext;
-  readonly #strikes: Strikes;
+  readonly #injector: FaultInjector;
   readonly #nodes: readonly Node[];
   readonly #losses: Losses<Node>;
   readonly #operatorChance: Chance;
@@ -27,14 +27,14 @@ export class Membership<Node extends Member> {
 
   constructor(
     context: MemberContext,
-    strikes: Strikes,
+    injector: FaultInjector,
     nodes: readonly Node[],
     losses: Losses<Node>,
     operatorChance: Chance,
     hooks: MembershipHooks<Node>,
   ) {
     this.#context = context;
-    this.#strikes = strikes;
+    this.#injector = injector;
     this.#nodes = nodes;
     this.#losses = losses;
     this.#operatorChance = operatorChance;
@@ -44,7 +44,7 @@ export class Membership<Node extends Member> {
   /** Starts the simulated operator, which repairs the cluster throughout the run. */
   operate(): void {
     this.#context.world.in(SECOND_US + this.#operatorChance.below(2 * SECOND_US), () => {
-      if (this.#strikes.isOver) return;
+      if (this.#injector.isOver) return;
       this.care();
       this.operate();
     });
@@ -69,11 +69,11 @@ export class Membership<Node extends Member> {
   }
 
   /** Injects a random membership change, if the leader accepts it. */
-  change(leader: Node, strike: Drawn): void {
+  change(leader: Node, drawn: Drawn): void {
     const { status, driver } = leader;
     if (status === undefined || driver === undefined) return;
     const { configuration } = status;
-    const { chance } = strike;
+    const { chance } = drawn;
     const { lost } = this.#losses;
     const members = membersOf(configuration);
     const usable = this.#nodes.filter((node) => !lost.has(node));
@@ -98,7 +98,7 @@ export class Membership<Node extends Member> {
     // Like an operator, do one thing at a time. Members without data come first.
     if (lost.size > 0 || result.type !== 'changed' || !this.#losses.isQuorumLeft([result.configuration], [])) return;
     if (changes.length === 0) return;
-    this.#strikes.record(strike);
+    this.#injector.record(drawn);
     this.#propose(leader, changes, chance);
   }
 
@@ -128,7 +128,7 @@ export class Membership<Node extends Member> {
   #takeBack(node: Node): void {
     const now = this.#nodes.find((candidate) => candidate.isLeader);
     const before = now?.status?.configuration;
-    if (now === undefined || before === undefined || !node.isUp || this.#strikes.isOver) return;
+    if (now === undefined || before === undefined || !node.isUp || this.#injector.isOver) return;
     // A voter without a log counts for the quorum but cannot vote. So it becomes a voter only if the others still have
     // a quorum.
     const change = { type: 'add-voter', node: node.id } as const;
@@ -157,11 +157,11 @@ export class Membership<Node extends Member> {
     leader.process?.arrive(() => {
       // A stalled leader gets the change only now. After the faults have ended, the members must not change: the nodes
       // that stay broken were chosen among them.
-      if (this.#strikes.isOver) return;
+      if (this.#injector.isOver) return;
       const result = leader.driver?.proposeConfiguration(changes);
       const before = leader.status?.configuration;
       if (result?.type === 'accepted' && before !== undefined) {
-        this.#strikes.count('membership change');
+        this.#injector.count('membership change');
         for (const { type, node } of changes) if (type !== 'remove') this.#hooks.added(leader, node);
         if (changes.some(({ type, node }) => type === 'remove' && node === leader.id))
           this.#context.counters.add('leader removed');
@@ -169,7 +169,7 @@ export class Membership<Node extends Member> {
         if (after.type === 'changed')
           this.#losses.proposed({ index: result.firstIndex, term: result.term, configuration: after.configuration });
       }
-      this.#strikes.log(
+      this.#injector.log(
         'proposes',
         `to ${leader.id}: ${changes.map(({ type, node }) => `${type} ${node}`).join(', ')} (${result?.type ?? 'down'})`,
         changes.length,

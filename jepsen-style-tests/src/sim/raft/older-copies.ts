@@ -1,5 +1,5 @@
 import { quorumVote } from '@lockd/raft';
-import type { Drawn, Strikes } from '../world/strikes.ts';
+import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
 import type { Losses } from './losses.ts';
 import { type MemberFaults, SECOND_US } from './member-faults.ts';
 import type { SimContext, SimNode } from './sim-node.ts';
@@ -7,7 +7,7 @@ import type { SimContext, SimNode } from './sim-node.ts';
 /** Rolls directories back to copies from an earlier start, but only when the cluster is able to detect that. */
 export class OlderCopies {
   readonly #context: SimContext;
-  readonly #strikes: Strikes;
+  readonly #injector: FaultInjector;
   readonly #faults: MemberFaults<SimNode>;
   readonly #losses: Losses<SimNode>;
   /** Nodes with an older copy of their directory, as long as every running node knows a later start of it. */
@@ -15,13 +15,13 @@ export class OlderCopies {
 
   constructor(
     context: SimContext,
-    strikes: Strikes,
+    injector: FaultInjector,
     faults: MemberFaults<SimNode>,
     losses: Losses<SimNode>,
     nodes: readonly SimNode[],
   ) {
     this.#context = context;
-    this.#strikes = strikes;
+    this.#injector = injector;
     this.#faults = faults;
     this.#losses = losses;
     for (const node of nodes) node.onEnd = () => this.#forgetsOthers(node);
@@ -31,7 +31,7 @@ export class OlderCopies {
    * Replaces a node's directory by a copy from an earlier start. Every node that may respond has seen a later start, so
    * the rollback must be detected. The first such fault on a node only makes the copy.
    */
-  rollBack(node: SimNode, strike: Drawn): void {
+  rollBack(node: SimNode, drawn: Drawn): void {
     const { copy, driver } = node;
     const configuration = node.status?.configuration;
     if (copy === undefined) {
@@ -44,13 +44,13 @@ export class OlderCopies {
     const mayAnswer = this.#faults.others(node).filter((other) => other.condition !== 'damaged');
     const isRemembered = mayAnswer.every((other) => other.isUp && other.hasSeenAfter(instanceId, incarnation));
     if (!isRemembered || !this.#losses.canLose(node)) return;
-    this.#strikes.struck(strike);
+    this.#injector.struck(drawn);
     this.#losses.lost.add(node);
     node.kill();
     node.rollBack();
     this.#rolledBack.add(node);
     this.#context.checker.rolledBack(node.id);
-    this.#faults.restartSoon(node, strike.chance.between(1_000, SECOND_US));
+    this.#faults.restartSoon(node, drawn.chance.between(1_000, SECOND_US));
   }
 
   /** The node has another disk, so its directory is no older copy any more. */

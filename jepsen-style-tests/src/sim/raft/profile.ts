@@ -1,6 +1,6 @@
 import type { Chance } from '@lockd/raft/testing';
-import type { CalmParts } from '../world/calm.ts';
 import type { NetworkShape } from '../world/network.ts';
+import type { NoiseSources } from '../world/noise.ts';
 
 /**
  * The parameters of the cluster and its environment, drawn from the seed. Each is drawn independently, so a run may be
@@ -40,7 +40,7 @@ export interface Profile {
 export function drawProfile(chance: Chance, faultNames: readonly string[], nodes: number | undefined): Profile {
   const fast = chance.oneIn(3);
   const electionTimeoutMs = chance.pick([200, 500, 500, 500, 500, 1000]);
-  const isCalm = chance.oneIn(12);
+  const hasFewFaults = chance.oneIn(12);
   // Swarm testing: runs that omit some kinds of faults find other bugs than runs with all of them.
   const share = chance.pick([250, 500, 750, 1000]);
   const network: NetworkShape = {
@@ -70,8 +70,8 @@ export function drawProfile(chance: Chance, faultNames: readonly string[], nodes
     syncMaxUs: Math.min(chance.pick([500, 2_000, 20_000]), electionTimeoutMs * 20),
     driftPpm: chance.pick([0, 100, 5_000, 200_000]),
     network,
-    faultEveryUs: isCalm ? 20_000_000 : chance.pick([300_000, 800_000, 2_000_000, 4_000_000]),
-    ambushPerMille: isCalm ? 0 : chance.pick([0, 20, 80, 250]),
+    faultEveryUs: hasFewFaults ? 20_000_000 : chance.pick([300_000, 800_000, 2_000_000, 4_000_000]),
+    ambushPerMille: hasFewFaults ? 0 : chance.pick([0, 20, 80, 250]),
     faults: new Set(faultNames.filter(() => chance.perMille(share))),
     clients: chance.between(2, 5),
     thinkUs: chance.pick([150_000, 300_000, 800_000]),
@@ -84,7 +84,7 @@ export function drawProfile(chance: Chance, faultNames: readonly string[], nodes
  * The sources of background noise that a run can disable. Each function returns the profile's values without that
  * noise.
  */
-export const RAFT_CALM: CalmParts<Profile> = {
+export const RAFT_NOISE: NoiseSources<Profile> = {
   loss: ({ network }) => ({ network: { ...network, lossPerMille: 0 } }),
   duplicates: ({ network }) => ({ network: { ...network, duplicatePerMille: 0 } }),
   reordering: ({ network }) => ({ network: { ...network, reorderPerMille: 0 } }),

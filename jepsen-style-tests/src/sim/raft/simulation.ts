@@ -1,11 +1,11 @@
 import { isMember, type NodeId, nodeId } from '@lockd/raft';
 import type { PeerPayload } from '@lockd/raft/node';
 import { Chance, type World } from '@lockd/raft/testing';
-import type { Limits, Print, SimulationRequest, SimulationResult, Strike } from '../simulation.ts';
-import { limited, restlessParts } from '../world/calm.ts';
+import type { InjectedFault, Limits, Print, SimulationRequest, SimulationResult } from '../simulation.ts';
 import type { Counters } from '../world/counters.ts';
 import { Founding } from '../world/founding.ts';
 import { Network } from '../world/network.ts';
+import { activeNoise, limited } from '../world/noise.ts';
 import { type Run, type RunParts, runOnce } from '../world/run.ts';
 import type { Trace } from '../world/trace.ts';
 import { Violation } from '../world/violation.ts';
@@ -14,7 +14,7 @@ import { Clients } from './clients.ts';
 import { drawCore, NOT_JUDGED } from './core.ts';
 import { FAULTS, Faults } from './faults.ts';
 import { describe } from './member.ts';
-import { drawProfile, type Profile, RAFT_CALM } from './profile.ts';
+import { drawProfile, type Profile, RAFT_NOISE } from './profile.ts';
 import { type SimContext, SimNode } from './sim-node.ts';
 
 /** How many election timeouts a healed quorum has to serve again. */
@@ -23,9 +23,9 @@ const LIVENESS_TIMEOUTS = 40;
 /** Runs a whole Raft cluster from one seed. */
 export function simulateRaft(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
   const { seed, limits = {} } = request;
-  const profile = limited(drawProfile(Chance.of(seed, 'profile'), FAULTS, request.nodes), RAFT_CALM, request);
+  const profile = limited(drawProfile(Chance.of(seed, 'profile'), FAULTS, request.nodes), RAFT_NOISE, request);
   // This must be read before the run, because faults change the network's shape.
-  const restless = restlessParts(profile, RAFT_CALM);
+  const restless = activeNoise(profile, RAFT_NOISE);
   return runOnce(request, print, { ...profile, restless }, (parts) => new RaftSimulation(seed, parts, profile, limits));
 }
 
@@ -86,7 +86,7 @@ class RaftSimulation implements Run {
   }
 
   /** The injected faults, in order. */
-  get strikes(): readonly Strike[] {
+  get strikes(): readonly InjectedFault[] {
     return this.#faults.strikes;
   }
 
@@ -123,7 +123,7 @@ class RaftSimulation implements Run {
       () => `${core.map((node) => node.id).join(' ')}; ${rest.map((node) => node.id).join(' ')} stay broken`,
       core.length,
     );
-    this.#calm(core);
+    this.#startRecoveryPhase(core);
     const tend = (): void => {
       this.#faults.tend();
       this.#world.in(500_000, tend);
@@ -184,7 +184,7 @@ class RaftSimulation implements Run {
     return this.#nodes.every((leader) => !leader.isLeader || !network.cuts.has(node.id, leader.id));
   }
 
-  #calm(core: readonly SimNode[]): void {
+  #startRecoveryPhase(core: readonly SimNode[]): void {
     const { shape } = this.#context.network;
     shape.lossPerMille = 0;
     shape.duplicatePerMille = 0;

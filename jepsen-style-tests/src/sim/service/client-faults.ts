@@ -1,6 +1,6 @@
 import type { Chance } from '@lockd/raft/testing';
 import { FOR_EVER_US, type MemberFaults, SECOND_US } from '../raft/member-faults.ts';
-import type { Strikes } from '../world/strikes.ts';
+import type { FaultInjector } from '../world/fault-injector.ts';
 import type { NemesisContext, ServiceNode } from './service-node.ts';
 import type { SimClient } from './sim-client.ts';
 import type { StreamCuts } from './stream-cuts.ts';
@@ -8,7 +8,7 @@ import type { StreamCuts } from './stream-cuts.ts';
 /** Faults that affect one client, or its links to the nodes. */
 export class ClientFaults {
   readonly #context: NemesisContext;
-  readonly #strikes: Strikes;
+  readonly #injector: FaultInjector;
   readonly #cuts: StreamCuts;
   readonly #members: MemberFaults<ServiceNode>;
   readonly #nodes: readonly ServiceNode[];
@@ -19,19 +19,19 @@ export class ClientFaults {
 
   constructor(
     context: NemesisContext,
-    strikes: Strikes,
+    injector: FaultInjector,
     cuts: StreamCuts,
     members: MemberFaults<ServiceNode>,
     nodes: readonly ServiceNode[],
   ) {
     this.#context = context;
-    this.#strikes = strikes;
+    this.#injector = injector;
     this.#cuts = cuts;
     this.#members = members;
     this.#nodes = nodes;
   }
 
-  strike(
+  inject(
     fault: string,
     client: SimClient,
     leader: ServiceNode,
@@ -77,7 +77,7 @@ export class ClientFaults {
         const endsUs = client.endsAtUs ?? wakeUs;
         this.#lag(client, 'out', endsUs - wakeUs + chance.below(200_000), wakeUs - nowUs + SECOND_US);
         this.#context.world.at(endsUs - 20_000, () => {
-          if (this.#strikes.isOver) return;
+          if (this.#injector.isOver) return;
           for (const one of this.#nodes)
             if (!one.isLeader) this.#members.stallDisk(one, chance.between(200_000, 500_000));
         });
@@ -88,7 +88,7 @@ export class ClientFaults {
         break;
       case 'client killed':
       case 'client without power':
-        this.#strikes.hold(client, 'down', 1, lastsUs, (isDown) => {
+        this.#injector.hold(client, 'down', 1, lastsUs, (isDown) => {
           if (isDown > 0) client.crash(fault === 'client without power');
           else client.start();
         });
@@ -101,7 +101,7 @@ export class ClientFaults {
   /** Removes a client for the rest of the run. */
   vanish(client: SimClient, how: string): void {
     const { counters, internet } = this.#context;
-    this.#strikes.log('takes away', `${client.host} ${how}`);
+    this.#injector.log('takes away', `${client.host} ${how}`);
     counters.add(`client vanished: ${how}`);
     if (how === 'dead' || how === 'dark') client.crash(how === 'dark');
     else if (how === 'frozen') client.stall(FOR_EVER_US);
@@ -145,11 +145,11 @@ export class ClientFaults {
     for (const id of farFrom) internet.reset(client.host, id);
     // Until then, the client has time to connect to the follower and renew once more.
     this.#context.world.in(chance.between(700_000, 1_200_000), () => {
-      if (this.#strikes.isOver || !leader.isLeader) return;
+      if (this.#injector.isOver || !leader.isLeader) return;
       this.#cuts.between([follower.id], [leader.id], 'out', lastsUs);
       const hidden = { client, leader, rest: others.filter((other) => other !== follower) };
       this.#hidden = hidden;
-      this.#strikes.later(lastsUs, () => {
+      this.#injector.later(lastsUs, () => {
         if (this.#hidden === hidden) this.#hidden = undefined;
       });
     });
@@ -165,23 +165,23 @@ export class ClientFaults {
     const ttlUs = 1000 * profile.ttlMs;
     const lateUs = chance.between(350_000, 450_000);
     const heardUs = lateUs + chance.below(ttlUs);
-    this.#strikes.log('delays', `what ${client.host} hears by ${Math.floor(lateUs / 1000)} ms`, lateUs);
+    this.#injector.log('delays', `what ${client.host} hears by ${Math.floor(lateUs / 1000)} ms`, lateUs);
     this.#lag(client, 'in', lateUs, heardUs + 2 * ttlUs);
     world.in(heardUs, () => {
-      if (!this.#strikes.isOver) this.#cuts.between([client.host], this.#nodeHosts, 'out', 2 * ttlUs);
+      if (!this.#injector.isOver) this.#cuts.between([client.host], this.#nodeHosts, 'out', 2 * ttlUs);
     });
   }
 
   /** Delays what the client sends (`out`) or receives (`in`) by `us`. */
   #lag(client: SimClient, direction: 'in' | 'out', us: number, lastsUs: number): void {
     const { internet } = this.#context;
-    this.#strikes.hold(client, direction, us, lastsUs, (highest) => internet.lag(client.host, direction, highest));
+    this.#injector.hold(client, direction, us, lastsUs, (highest) => internet.lag(client.host, direction, highest));
   }
 
   #refuse(client: SimClient, nodes: readonly ServiceNode[], lastsUs: number): void {
     const { internet } = this.#context;
     const ends = nodes.map(({ id }) => internet.refuse(client.host, id));
-    this.#strikes.later(lastsUs, () => {
+    this.#injector.later(lastsUs, () => {
       for (const end of ends) end();
     });
   }

@@ -3,7 +3,7 @@ import { LogStore, StorageError } from '@lockd/raft/node';
 import { type Chance, diskOf, newDisk, type SimulatedDisk, SimulatedProcess } from '@lockd/raft/testing';
 import { addressesOf, openNode, type Party, silentLogger, startNode } from 'lockd/service';
 import { SECOND_US } from '../raft/member-faults.ts';
-import type { Drawn, Strikes } from '../world/strikes.ts';
+import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
 import { Violation } from '../world/violation.ts';
 import type { NemesisContext, ServiceNode } from './service-node.ts';
 
@@ -14,26 +14,26 @@ import type { NemesisContext, ServiceNode } from './service-node.ts';
  */
 export class Copies {
   readonly #context: NemesisContext;
-  readonly #strikes: Strikes;
+  readonly #injector: FaultInjector;
   readonly #founders: readonly NodeId[];
   #count = 0;
 
-  constructor(context: NemesisContext, strikes: Strikes, founders: readonly NodeId[]) {
+  constructor(context: NemesisContext, injector: FaultInjector, founders: readonly NodeId[]) {
     this.#context = context;
-    this.#strikes = strikes;
+    this.#injector = injector;
     this.#founders = founders;
   }
 
-  strike(nodes: readonly ServiceNode[], strike: Drawn): void {
-    const { chance } = strike;
+  inject(nodes: readonly ServiceNode[], drawn: Drawn): void {
+    const { chance } = drawn;
     // A node that has only the bootstrap entry has not voted or acknowledged anything yet.
     const running = nodes.filter((node) => node.condition === 'serving' && node.durable.lastIndex > 1);
     if (running.length === 0) return;
-    this.#strikes.struck(strike);
+    this.#injector.struck(drawn);
     for (const node of chance.oneIn(2) ? running : chance.sample(running, 1)) {
       const disk = this.#copyOf(node, chance);
       this.#context.world.in(chance.between(1_000, 2 * SECOND_US), () => {
-        if (!this.#strikes.isOver) this.#run(node.id, disk, chance);
+        if (!this.#injector.isOver) this.#run(node.id, disk, chance);
       });
     }
   }
@@ -49,14 +49,14 @@ export class Copies {
     const { world, internet } = this.#context;
     const process = new SimulatedProcess(`copy of ${id}`, world, { originMs: 0, ratePpm: 0 });
     const party: Party = { host: `${id}-copy-${(this.#count += 1)}`, process, usesPromises: false };
-    this.#strikes.log('starts', `a copy of ${id} on ${party.host}`);
+    this.#injector.log('starts', `a copy of ${id} on ${party.host}`);
     process.arrive(() => {
       world.touch();
       this.#open(id, party, disk, chance).catch((error: unknown) => {
         if (!(error instanceof StorageError)) world.fail(error);
       });
     });
-    this.#strikes.later(chance.between(SECOND_US, 15 * SECOND_US), () => {
+    this.#injector.later(chance.between(SECOND_US, 15 * SECOND_US), () => {
       process.die();
       internet.ended(process, 'closed');
       disk.kill();
@@ -86,7 +86,7 @@ export class Copies {
         newClusterId: () => `cluster-of-copies-${chance.below(1_000_000_000)}`,
         pid: 1,
         onFatal: (reason) => {
-          this.#strikes.log('hears', `that ${party.host} has ended: ${reason}`);
+          this.#injector.log('hears', `that ${party.host} has ended: ${reason}`);
         },
         tuning: {
           raft: {

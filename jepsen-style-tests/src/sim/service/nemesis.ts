@@ -3,8 +3,8 @@ import type { Chance } from '@lockd/raft/testing';
 import { clientUrlOf, peerAddressOf } from 'lockd/service';
 import { ClusterFaults, type FaultDrawing } from '../raft/cluster-faults.ts';
 import { type MemberFaults, SECOND_US } from '../raft/member-faults.ts';
-import type { Strike } from '../simulation.ts';
-import type { Drawn, Strikes } from '../world/strikes.ts';
+import type { InjectedFault } from '../simulation.ts';
+import type { Drawn, FaultInjector } from '../world/fault-injector.ts';
 import { ClientFaults } from './client-faults.ts';
 import { Copies } from './copies.ts';
 import type { CrowdClient } from './crowd-client.ts';
@@ -75,7 +75,7 @@ export class ServiceNemesis {
   readonly #clients: readonly SimClient[];
   readonly #crowd: CrowdClient;
   readonly #cluster: ClusterFaults<ServiceNode>;
-  readonly #strikes: Strikes;
+  readonly #injector: FaultInjector;
   readonly #members: MemberFaults<ServiceNode>;
   readonly #cuts: StreamCuts;
   readonly #clientFaults: ClientFaults;
@@ -98,16 +98,16 @@ export class ServiceNemesis {
       tended: (leader) => this.#giveAddresses(leader),
     });
     this.#cluster = cluster;
-    this.#strikes = cluster.strikes;
+    this.#injector = cluster.injector;
     this.#members = cluster.members;
-    this.#cuts = new StreamCuts(context.internet, cluster.strikes);
-    this.#clientFaults = new ClientFaults(context, cluster.strikes, this.#cuts, cluster.members, nodes);
+    this.#cuts = new StreamCuts(context.internet, cluster.injector);
+    this.#clientFaults = new ClientFaults(context, cluster.injector, this.#cuts, cluster.members, nodes);
     const founders = nodes.slice(0, context.profile.nodes).map(({ id }) => id);
-    this.#copies = new Copies(context, cluster.strikes, founders);
+    this.#copies = new Copies(context, cluster.injector, founders);
   }
 
   /** The injected faults, in order. */
-  get strikes(): readonly Strike[] {
+  get strikes(): readonly InjectedFault[] {
     return this.#cluster.cameAbout;
   }
 
@@ -117,12 +117,12 @@ export class ServiceNemesis {
   }
 
   start(): void {
-    this.#cluster.start((strike) => this.#strike(strike));
+    this.#cluster.start((drawn) => this.#inject(drawn));
   }
 
   /** Ends all faults that last, and starts no new ones. */
   heal(): void {
-    this.#strikes.end();
+    this.#injector.end();
     this.#context.internet.mendAll();
   }
 
@@ -169,23 +169,23 @@ export class ServiceNemesis {
    */
   onOldExpiries(node: ServiceNode): void {
     this.#clientFaults.oldEndFound();
-    const drawn = this.#strikes.ambush(node.id, 'old-end', 5 * this.#context.profile.ambushPerMille);
+    const drawn = this.#injector.ambush(node.id, 'old-end', 5 * this.#context.profile.ambushPerMille);
     if (drawn === undefined) return;
-    this.#strikes.struck({ name: drawn.name, fault: 'ambush: slow quorum' });
+    this.#injector.struck({ name: drawn.name, fault: 'ambush: slow quorum' });
     for (const other of this.#members.others(node))
       this.#members.stallDisk(other, drawn.chance.between(50_000, 400_000));
   }
 
   #ambush(node: ServiceNode, occasion: string, perMille: number, client?: SimClient): void {
-    const drawn = this.#strikes.ambush(node.id, occasion, perMille);
+    const drawn = this.#injector.ambush(node.id, occasion, perMille);
     if (drawn === undefined) return;
     const { name, chance } = drawn;
     const isAboutClient = client !== undefined && chance.oneIn(2);
     const what = isAboutClient ? 'news' : chance.pick(['kill', 'power', 'pause', 'isolate', 'isolate', 'mute', 'disk']);
     const { process } = node;
     this.#context.world.in(isAboutClient ? 0 : chance.pick([0, 0, 0, 200, 1_000, 5_000]), () => {
-      if (node.process !== process || this.#strikes.isOver) return;
-      this.#strikes.struck({ name, fault: `ambush: ${what}` });
+      if (node.process !== process || this.#injector.isOver) return;
+      this.#injector.struck({ name, fault: `ambush: ${what}` });
       if (what === 'kill') this.#members.crash(node, false, chance.pick([1_000, 20_000, SECOND_US]));
       else if (what === 'power') this.#members.crash(node, true, chance.pick([1_000, 20_000, SECOND_US]));
       else if (what === 'pause') this.#members.pause(node, chance.between(100_000, 3 * SECOND_US));
@@ -199,8 +199,8 @@ export class ServiceNemesis {
     });
   }
 
-  #strike(strike: Drawn): void {
-    const { fault, chance } = strike;
+  #inject(drawn: Drawn): void {
+    const { fault, chance } = drawn;
     const { internet, profile } = this.#context;
     const node = chance.pick(this.#nodes);
     const leader = this.#nodes.find((candidate) => candidate.isLeader) ?? node;
@@ -210,32 +210,32 @@ export class ServiceNemesis {
     switch (fault) {
       // These faults are injected only if the cluster can tolerate them.
       case 'membership change':
-        if (leader.isLeader) this.#cluster.membership.change(leader, strike);
+        if (leader.isLeader) this.#cluster.membership.change(leader, drawn);
         return;
       case 'bit rot':
-        this.#cluster.lostData.rot(node, strike);
+        this.#cluster.lostData.rot(node, drawn);
         return;
       case 'wiped directory':
-        this.#cluster.lostData.wipe(node, strike);
+        this.#cluster.lostData.wipe(node, drawn);
         return;
       case COPIES:
-        this.#copies.strike(this.#nodes, strike);
+        this.#copies.inject(this.#nodes, drawn);
         return;
       case 'crowd of acquires':
         // This fault is rare and happens at most once, because it costs as much CPU time as the rest of a run.
         if (this.#crowd.hasStarted || !chance.oneIn(8)) return;
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
         this.#crowd.start();
         return;
       case 'client suspended':
-        if (client.suspend(chance.between(200_000, 2 * beyondTtlUs))) this.#strikes.struck(strike);
+        if (client.suspend(chance.between(200_000, 2 * beyondTtlUs))) this.#injector.struck(drawn);
         return;
       case 'client wall clock set':
         if (client.setWallClock(chance.pick([-3_600_000, -1_000, 300, 5_000, 86_400_000])))
-          this.#strikes.struck(strike);
+          this.#injector.struck(drawn);
         return;
       default:
-        this.#strikes.struck(strike);
+        this.#injector.struck(drawn);
     }
     switch (fault) {
       case 'node isolated':
@@ -301,10 +301,10 @@ export class ServiceNemesis {
         this.#members.fillDisk(chance.oneIn(2) ? leader : node, chance, lastsUs);
         break;
       case 'segments lost':
-        this.#strikes.raise(internet.shape, 'retransmitPerMille', chance.pick([20, 100]), lastsUs);
+        this.#injector.raise(internet.shape, 'retransmitPerMille', chance.pick([20, 100]), lastsUs);
         break;
       case 'slow network':
-        this.#strikes.raise(internet.shape, 'extraDelayUs', chance.pick([20_000, 100_000, 300_000]), lastsUs);
+        this.#injector.raise(internet.shape, 'extraDelayUs', chance.pick([20_000, 100_000, 300_000]), lastsUs);
         break;
       case 'leadership handed over':
         leader.process?.arrive(() => leader.service?.driver.transferLeadership(undefined));
@@ -323,7 +323,7 @@ export class ServiceNemesis {
         (chance.oneIn(2) ? leader : node).stop();
         break;
       default:
-        this.#clientFaults.strike(fault, client, leader, lastsUs, beyondTtlUs, chance);
+        this.#clientFaults.inject(fault, client, leader, lastsUs, beyondTtlUs, chance);
     }
   }
 
@@ -336,7 +336,7 @@ export class ServiceNemesis {
     const isWorst = chance.oneIn(2);
     const correct = (machine: ServiceNode | SimClient, worst: number): void => {
       const way = isWorst ? worst : chance.below(CORRECTIONS_PPM.length);
-      this.#strikes.hold(machine, 'clock', way, lastsUs, (inForce) =>
+      this.#injector.hold(machine, 'clock', way, lastsUs, (inForce) =>
         machine.correctClock(CORRECTIONS_PPM[inForce] as number),
       );
     };

@@ -1,6 +1,6 @@
 import { Chance } from '@lockd/raft/testing';
 import type { StreamShape } from 'lockd/service';
-import type { CalmParts } from '../world/calm.ts';
+import type { NoiseSources } from '../world/noise.ts';
 import { SMALL_BOUNDS } from './small-bounds.ts';
 
 /** The name of the fault in copies.ts. */
@@ -49,7 +49,7 @@ export function drawServiceProfile(
 ): ServiceProfile {
   const chance = Chance.of(seed, 'service profile');
   const electionTimeoutMs = chance.pick([250, 500, 500]);
-  const isCalm = chance.oneIn(12);
+  const hasFewFaults = chance.oneIn(12);
   const bounds = chance.split('bounds');
   // Swarm testing: runs that omit some kinds of faults find other bugs than runs with all of them.
   const share = chance.pick([250, 500, 750, 1000]);
@@ -70,8 +70,8 @@ export function drawServiceProfile(
       retransmitPerMille: chance.pick([0, 0, 1, 5]),
       extraDelayUs: 0,
     },
-    faultEveryUs: isCalm ? 15_000_000 : chance.pick([500_000, 1_000_000, 2_000_000, 4_000_000]),
-    ambushPerMille: isCalm ? 0 : chance.pick([0, 30, 100]),
+    faultEveryUs: hasFewFaults ? 15_000_000 : chance.pick([500_000, 1_000_000, 2_000_000, 4_000_000]),
+    ambushPerMille: hasFewFaults ? 0 : chance.pick([0, 30, 100]),
     faults: new Set([
       ...faultNames.filter((name) => name !== COPIES && chance.perMille(share)),
       // This has its own random stream, so that the other draws of each seed stay the same.
@@ -90,7 +90,7 @@ export function drawServiceProfile(
  * The sources of background noise that a run can disable. Each function returns the profile's values without that
  * noise.
  */
-export const SERVICE_CALM: CalmParts<ServiceProfile> = {
+export const SERVICE_NOISE: NoiseSources<ServiceProfile> = {
   loss: ({ streams }) => ({ streams: { ...streams, retransmitPerMille: 0 } }),
   delay: ({ streams }) => ({ streams: { ...streams, minDelayUs: 300, maxDelayUs: 300 } }),
   syncs: ({ syncMinUs }) => ({ syncMaxUs: syncMinUs }),

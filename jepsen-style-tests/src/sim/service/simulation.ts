@@ -7,10 +7,10 @@ import { WORKLOADS, type WorkloadName } from '../../workload/messages.ts';
 import { RaftChecker } from '../raft/checker.ts';
 import { drawCore, NOT_JUDGED } from '../raft/core.ts';
 import { describe } from '../raft/member.ts';
-import type { Limits, Print, SimulationRequest, SimulationResult, Strike } from '../simulation.ts';
-import { limited, restlessParts } from '../world/calm.ts';
+import type { InjectedFault, Limits, Print, SimulationRequest, SimulationResult } from '../simulation.ts';
 import type { Counters } from '../world/counters.ts';
 import { Founding } from '../world/founding.ts';
+import { activeNoise, limited } from '../world/noise.ts';
 import { type Run, type RunParts, runOnce } from '../world/run.ts';
 import type { Trace } from '../world/trace.ts';
 import { Violation } from '../world/violation.ts';
@@ -21,7 +21,7 @@ import { LogTrace } from './log-trace.ts';
 import { KeyedClaims } from './mixed/keyed-claims.ts';
 import { LatchBook } from './mixed/latch-book.ts';
 import { CLOCKS_CORRECTED, LEADER_LIMITED, SERVICE_FAULTS, ServiceNemesis } from './nemesis.ts';
-import { CORRECTION_PPM, drawServiceProfile, SERVICE_CALM, type ServiceProfile } from './profile.ts';
+import { CORRECTION_PPM, drawServiceProfile, SERVICE_NOISE, type ServiceProfile } from './profile.ts';
 import { RawClient } from './raw-client.ts';
 import { relaxed } from './relaxed.ts';
 import { type NodeContext, ServiceNode } from './service-node.ts';
@@ -31,7 +31,7 @@ import { Truth } from './truth.ts';
 import { Versions } from './versions.ts';
 
 /** The recovery phase: how long clients continue after a quorum was healed. */
-const CALM_US = 4_000_000;
+const RECOVERY_PHASE_US = 4_000_000;
 /** No fault lasts longer than this, with its consequences. */
 const LONGEST_FAULT_US = 20_000_000;
 /** The longest wait that any lane asks for. */
@@ -51,8 +51,8 @@ const LANE_NAMES: readonly WorkloadName[] = WORKLOADS.filter((name) => name !== 
 export function simulateService(request: SimulationRequest, print?: Print): Promise<SimulationResult> {
   const { seed, limits = {} } = request;
   const drawn = drawServiceProfile(seed, SERVICE_FAULTS, request.nodes);
-  const profile = limited(drawn, SERVICE_CALM, request);
-  const restless = restlessParts(profile, SERVICE_CALM);
+  const profile = limited(drawn, SERVICE_NOISE, request);
+  const restless = activeNoise(profile, SERVICE_NOISE);
   return runOnce(
     request,
     print,
@@ -182,10 +182,10 @@ class ServiceSimulation implements Run {
     await this.#world.run(lastsUs);
     // If the clients have completed too few operations, end the faults and let the clients continue.
     for (let more = 0; more < 40 && this.#isWhole && this.#asked < MIN_OPERATIONS; more += 1)
-      await this.#world.run(this.#world.nowUs + CALM_US);
+      await this.#world.run(this.#world.nowUs + RECOVERY_PHASE_US);
   }
 
-  get strikes(): readonly Strike[] {
+  get strikes(): readonly InjectedFault[] {
     return this.#nemesis.strikes;
   }
 
@@ -240,7 +240,7 @@ class ServiceSimulation implements Run {
       if (!client.isUp) client.start();
     }
     const serveMs = LIVENESS_TIMEOUTS * (2 * electionTimeoutMs + streams.maxDelayUs / 250) + 4_000;
-    await this.#world.run(this.#world.nowUs + CALM_US);
+    await this.#world.run(this.#world.nowUs + RECOVERY_PHASE_US);
     for (const client of left) client.finish();
     this.#raw.finish();
     this.#crowd.finish();
@@ -309,15 +309,15 @@ class ServiceSimulation implements Run {
       expiry: {
         ttlNs: ttlMs * 1e6,
         leadersSinceNs: this.#leadersSinceNs,
-        excuses: [
+        exemptions: [
           ...this.strikes
             .filter(({ what }) => what !== CLOCKS_CORRECTED && what !== LEADER_LIMITED)
             .map(({ atUs }) => ({ fromNs: 1000 * atUs, toNs: 1000 * (atUs + LONGEST_FAULT_US) })),
-          { fromNs: this.#healedNs, toNs: this.#healedNs + 1000 * CALM_US },
+          { fromNs: this.#healedNs, toNs: this.#healedNs + 1000 * RECOVERY_PHASE_US },
         ],
       },
       // Without a quorum no cancel can be committed, and that may last until the faults end.
-      settleNs: this.#healedNs + 1000 * (CALM_US + LONGEST_CANCEL_US),
+      settleNs: this.#healedNs + 1000 * (RECOVERY_PHASE_US + LONGEST_CANCEL_US),
       stored: new Map(),
       frozenUnfencedHolders: 0,
       leftovers: [],

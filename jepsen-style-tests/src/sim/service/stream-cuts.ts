@@ -1,20 +1,20 @@
 import type { Internet } from 'lockd/service';
-import type { Strikes } from '../world/strikes.ts';
+import type { FaultInjector } from '../world/fault-injector.ts';
 
 /** Cuts links between hosts. Each cut ends by itself. */
 export class StreamCuts {
   readonly #internet: Internet;
-  readonly #strikes: Strikes;
+  readonly #injector: FaultInjector;
 
-  constructor(internet: Internet, strikes: Strikes) {
+  constructor(internet: Internet, injector: FaultInjector) {
     this.#internet = internet;
-    this.#strikes = strikes;
+    this.#injector = injector;
   }
 
   /** `in` cuts what `some` would receive, and `out` what they send. */
   between(some: readonly string[], rest: readonly string[], direction: 'both' | 'in' | 'out', lastsUs: number): void {
     const internet = this.#internet;
-    this.#strikes.log(
+    this.#injector.log(
       'cuts',
       `${some.join(' ')} from ${rest.join(' ')} (${direction}) for ${Math.floor(lastsUs / 1000)} ms`,
     );
@@ -25,7 +25,7 @@ export class StreamCuts {
         if (direction !== 'out') mends.push(internet.cut(other, one));
       }
     }
-    this.#strikes.later(lastsUs, () => {
+    this.#injector.later(lastsUs, () => {
       for (const mend of mends) mend();
     });
   }

@@ -1,6 +1,6 @@
 import { InvariantViolation } from '@lockd/raft';
 import { World } from '@lockd/raft/testing';
-import type { Failure, Print, SimulationRequest, SimulationResult, Strike } from '../simulation.ts';
+import type { Failure, InjectedFault, Print, SimulationRequest, SimulationResult } from '../simulation.ts';
 import { Counters } from './counters.ts';
 import { Trace } from './trace.ts';
 import { Violation } from './violation.ts';
@@ -18,7 +18,7 @@ export interface RunParts {
 /** One run of a world. */
 export interface Run {
   /** The faults that have happened so far. It is always the same list, which grows. */
-  readonly strikes: readonly Strike[];
+  readonly strikes: readonly InjectedFault[];
   /** The fault phase: clients work while faults are injected. */
   chaos(untilUs: number): Promise<void>;
   /** Heals a quorum, and checks that the cluster recovers. Throws a Violation if a guarantee is violated. */

@@ -1,7 +1,7 @@
 import type { Chance } from '@lockd/raft/testing';
 import type { Internet } from 'lockd/service';
 import { SECOND_US } from '../../raft/member-faults.ts';
-import type { Drawn, Strikes } from '../../world/strikes.ts';
+import type { Drawn, FaultInjector } from '../../world/fault-injector.ts';
 import type { SimClient } from '../sim-client.ts';
 import { StreamCuts } from '../stream-cuts.ts';
 import type { Machine } from './machine.ts';
@@ -21,7 +21,7 @@ export const RESTORE_FAULTS = [
 /** Carries out faults of machines and clients. */
 export class RestoreFaults {
   readonly #internet: Internet;
-  readonly #strikes: Strikes;
+  readonly #injector: FaultInjector;
   readonly #cuts: StreamCuts;
   readonly #machines: readonly Machine[];
   readonly #clients: readonly SimClient[];
@@ -29,28 +29,28 @@ export class RestoreFaults {
 
   constructor(
     internet: Internet,
-    strikes: Strikes,
+    injector: FaultInjector,
     machines: readonly Machine[],
     clients: readonly SimClient[],
     ttlMs: number,
   ) {
     this.#internet = internet;
-    this.#strikes = strikes;
-    this.#cuts = new StreamCuts(internet, strikes);
+    this.#injector = injector;
+    this.#cuts = new StreamCuts(internet, injector);
     this.#machines = machines;
     this.#clients = clients;
     this.#ttlMs = ttlMs;
   }
 
-  strike(strike: Drawn): void {
-    const { chance } = strike;
-    this.#strikes.struck(strike);
+  inject(drawn: Drawn): void {
+    const { chance } = drawn;
+    this.#injector.struck(drawn);
     const lastsUs = chance.pick([20_000, 300_000, SECOND_US, 4 * SECOND_US]);
-    if (strike.fault.startsWith('node')) this.#strikeNode(strike.fault, chance, lastsUs);
-    else this.#strikeClient(strike.fault, chance, lastsUs);
+    if (drawn.fault.startsWith('node')) this.#injectNode(drawn.fault, chance, lastsUs);
+    else this.#injectClient(drawn.fault, chance, lastsUs);
   }
 
-  #strikeNode(fault: string, chance: Chance, lastsUs: number): void {
+  #injectNode(fault: string, chance: Chance, lastsUs: number): void {
     const leader = this.#machines.find(({ isLeader }) => isLeader);
     const machine = leader !== undefined && chance.oneIn(2) ? leader : chance.pick(this.#machines);
     if (fault === 'node paused') machine.stall(lastsUs);
@@ -63,17 +63,17 @@ export class RestoreFaults {
       );
     else {
       machine.end(fault === 'node without power');
-      this.#strikes.later(lastsUs, () => machine.start());
+      this.#injector.later(lastsUs, () => machine.start());
     }
   }
 
-  #strikeClient(fault: string, chance: Chance, lastsUs: number): void {
+  #injectClient(fault: string, chance: Chance, lastsUs: number): void {
     const client = chance.pick(this.#clients);
     if (fault === 'client stalled beyond the TTL') client.stall(this.#ttlMs * chance.between(1_100, 2_000));
     else if (fault === 'client cut off') this.#cuts.between([client.host], this.#hosts, 'both', lastsUs);
     else if (fault === 'client killed') {
       client.crash(false);
-      this.#strikes.later(lastsUs, () => client.start());
+      this.#injector.later(lastsUs, () => client.start());
     } else for (const id of this.#hosts) this.#internet.reset(client.host, id);
   }
 

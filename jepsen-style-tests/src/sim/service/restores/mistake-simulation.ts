@@ -1,9 +1,9 @@
 import { Chance } from '@lockd/raft/testing';
 import { clientUrlOf } from 'lockd/service';
 import type { Print, SimulationRequest, SimulationResult } from '../../simulation.ts';
-import { limited, restlessParts } from '../../world/calm.ts';
+import { activeNoise, limited } from '../../world/noise.ts';
 import { type Run, type RunParts, runOnce } from '../../world/run.ts';
-import { drawServiceProfile, SERVICE_CALM, type ServiceProfile } from '../profile.ts';
+import { drawServiceProfile, SERVICE_NOISE, type ServiceProfile } from '../profile.ts';
 import { OPERATOR_MISTAKE } from './fault.ts';
 import { HolderClient } from './holder-client.ts';
 import type { Machine } from './machine.ts';
@@ -20,8 +20,8 @@ export function simulateMistakes(request: SimulationRequest, print?: Print): Pro
   const { seed } = request;
   const drawn = drawServiceProfile(seed, [], MEMBERS.length);
   const usual = { ...drawn, clients: MEMBERS.length + 1, spares: 0, isMixed: false, isUpgrade: false, smallBounds: [] };
-  const profile = limited(usual, SERVICE_CALM, request);
-  const restless = restlessParts(profile, SERVICE_CALM);
+  const profile = limited(usual, SERVICE_NOISE, request);
+  const restless = activeNoise(profile, SERVICE_NOISE);
   return runOnce(request, print, { ...profile, restless }, (parts) => runOf(seed, parts, profile));
 }
 

@@ -3,18 +3,18 @@ import { Chance, type World } from '@lockd/raft/testing';
 import { clientUrlOf, Internet, type NewCluster, type RecoverySource } from 'lockd/service';
 import type { WorkloadName } from '../../../workload/messages.ts';
 import { SECOND_US } from '../../raft/member-faults.ts';
-import type { Limits, Print, SimulationRequest, SimulationResult, Strike } from '../../simulation.ts';
-import { limited, restlessParts } from '../../world/calm.ts';
+import type { InjectedFault, Limits, Print, SimulationRequest, SimulationResult } from '../../simulation.ts';
 import type { Counters } from '../../world/counters.ts';
+import { FaultInjector } from '../../world/fault-injector.ts';
+import { activeNoise, limited } from '../../world/noise.ts';
 import { type Run, type RunParts, runOnce } from '../../world/run.ts';
-import { Strikes } from '../../world/strikes.ts';
 import type { Trace } from '../../world/trace.ts';
 import { Violation } from '../../world/violation.ts';
 import { Beliefs } from '../beliefs.ts';
 import { LogTrace } from '../log-trace.ts';
 import { KeyedClaims } from '../mixed/keyed-claims.ts';
 import { LatchBook } from '../mixed/latch-book.ts';
-import { drawServiceProfile, SERVICE_CALM, type ServiceProfile } from '../profile.ts';
+import { drawServiceProfile, SERVICE_NOISE, type ServiceProfile } from '../profile.ts';
 import { SimClient } from '../sim-client.ts';
 import { Truth } from '../truth.ts';
 import { CLUSTER_RESTORED } from './fault.ts';
@@ -49,8 +49,8 @@ export function simulateRestores(request: SimulationRequest, print?: Print): Pro
   const { seed, limits = {}, nodes = 3 } = request;
   const drawn = drawServiceProfile(seed, [], nodes);
   const usual = { ...drawn, spares: 0, isMixed: false, isUpgrade: false, smallBounds: [] };
-  const profile = limited(usual, SERVICE_CALM, request);
-  const restless = restlessParts(profile, SERVICE_CALM);
+  const profile = limited(usual, SERVICE_NOISE, request);
+  const restless = activeNoise(profile, SERVICE_NOISE);
   return runOnce(request, print, { ...profile, restless }, (parts) => new Restores(seed, parts, profile, limits));
 }
 
@@ -77,7 +77,7 @@ class Restores implements Run {
   readonly #jobs = new JobBook();
   readonly #tokens: TokenJudge;
   readonly #operator: Operator;
-  readonly #strikes: Strikes;
+  readonly #injector: FaultInjector;
   readonly #faults: RestoreFaults;
 
   constructor(seed: number, { world, trace, counters }: RunParts, profile: ServiceProfile, limits: Limits) {
@@ -131,7 +131,7 @@ class Restores implements Run {
       wallMs,
       highestToken: () => this.#tokens.highest,
     });
-    this.#strikes = new Strikes(
+    this.#injector = new FaultInjector(
       { world, trace, counters },
       {
         enabled: RESTORE_FAULTS,
@@ -142,11 +142,11 @@ class Restores implements Run {
         limits,
       },
     );
-    this.#faults = new RestoreFaults(internet, this.#strikes, this.#machines, this.#clients, profile.ttlMs);
+    this.#faults = new RestoreFaults(internet, this.#injector, this.#machines, this.#clients, profile.ttlMs);
   }
 
-  get strikes(): readonly Strike[] {
-    return this.#strikes.cameAbout;
+  get strikes(): readonly InjectedFault[] {
+    return this.#injector.cameAbout;
   }
 
   /** The fault phase: faults are injected, and clusters are destroyed and restored. */
@@ -155,7 +155,7 @@ class Restores implements Run {
     for (const client of [...this.#clients, ...this.#jobClients])
       this.#world.in(this.#chance.below(SECOND_US), () => client.start());
     await this.#pass(3, 6);
-    this.#strikes.start((strike) => this.#faults.strike(strike));
+    this.#injector.start((drawn) => this.#faults.inject(drawn));
     this.#tend();
     for (let restores = this.#chance.between(1, 3); restores > 0; restores -= 1) {
       // Otherwise the next cluster begins from the same backup as the last one.
@@ -168,7 +168,7 @@ class Restores implements Run {
 
   /** Ends all faults. Every client must have a lock again within a bound. */
   async conclude(): Promise<void> {
-    this.#strikes.end();
+    this.#injector.end();
     this.#internet.mendAll();
     Object.assign(this.#internet.shape, { extraDelayUs: 0, retransmitPerMille: 0 });
     for (const machine of this.#machines) {

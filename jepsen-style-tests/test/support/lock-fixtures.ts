@@ -1,7 +1,7 @@
 import type { HeldLock, LockClient } from '@lockd/client';
 
 /** Holds one lock of each kind, and one waiting request, so that a test can check that they survive a fault. */
-export class Keepsakes {
+export class LockFixtures {
   readonly #client: LockClient;
   readonly #owner: string;
   readonly #locks: readonly HeldLock[];
@@ -17,7 +17,7 @@ export class Keepsakes {
   }
 
   /** All names begin with `owner`. */
-  static async take(client: LockClient, owner: string): Promise<Keepsakes> {
+  static async take(client: LockClient, owner: string): Promise<LockFixtures> {
     const named = (what: string): string => `${owner}:${what}`;
     const plain = await client.acquire(named('plain'), { metadata: { owner } });
     const locks = [
@@ -31,7 +31,7 @@ export class Keepsakes {
       await client.semaphore(named('permits'), { limit: 3 }).acquire(),
     ];
     await client.once(named('once'), { key: 'first' }, () => undefined);
-    return new Keepsakes(client, owner, locks, client.acquire(named('plain'), { wait: '10m' }));
+    return new LockFixtures(client, owner, locks, client.acquire(named('plain'), { wait: '10m' }));
   }
 
   /** Returns the locks and records that were lost or changed; empty if there are none. */

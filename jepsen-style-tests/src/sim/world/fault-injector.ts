@@ -1,5 +1,5 @@
 import type { Chance, World } from '@lockd/raft/testing';
-import type { Limits, Strike } from '../simulation.ts';
+import type { InjectedFault, Limits } from '../simulation.ts';
 import type { Counters } from './counters.ts';
 import type { Trace } from './trace.ts';
 
@@ -13,7 +13,7 @@ export interface Drawn {
 }
 
 /** What the injector needs of its run. */
-export interface StrikeContext {
+export interface InjectorContext {
   readonly world: World;
   readonly trace: Trace;
   readonly counters: Counters;
@@ -37,12 +37,12 @@ export interface Schedule {
  * specific events, and are named after them. The class also records the injected faults, and ends those with lasting
  * effects.
  */
-export class Strikes {
-  readonly #context: StrikeContext;
+export class FaultInjector {
+  readonly #context: InjectorContext;
   readonly #schedule: Schedule;
   readonly #only: ReadonlySet<string> | undefined;
   /** The faults that happened, in order. */
-  readonly cameAbout: Strike[] = [];
+  readonly cameAbout: InjectedFault[] = [];
   #drawn = 0;
   #drawnUs = 0;
   /** How often each node has had each kind of event that can trigger a fault. */
@@ -52,7 +52,7 @@ export class Strikes {
   readonly #held = new Map<object, Map<string, number[]>>();
   #isOver = false;
 
-  constructor(context: StrikeContext, schedule: Schedule) {
+  constructor(context: InjectorContext, schedule: Schedule) {
     this.#context = context;
     this.#schedule = schedule;
     const { only } = schedule.limits;
@@ -65,10 +65,10 @@ export class Strikes {
   }
 
   /**
-   * Calls `strike` for each scheduled fault in turn. Omitted faults are still drawn, so the others keep their times and
+   * Calls `inject` for each scheduled fault in turn. Omitted faults are still drawn, so the others keep their times and
    * numbers.
    */
-  start(strike: (drawn: Drawn) => void): void {
+  start(inject: (drawn: Drawn) => void): void {
     const { enabled, everyUs, untilUs, chance, limits } = this.#schedule;
     if (enabled.length === 0) return;
     const lastUs = this.#drawnUs;
@@ -86,8 +86,8 @@ export class Strikes {
     const gapUs = this.#drawnUs - lastUs;
     this.#context.world.in(gapMs === undefined ? gapUs : Math.min(gapUs, 1000 * gapMs), () => {
       if (this.#isOver) return;
-      strike(drawn);
-      this.start(strike);
+      inject(drawn);
+      this.start(inject);
     });
   }
 
@@ -140,9 +140,9 @@ export class Strikes {
   }
 
   /** Records an injected fault, and counts it. */
-  struck(strike: Pick<Drawn, 'name' | 'fault'>): void {
-    this.record(strike);
-    this.count(strike.fault);
+  struck(drawn: Pick<Drawn, 'name' | 'fault'>): void {
+    this.record(drawn);
+    this.count(drawn.fault);
   }
 
   /** Records an injected fault. The caller counts it later, if it has an effect. */

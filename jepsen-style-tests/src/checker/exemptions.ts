@@ -2,7 +2,7 @@
  * A period in which a fault was active, so that time bounds are relaxed. `client` is the only client affected. Without
  * `client`, the fault affected all of them.
  */
-export interface Excuse {
+export interface Exemption {
   readonly fromNs: number;
   readonly toNs: number;
   readonly client?: string;
@@ -13,13 +13,13 @@ export interface Excuse {
  * all clients. `undefined` if a fault affected this client itself, in which case there is no bound.
  */
 export function delayNs(
-  excuses: readonly Excuse[],
+  exemptions: readonly Exemption[],
   fromNs: number,
   toNs: number,
   client: string,
   byNodesNs: number,
 ): number | undefined {
-  const inTheWay = excuses.filter((excuse) => excuse.fromNs < toNs && excuse.toNs > fromNs);
-  if (inTheWay.some((excuse) => excuse.client === client)) return undefined;
-  return inTheWay.some((excuse) => excuse.client === undefined) ? byNodesNs : 0;
+  const inTheWay = exemptions.filter((exemption) => exemption.fromNs < toNs && exemption.toNs > fromNs);
+  if (inTheWay.some((exemption) => exemption.client === client)) return undefined;
+  return inTheWay.some((exemption) => exemption.client === undefined) ? byNodesNs : 0;
 }
