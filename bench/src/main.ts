@@ -5,18 +5,18 @@ import { type CompareOptions, compare } from './compare.ts';
 import { type CommonOptions, runReport } from './run-report.ts';
 import { runAccess } from './scenarios/access.ts';
 import { runAgainst } from './scenarios/against.ts';
+import { runClusterSize } from './scenarios/cluster-size.ts';
 import type { Timing } from './scenarios/context.ts';
 import { type CountsOptions, runCounts } from './scenarios/counts.ts';
 import { type EmbeddedGapsOptions, runEmbeddedGaps } from './scenarios/embedded-gaps.ts';
+import { DIMENSIONS, type Dimension, runGrowth } from './scenarios/growth.ts';
+import { runHeldLocks } from './scenarios/held-locks.ts';
 import { runHttp } from './scenarios/http.ts';
 import { type LimitsOptions, runLimits } from './scenarios/limits.ts';
 import { type MicroScenarioOptions, runMicroScenario } from './scenarios/micro.ts';
+import { type NetworkLatencyOptions, runNetworkLatency } from './scenarios/network-latency.ts';
+import { runSessions } from './scenarios/sessions.ts';
 import { runStability, type StabilityOptions } from './scenarios/stability.ts';
-import { runW4 } from './scenarios/w4-held-locks.ts';
-import { runW5 } from './scenarios/w5-sessions.ts';
-import { DIMENSIONS, type Dimension, runW6 } from './scenarios/w6-growth.ts';
-import { runW7 } from './scenarios/w7-nodes.ts';
-import { runW8, type W8Options } from './scenarios/w8-distance.ts';
 import { runWithLock } from './scenarios/with-lock.ts';
 import { distantLockdSystem } from './systems/distant-lockd.ts';
 import { etcdSystem } from './systems/etcd-system.ts';
@@ -255,14 +255,14 @@ withCommon(program.command('held-locks').alias('w4'))
   .option('--nodes <n>', 'nodes of the cluster', wholeNumber, 3)
   .action(async (options: CommonOptions & { held: number; million?: boolean; nodes: number }) => {
     const held = options.million === true ? 1_000_000 : options.held;
-    await runReport(options, (context) => runW4(context, { held, nodes: options.nodes }));
+    await runReport(options, (context) => runHeldLocks(context, { held, nodes: options.nodes }));
   });
 
 withTiming(withCommon(program.command('sessions').alias('w5')))
   .description('many sessions: memory, renewals a second')
   .option('--sessions <n>', 'sessions to open', wholeNumber, 100_000)
   .action(async (options: CommonOptions & TimingOptions & { sessions: number }) => {
-    await runReport(options, (context) => runW5(context, { ...timingOf(options), ...options }));
+    await runReport(options, (context) => runSessions(context, { ...timingOf(options), ...options }));
   });
 
 withTiming(withCommon(program.command('growth').alias('w6')))
@@ -274,7 +274,9 @@ withTiming(withCommon(program.command('growth').alias('w6')))
       .default(DIMENSIONS, DIMENSIONS.join(', ')),
   )
   .action(async (options: CommonOptions & TimingOptions & { base: number; of: readonly Dimension[] }) => {
-    await runReport(options, (context) => runW6(context, { ...timingOf(options), ...options, dimensions: options.of }));
+    await runReport(options, (context) =>
+      runGrowth(context, { ...timingOf(options), ...options, dimensions: options.of }),
+    );
   });
 
 withTiming(withCommon(program.command('cluster-size').alias('w7')))
@@ -283,7 +285,7 @@ withTiming(withCommon(program.command('cluster-size').alias('w7')))
   .option('--workers <list>', 'concurrent workers of the uncontended load', wholeNumbers, [1, 64, 256])
   .action(async (options: CommonOptions & TimingOptions & { sizes: readonly number[]; workers: readonly number[] }) => {
     await runReport(options, (context) =>
-      runW7(context, { ...timingOf(options), sizes: options.sizes, workers: options.workers }),
+      runClusterSize(context, { ...timingOf(options), sizes: options.sizes, workers: options.workers }),
     );
   });
 
@@ -293,9 +295,9 @@ withCommon(program.command('network-latency').alias('w8'))
   .option('--operations <n>', 'how often each operation is measured', wholeNumber, 40)
   .option('--faults <n>', 'how often the leader is killed, and how often it is stopped', count, 5)
   .option('--compare', 'the same for etcd and Redlock, where they are installed')
-  .action(async (options: CommonOptions & W8Options & { compare?: boolean }) => {
+  .action(async (options: CommonOptions & NetworkLatencyOptions & { compare?: boolean }) => {
     const systems = [distantLockdSystem, ...(options.compare === true ? [etcdSystem, redlockSystem] : [])];
-    await runReport(options, (context) => runW8(context, systems, options));
+    await runReport(options, (context) => runNetworkLatency(context, systems, options));
   });
 
 withCommon(program.command('stability'))

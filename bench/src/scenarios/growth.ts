@@ -9,7 +9,7 @@ import { rampUp } from './w1-uncontended.ts';
 export const DIMENSIONS = ['held locks', 'sessions', 'waiters', 'names', 'log entries'] as const;
 export type Dimension = (typeof DIMENSIONS)[number];
 
-export interface W6Options extends Timing {
+export interface GrowthOptions extends Timing {
   readonly nodes: number;
   /** The size in the first step. The next two are 10 and 100 times as large. */
   readonly base: number;
@@ -29,7 +29,7 @@ const TTL_MS = 3_600_000;
  * Runs the same uncontended cycles while something else grows by 10 and by 100. The cost of one operation must not
  * depend on that.
  */
-export async function runW6(context: Context, options: W6Options): Promise<Findings> {
+export async function runGrowth(context: Context, options: GrowthOptions): Promise<Findings> {
   const steps: Step[] = [];
   for (const dimension of options.dimensions) {
     const cluster = await startLockd(context.scratch, { nodes: options.nodes });

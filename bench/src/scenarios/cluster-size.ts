@@ -3,7 +3,7 @@ import { startLockd } from '../systems/lockd-system.ts';
 import type { Context } from './context.ts';
 import { runW1, type W1Cell, type W1Options, w1Chart, w1Tables } from './w1-uncontended.ts';
 
-export interface W7Options extends W1Options {
+export interface ClusterSizeOptions extends W1Options {
   readonly sizes: readonly number[];
 }
 
@@ -11,7 +11,7 @@ export interface W7Options extends W1Options {
  * Runs the uncontended load on clusters of several sizes, one after the other, because on one machine they would share
  * its cores.
  */
-export async function runW7(context: Context, options: W7Options): Promise<Findings> {
+export async function runClusterSize(context: Context, options: ClusterSizeOptions): Promise<Findings> {
   const cells: W1Cell[] = [];
   for (const nodes of options.sizes) {
     const cluster = await startLockd(context.scratch, { nodes });

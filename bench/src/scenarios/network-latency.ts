@@ -9,7 +9,7 @@ import type { LockSystem, RunningSystem, ServerProcess } from '../systems/system
 import { type Context, freshPrefix, isLeftOut, SESSION_TTL_MS } from './context.ts';
 import { findLeader, REQUEST_TIMEOUT_MS } from './w3-leader-kill.ts';
 
-export interface W8Options {
+export interface NetworkLatencyOptions {
   /** Round trips between the servers, in milliseconds. */
   readonly roundTrips: readonly number[];
   /** How often each operation is measured. */
@@ -31,7 +31,7 @@ const STEPS = {
 type Step = keyof typeof STEPS;
 const STEP_NAMES = Object.keys(STEPS) as readonly Step[];
 
-interface W8Cell {
+interface NetworkLatencyCell {
   readonly system: string;
   readonly roundTripMs: number;
   /** All times of each step, in milliseconds. Missing if the system has nothing like it. */
@@ -39,15 +39,19 @@ interface W8Cell {
 }
 
 /** How long the cluster is idle before its leader is killed or stopped. */
-const CALM_MS = 1500;
+const RECOVERY_MS = 1500;
 const RECOVERY_DEADLINE_MS = 60_000;
 
 /**
  * Runs three servers, each with its own clients, as if in three locations. A relay delays all traffic between
  * locations, so the number of round trips dominates the times. One system runs at a time.
  */
-export async function runW8(context: Context, systems: readonly LockSystem[], options: W8Options): Promise<Findings> {
-  const cells: W8Cell[] = [];
+export async function runNetworkLatency(
+  context: Context,
+  systems: readonly LockSystem[],
+  options: NetworkLatencyOptions,
+): Promise<Findings> {
+  const cells: NetworkLatencyCell[] = [];
   const shown = new Map<string, Findings['systems'][number]>();
   const skipped: string[] = [];
   for (const system of systems) {
@@ -70,7 +74,7 @@ export async function runW8(context: Context, systems: readonly LockSystem[], op
   return {
     title: `Latency with servers ${options.roundTrips.join(', ')} ms from each other`,
     systems: [...shown.values()].map(({ name, version, description }) => ({ name, version, description })),
-    tables: [w8Table(cells, options)],
+    tables: [networkLatencyTable(cells, options)],
     charts: [],
     notes: skipped,
     data: cells,
@@ -81,8 +85,8 @@ async function measureSystem(
   context: Context,
   system: RunningSystem,
   distance: Distance,
-  { operations, faults }: W8Options,
-): Promise<W8Cell> {
+  { operations, faults }: NetworkLatencyOptions,
+): Promise<NetworkLatencyCell> {
   const { roundTripMs } = distance;
   const timesMs: Partial<Record<Step, number[]>> = {};
   const note = (step: Step, ms: number): void => {
@@ -132,7 +136,7 @@ async function measureSystem(
       const survivor = now.find(({ name }) => name !== gone.name) as ServerProcess;
       await using(connect(survivor, 'uncontended'), async (driver) => {
         await cycles(driver, 3, () => {});
-        await pause(CALM_MS);
+        await pause(RECOVERY_MS);
         await cycles(driver, 1, () => {});
         process.kill(gone.pid, signal);
         note(step, await firstGrant(driver));
@@ -235,7 +239,7 @@ async function firstGrant(driver: LockDriver): Promise<number> {
   return grantedMs;
 }
 
-function summary(timesMs: W8Cell['timesMs'], roundTripMs: number): string {
+function summary(timesMs: NetworkLatencyCell['timesMs'], roundTripMs: number): string {
   return STEP_NAMES.filter((step) => timesMs[step] !== undefined)
     .map((step) => `${STEPS[step].column} ${cellText(timesMs[step], roundTripMs)}`)
     .join(', ');
@@ -250,7 +254,10 @@ function cellText(timesMs: readonly number[] | undefined, roundTripMs: number): 
   return `${formatNumber(median(timesMs))} (${formatNumber(Math.min(...timesMs) / roundTripMs, 2)})`;
 }
 
-export function w8Table(cells: readonly W8Cell[], { operations, faults }: W8Options): Table {
+export function networkLatencyTable(
+  cells: readonly NetworkLatencyCell[],
+  { operations, faults }: NetworkLatencyOptions,
+): Table {
   const needed = STEP_NAMES.map((step) => STEPS[step].needs?.toFixed(1) ?? ABSENT);
   return {
     title: 'Median latency in milliseconds (in brackets: the fastest, in round trips between the servers)',

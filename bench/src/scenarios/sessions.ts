@@ -3,10 +3,10 @@ import { formatCount, formatMebibytes, formatMillis, formatNumber } from '../rep
 import { ABSENT, type Findings, type Table } from '../report/report.ts';
 import { startLockd } from '../systems/lockd-system.ts';
 import type { Context, Timing } from './context.ts';
+import { growthPerItem, readMemories } from './held-locks.ts';
 import { cpuPerThousand, measure } from './measure.ts';
-import { growthPerItem, readMemories } from './w4-held-locks.ts';
 
-export interface W5Options extends Timing {
+export interface SessionsOptions extends Timing {
   readonly sessions: number;
   readonly nodes: number;
 }
@@ -16,7 +16,7 @@ const TTL_MS = 3_600_000;
 /**
  * Opens many sessions, and measures how much memory they need and how many renewals a second the leader confirms.
  */
-export async function runW5(context: Context, options: W5Options): Promise<Findings> {
+export async function runSessions(context: Context, options: SessionsOptions): Promise<Findings> {
   const cluster = await startLockd(context.scratch, { nodes: options.nodes, probe: true });
   const load = new LoadGenerator();
   try {

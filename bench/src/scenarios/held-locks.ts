@@ -8,7 +8,7 @@ import { CONNECTIONS, type Context, freshPrefix } from './context.ts';
 import { measure, type Sample } from './measure.ts';
 import { findLeader, gapOf, REQUEST_TIMEOUT_MS } from './w3-leader-kill.ts';
 
-export interface W4Options {
+export interface HeldLocksOptions {
   readonly held: number;
   readonly nodes: number;
 }
@@ -21,7 +21,7 @@ const IN_FLIGHT = 2048;
  * Holds many locks at once. It measures how long it takes to get them, how much memory they need, and how a node
  * starts again with them.
  */
-export async function runW4(context: Context, options: W4Options): Promise<Findings> {
+export async function runHeldLocks(context: Context, options: HeldLocksOptions): Promise<Findings> {
   const first = await startLockd(context.scratch, { nodes: options.nodes, restart: true, probe: true });
   let cluster: RunningLockd = first;
   const holder = new LoadGenerator();
