@@ -285,6 +285,19 @@ describe('after another process has released the own lock and taken the name', (
     expect([await now(store.extend(JOB, VALUE, 1000)), await now(store.release(JOB, null))]).toEqual([false, 0]);
   });
 
+  test('an extend that is repeated just before the end of the old lease waits for its response', async () => {
+    const { world, store, rival, errors, delay, now } = await open();
+    await now(store.acquire(JOB, VALUE, 60_000));
+    await now(rival.release(JOB, null));
+    expect(await now(store.extend(JOB, VALUE, 1000))).toBe(false);
+    await world.advance(59_700);
+    const deliver = delay('redis-get');
+    const repeated = store.extend(JOB, VALUE, 1000);
+    await world.advance(500);
+    deliver();
+    expect([await now(repeated), errors]).toEqual([false, []]);
+  });
+
   test('a release spares the lock of a later acquire that is not awaited', async () => {
     const { store, rival, now } = await open();
     await now(store.acquire(JOB, VALUE, 60_000));

@@ -35,7 +35,9 @@ export class Extender {
     if (grant === undefined || grant.lengthMs === 0) return requestTimeoutMs;
     const { restMs, lengthMs } = grant;
     if (restMs === Number.POSITIVE_INFINITY) return Math.max(durationMs, requestTimeoutMs);
-    if (restMs <= 0) return Math.min(LATE_EXTEND_MS, requestTimeoutMs);
+    const lateMs = Math.min(LATE_EXTEND_MS, requestTimeoutMs);
+    // The end of a lease that another process has released is no deadline. Libraries repeat their extend until then.
+    if (restMs <= 0 || (grant.isReleasedElsewhere && restMs <= lateMs + MARGIN_MS)) return lateMs;
     return restMs - Math.min(MARGIN_MS, lengthMs / 20, restMs / 2);
   }
 
