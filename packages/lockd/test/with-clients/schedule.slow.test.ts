@@ -1,4 +1,4 @@
-import type { LockClient, Tick } from '@lockd/client';
+import type { LockClient, LockdError, Tick } from '@lockd/client';
 import { Cron } from 'croner';
 import { ClientClock, TestCluster } from 'lockd/service';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -55,6 +55,7 @@ test.each(FAULTS.map((_, round) => round))(
     const now = (): number => cluster.date.getTime();
     const runs: Run[] = [];
     const problems: unknown[] = [];
+    const missed: [name: string, tick: number][] = [];
     const crashed = new Set<LockClient>();
     let longTick = 0;
 
@@ -73,7 +74,10 @@ test.each(FAULTS.map((_, round) => round))(
 
     async function start(clockOffset: number): Promise<LockClient> {
       const client = await cluster.connect({ clockOffset, onReleaseError: () => {} });
-      const onError = (error: unknown): unknown => problems.push(error);
+      const onError = (error: unknown, { name, scheduledAt }: { name: string; scheduledAt: Date }): void => {
+        if ((error as LockdError).code === 'LOCKD_WAIT_TIMEOUT') missed.push([name, scheduledAt.getTime()]);
+        else problems.push(error);
+      };
       for (const [name, pattern, timeZone] of JOBS)
         client.schedule(name, pattern, { timeZone, onError }, (tick) => work(client, clockOffset, name, tick));
       return client;
@@ -144,6 +148,10 @@ test.each(FAULTS.map((_, round) => round))(
         name !== 'minutely' || done.includes(label(name, tick)) || !(wasDuringRun(tick) || wasSuperseded(tick)),
     );
     expect(problems).toEqual([]);
+    // Only ticks that the wall clocks have jumped over are too late, and each is reported once.
+    const dropped = missed.map(([name, tick]) => label(name, tick));
+    expect(expected.filter(([name, tick]) => dropped.includes(label(name, tick)))).toEqual([]);
+    expect(dropped).toEqual([...new Set(dropped)]);
     expect(done.toSorted()).toEqual(owed.map(([name, tick]) => label(name, tick)).toSorted());
     expect(runs.filter(({ name, tick }) => !done.includes(label(name, tick)))).toEqual([]);
     // The faults have had an effect.
