@@ -195,8 +195,11 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     async run(fleet) {
       const pod = fleet.chance.pick(fleet.voters);
       const name = pod.volume.record?.name;
+      const service = pod.controller?.service;
       pod.volume.disk?.failNext('batch');
-      await fleet.until('it to join again', 15_000, () => pod.volume.record?.name !== name);
+      // If no leader admits it under a new name soon, its node restarts with the old directory.
+      const hasRestarted = (): boolean => (pod.controller?.service ?? service) !== service && pod.state === 'ready';
+      await fleet.until('it to join again', 15_000, () => pod.volume.record?.name !== name || hasRestarted());
     },
   },
 
