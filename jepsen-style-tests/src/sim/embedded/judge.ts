@@ -62,6 +62,10 @@ export class Judge {
     return this.clusters.findLast((cluster) => !this.#vanished.has(cluster));
   }
 
+  get hasVanishedCluster(): boolean {
+    return this.#vanished.size > 0;
+  }
+
   /** Records that no disk and no instance knows the newest cluster. The one that it replaced may then serve again. */
   newestVanished(): void {
     this.#parts.counters.add('successor vanished');

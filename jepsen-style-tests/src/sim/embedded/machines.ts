@@ -90,7 +90,7 @@ class Machines {
       await operator.finish();
     }
     const isUnited = (): boolean => {
-      if (judge.isForked) this.#restartAfterRollback();
+      if (judge.isForked || judge.hasVanishedCluster) this.#restartAfterRollback();
       if (judge.newest !== judge.clusters[0] && !this.#isKnown(fleet.clusterId)) judge.newestVanished();
       const names = fleet.pods.flatMap(({ controller }) => controller?.service?.name ?? []);
       if (fleet.pods.filter(({ leads }) => leads).length !== 1 || new Set(names).size < names.length) return false;
@@ -115,7 +115,9 @@ class Machines {
 
   /** Clients of the fork's losing side may have seen higher tokens than the surviving side has issued. */
   #restartAfterRollback(): void {
-    for (const pod of this.fleet.pods.filter(({ sawRollback }) => sawRollback)) {
+    const { hasVanishedCluster } = this.fleet.context.judge;
+    const refuses = (pod: Pod): boolean => pod.sawRollback || (hasVanishedCluster && pod.sawEarlierCluster);
+    for (const pod of this.fleet.pods.filter(refuses)) {
       this.fleet.context.counters.add('client refused the other side of a fork');
       pod.crash();
       this.start(pod);

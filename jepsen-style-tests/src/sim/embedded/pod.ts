@@ -73,6 +73,8 @@ export class Pod {
    * Whether its client permanently rejects the cluster, because the cluster lacks an entry that the client has seen.
    */
   sawRollback = false;
+  /** Whether its client has refused a cluster, because it has had a session in a later one. */
+  sawEarlierCluster = false;
   /** The last answer of discovery. */
   discovered: readonly string[] = [];
   readonly #context: PodContext;
@@ -254,6 +256,7 @@ export class Pod {
       } catch (error) {
         if (!(error instanceof LockdError)) throw error;
         this.sawRollback = error.message.includes('runs with an older copy of its data');
+        this.sawEarlierCluster = error.message.includes('That cluster would reissue fencing tokens');
       }
       await time.sleep(chance.between(500, 2500));
     }
