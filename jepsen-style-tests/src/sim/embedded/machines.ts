@@ -113,7 +113,7 @@ class Machines {
     );
   }
 
-  /** Clients of the fork's losing side may have seen higher tokens than the surviving side has issued. */
+  /** Clients of a fork's losing side, or of a vanished successor, may have seen higher tokens than the cluster has issued. */
   #restartAfterRollback(): void {
     const { hasVanishedCluster } = this.fleet.context.judge;
     const refuses = (pod: Pod): boolean => pod.sawRollback || (hasVanishedCluster && pod.sawEarlierCluster);
