@@ -55,8 +55,7 @@ describe('a wait that times out', () => {
 
   test.each([false, true])('names the cycle of two acquires in opposite orders (one client: %s)', async (isOne) => {
     const { message, cycle } = await errorOf(['a', 'b'], ['b', 'a'], isOne);
-    expect(message).toContain('The holder of "b" waits for "a", which this client holds');
-    expect(message).not.toMatch(/deadlock/i);
+    expect(message).toContain('Possible deadlock: the holder of "b" waits for "a", which this client holds');
     expect(cycle).toEqual(['app:b', 'app:a']);
   });
 

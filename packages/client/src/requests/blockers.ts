@@ -111,7 +111,7 @@ function awaitedByHolders({ holders }: NameInfo): readonly string[] {
 
 function cycleText(cycle: readonly string[], prefix: string): string {
   const [first, ...others] = cycle.map((name) => quoted(name, prefix));
-  return `The holder of ${first} waits for ${others.join(', whose holder waits for ')}, which this client holds. If the tasks that hold these locks are the ones that wait, acquire the locks in one order, or with acquireAll`;
+  return `Possible deadlock: the holder of ${first} waits for ${others.join(', whose holder waits for ')}, which this client holds. If the tasks that hold these locks are the ones that wait, acquire the locks in one order, or with acquireAll`;
 }
 
 function quoted(wireName: string, prefix: string): string {
